@@ -30,7 +30,7 @@ impl ExpiryQueue {
     }
 
     /// Pops an entry whose time has come at `now_ms`, and returns its hash.
-    pub fn pop_due(&mut self, now_ms: u64) -> Option<u64> {
+    pub fn pop_expired(&mut self, now_ms: u64) -> Option<u64> {
         if self.next_ms()? > now_ms {
             return None;
         }

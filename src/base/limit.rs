@@ -7,16 +7,16 @@ const PARTS: u64 = 64;
 
 /// An amount that counts until a time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Portion {
+pub struct Reservation {
     /// Unix milliseconds.
-    pub ends_ms: u64,
+    pub expires_at_ms: u64,
     pub amount: u64,
 }
 
-impl Portion {
+impl Reservation {
     /// Whether the reservation still counts at `now_ms`.
     pub fn is_live(&self, now_ms: u64) -> bool {
-        self.ends_ms > now_ms && self.amount > 0
+        self.expires_at_ms > now_ms && self.amount > 0
     }
 }
 
@@ -40,7 +40,7 @@ pub struct LimitUsage {
     /// When the last reservation of the others expires; 0 if they have none.
     pub others_end_ms: u64,
     /// What the name in the request holds so far.
-    pub own: Portion,
+    pub own: Reservation,
 }
 
 /// The reply to a request.
@@ -68,7 +68,7 @@ impl LimitAnswer {
 impl LimitRequest {
     /// The expiry time of an amount that is taken now. It is never earlier than one period from
     /// now.
-    pub fn ends_ms(&self, now_ms: u64) -> u64 {
+    pub fn expires_at_ms(&self, now_ms: u64) -> u64 {
         let step_ms = if self.max <= PARTS { 1 } else { (self.period_ms / PARTS).max(1) };
         now_ms.saturating_add(self.period_ms).div_ceil(step_ms).saturating_mul(step_ms)
     }
@@ -84,23 +84,24 @@ impl LimitRequest {
 impl LimitUsage {
     /// Adds up the reservations that are live at `now_ms`, except `own`, the requester's.
     pub fn of(
-        reservations: impl Iterator<Item = Portion>,
-        own: Portion,
+        reservations: impl Iterator<Item = Reservation>,
+        own: Reservation,
         now_ms: u64,
     ) -> LimitUsage {
-        let own = if own.is_live(now_ms) { own } else { Portion::default() };
+        let own = if own.is_live(now_ms) { own } else { Reservation::default() };
         let mut usage = LimitUsage { own, ..LimitUsage::default() };
         // `for_each` compiles nested iterators to nested loops, which a `for` loop does not.
         others(reservations, own, now_ms).for_each(|reservation| {
             usage.others += u128::from(reservation.amount);
-            usage.others_end_ms = usage.others_end_ms.max(reservation.ends_ms);
+            usage.others_end_ms = usage.others_end_ms.max(reservation.expires_at_ms);
         });
         usage
     }
 
     /// The reply to a request that has taken what it asked for.
     pub fn granted(&self, request: &LimitRequest, now_ms: u64) -> LimitAnswer {
-        let own = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
+        let own =
+            Reservation { expires_at_ms: request.expires_at_ms(now_ms), amount: request.amount };
         let after = LimitUsage { own, ..*self };
         after.answer(request, now_ms, Some(0))
     }
@@ -118,7 +119,7 @@ impl LimitUsage {
     fn answer(&self, request: &LimitRequest, now_ms: u64, retry_ms: Option<u64>) -> LimitAnswer {
         let in_use = self.others + u128::from(self.own.amount);
         let left = u128::from(request.max).saturating_sub(in_use);
-        let own_end_ms = if self.own.amount > 0 { self.own.ends_ms } else { 0 };
+        let own_end_ms = if self.own.amount > 0 { self.own.expires_at_ms } else { 0 };
         LimitAnswer {
             taken: self.own.amount,
             left: u64::try_from(left).unwrap_or(u64::MAX),
@@ -131,7 +132,7 @@ impl LimitUsage {
     /// more than the limit ever allows. `reservations` are those of which the usage was made.
     pub fn wait_ms(
         &self,
-        reservations: impl Iterator<Item = Portion>,
+        reservations: impl Iterator<Item = Reservation>,
         amount: u64,
         max: u64,
         now_ms: u64,
@@ -140,27 +141,27 @@ impl LimitUsage {
         if self.others <= most_before {
             return Some(0);
         }
-        let mut reservations: Vec<Portion> = others(reservations, self.own, now_ms).collect();
-        reservations.sort_unstable_by_key(|reservation| reservation.ends_ms);
+        let mut reservations: Vec<Reservation> = others(reservations, self.own, now_ms).collect();
+        reservations.sort_unstable_by_key(|reservation| reservation.expires_at_ms);
         let mut left = self.others;
         let enough = reservations.iter().find(|reservation| {
             left = left.saturating_sub(reservation.amount.into());
             left <= most_before
         });
-        enough.map(|reservation| reservation.ends_ms.saturating_sub(now_ms))
+        enough.map(|reservation| reservation.expires_at_ms.saturating_sub(now_ms))
     }
 }
 
 /// The live reservations without `own`, the requester's, which may be part of a larger one.
 fn others(
-    reservations: impl Iterator<Item = Portion>,
-    own: Portion,
+    reservations: impl Iterator<Item = Reservation>,
+    own: Reservation,
     now_ms: u64,
-) -> impl Iterator<Item = Portion> {
+) -> impl Iterator<Item = Reservation> {
     let mut own = Some(own).filter(|own| own.amount > 0);
     let without_own = reservations.map(move |mut reservation| {
-        let is_own = |own: &mut Portion| {
-            own.ends_ms == reservation.ends_ms && own.amount <= reservation.amount
+        let is_own = |own: &mut Reservation| {
+            own.expires_at_ms == reservation.expires_at_ms && own.amount <= reservation.amount
         };
         if let Some(own) = own.take_if(is_own) {
             reservation.amount -= own.amount;
@@ -180,23 +181,25 @@ mod tests {
         LimitRequest { max, period_ms: 10_000, amount, is_forced: false }
     }
 
-    fn reservations(of: &[(u64, u64)]) -> Vec<Portion> {
-        let reservation =
-            |(in_ms, amount): &(u64, u64)| Portion { ends_ms: NOW_MS + in_ms, amount: *amount };
+    fn reservations(of: &[(u64, u64)]) -> Vec<Reservation> {
+        let reservation = |(in_ms, amount): &(u64, u64)| Reservation {
+            expires_at_ms: NOW_MS + in_ms,
+            amount: *amount,
+        };
         of.iter().map(reservation).collect()
     }
 
     #[test]
     fn what_has_ended_does_not_count() {
         let reservations = reservations(&[(0, 5), (1, 2), (30, 1)]);
-        let usage = LimitUsage::of(reservations.into_iter(), Portion::default(), NOW_MS);
+        let usage = LimitUsage::of(reservations.into_iter(), Reservation::default(), NOW_MS);
         assert_eq!((usage.others, usage.others_end_ms), (3, NOW_MS + 30));
     }
 
     #[test]
     fn a_refused_request_is_told_when_enough_has_ended() {
         let reservations = reservations(&[(500, 1), (20, 2), (300, 1)]);
-        let usage = LimitUsage::of(reservations.iter().copied(), Portion::default(), NOW_MS);
+        let usage = LimitUsage::of(reservations.iter().copied(), Reservation::default(), NOW_MS);
         let wait_ms = |amount| usage.wait_ms(reservations.iter().copied(), amount, 4, NOW_MS);
         assert_eq!(
             [0, 1, 2, 3, 4, 5].map(wait_ms),
@@ -209,7 +212,7 @@ mod tests {
     fn a_name_replaces_what_it_holds() {
         // The second reservation is the sum of the requester's and another one.
         let reservations = reservations(&[(10, 1), (20, 7)]);
-        let own = Portion { ends_ms: NOW_MS + 20, amount: 5 };
+        let own = Reservation { expires_at_ms: NOW_MS + 20, amount: 5 };
         let usage = LimitUsage::of(reservations.into_iter(), own, NOW_MS);
         assert_eq!((usage.others, usage.own.amount), (3, 5));
         // Others have taken so much that the name could not take its amount again.
@@ -228,7 +231,7 @@ mod tests {
         {
             for now_ms in [NOW_MS, NOW_MS + 1, NOW_MS + 155, NOW_MS + 12_345] {
                 let request = LimitRequest { max, period_ms, amount: 1, is_forced: false };
-                let later_ms = request.ends_ms(now_ms) - now_ms - period_ms;
+                let later_ms = request.expires_at_ms(now_ms) - now_ms - period_ms;
                 assert!(later_ms == 0 || max > 64 && later_ms * 64 <= period_ms, "{later_ms}");
             }
         }

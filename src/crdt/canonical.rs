@@ -1,7 +1,7 @@
 //! Canonical byte encoding of the live part of a state. Equal live states give equal bytes, so
 //! digests and fingerprints are hashes of these bytes.
 
-use super::{Counter, CounterCell, DeadlineRegister, FloatSlot, Kind};
+use super::{Counter, CounterCell, DeadlineRegister, FloatCell, Kind};
 use headcount_base::codec::{put_varint, put_varint_128};
 use headcount_base::{Replica, Stamp, Tag};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -105,7 +105,7 @@ impl CanonicalForm {
         cell.sums().into_iter().for_each(|sum| put_varint_128(&mut self.bytes, sum));
     }
 
-    fn float(&mut self, replica: Replica, cell: &FloatSlot) {
+    fn float(&mut self, replica: Replica, cell: &FloatCell) {
         self.mark(Marker::Float);
         self.tag(Tag::new(cell.opened(), replica));
         for (seq, sum) in cell.sums() {

@@ -102,10 +102,10 @@ macro_rules! collections {
             }
 
             /// Whether the external writer `node` has written a live member of any collection.
-            pub(super) fn has_guest(&self, node: u32) -> bool {
+            pub(super) fn has_external_writes(&self, node: u32) -> bool {
                 let each = [$($(#[$only])* {
                     <$value>::RULES.takes_external_writes
-                        && self.$field.as_ref().is_some_and(|it| it.has_guest(node))
+                        && self.$field.as_ref().is_some_and(|it| it.has_external_writes(node))
                 },)*];
                 each.contains(&true)
             }

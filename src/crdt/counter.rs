@@ -5,7 +5,7 @@ mod undelivered;
 mod wire;
 
 use super::{
-    CounterCell, FloatSlot, LocalContribution, LocalFloat, Overlays, Register, ReplicaMap,
+    CounterCell, FloatCell, LocalContribution, LocalFloat, Overlays, Register, ReplicaMap,
 };
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
@@ -23,7 +23,7 @@ pub struct Counter {
     created: Stamp,
     base: Register,
     cells: ReplicaMap<CounterCell>,
-    floats: ReplicaMap<FloatSlot>,
+    floats: ReplicaMap<FloatCell>,
     /// The bits and registers over the string. Few keys have any.
     overlays: Option<Box<Overlays>>,
 }
@@ -39,7 +39,7 @@ impl Counter {
     /// Creates a counter without a base and with the cells of several replicas.
     pub fn merged(created: Stamp, cells: impl Iterator<Item = (Replica, CounterCell)>) -> Counter {
         let mut counter = Counter { created, ..Counter::default() };
-        cells.for_each(|(replica, cell)| counter.put_slot(replica, cell));
+        cells.for_each(|(replica, cell)| counter.put_cell(replica, cell));
         counter
     }
 
@@ -73,12 +73,12 @@ impl Counter {
         self.cells.iter()
     }
 
-    pub fn float(&self, replica: Replica) -> Option<&FloatSlot> {
+    pub fn float(&self, replica: Replica) -> Option<&FloatCell> {
         self.floats.get(replica)
     }
 
     /// The float cells of all replicas.
-    pub fn floats(&self) -> impl ExactSizeIterator<Item = (Replica, &FloatSlot)> {
+    pub fn floats(&self) -> impl ExactSizeIterator<Item = (Replica, &FloatCell)> {
         self.floats.iter()
     }
 
@@ -114,7 +114,7 @@ impl Counter {
         }
     }
 
-    pub fn put_slot(&mut self, replica: Replica, cell: CounterCell) {
+    pub fn put_cell(&mut self, replica: Replica, cell: CounterCell) {
         let opened = cell.opened();
         *self.cells.get_or_insert_with(replica, || CounterCell::new(opened)) = cell;
     }
@@ -122,9 +122,9 @@ impl Counter {
     /// Adds `by` to the float cell of the replica of `tag`.
     pub fn add_decimal(&mut self, tag: Tag, by: &Decimal) {
         self.note_creation(tag.stamp);
-        let cell = self.floats.get_or_insert_with(tag.replica, || FloatSlot::new(tag.stamp));
+        let cell = self.floats.get_or_insert_with(tag.replica, || FloatCell::new(tag.stamp));
         if cell.is_reset() {
-            *cell = FloatSlot::new(tag.stamp);
+            *cell = FloatCell::new(tag.stamp);
         }
         cell.add(by);
     }
@@ -163,7 +163,7 @@ impl Counter {
         self.created = self.created.max(other.created);
         self.base.merge(&other.base);
         self.cells.merge_with(&other.cells, CounterCell::merge);
-        self.floats.merge_with(&other.floats, FloatSlot::merge);
+        self.floats.merge_with(&other.floats, FloatCell::merge);
     }
 
     /// Drops a reset base and the cells that are entirely reset. The caller must know that the
@@ -220,7 +220,7 @@ impl Counter {
         // earlier cell.
         for (replica, cell) in self.cells.iter() {
             if cell.has_reset() || cell.is_reset() {
-                part.put_slot(replica, cell.tombstone());
+                part.put_cell(replica, cell.tombstone());
             }
         }
         for (replica, cell) in self.floats.iter() {
@@ -260,7 +260,7 @@ impl Counter {
             part.base = self.base.clone();
         }
         for (replica, cell) in self.cells.iter().filter(|(replica, _)| replica.node == node) {
-            part.put_slot(replica, cell.clone());
+            part.put_cell(replica, cell.clone());
         }
         for (replica, cell) in self.floats.iter().filter(|(replica, _)| replica.node == node) {
             part.put_float(replica, cell.clone());
@@ -300,9 +300,9 @@ impl Counter {
         base + wide + self.cells.heap_bytes() + self.floats.heap_bytes() + overlays
     }
 
-    pub(super) fn put_float(&mut self, replica: Replica, cell: FloatSlot) {
+    pub(super) fn put_float(&mut self, replica: Replica, cell: FloatCell) {
         let opened = cell.opened();
-        *self.floats.get_or_insert_with(replica, || FloatSlot::new(opened)) = cell;
+        *self.floats.get_or_insert_with(replica, || FloatCell::new(opened)) = cell;
     }
 
     /// Removes and returns the float cell of a replica, unless some of it is reset.
@@ -317,7 +317,7 @@ impl Counter {
     /// Puts back the float cell that [`Counter::take_float`] has returned.
     pub fn put_float_of(&mut self, replica: Replica, float: LocalFloat) {
         let sums = [(float.seq, float.sum), (0, Decimal::default())];
-        self.put_float(replica, FloatSlot::of(float.opened, sums));
+        self.put_float(replica, FloatCell::of(float.opened, sums));
     }
 
     pub(super) fn note_creation(&mut self, stamp: Stamp) {
@@ -328,6 +328,6 @@ impl Counter {
 
     fn reset_cells(&mut self) {
         self.cells.values_mut().for_each(CounterCell::reset);
-        self.floats.values_mut().for_each(FloatSlot::reset);
+        self.floats.values_mut().for_each(FloatCell::reset);
     }
 }

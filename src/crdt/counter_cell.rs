@@ -1,6 +1,6 @@
 //! Counter cells: one replica's entry in a PN-Counter with observed reset.
 
-use super::PlainSlot;
+use super::PlainCell;
 use headcount_base::Stamp;
 
 /// One replica's entry in a PN-Counter: what it has added (`p`) and subtracted (`n`) since the cell
@@ -73,10 +73,10 @@ impl CounterCell {
 
     /// The cell in its compact form. Returns `None` if it has no increments, has a reset part, or
     /// has a sum of more than 64 bits.
-    pub fn plain(&self) -> Option<PlainSlot> {
+    pub fn plain(&self) -> Option<PlainCell> {
         let Sums::Narrow([added, subtracted, 0, 0]) = self.sums else { return None };
         let (opened, is_counted) = (self.opened, (added, subtracted) != (0, 0));
-        is_counted.then_some(PlainSlot { opened, added, subtracted })
+        is_counted.then_some(PlainCell { opened, added, subtracted })
     }
 
     /// The sum of the live increments: (p − p_reset) − (n − n_reset).

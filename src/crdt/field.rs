@@ -5,7 +5,7 @@ use super::collection::{Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, MemberDeadline, Plain};
-use super::{DeliveredWrites, PlainSlot, StringParts, Visible, Write};
+use super::{DeliveredWrites, PlainCell, StringParts, Visible, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -35,7 +35,7 @@ enum FieldForm {
     /// Only the increments of one replica, none of which are reset.
     Count {
         replica: Replica,
-        cell: PlainSlot,
+        cell: PlainCell,
     },
     /// Only a base that is reset.
     Reset {
@@ -266,7 +266,7 @@ impl Value for Field {
             }
             FieldForm::Count { replica, cell } => {
                 form.counter_created(cell.opened);
-                form.cell(*replica, &cell.to_slot());
+                form.cell(*replica, &cell.to_cell());
             }
             FieldForm::Whole(counter) if !counter.has_value() => return 0,
             FieldForm::Whole(counter) => form.counter(counter),

@@ -10,7 +10,7 @@ use headcount_base::decimal::Decimal;
 /// Two growing sums, like P and N of a PN-Counter, would be correct too. But exact decimals get
 /// longer as they grow, and one signed sum stays short.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FloatSlot {
+pub struct FloatCell {
     /// The stamp at which the cell was opened.
     opened: Stamp,
     seq: u64,
@@ -19,9 +19,9 @@ pub struct FloatSlot {
     sum_reset: Decimal,
 }
 
-impl FloatSlot {
-    pub fn new(opened: Stamp) -> FloatSlot {
-        FloatSlot {
+impl FloatCell {
+    pub fn new(opened: Stamp) -> FloatCell {
+        FloatCell {
             opened,
             seq: 0,
             sum: Decimal::default(),
@@ -32,9 +32,9 @@ impl FloatSlot {
 
     /// Creates a cell from the number and sum of all additions, and the number and sum of the reset
     /// ones.
-    pub(super) fn of(opened: Stamp, sums: [(u64, Decimal); 2]) -> FloatSlot {
+    pub(super) fn of(opened: Stamp, sums: [(u64, Decimal); 2]) -> FloatCell {
         let [(seq, sum), (seq_reset, sum_reset)] = sums;
-        FloatSlot { opened, seq, sum, seq_reset, sum_reset }
+        FloatCell { opened, seq, sum, seq_reset, sum_reset }
     }
 
     /// Adds `by`. Only the owning replica may do this.
@@ -70,8 +70,8 @@ impl FloatSlot {
 
     /// The cell without its live increments. Merging it still replaces a cell that was opened
     /// earlier.
-    pub fn tombstone(&self) -> FloatSlot {
-        FloatSlot { seq: self.seq_reset, sum: self.sum_reset.clone(), ..self.clone() }
+    pub fn tombstone(&self) -> FloatCell {
+        FloatCell { seq: self.seq_reset, sum: self.sum_reset.clone(), ..self.clone() }
     }
 
     /// Whether anything in the cell is reset.
@@ -81,7 +81,7 @@ impl FloatSlot {
 
     /// Whether a peer that has `known` lacks increments of this cell, because the cell was opened
     /// later or has more of them. A peer without the cell lacks nothing if the whole cell is reset.
-    pub fn exceeds(&self, known: Option<&FloatSlot>) -> bool {
+    pub fn exceeds(&self, known: Option<&FloatCell>) -> bool {
         match known {
             None => !self.is_reset(),
             Some(known) => (self.opened, self.seq) > (known.opened, known.seq),
@@ -90,7 +90,7 @@ impl FloatSlot {
 
     /// Merges another state of the cell. A cell that was opened later replaces the other one.
     /// Otherwise the sum with more additions wins, and so does the reset sum with more additions.
-    pub fn merge(&mut self, other: &FloatSlot) {
+    pub fn merge(&mut self, other: &FloatCell) {
         if other.opened > self.opened {
             *self = other.clone();
         } else if other.opened == self.opened {

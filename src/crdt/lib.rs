@@ -58,18 +58,18 @@ pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
 pub use delivered::{DeliveredWrites, MissingWrites};
 pub use field::{Field, Hash};
-pub use float_cell::FloatSlot;
+pub use float_cell::FloatCell;
 pub use incarnation::Incarnation;
-pub use key::{Deadline, Delta, GuestWrite, Key, KeyDelta};
-pub use limit::{HeldAmounts, Limit, LimitIndex, Taker};
+pub use key::{Deadline, Delta, ExternalWrite, Key, KeyDelta};
+pub use limit::{HeldAmounts, Limit, LimitHolder, LimitIndex};
 pub use list::{End, List, ListElement, ListElements, ListWriter, LongList, Side};
 pub use local_contribution::{LocalContribution, LocalFloat, LocalMembers, LocalScore};
 pub use members::Members;
 pub use overlay::{BitOverlay, Overlay, Overlays, RegisterOverlay};
-pub use plain::{Plain, PlainSlot};
+pub use plain::{Plain, PlainCell};
 pub use reading::{LayeredBase, StringParts, Visible};
 pub use register::Register;
-pub use repeats::{Cancel, RepeatedCounts, RepeatedSlot};
+pub use repeats::{Cancel, RepeatedCell, RepeatedCounts};
 pub use replica_map::ReplicaMap;
 pub use score::{Score, ScoreOrder, SortedSet};
 pub use set::Set;
@@ -78,7 +78,7 @@ pub use stream::{
     NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntries, StreamEntry,
     StreamOrder, StreamPart, TokenIndex, TokenSettings, fields, put_fields, validate_part,
 };
-pub use string_patch::TextPatch;
+pub use string_patch::StringPatch;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
 pub use types::{Kind, TypeRules};

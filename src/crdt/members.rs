@@ -21,7 +21,7 @@ pub trait Members {
     fn is_empty(&self) -> bool;
     fn is_blank(&self) -> bool;
     fn digest(&self) -> u64;
-    fn next_due_ms(&self) -> Option<u64>;
+    fn next_expiry_ms(&self) -> Option<u64>;
     fn has_member_tombstones(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn tombstones_hash(&self) -> u64;
@@ -51,7 +51,7 @@ pub trait Members {
 
     /// Whether everything in the collection has expired without tombstones, so that peers need no
     /// update.
-    fn is_spent(&self) -> bool {
+    fn is_fully_expired(&self) -> bool {
         false
     }
 
@@ -85,7 +85,7 @@ pub trait Members {
 /// The operations that create or drop tombstones, which only the full form supports.
 pub trait FullMembers: Members {
     fn reset(&mut self, tombstones: Tombstones);
-    fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
+    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
     fn collect(&mut self, upto: GcEpoch, whole: bool);
 }
 
@@ -94,8 +94,8 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::reset(self, tombstones);
     }
 
-    fn forget_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
-        Collection::forget_expired(self, upto, now)
+    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
+        Collection::reset_expired(self, upto, now)
     }
 
     fn collect(&mut self, upto: GcEpoch, whole: bool) {
@@ -128,8 +128,8 @@ impl<V: Value> Members for Collection<V> {
         Collection::digest(self)
     }
 
-    fn next_due_ms(&self) -> Option<u64> {
-        Collection::next_due_ms(self)
+    fn next_expiry_ms(&self) -> Option<u64> {
+        Collection::next_expiry_ms(self)
     }
 
     fn has_member_tombstones(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::reading::clamp;
 use super::{
-    Compact, Counter, Field, FloatSlot, PackedValue, Packer, PlainSlot, StringParts, Unpacker,
+    Compact, Counter, Field, FloatCell, PackedValue, Packer, PlainCell, StringParts, Unpacker,
     Visible, Write,
 };
 use either::Either;
@@ -88,13 +88,13 @@ pub(super) fn unpack_sum(from: &Unpacker<'_>) -> Counter {
     for _ in 0..parts.cells {
         let tag = from.tag(&mut reader);
         let cell = cell(&mut reader, tag.stamp);
-        counter.put_slot(tag.replica, cell.to_slot());
+        counter.put_cell(tag.replica, cell.to_cell());
     }
     for _ in 0..parts.floats {
         let tag = from.tag(&mut reader);
         let seq = reader.varint().unwrap_or_default();
         let sum = Decimal::from_bytes(reader.bytes().unwrap_or_default());
-        let cell = FloatSlot::of(tag.stamp, [(seq, sum), (0, Decimal::default())]);
+        let cell = FloatCell::of(tag.stamp, [(seq, sum), (0, Decimal::default())]);
         counter.put_float(tag.replica, cell);
     }
     counter
@@ -152,13 +152,13 @@ fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
 }
 
 /// Reads the two sums of a counter cell.
-pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainSlot {
+pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainCell {
     let mut sum = || reader.varint().unwrap_or_default();
-    PlainSlot { opened, added: sum(), subtracted: sum() }
+    PlainCell { opened, added: sum(), subtracted: sum() }
 }
 
 /// The value of a counter cell, which may exceed the 64 bits that users see.
-fn sum(cell: PlainSlot) -> i128 {
+fn sum(cell: PlainCell) -> i128 {
     i128::from(cell.added) - i128::from(cell.subtracted)
 }
 

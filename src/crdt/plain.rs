@@ -15,12 +15,12 @@ pub struct Plain<'a> {
     pub created: Stamp,
     /// The string that was written at `created`, if any.
     pub base: Option<&'a [u8]>,
-    pub counted: Option<PlainSlot>,
+    pub counted: Option<PlainCell>,
 }
 
 /// The compact form of a [`CounterCell`] without reset parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PlainSlot {
+pub struct PlainCell {
     pub opened: Stamp,
     pub added: u64,
     pub subtracted: u64,
@@ -33,14 +33,14 @@ impl Plain<'_> {
 
     /// Converts the key's string into a [`Counter`], without the deadline.
     pub fn to_counter(&self) -> Counter {
-        let cell = self.counted.map(|counted| counted.to_slot());
+        let cell = self.counted.map(|counted| counted.to_cell());
         match (self.base, cell) {
             (None, Some(cell)) => Counter::counted(self.replica, cell),
             (base, cell) => {
                 let mut counter = Counter::default();
                 base.into_iter()
                     .for_each(|string| counter.write(Tag::new(self.created, self.replica), string));
-                cell.into_iter().for_each(|cell| counter.put_slot(self.replica, cell));
+                cell.into_iter().for_each(|cell| counter.put_cell(self.replica, cell));
                 counter
             }
         }
@@ -52,17 +52,17 @@ impl Plain<'_> {
     }
 }
 
-impl PlainSlot {
-    pub fn to_slot(self) -> CounterCell {
+impl PlainCell {
+    pub fn to_cell(self) -> CounterCell {
         CounterCell::of(self.opened, [u128::from(self.added), u128::from(self.subtracted), 0, 0])
     }
 
     /// The counter cell after adding `by`; `None` if a sum takes more than 64 bits.
-    pub(super) fn plus(self, by: i128) -> Option<PlainSlot> {
+    pub(super) fn plus(self, by: i128) -> Option<PlainCell> {
         let size = u64::try_from(by.unsigned_abs()).ok()?;
         Some(match by > 0 {
-            true => PlainSlot { added: self.added.checked_add(size)?, ..self },
-            false => PlainSlot { subtracted: self.subtracted.checked_add(size)?, ..self },
+            true => PlainCell { added: self.added.checked_add(size)?, ..self },
+            false => PlainCell { subtracted: self.subtracted.checked_add(size)?, ..self },
         })
     }
 }

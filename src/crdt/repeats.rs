@@ -14,14 +14,14 @@ use xxhash_rust::xxh3::xxh3_64;
 /// the cell's sum after the increment or, in a score, its number of increments.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RepeatedCounts<A> {
-    pub cell: RepeatedSlot,
+    pub cell: RepeatedCell,
     /// The increments are ordered by position, so that all nodes round a sum of scores alike.
     pub counts: Vec<(u128, A)>,
 }
 
 /// Identifies a counter cell with repeated increments, and the cell that cancels them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RepeatedSlot {
+pub struct RepeatedCell {
     pub writer: Replica,
     pub opened: Stamp,
     /// Repeated increments are remembered for a limited time, but a cell's sums must not shrink. So
@@ -29,7 +29,7 @@ pub struct RepeatedSlot {
     pub period: u64,
 }
 
-impl RepeatedSlot {
+impl RepeatedCell {
     /// The replica of the cancelling cell. It has the writer's node id, so that the node's
     /// contribution is reported without the repeated increments.
     pub fn canceller(&self) -> Replica {
@@ -50,7 +50,7 @@ impl Counter {
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
     /// cancelled already.
     pub fn cancellation(&self, repeats: &RepeatedCounts<i64>) -> Option<Counter> {
-        let RepeatedSlot { writer, opened, .. } = repeats.cell;
+        let RepeatedCell { writer, opened, .. } = repeats.cell;
         let cell_of = |replica| self.cell(replica).filter(|cell| cell.opened() == opened);
         let canceller = repeats.cell.canceller();
         let known = cell_of(canceller);

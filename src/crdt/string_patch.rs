@@ -10,7 +10,7 @@ use headcount_base::{Replica, Stamp, Tag};
 /// Unlike all other states, patches do not commute: a patch applies only to a string that the same
 /// replica has written since `from`. So it goes only into the node's own log, never to peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TextPatch<'a> {
+pub struct StringPatch<'a> {
     pub replica: Replica,
     /// The stamp of the string before the change. The patch has everything that the replica has
     /// written to the string since then.
@@ -22,7 +22,7 @@ pub struct TextPatch<'a> {
     pub bytes: &'a [u8],
 }
 
-impl TextPatch<'_> {
+impl StringPatch<'_> {
     /// Whether the patch applies to a string with the tag `written`. Strings that were written
     /// later already contain the change.
     pub fn applies_to(&self, written: Tag) -> bool {
@@ -58,7 +58,7 @@ impl TextPatch<'_> {
 }
 
 impl Encoder {
-    pub(super) fn string_patch(&mut self, patch: &TextPatch<'_>) {
+    pub(super) fn string_patch(&mut self, patch: &StringPatch<'_>) {
         self.replica(patch.replica);
         self.stamp(patch.from);
         self.stamp(patch.stamp);
@@ -68,10 +68,10 @@ impl Encoder {
 }
 
 impl<'a> Decoder<'a> {
-    pub(super) fn string_patch(&mut self) -> Result<TextPatch<'a>, Malformed> {
+    pub(super) fn string_patch(&mut self) -> Result<StringPatch<'a>, Malformed> {
         let (replica, from, stamp) = (self.replica()?, self.stamp()?, self.stamp()?);
         let offset =
             usize::try_from(self.varint()?).map_err(|_| Malformed("an offset out of range"))?;
-        Ok(TextPatch { replica, from, stamp, offset, bytes: self.bytes()? })
+        Ok(StringPatch { replica, from, stamp, offset, bytes: self.bytes()? })
     }
 }

@@ -65,8 +65,8 @@ impl Operation {
                 limit::reserve(request, name.as_ref(), state, now_ms)
             }
             Operation::Assign { reserved, name } => limit::assign(*reserved, name, state, now_ms),
-            Operation::Release { request, name, ends_ms } => {
-                limit::release(request, name.as_ref(), *ends_ms, state, now_ms)
+            Operation::Release { request, name, expires_at_ms } => {
+                limit::release(request, name.as_ref(), *expires_at_ms, state, now_ms)
             }
             Operation::Throttle(request) => limit::throttle(request, state, now_ms),
             Operation::Append { value } => append(state, value, now_ms),

@@ -9,14 +9,14 @@ use super::operation::{DeadlineChange, OperationError, Reply};
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use crate::throttle::{ThrottleBucket, ThrottleRequest};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
-use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Portion};
+use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Reservation};
 use headcount_base::number::parse_i64;
 
 /// The prefix of an encoded limit. It is not valid UTF-8, so ordinary strings do not begin with it.
 const MARK: &[u8] = b"\xffLIMIT\x01";
 
 struct HeldReservation<'v> {
-    reservation: Portion,
+    reservation: Reservation,
     name: Option<&'v [u8]>,
 }
 
@@ -41,7 +41,10 @@ pub(super) fn take(
         if !request.passes(&usage) {
             return Ok(integers(limit.refuse(request, &usage, request.amount).numbers()));
         }
-        limit.hold(Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount }, name);
+        limit.hold(
+            Reservation { expires_at_ms: request.expires_at_ms(now_ms), amount: request.amount },
+            name,
+        );
         limit.store(state)?;
         Ok(integers(usage.granted(request, now_ms).numbers()))
     })
@@ -56,20 +59,20 @@ pub(super) fn reserve(
     let stored = state.value.clone();
     run(stored.as_deref(), now_ms, |mut limit| {
         let usage = limit.usage(name.map(|name| &**name));
-        let reply = |answer: LimitAnswer, ends_ms: u64| {
-            integers(answer.numbers().into_iter().chain([ends_ms.cast_signed()]))
+        let reply = |answer: LimitAnswer, expires_at_ms: u64| {
+            integers(answer.numbers().into_iter().chain([expires_at_ms.cast_signed()]))
         };
         if !request.passes(&usage) {
             return Ok(reply(limit.refuse(request, &usage, request.amount), 0));
         }
-        let ends_ms = request.ends_ms(now_ms);
-        limit.hold(Portion { ends_ms, amount: request.amount }, None);
+        let expires_at_ms = request.expires_at_ms(now_ms);
+        limit.hold(Reservation { expires_at_ms, amount: request.amount }, None);
         limit.store(state)?;
-        Ok(reply(usage.granted(request, now_ms), ends_ms))
+        Ok(reply(usage.granted(request, now_ms), expires_at_ms))
     })
 }
 
-pub(super) fn assign(reserved: Portion, name: &Value, state: &mut State, now_ms: u64) -> Reply {
+pub(super) fn assign(reserved: Reservation, name: &Value, state: &mut State, now_ms: u64) -> Reply {
     let stored = state.value.clone();
     run(stored.as_deref(), now_ms, |mut limit| {
         let reservation = limit.give_back(reserved);
@@ -81,13 +84,13 @@ pub(super) fn assign(reserved: Portion, name: &Value, state: &mut State, now_ms:
 pub(super) fn release(
     request: &LimitRequest,
     name: Option<&Value>,
-    ends_ms: u64,
+    expires_at_ms: u64,
     state: &mut State,
     now_ms: u64,
 ) -> Reply {
     let stored = state.value.clone();
     run(stored.as_deref(), now_ms, |mut limit| {
-        limit.give_back(Portion { ends_ms, amount: request.amount });
+        limit.give_back(Reservation { expires_at_ms, amount: request.amount });
         let usage = limit.usage(name.map(|name| &**name));
         limit.store(state)?;
         Ok(integers(usage.refused(request, now_ms, Some(0)).numbers()))
@@ -102,11 +105,11 @@ pub(super) fn throttle(request: &ThrottleRequest, state: &mut State, now_ms: u64
     let Some(verdict) = request.judge(known, now_ms) else {
         return Reply::Error(OperationError::Overflow);
     };
-    if let Some(ThrottleBucket { full_at_ns, ends_ms, .. }) = verdict.bucket {
+    if let Some(ThrottleBucket { full_at_ns, expires_at_ms, .. }) = verdict.bucket {
         write(
             state,
             full_at_ns.to_string().into_bytes().into(),
-            DeadlineChange::At(ends_ms),
+            DeadlineChange::At(expires_at_ms),
             now_ms,
         );
     }
@@ -127,14 +130,14 @@ fn run<'v>(
 }
 
 impl<'v> RegisterLimit<'v> {
-    fn portions(&self) -> impl Iterator<Item = Portion> {
+    fn reservations(&self) -> impl Iterator<Item = Reservation> {
         self.held.iter().map(|held| held.reservation)
     }
 
     fn usage(&self, name: Option<&[u8]>) -> LimitUsage {
         let own = self.held.iter().find(|held| name.is_some() && held.name == name);
         LimitUsage::of(
-            self.portions(),
+            self.reservations(),
             own.map(|held| held.reservation).unwrap_or_default(),
             self.now_ms,
         )
@@ -142,19 +145,21 @@ impl<'v> RegisterLimit<'v> {
 
     /// The reply to a request that takes nothing. It says when `amount` can be taken.
     fn refuse(&self, request: &LimitRequest, usage: &LimitUsage, amount: u64) -> LimitAnswer {
-        let wait_ms = usage.wait_ms(self.portions(), amount, request.max, self.now_ms);
+        let wait_ms = usage.wait_ms(self.reservations(), amount, request.max, self.now_ms);
         usage.refused(request, self.now_ms, wait_ms)
     }
 
     /// The unnamed reservation that expires at this time.
-    fn unnamed(&mut self, ends_ms: u64) -> Option<&mut Portion> {
+    fn unnamed(&mut self, expires_at_ms: u64) -> Option<&mut Reservation> {
         let unnamed = self.held.iter_mut().filter(|held| held.name.is_none());
-        unnamed.map(|held| &mut held.reservation).find(|reservation| reservation.ends_ms == ends_ms)
+        unnamed
+            .map(|held| &mut held.reservation)
+            .find(|reservation| reservation.expires_at_ms == expires_at_ms)
     }
 
     /// Adds an unnamed reservation, or replaces the reservation of a named holder.
-    fn hold(&mut self, reservation: Portion, name: Option<&'v [u8]>) {
-        match self.unnamed(reservation.ends_ms).filter(|_| name.is_none()) {
+    fn hold(&mut self, reservation: Reservation, name: Option<&'v [u8]>) {
+        match self.unnamed(reservation.expires_at_ms).filter(|_| name.is_none()) {
             Some(same) => same.amount = same.amount.saturating_add(reservation.amount),
             None => {
                 self.held.retain(|held| name.is_none() || held.name != name);
@@ -164,16 +169,20 @@ impl<'v> RegisterLimit<'v> {
     }
 
     /// Releases an unnamed reservation, and returns as much of it as was still held.
-    fn give_back(&mut self, reservation: Portion) -> Portion {
-        let Some(same) = self.unnamed(reservation.ends_ms) else { return Portion::default() };
+    fn give_back(&mut self, reservation: Reservation) -> Reservation {
+        let Some(same) = self.unnamed(reservation.expires_at_ms) else {
+            return Reservation::default();
+        };
         let amount = same.amount.min(reservation.amount);
         same.amount -= amount;
-        Portion { amount, ..reservation }
+        Reservation { amount, ..reservation }
     }
 
     fn store(mut self, state: &mut State) -> Result<(), OperationError> {
         self.held.retain(|held| held.reservation.amount > 0);
-        let Some(ends_ms) = self.portions().map(|reservation| reservation.ends_ms).max() else {
+        let Some(expires_at_ms) =
+            self.reservations().map(|reservation| reservation.expires_at_ms).max()
+        else {
             delete(state, self.now_ms);
             return Ok(());
         };
@@ -181,7 +190,7 @@ impl<'v> RegisterLimit<'v> {
         if value.len() > VALUE_BYTES_MAX {
             return Err(OperationError::TooLong);
         }
-        write(state, value.into(), DeadlineChange::At(ends_ms), self.now_ms);
+        write(state, value.into(), DeadlineChange::At(expires_at_ms), self.now_ms);
         Ok(())
     }
 }
@@ -194,7 +203,7 @@ fn integers(numbers: impl IntoIterator<Item = i64>) -> Reply {
 fn encode(held: &[HeldReservation<'_>]) -> Vec<u8> {
     let mut out = MARK.to_vec();
     for HeldReservation { reservation, name } in held {
-        put_varint(&mut out, reservation.ends_ms);
+        put_varint(&mut out, reservation.expires_at_ms);
         put_varint(&mut out, reservation.amount);
         out.push(name.is_some().into());
         name.iter().for_each(|name| put_bytes(&mut out, name));
@@ -206,7 +215,7 @@ fn read(value: &[u8]) -> Result<Vec<HeldReservation<'_>>, Malformed> {
     let rest = value.strip_prefix(MARK).ok_or(Malformed("no limit"))?;
     let (mut reader, mut held) = (Reader::new(rest), Vec::new());
     while !reader.is_empty() {
-        let reservation = Portion { ends_ms: reader.varint()?, amount: reader.varint()? };
+        let reservation = Reservation { expires_at_ms: reader.varint()?, amount: reader.varint()? };
         let name = if reader.byte()? == 0 { None } else { Some(reader.bytes()?) };
         held.push(HeldReservation { reservation, name });
     }
@@ -260,16 +269,16 @@ mod tests {
         let (state, name) = (&mut State::default(), Value::from(&b"one"[..]));
         assert_eq!(ask(state, NOW_MS, 5, 3, "one"), "3 2 0 1000");
         let request = LimitRequest { max: 5, period_ms: 1_000, amount: 1, is_forced: false };
-        let ends_ms = NOW_MS + 1_100;
+        let expires_at_ms = NOW_MS + 1_100;
         let reserved = text(reserve(&request, Some(&name), state, NOW_MS + 100));
-        assert_eq!(reserved, format!("1 4 0 1000 {ends_ms}"));
+        assert_eq!(reserved, format!("1 4 0 1000 {expires_at_ms}"));
         assert_eq!(ask(state, NOW_MS + 100, 5, 2, ""), "0 1 900 1000", "both amounts count");
 
         let released = &mut state.clone();
-        let reply = release(&request, Some(&name), ends_ms, released, NOW_MS + 200);
+        let reply = release(&request, Some(&name), expires_at_ms, released, NOW_MS + 200);
         assert_eq!(text(reply), "0 2 0 800");
 
-        let reserved = Portion { ends_ms, amount: 1 };
+        let reserved = Reservation { expires_at_ms, amount: 1 };
         assert_eq!(assign(reserved, &name, state, NOW_MS + 200), Reply::Ok);
         assert_eq!(ask(state, NOW_MS + 200, 5, 0, ""), "0 4 0 900");
         assert_eq!(ask(state, NOW_MS + 200, 5, 0, "one"), "0 5 0 0");
@@ -280,7 +289,12 @@ mod tests {
     fn a_reservation_that_has_ended_is_not_assigned() {
         let (state, name) = (&mut State::default(), Value::from(&b"one"[..]));
         assert_eq!(ask(state, NOW_MS + 1_000, 1, 1, ""), "1 0 0 1000");
-        assign(Portion { ends_ms: NOW_MS + 1_000, amount: 1 }, &name, state, NOW_MS + 1_000);
+        assign(
+            Reservation { expires_at_ms: NOW_MS + 1_000, amount: 1 },
+            &name,
+            state,
+            NOW_MS + 1_000,
+        );
         assert_eq!(ask(state, NOW_MS + 1_000, 2, 0, ""), "0 1 0 1000");
     }
 

@@ -4,7 +4,7 @@ use super::register::Value;
 use super::tokens::Token;
 use crate::comparison::Comparison;
 use crate::throttle::ThrottleRequest;
-use headcount_base::limit::{LimitRequest, Portion};
+use headcount_base::limit::{LimitRequest, Reservation};
 
 /// Condition of SET.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -91,7 +91,7 @@ pub enum Operation {
     /// The second step of MLIMIT, if all limits have admitted the request: assigns the reservation
     /// to the named holder. Replies with `OK`.
     Assign {
-        reserved: Portion,
+        reserved: Reservation,
         name: Value,
     },
     /// The second step of MLIMIT, if another limit has refused: releases the reservation with this
@@ -100,7 +100,7 @@ pub enum Operation {
     Release {
         request: LimitRequest,
         name: Option<Value>,
-        ends_ms: u64,
+        expires_at_ms: u64,
     },
     /// CL.THROTTLE. Replies with its five numbers, separated by spaces.
     Throttle(ThrottleRequest),

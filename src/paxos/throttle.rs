@@ -34,7 +34,7 @@ pub struct ThrottleBucket {
     /// Whether it was full before the request.
     pub was_full: bool,
     /// The key's deadline: when a bucket that is empty now would be full.
-    pub ends_ms: u64,
+    pub expires_at_ms: u64,
 }
 
 impl ThrottleRequest {
@@ -60,7 +60,7 @@ impl ThrottleRequest {
             true => Some(ThrottleBucket {
                 full_at_ns: (now_ns + full_in_ns).try_into().ok()?,
                 was_full: before_ns == 0,
-                ends_ms: i64::try_from((now_ns + bucket_ns.max(0)) / NS_PER_MS + 1)
+                expires_at_ms: i64::try_from((now_ns + bucket_ns.max(0)) / NS_PER_MS + 1)
                     .ok()?
                     .unsigned_abs(),
             }),

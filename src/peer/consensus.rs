@@ -4,7 +4,7 @@ use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
 use headcount_node::Consensus;
 use headcount_paxos::router::PeerId;
-use headcount_replication::SealedFrame;
+use headcount_replication::EncodedFrame;
 use headcount_replication::message::KIND_ENVELOPES;
 use std::future::pending;
 
@@ -23,7 +23,7 @@ pub fn send(shared: &PeerContext) {
     let waiting = consensus.take_outgoing();
     let links = shared.engine(|engine, _| engine.links_to());
     for outgoing in waiting {
-        let frame = SealedFrame::new(KIND_ENVELOPES, outgoing.envelope);
+        let frame = EncodedFrame::new(KIND_ENVELOPES, outgoing.envelope);
         let is_meant = |peer: u32| outgoing.to.is_none_or(|to| to.0 == peer);
         for (_, link) in links.iter().filter(|(peer, _)| is_meant(*peer)) {
             shared.post(*link, &frame);

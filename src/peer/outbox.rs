@@ -1,7 +1,7 @@
 //! The frames that are being written to a socket.
 
 use bytes::{Buf, Bytes};
-use headcount_replication::SealedFrame;
+use headcount_replication::EncodedFrame;
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
@@ -16,7 +16,7 @@ pub struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    pub fn push(&mut self, frame: &SealedFrame) {
+    pub fn push(&mut self, frame: &EncodedFrame) {
         let header = Bytes::copy_from_slice(&frame.header(self.number));
         self.number = self.number.wrapping_add(1);
         for piece in [header, frame.payload().clone()] {
@@ -67,7 +67,7 @@ mod tests {
         let mut reader = FrameReader::new(100);
         let payloads = [&b"one"[..], b"", b"three", b""];
         for (kind, payload) in (0..).zip(payloads) {
-            outbox.push(&SealedFrame::new(kind, payload.to_vec()));
+            outbox.push(&EncodedFrame::new(kind, payload.to_vec()));
         }
         for step in [1, 2, 3, 5, 7, 11].into_iter().cycle() {
             let mut slices = [IoSlice::new(&[]); 3];

@@ -6,7 +6,7 @@ use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
 use headcount_node::Space;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{InputFault, Post, SealedFrame};
+use headcount_replication::{EncodedFrame, InputFault, Post};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.
@@ -17,7 +17,7 @@ pub fn send(shared: &PeerContext) {
     if waiting.messages == 0 || peers == 0 {
         return;
     }
-    let frame = SealedFrame::new(KIND_POSTS, waiting.frame);
+    let frame = EncodedFrame::new(KIND_POSTS, waiting.frame);
     let taken = links.into_iter().filter(|(_, link)| shared.post(*link, &frame)).count() as u64;
     let missed = (peers as u64).saturating_sub(taken);
     posts.sent.fetch_add(taken * waiting.messages, Relaxed);

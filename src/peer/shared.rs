@@ -5,7 +5,7 @@ use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
 use headcount_config::Config;
 use headcount_node::{Cluster, InternalConnector, Node};
-use headcount_replication::{InputFault, LinkId, Now, ReplicationEngine, SealedFrame};
+use headcount_replication::{EncodedFrame, InputFault, LinkId, Now, ReplicationEngine};
 use headcount_store::{Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,7 +59,7 @@ pub struct LinkSignals {
     pub wake: Notify,
     close: Notify,
     /// Frames that bypass the engine (pub/sub and consensus messages) and wait to be sent.
-    posts: RefCell<VecDeque<SealedFrame>>,
+    posts: RefCell<VecDeque<EncodedFrame>>,
     /// Size of the frames in `posts`.
     posts_bytes: Cell<usize>,
     reason: RefCell<Option<String>>,
@@ -67,14 +67,14 @@ pub struct LinkSignals {
 
 impl LinkSignals {
     /// The next frame to send of those that bypass the engine.
-    pub fn next_post(&self) -> Option<SealedFrame> {
+    pub fn next_post(&self) -> Option<EncodedFrame> {
         let frame = self.posts.borrow_mut().pop_front()?;
         self.posts_bytes.set(self.posts_bytes.get().saturating_sub(frame.len()));
         Some(frame)
     }
 
     /// Queues a frame that bypasses the engine. Returns false if too many are waiting.
-    fn post(&self, frame: &SealedFrame) -> bool {
+    fn post(&self, frame: &EncodedFrame) -> bool {
         let bytes = self.posts_bytes.get() + frame.len();
         let fits = bytes <= POSTS_BYTES;
         if fits {
@@ -226,7 +226,7 @@ impl PeerContext {
 
     /// Queues a frame that bypasses the engine on a connection. Returns false if too many are
     /// waiting, or the connection is gone.
-    pub fn post(&self, link: LinkId, frame: &SealedFrame) -> bool {
+    pub fn post(&self, link: LinkId, frame: &EncodedFrame) -> bool {
         self.links.borrow().get(&link).is_some_and(|signals| signals.post(frame))
     }
 

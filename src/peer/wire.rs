@@ -7,7 +7,7 @@ use headcount_replication::handshake::{
     HandshakeError, HandshakeServer, Proven, Rejected,
 };
 use headcount_replication::{
-    FrameError, FrameReader, Greeting, InputFault, PeerFrame, PeerRefusal, Resume, SealedFrame,
+    EncodedFrame, FrameError, FrameReader, Greeting, InputFault, PeerFrame, PeerRefusal, Resume,
 };
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -114,7 +114,7 @@ impl FramedSocket {
         (self.stream, self.outbox)
     }
 
-    pub async fn send(&mut self, frame: &SealedFrame) -> Result<(), LinkError> {
+    pub async fn send(&mut self, frame: &EncodedFrame) -> Result<(), LinkError> {
         self.outbox.push(frame);
         self.stream.write_all_buf(&mut self.outbox).await?;
         Ok(self.stream.flush().await?)

@@ -58,7 +58,7 @@ pub enum StreamElement<'a> {
         producer: &'a [u8],
         token: &'a [u8],
         id: EntryId,
-        ends_ms: u64,
+        expires_at_ms: u64,
     },
     /// The limits again, and what is known after the last token.
     TokenSettings {

@@ -53,7 +53,7 @@ enum BufferedElement {
     Consumer { seen_ms: u64, active_ms: Option<u64> },
     Pending,
     TokenLimits { duration_s: u64, max: u64 },
-    Token { ends_ms: u64 },
+    Token { expires_at_ms: u64 },
     TokenSettings { duration_s: u64, max: u64, added: u64, duplicates: u64 },
 }
 
@@ -111,8 +111,8 @@ impl StreamReader {
             BufferedElement::TokenLimits { duration_s, max } => {
                 StreamElement::TokenLimits { duration_s, max }
             }
-            BufferedElement::Token { ends_ms } => {
-                StreamElement::Token { producer: name, token: &self.token, id, ends_ms }
+            BufferedElement::Token { expires_at_ms } => {
+                StreamElement::Token { producer: name, token: &self.token, id, expires_at_ms }
             }
             BufferedElement::TokenSettings { duration_s, max, added, duplicates } => {
                 StreamElement::TokenSettings { duration_s, max, added, duplicates }
@@ -172,8 +172,8 @@ impl StreamReader {
         }
         input.text(&mut self.token)?;
         self.id = id(input)?;
-        let ends_ms = self.id.ms.saturating_add(duration_s.saturating_mul(1_000));
-        Ok(BufferedElement::Token { ends_ms })
+        let expires_at_ms = self.id.ms.saturating_add(duration_s.saturating_mul(1_000));
+        Ok(BufferedElement::Token { expires_at_ms })
     }
 
     fn next_entry<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<bool, S> {

@@ -42,9 +42,9 @@ pub use service::Readiness;
 pub use settings::ReplicationSettings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
-    BootId, ClientAddress, FrameError, FrameReader, Greeting, HEADER_BYTES, KeyCounts,
-    KnownBatchLog, MemberState, MovingKeys, NodeStatistics, Payload, PayloadError, PayloadOrigin,
-    PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, SealedFrame, Service,
-    VersionVector, ViewEntry, Vitals, WorstProblem,
+    BootId, ClientAddress, EncodedFrame, FrameError, FrameReader, Greeting, HEADER_BYTES,
+    HealthReport, KeyCounts, KnownBatchLog, MemberState, MovingKeys, NodeStatistics, Payload,
+    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume,
+    Service, VersionVector, ViewEntry, WorstProblem,
 };
 pub use wire::{batch, handshake, message};

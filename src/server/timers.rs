@@ -145,7 +145,7 @@ async fn free_garbage(node: Arc<Node>) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
         ticks.tick().await;
-        node.keyspace.forget_left_behind();
+        node.keyspace.remove_stale_watchers();
         if node.keyspace.deferred_frees.waiting() > 0 {
             let node = node.clone();
             let freed =

@@ -11,11 +11,11 @@ mod table;
 mod watchers;
 
 pub use access::{
-    AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalWriter,
-    GuestChange, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView, MemberDeadlines,
-    MemberEnd, MembersView, Missing, Retries, Room, ScanPage, SetEdit, SetView, SortedEdit,
-    SortedView, StreamBuilder, StreamEdit, StreamView, StringWriters, Value, once_tokens,
-    stream_elements,
+    AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
+    ExternalWriter, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView,
+    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, ScanPage, SetEdit, SetView,
+    SortedEdit, SortedView, StreamBuilder, StreamEdit, StreamView, StringWriters, Value,
+    once_tokens, stream_elements,
 };
 pub use changes::{
     Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
@@ -23,7 +23,7 @@ pub use changes::{
 };
 #[cfg(feature = "model")]
 pub use forms::AtomicCounter;
-pub use forms::{AccessClock, AccessError, StringValue, TextForm};
+pub use forms::{AccessClock, AccessError, StringEncoding, StringValue};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{LockManager, Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};

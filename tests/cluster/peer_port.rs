@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{Server, eventually, free_port, patience};
 use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
-use headcount_replication::{FrameReader, Greeting, PeerFrame, SealedFrame};
+use headcount_replication::{EncodedFrame, FrameReader, Greeting, PeerFrame};
 use rustix::process::Signal;
 
 /// Maximum duration of a handshake.
@@ -56,7 +56,7 @@ struct RawClient {
 }
 
 impl RawClient {
-    fn send(&mut self, frame: &SealedFrame) {
+    fn send(&mut self, frame: &EncodedFrame) {
         self.stream.write_all(&frame.encode(self.sent)).expect("it takes what is sent");
         self.sent += 1;
     }
@@ -129,7 +129,7 @@ fn an_unauthenticated_client_that_says_too_much_is_closed() {
     let mut client = node.connect();
     let noise = (0..HANDSHAKE_LIMIT_BYTES as u64 + 1)
         .map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) as u8);
-    client.send(&SealedFrame::new(0xF0, noise.collect()));
+    client.send(&EncodedFrame::new(0xF0, noise.collect()));
     assert_eq!(client.receive(), None);
     node.logs(&format!("more than the limit of {HANDSHAKE_LIMIT_BYTES}"));
     node.serves();
@@ -169,7 +169,7 @@ fn a_wrong_secret_is_refused_with_a_reason_in_the_log() {
 #[test]
 fn a_bad_frame_closes_the_link_with_a_reason_in_the_log_and_nothing_else() {
     let node = Node::start(&["--cluster-secret", "secret"]);
-    let good = SealedFrame::new(9, b"payload".to_vec()).encode(2);
+    let good = EncodedFrame::new(9, b"payload".to_vec()).encode(2);
     let with = |at: usize, byte: u8| {
         let mut bytes = good.clone();
         bytes[at] = byte;
@@ -179,10 +179,13 @@ fn a_bad_frame_closes_the_link_with_a_reason_in_the_log_and_nothing_else() {
         (with(0, 0xC2), "a frame of format version 2, while this node reads version 1"),
         (with(20, b'?'), "a damaged frame"),
         (with(11, 0x7F), "bytes, more than the limit of"),
-        (SealedFrame::new(9, Vec::new()).encode(3), "frame 3 instead of frame 2"),
+        (EncodedFrame::new(9, Vec::new()).encode(3), "frame 3 instead of frame 2"),
         (good.clone(), "invalid data: a frame of an unknown kind"),
-        (SealedFrame::new(1, b"\xFF".to_vec()).encode(2), "invalid data: a control message"),
-        (SealedFrame::new(2, b"\xFF".to_vec()).encode(2), "invalid data: a frame without a header"),
+        (EncodedFrame::new(1, b"\xFF".to_vec()).encode(2), "invalid data: a control message"),
+        (
+            EncodedFrame::new(2, b"\xFF".to_vec()).encode(2),
+            "invalid data: a frame without a header",
+        ),
     ];
     // Each case uses its own node id, so that each has its own line in the log.
     for (id, (bytes, reason)) in (100..).zip(cases) {
@@ -202,7 +205,7 @@ fn a_peer_that_says_nothing_more_is_no_trouble() {
     let mut peer = node.connect();
     peer.join(b"", 7);
     // Only the first part of a frame is sent.
-    let frame = SealedFrame::new(2, vec![1; 1000]).encode(2);
+    let frame = EncodedFrame::new(2, vec![1; 1000]).encode(2);
     peer.stream.write_all(&frame[..500]).expect("it takes what is sent");
     node.serves();
     drop(peer);
@@ -307,7 +310,7 @@ fn unauthenticated_clients_do_not_fill_the_log() {
     for version in 0..100 {
         let mut client = node.connect();
         // A hello with the version as a varint.
-        client.send(&SealedFrame::new(0xF0, vec![0x80 | version, 1]));
+        client.send(&EncodedFrame::new(0xF0, vec![0x80 | version, 1]));
         while client.receive().is_some() {}
     }
     let lines = || node.log().lines().filter(|line| line.contains("Refused a peer")).count();

@@ -102,7 +102,7 @@ fn a_deletion_takes_away_what_it_had_seen_plain_or_not() {
 #[test]
 fn what_is_plain_reaches_a_newcomer() {
     let mut mesh = mesh();
-    on(&mesh.nodes[0], b"k", 2_000, |keys, key| keys.set_text(key, b"\xff\xff", Deadline::Keep));
+    on(&mesh.nodes[0], b"k", 2_000, |keys, key| keys.set_string(key, b"\xff\xff", Deadline::Keep));
     mesh.run(2_000..2_200);
     set_bit(&mesh.nodes[1], b"k", 3, false, 2_200);
     add(&mesh.nodes[1], b"h", b"x", 2_200);
@@ -163,7 +163,7 @@ fn the_cardinality_follows_each_register_that_rises() {
     let node = Node::new(1, 1, WINDOW_BYTES);
     let mut dense = hll::empty();
     hll::to_dense(&mut dense).expect("a HyperLogLog");
-    on(&node, b"over", 1_000, |keys, key| keys.set_text(key, &dense, Deadline::Keep));
+    on(&node, b"over", 1_000, |keys, key| keys.set_string(key, &dense, Deadline::Keep));
     for name in [&b"alone"[..], b"over"] {
         for element in 1..=3_u8 {
             add(&node, name, &[element], 1_000);
@@ -185,7 +185,7 @@ fn the_cardinality_follows_each_register_that_rises() {
 fn a_substring_equals_that_range_of_the_whole_string() {
     let node = Node::new(1, 1, WINDOW_BYTES);
     let base: Vec<u8> = (0..9_001_u32).map(|at| (at * at % 251) as u8).collect();
-    on(&node, b"k", 1_000, |keys, key| keys.set_text(key, &base, Deadline::Keep));
+    on(&node, b"k", 1_000, |keys, key| keys.set_string(key, &base, Deadline::Keep));
     for place in (0..100_000).step_by(77).chain(4_095..4_100) {
         set_bit(&node, b"k", place, place.is_multiple_of(3), 1_000);
     }
@@ -200,7 +200,7 @@ fn a_substring_equals_that_range_of_the_whole_string() {
         let (mut at, mut pieces) = (vec![0xaa; range.len()], Vec::new());
         on(&node, b"k", 1_000, |keys, key| {
             keys.read_at(key, start, &mut at).expect("a string");
-            let part = keys.text_part(key, |_| range.clone()).expect("a string");
+            let part = keys.substring(key, |_| range.clone()).expect("a string");
             assert_eq!(&*part.expect("a key"), want, "{range:?}");
             let is_there = keys.read_pieces(
                 key,
@@ -224,17 +224,17 @@ fn what_a_string_hides_is_not_lost_without_log_or_peers() {
     for is_bit in [true, false] {
         let (mut counted, mut over) = (Key::default(), Key::default());
         counted.add(&write(0, 1), 5);
-        over.set_text(&write(1, 2), b"text", Deadline::Keep);
+        over.set_string(&write(1, 2), b"text", Deadline::Keep);
         if is_bit {
             over.put_bits(&write(2, 2), [(0, true)]);
         } else {
-            over.set_text(&write(1, 2), &hll::empty(), Deadline::Keep);
+            over.set_string(&write(1, 2), &hll::empty(), Deadline::Keep);
             over.raise_registers(&write(2, 2), [(0, 1)]);
         }
         let mut seen = counted.clone();
         seen.merge(&over, Tombstones::Drop);
         seen.collect_all(2_000_000);
-        over.set_text(&write(3, 2), b"10", Deadline::Keep);
+        over.set_string(&write(3, 2), b"10", Deadline::Keep);
         seen.merge(&over, Tombstones::Drop);
         assert_eq!(seen.string(2_000_000), Some(Visible::Integer(15)));
     }

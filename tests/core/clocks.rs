@@ -4,7 +4,7 @@
 use crate::engines::{self, Node, at};
 use headcount_crdt::Deadline;
 use headcount_replication::message::{ControlMessage, KIND_CONTROL};
-use headcount_replication::{FrameReader, InputFault, LinkId, Now, SealedFrame};
+use headcount_replication::{EncodedFrame, FrameReader, InputFault, LinkId, Now};
 use headcount_store::{KeyRef, Mode};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -41,14 +41,14 @@ impl Clocked {
     fn set(&self, text: &[u8], ms: u64) {
         let key = KeyRef::new(0, b"text");
         let mut keys = self.node.keyspace.open(key, Mode::Exclusive, self.now(ms).wall_ms);
-        keys.set_text(key, text, Deadline::Clear);
+        keys.set_string(key, text, Deadline::Clear);
     }
 
     fn shows(&self, ms: u64) -> [String; 2] {
         [&b"n"[..], b"text"].map(|name| self.node.value(name, ms + self.ahead_ms))
     }
 
-    fn receive(&mut self, link: LinkId, frame: &SealedFrame, ms: u64) -> Result<(), InputFault> {
+    fn receive(&mut self, link: LinkId, frame: &EncodedFrame, ms: u64) -> Result<(), InputFault> {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
@@ -57,14 +57,14 @@ impl Clocked {
     }
 
     /// Returns the next frame for a connection, as the node's release would send it.
-    fn next_frame(&mut self, link: LinkId) -> Option<SealedFrame> {
+    fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
         std::iter::from_fn(|| self.node.engine.next_frame(link))
             .find(|frame| !self.is_old || !is_notice(frame))
     }
 }
 
 /// Whether a frame announces if its sender serves clients.
-fn is_notice(frame: &SealedFrame) -> bool {
+fn is_notice(frame: &EncodedFrame) -> bool {
     let message = ControlMessage::read(frame.payload()).filter(|_| frame.kind() == KIND_CONTROL);
     matches!(message, Some(ControlMessage::Gossip(packet)) if packet.starts_with(&[0xff; 5]))
 }

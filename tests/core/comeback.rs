@@ -203,7 +203,7 @@ fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() 
     let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms).put_bits(key, bits);
     put.expect("there is nothing else");
     engine.tick(&keyspace, at(1_200));
-    theirs.open(key, Mode::Exclusive, at(3).wall_ms).set_text(key, b"abc", Deadline::Clear);
+    theirs.open(key, Mode::Exclusive, at(3).wall_ms).set_string(key, b"abc", Deadline::Clear);
     let state = keyspace.state(0, b"a").expect("the bit stays");
     theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms);
     let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms);

@@ -142,7 +142,7 @@ impl Node {
     fn set(&self, name: &[u8], text: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
         let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        keys.set_text(key, text, Deadline::Clear);
+        keys.set_string(key, text, Deadline::Clear);
     }
 
     fn del(&self, name: &[u8], ms: u64) {
@@ -211,7 +211,7 @@ impl Node {
         };
         let text = [b'a' + (dice / 4 % 26) as u8; 3];
         match dice / 104 {
-            0 => keys.set_text(key, &text.repeat(200), Deadline::Keep),
+            0 => keys.set_string(key, &text.repeat(200), Deadline::Keep),
             1 => drop(keys.set_deadline(key, Some(at(ms).wall_ms + 3_000))),
             2 => drop(keys.set_deadline(key, None)),
             3..7 => drop(keys.overwrite(key, len, &text)),

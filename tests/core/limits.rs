@@ -181,7 +181,7 @@ fn ask(node: &Keyspace, name: u64, max: u64, seconds: u64, amount: u64) -> Limit
     answer.expect("a limit")
 }
 
-fn ends_ms(node: &Keyspace, now_ms: u64) -> Option<u64> {
+fn expires_at_ms(node: &Keyspace, now_ms: u64) -> Option<u64> {
     let key = KeyRef::new(0, b"limit");
     node.open(key, Mode::Exclusive, now_ms).implied_deadline_ms(key).expect("no expired data")
 }
@@ -205,7 +205,7 @@ fn no_request_reads_all_holders() {
             node.drain_states(START_MS, &mut |_| {});
         };
         let refusal = || assert_eq!(ask(&node, holders, 5, 64, 1).taken, 0);
-        let ttl = || assert!(ends_ms(&node, START_MS).is_some());
+        let ttl = || assert!(expires_at_ms(&node, START_MS).is_some());
         let requests: [&dyn Fn(); 3] = [&heartbeat, &refusal, &ttl];
         requests.map(|request| {
             let cost_ns = |_| {
@@ -223,12 +223,12 @@ fn no_request_reads_all_holders() {
 #[test]
 fn a_large_limit_expires_with_its_last_name_even_if_that_has_given_back() {
     let node = with_holders(1_000);
-    let last_ms = ends_ms(&node, START_MS).expect("a limit");
+    let last_ms = expires_at_ms(&node, START_MS).expect("a limit");
     assert!(last_ms >= START_MS + 1_063_000);
     ask(&node, 999, 1_000, 1, 0);
-    assert_eq!(ends_ms(&node, START_MS), Some(last_ms));
-    assert_eq!(ends_ms(&node, last_ms - 1), Some(last_ms));
-    assert_eq!(ends_ms(&node, last_ms), None);
+    assert_eq!(expires_at_ms(&node, START_MS), Some(last_ms));
+    assert_eq!(expires_at_ms(&node, last_ms - 1), Some(last_ms));
+    assert_eq!(expires_at_ms(&node, last_ms), None);
 }
 
 /// The oracle reads the deadlines of all names.
@@ -264,7 +264,7 @@ fn the_end_of_a_large_limit_follows_merges_deletions_and_expiry() {
             let deadlines = state.members::<HeldAmounts>(now_ms).flat_map(|limit| {
                 limit.iter().filter_map(|name| limit.deadline_ms(name).flatten())
             });
-            assert_eq!(ends_ms(node, now_ms), deadlines.max(), "HEADCOUNT_SEED={seed}");
+            assert_eq!(expires_at_ms(node, now_ms), deadlines.max(), "HEADCOUNT_SEED={seed}");
         }
     }
 }

@@ -108,7 +108,7 @@ impl<L: Held> Lists<L> {
                 Members::drop_member(&mut self.replayed, &name);
                 self.replayed_in_full.drop_member(&name);
             }
-            MemberRemoval::Restated => self.forget(),
+            MemberRemoval::Rewritten => self.forget(),
         }
     }
 

@@ -278,7 +278,7 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let keyspace = headcount_store::Keyspace::new(1, me, dropping, 1);
     let key = KeyRef::new(0, b"k");
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
-    keys.set_text(key, b"7", Deadline::Clear);
+    keys.set_string(key, b"7", Deadline::Clear);
     let merged = keys.merge(key, payload.state, &[], |_| Ok::<(), ()>(()));
     assert_eq!(merged, Err(NotMerged::NoTombstones));
 }

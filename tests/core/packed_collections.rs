@@ -219,7 +219,7 @@ impl<V: Edited> Nodes<V> {
             assert_eq!(packed.get(name), full.get(name));
         }
         let due_ms = names.iter().filter_map(|name| full.deadline_ms(name)?).min();
-        assert_eq!(packed.next_due_ms(), due_ms);
+        assert_eq!(packed.next_expiry_ms(), due_ms);
     }
 }
 
@@ -301,7 +301,7 @@ fn restate<V: Edited>(ops: &[(u64, Op)], is_full: bool) {
                 match compact.remove_logged(&[*name], Tombstones::KEEP) {
                     MemberRemoval::Absent | MemberRemoval::Done => {}
                     MemberRemoval::Logged => replayed.drop_member(&[*name]),
-                    MemberRemoval::Restated => replayed = Collection::default(),
+                    MemberRemoval::Rewritten => replayed = Collection::default(),
                 }
                 assert!(!compact.contains(&[*name]));
             }

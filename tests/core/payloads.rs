@@ -22,8 +22,8 @@ fn bodies() -> Vec<Vec<u8>> {
             let mut keys = keyspace.open(key, Mode::Exclusive, now_ms);
             match name {
                 "count" => drop(keys.add(key, 5 - 7 * node as i64)),
-                "text" => keys.set_text(key, b"hello", Deadline::At(1_700_000_900_000)),
-                "ends" => keys.set_text(key, b"1", Deadline::At(now_ms + 1)),
+                "text" => keys.set_string(key, b"hello", Deadline::At(1_700_000_900_000)),
+                "ends" => keys.set_string(key, b"1", Deadline::At(now_ms + 1)),
                 _ => drop(keys.edit_set(key, Missing::Create, |set| {
                     for member in [&b"x"[..], b"y", b"z"] {
                         set.insert(member, MemberDeadline::Set(Some(1_700_000_900_000)));

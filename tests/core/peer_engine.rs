@@ -8,8 +8,8 @@ use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, SyncQuestion, SyncRequest,
 };
 use headcount_replication::{
-    FrameReader, Greeting, LinkId, Now, PeerFrame, PeerRefusal, ReplicationEngine,
-    ReplicationSettings, Resume, SealedFrame,
+    EncodedFrame, FrameReader, Greeting, LinkId, Now, PeerFrame, PeerRefusal, ReplicationEngine,
+    ReplicationSettings, Resume,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, MemberDeadline, Missing, Mode};
 
@@ -58,7 +58,7 @@ impl Node {
     fn set(&self, name: &[u8], text: &[u8]) {
         let key = KeyRef::new(0, name);
         let mut keys = self.keyspace.open(key, Mode::Exclusive, at(0).wall_ms);
-        keys.set_text(key, text, Deadline::Clear);
+        keys.set_string(key, text, Deadline::Clear);
     }
 
     fn has(&self, name: &[u8], ms: u64) -> bool {
@@ -108,13 +108,13 @@ fn pump(link: LinkId, from: &mut Node, to: &mut Node, ms: u64) {
     }
 }
 
-fn hand(link: LinkId, frame: &SealedFrame, to: &mut Node, ms: u64) {
+fn hand(link: LinkId, frame: &EncodedFrame, to: &mut Node, ms: u64) {
     let frame = open(frame);
     let received = to.engine.receive(&to.keyspace, link, frame.kind, &frame.payload, at(ms));
     received.expect("it is taken");
 }
 
-fn open(frame: &SealedFrame) -> PeerFrame {
+fn open(frame: &EncodedFrame) -> PeerFrame {
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     reader.next_frame().expect("a good frame").expect("a whole one")
@@ -275,7 +275,7 @@ fn an_answer_by_names_is_bounded() {
 fn what_is_asked_of_a_database_that_is_not_there_is_not_answered_from_another_one() {
     let (_a, mut b) = pair();
     let key = KeyRef::new(15, b"key");
-    b.keyspace.open(key, Mode::Exclusive, at(0).wall_ms).set_text(key, b"", Deadline::Clear);
+    b.keyspace.open(key, Mode::Exclusive, at(0).wall_ms).set_string(key, b"", Deadline::Clear);
     assert_eq!(ask_named(&mut b, vec![(16, b"key".to_vec())]), (1, 0));
     assert_eq!(ask_named(&mut b, vec![(15, b"key".to_vec())]), (1, 1));
 }

@@ -3,7 +3,7 @@
 #[path = "../properties/peer_frame.rs"]
 mod properties;
 
-use headcount_replication::{FrameError, FrameReader, HEADER_BYTES, SealedFrame};
+use headcount_replication::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use properties::{
@@ -25,7 +25,7 @@ fn encoded(messages: &[Message]) -> Vec<u8> {
     let frames = (0..).zip(messages);
     frames
         .flat_map(|(number, (kind, payload))| {
-            SealedFrame::new(*kind, payload.clone()).encode(number)
+            EncodedFrame::new(*kind, payload.clone()).encode(number)
         })
         .collect()
 }
@@ -102,7 +102,7 @@ proptest! {
 
 #[test]
 fn the_format_is_as_described() {
-    let frame = SealedFrame::new(7, b"payload".to_vec());
+    let frame = EncodedFrame::new(7, b"payload".to_vec());
     for number in [0, 1, 0x0102_0304, u32::MAX] {
         assert_eq!(frame.encode(number), forged(FRONT, number, b"payload"));
         assert_eq!(frame.header(number)[..], frame.encode(number)[..HEADER_BYTES]);
@@ -111,13 +111,13 @@ fn the_format_is_as_described() {
 
 #[test]
 fn large_payloads_are_compressed_where_that_helps() {
-    let large = SealedFrame::new(7, vec![b'a'; 9_000]);
+    let large = EncodedFrame::new(7, vec![b'a'; 9_000]);
     assert!(large.len() < 100, "{}", large.len());
     assert_eq!(read(&large.encode(0)), (vec![(7, vec![b'a'; 9_000])], None));
-    assert_eq!(SealedFrame::new(7, vec![b'a'; 4_096]).len(), 4_096);
+    assert_eq!(EncodedFrame::new(7, vec![b'a'; 4_096]).len(), 4_096);
     let noise: Vec<u8> =
         (0..9_000u64).map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) as u8).collect();
-    let noisy = SealedFrame::new(7, noise.clone());
+    let noisy = EncodedFrame::new(7, noise.clone());
     assert_eq!(noisy.len(), 9_000);
     assert_eq!(read(&noisy.encode(0)), (vec![(7, noise)], None));
 }
@@ -141,20 +141,20 @@ fn unknown_flags_are_refused() {
 #[test]
 fn what_is_too_long_is_refused_by_its_header() {
     let too_long = |bytes| Some(FrameError::TooLong { bytes, limit_bytes: LIMIT_BYTES });
-    let header = SealedFrame::new(7, Vec::new()).header(0);
+    let header = EncodedFrame::new(7, Vec::new()).header(0);
     let announcing = |len: u32| [&header[..8], &len.to_le_bytes(), &header[12..]].concat();
     assert_eq!(error(&announcing(LIMIT_BYTES as u32 + 1)), too_long(LIMIT_BYTES + 1));
     assert_eq!(error(&announcing(u32::MAX)), too_long(u32::MAX as usize));
     assert_eq!(error(&announcing(LIMIT_BYTES as u32)), None);
     // The payload exceeds the limit only when it is decompressed.
-    let packed = SealedFrame::new(7, vec![0; LIMIT_BYTES + 1]).encode(0);
+    let packed = EncodedFrame::new(7, vec![0; LIMIT_BYTES + 1]).encode(0);
     assert_eq!(error(&packed), too_long(LIMIT_BYTES + 1));
 }
 
 #[test]
 fn an_announced_length_takes_no_memory() {
     let mut reader = FrameReader::new(1 << 30);
-    let header = SealedFrame::new(7, Vec::new()).header(0);
+    let header = EncodedFrame::new(7, Vec::new()).header(0);
     reader.push(&[&header[..8], &(1u32 << 30).to_le_bytes(), &header[12..]].concat());
     assert_eq!(reader.next_frame(), Ok(None));
     assert!(reader.buffer().capacity() < 1_000);
@@ -189,12 +189,12 @@ fn a_buffer_does_not_stay_as_large_as_its_largest_frame() {
     let noise: Vec<u8> = (0..1u64 << 20)
         .flat_map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()).to_le_bytes())
         .collect();
-    reader.push(&SealedFrame::new(7, noise.clone()).encode(0));
-    reader.push(&SealedFrame::new(8, b"small".to_vec()).encode(1)[..10]);
+    reader.push(&EncodedFrame::new(7, noise.clone()).encode(0));
+    reader.push(&EncodedFrame::new(8, b"small".to_vec()).encode(1)[..10]);
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
     assert!(frame.payload == noise);
     drop(frame);
-    reader.push(&SealedFrame::new(8, b"small".to_vec()).encode(1)[10..]);
+    reader.push(&EncodedFrame::new(8, b"small".to_vec()).encode(1)[10..]);
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
     assert_eq!((frame.kind, &frame.payload[..]), (8, &b"small"[..]));
     reader.buffer().reserve(1_000);

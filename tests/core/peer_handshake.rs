@@ -6,7 +6,7 @@ use headcount_replication::handshake::{
     Nonce, Proven, Rejected,
 };
 use headcount_replication::{
-    FrameReader, Greeting, PeerFrame, PeerRefusal, RemovalNotice, Resume, SealedFrame,
+    EncodedFrame, FrameReader, Greeting, PeerFrame, PeerRefusal, RemovalNotice, Resume,
 };
 use proptest::{collection::vec, prelude::*, sample::Index};
 
@@ -36,7 +36,7 @@ fn greeting(node: u32) -> Greeting {
 }
 
 /// Returns the frame as it arrives.
-fn sent(frame: &SealedFrame) -> PeerFrame {
+fn sent(frame: &EncodedFrame) -> PeerFrame {
     let mut reader = FrameReader::new(HANDSHAKE_LIMIT_BYTES);
     reader.push(&frame.encode(0));
     reader.next_frame().expect("a good frame").expect("a whole one")

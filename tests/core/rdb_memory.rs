@@ -19,7 +19,7 @@ const SLACK_BYTES: u64 = 256 * 1024;
 
 /// Reads a whole file and returns the peak memory use of the process so far, above its use before
 /// the call. So files that need little memory have to be read first.
-fn peak_growth(file: impl Source) -> u64 {
+fn peak_growth(file: impl ByteSource) -> u64 {
     let before = used_bytes();
     if let Ok(mut reader) = Reader::open(file) {
         while matches!(reader.next_entry(), Ok(Some(_))) {

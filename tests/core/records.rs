@@ -60,10 +60,10 @@ fn write(keyspace: &Keyspace, ms: u64) {
     };
     on(0, b"count", &|keys, key| _ = keys.add(key, 5));
     on(1, b"count", &|keys, key| _ = keys.add(key, -7));
-    on(2, b"text", &|keys, key| keys.set_text(key, b"hello", Deadline::Clear));
-    on(0, b"long", &|keys, key| keys.set_text(key, &[b'x'; 20_000], Deadline::Clear));
+    on(2, b"text", &|keys, key| keys.set_string(key, b"hello", Deadline::Clear));
+    on(0, b"long", &|keys, key| keys.set_string(key, &[b'x'; 20_000], Deadline::Clear));
     on(0, b"ends", &|keys, key| {
-        keys.set_text(key, b"1", Deadline::At(now_ms + 1_500));
+        keys.set_string(key, b"1", Deadline::At(now_ms + 1_500));
     });
     on(3, b"set", &|keys, key| {
         let edited = keys.edit_set(key, Missing::Create, |set| {

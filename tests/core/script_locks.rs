@@ -149,14 +149,14 @@ fn set_pair(keyspace: &Keyspace, pair: [&[u8]; 2], value: &[u8], is_script: bool
     let both = pair.map(|name| KeyRef::new(0, name));
     if !is_script {
         let mut keys = keyspace.open(&both, Mode::Exclusive, START_MS);
-        return both.iter().for_each(|key| keys.set_text(*key, value, Deadline::Clear));
+        return both.iter().for_each(|key| keys.set_string(*key, value, Deadline::Clear));
     }
     let Some(mut keys) = keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS) else {
         return;
     };
     for key in both {
         keys.lock(key);
-        keys.set_text(key, value, Deadline::Clear);
+        keys.set_string(key, value, Deadline::Clear);
         std::thread::sleep(Duration::from_millis(3));
     }
 }
@@ -242,7 +242,7 @@ fn a_script_that_writes_during_a_drain_is_not_told_by_halves() {
         told += 1;
         for key in [first, second] {
             script.lock(key);
-            script.set_text(key, b"x", Deadline::Clear);
+            script.set_string(key, b"x", Deadline::Clear);
         }
     });
     assert_eq!(told, 2, "the pair that was written before the script");

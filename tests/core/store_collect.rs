@@ -20,7 +20,7 @@ fn key(name: &[u8]) -> KeyRef<'_> {
 }
 
 fn set(keyspace: &Keyspace, name: &[u8], text: &[u8], ends: Deadline) {
-    keyspace.open(key(name), Mode::Exclusive, START_MS).set_text(key(name), text, ends);
+    keyspace.open(key(name), Mode::Exclusive, START_MS).set_string(key(name), text, ends);
 }
 
 fn add(keyspace: &Keyspace, name: &[u8], by: i64, now_ms: u64) -> Result<i64, AccessError> {

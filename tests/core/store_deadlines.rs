@@ -21,7 +21,7 @@ fn deadlines(mesh: &Mesh) -> [Option<Option<u64>>; 3] {
 /// A write of each type, which the number makes different from the others. None sets a deadline.
 const WRITES: [fn(&mut Keys<'_>, u8); 7] = [
     |keys, _| _ = keys.add(key(), 1),
-    |keys, number| keys.set_text(key(), &[number], Deadline::Keep),
+    |keys, number| keys.set_string(key(), &[number], Deadline::Keep),
     |keys, number| {
         _ = keys.edit_set(key(), Missing::Create, |it| it.insert(&[number], MemberDeadline::Keep));
     },

@@ -16,7 +16,7 @@ const NOW_MS: u64 = 1_000;
 fn set(keyspace: &Keyspace, names: &[Vec<u8>]) {
     let refs: Vec<_> = names.iter().map(|name| KeyRef::new(0, name)).collect();
     let mut keys = keyspace.open(&*refs, Mode::Exclusive, NOW_MS);
-    names.iter().for_each(|name| keys.set_text(KeyRef::new(0, name), b"x", Deadline::Clear));
+    names.iter().for_each(|name| keys.set_string(KeyRef::new(0, name), b"x", Deadline::Clear));
 }
 
 fn names(of: char) -> Vec<Vec<u8>> {
@@ -159,11 +159,11 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
         }
         log.len()
     };
-    let ends_ms = NOW_MS + 5_000;
+    let expires_at_ms = NOW_MS + 5_000;
     for (deadline, left) in [
-        (Deadline::Keep, Some(ends_ms)),
+        (Deadline::Keep, Some(expires_at_ms)),
         (Deadline::Clear, None),
-        (Deadline::At(ends_ms + 1), Some(ends_ms + 1)),
+        (Deadline::At(expires_at_ms + 1), Some(expires_at_ms + 1)),
     ] {
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
         keys.delete(key);
@@ -172,11 +172,11 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
             (0..1_000).for_each(|at| _ = set.insert(&add(at), MemberDeadline::Keep));
         })
         .expect("a set");
-        keys.set_deadline(key, Some(ends_ms));
+        keys.set_deadline(key, Some(expires_at_ms));
         drop(keys);
         assert!(drain() > 1_000);
         let freed = keyspace.deferred_frees.waiting();
-        keyspace.open(key, Mode::Exclusive, NOW_MS).set_text(key, b"text", deadline);
+        keyspace.open(key, Mode::Exclusive, NOW_MS).set_string(key, b"text", deadline);
         assert_eq!(keyspace.deferred_frees.waiting(), freed + 1);
         assert!(drain() < 100);
         for node in [&keyspace, &replayed] {

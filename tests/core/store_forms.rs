@@ -72,16 +72,16 @@ impl Model {
     fn view(&self, now_ms: u64) -> View {
         let mut key = self.key.clone();
         key.purge_expired(now_ms, Tombstones::KEEP);
-        let ends_ms = key.deadline_ms(now_ms);
+        let expires_at_ms = key.deadline_ms(now_ms);
         match key.kind(now_ms) {
             None => View::Nothing,
-            Some(Kind::String) => View::Text(show(key.string(now_ms)), ends_ms),
+            Some(Kind::String) => View::Text(show(key.string(now_ms)), expires_at_ms),
             Some(Kind::Set) => {
                 let sets = key.sets(now_ms);
                 let members = sets.flat_map(|set| {
                     set.iter().map(|name| (name[0], set.deadline_ms(name).flatten()))
                 });
-                View::Members(members.collect(), ends_ms)
+                View::Members(members.collect(), expires_at_ms)
             }
             Some(Kind::SortedSet) => {
                 let names: BTreeSet<u8> =
@@ -92,7 +92,7 @@ impl Model {
                 };
                 let mut members: Vec<_> = names.into_iter().map(scored).collect();
                 members.sort_by(|(_, a, _), (_, b, _)| a.total_cmp(b));
-                View::Scores(members, ends_ms)
+                View::Scores(members, expires_at_ms)
             }
             Some(kind) => panic!("no {kind:?} was written"),
         }
@@ -135,14 +135,14 @@ impl Model {
                 }
             }
             Op::Set(text, ends) => {
-                key.set_text(write, text.as_bytes(), *ends);
+                key.set_string(write, text.as_bytes(), *ends);
                 Ok(Reply::Done)
             }
             Op::Overwrite(at, bytes) => {
                 let mut text = string_of(key, now_ms)?.unwrap_or_default().into_bytes();
                 text.resize(text.len().max(at + bytes.len()), 0);
                 text[*at..at + bytes.len()].copy_from_slice(bytes.as_bytes());
-                key.set_text(write, &text, Deadline::Keep);
+                key.set_string(write, &text, Deadline::Keep);
                 Ok(Reply::Integer(text.len() as i64))
             }
             _ if kind.is_some_and(|kind| wanted(op).is_some_and(|wanted| kind != wanted)) => {
@@ -250,7 +250,7 @@ fn apply(keys: &mut Keys<'_>, key: KeyRef<'_>, op: &Op) -> Result<Reply, AccessE
             keys.move_number_to(key, &to).map(|()| Reply::Done)
         }
         Op::Set(text, ends) => {
-            keys.set_text(key, text.as_bytes(), *ends);
+            keys.set_string(key, text.as_bytes(), *ends);
             Ok(Reply::Done)
         }
         Op::Overwrite(at, bytes) => {
@@ -295,17 +295,17 @@ fn apply(keys: &mut Keys<'_>, key: KeyRef<'_>, op: &Op) -> Result<Reply, AccessE
 }
 
 fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<View, AccessError> {
-    let Some(ends_ms) = keys.deadline(key)? else { return Ok(View::Nothing) };
+    let Some(expires_at_ms) = keys.deadline(key)? else { return Ok(View::Nothing) };
     match keys.kind(key)? {
         None => Ok(View::Nothing),
         Some(Kind::String) => {
             let text = keys.string(key)?.map(|text| text.iter().map(|b| char::from(*b)).collect());
-            Ok(View::Text(text.unwrap_or("(nil)".into()), ends_ms))
+            Ok(View::Text(text.unwrap_or("(nil)".into()), expires_at_ms))
         }
         Some(Kind::Set) => {
             let set = keys.set(key)?.ok_or(AccessError::WrongType)?;
             let members = set.iter().map(|name| (name[0], set.deadline(name).flatten()));
-            Ok(View::Members(members.collect(), ends_ms))
+            Ok(View::Members(members.collect(), expires_at_ms))
         }
         Some(Kind::SortedSet) => {
             let set = keys.sorted(key)?.ok_or(AccessError::WrongType)?;
@@ -314,7 +314,7 @@ fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<View, AccessError> {
             for (rank, (name, score, _)) in members.iter().enumerate() {
                 assert_eq!(set.rank(&[*name]), Some((rank, *score)));
             }
-            Ok(View::Scores(members, ends_ms))
+            Ok(View::Scores(members, expires_at_ms))
         }
         Some(_) => Err(AccessError::WrongType),
     }
@@ -457,7 +457,7 @@ fn deadlines_at_the_end_of_time_do_not_pass() {
         for (name, at_ms) in [(b"a", u64::MAX), (b"b", u64::MAX - 1), (b"c", i64::MAX as u64)] {
             let key = KeyRef::new(0, name);
             let mut keys = keyspace.open(key, Mode::Exclusive, START_MS);
-            keys.set_text(key, b"1", Deadline::At(at_ms));
+            keys.set_string(key, b"1", Deadline::At(at_ms));
             assert_eq!(keys.add(key, 1), Ok(2));
             assert!(keys.set_deadline(key, Some(at_ms)));
             drop(keys);
@@ -478,9 +478,9 @@ fn the_first_set_of_a_key_also_says_that_it_does_not_end() {
     let mut theirs = Key::default();
     let tag = Tag::new(Stamp::at_ms(START_MS), PEER);
     let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
-    theirs.set_text(&write, b"1", Deadline::At(START_MS + 500));
+    theirs.set_string(&write, b"1", Deadline::At(START_MS + 500));
     let mut keys = keyspace.open(key, Mode::Exclusive, START_MS + 20);
-    keys.set_text(key, b"2", Deadline::Clear);
+    keys.set_string(key, b"2", Deadline::Clear);
     drop(keys);
     keyspace.merge_delta(0, key.name, &theirs, START_MS + 20);
     let keys = keyspace.open(key, Mode::Exclusive, START_MS + 20);

@@ -5,7 +5,7 @@ use crate::drains::Drains;
 use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{DeadlineRegister, Incarnation, Key, KeyDelta, Plain, PlainSlot};
+use headcount_crdt::{DeadlineRegister, Incarnation, Key, KeyDelta, Plain, PlainCell};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, LoadedState, Mode, Scope};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -321,7 +321,7 @@ fn plain_states() -> impl Strategy<Value = Vec<State>> {
     });
     let ends = prop_oneof![Just(DeadlineRegister::default()), ends];
     let sum = || prop_oneof![0u64..9, Just(i64::MAX as u64), Just(u64::MAX)];
-    let counted = (stamp(), sum(), sum()).prop_map(|(opened, added, subtracted)| PlainSlot {
+    let counted = (stamp(), sum(), sum()).prop_map(|(opened, added, subtracted)| PlainCell {
         opened,
         added,
         subtracted,
@@ -373,7 +373,7 @@ proptest! {
 #[test]
 fn a_counter_that_expired_before_the_clock_was_set_back_is_queued_again() {
     let deadline = DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + 100));
-    let counted = Some(PlainSlot { opened: Stamp(5), added: 3, subtracted: 1 });
+    let counted = Some(PlainCell { opened: Stamp(5), added: 3, subtracted: 1 });
     let plain = Plain { deadline, replica: replica(1), created: Stamp(5), base: None, counted };
     let state = (0, Name::from_slice(NAMES[0]), plain.to_key());
     let (loaded, merged) = (keyspace(1), keyspace(1));
@@ -394,10 +394,10 @@ fn the_commonest_shapes_are_read_without_making_keys_of_them() {
     };
     run(b"a", &|keys, key| assert_eq!(keys.add(key, 5), Ok(5)));
     run(b"b", &|keys, key| {
-        keys.set_text(key, b"7", headcount_crdt::Deadline::At(START_MS + 9));
+        keys.set_string(key, b"7", headcount_crdt::Deadline::At(START_MS + 9));
         assert_eq!(keys.add(key, -5), Ok(2));
     });
-    run(b"c", &|keys, key| keys.set_text(key, b"text", headcount_crdt::Deadline::Clear));
+    run(b"c", &|keys, key| keys.set_string(key, b"text", headcount_crdt::Deadline::Clear));
     for name in [b"a", b"b", b"c"] {
         let state = node.state(0, name).expect("a state");
         let bytes = encoded(&[&(0, Name::from_slice(name), state.clone())]);

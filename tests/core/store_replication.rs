@@ -134,7 +134,7 @@ fn a_page_is_bounded_by_what_was_looked_at() {
         let key = KeyRef::new(0, &name);
         let mut keys = node.open(key, Mode::Exclusive, START_MS);
         let ends = if n % 2 == 0 { Deadline::At(START_MS + 10) } else { Deadline::Clear };
-        keys.set_text(key, b"", ends);
+        keys.set_string(key, b"", ends);
     }
     node.drain_states(START_MS, &mut |_| {});
     let one = SlotSet::from_iter([7]);
@@ -157,14 +157,14 @@ fn sessions_of_several_nodes_stay_small() {
         keys.map(|keys| keys.memory_bytes(key).expect("it is held")).max().flatten()
     };
     let mut keys = mesh.nodes[0].open(key, Mode::Exclusive, mesh.now_ms);
-    keys.set_text(key, b"a session", Deadline::Clear);
+    keys.set_string(key, b"a session", Deadline::Clear);
     drop(keys);
     mesh.spread();
     assert!(largest(&mesh) <= Some(80), "{:?} bytes", largest(&mesh));
     for node in [1, 2, 0] {
-        let ends_ms = mesh.now_ms + 60_000 + node as u64;
+        let expires_at_ms = mesh.now_ms + 60_000 + node as u64;
         let mut keys = mesh.nodes[node].open(key, Mode::Exclusive, mesh.now_ms);
-        assert!(keys.set_deadline(key, Some(ends_ms)));
+        assert!(keys.set_deadline(key, Some(expires_at_ms)));
         drop(keys);
         mesh.spread();
         assert!(largest(&mesh) <= Some(130), "{:?} bytes", largest(&mesh));

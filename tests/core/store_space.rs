@@ -16,7 +16,7 @@ fn keyspace(databases: u16, history: ChangeHistory) -> Keyspace {
 
 fn set(keyspace: &Keyspace, db: u16, name: &[u8], text: &[u8], ends: Deadline) {
     let key = KeyRef::new(db, name);
-    keyspace.open(key, Mode::Exclusive, START_MS).set_text(key, text, ends);
+    keyspace.open(key, Mode::Exclusive, START_MS).set_string(key, text, ends);
 }
 
 fn delete(keyspace: &Keyspace, db: u16, name: &[u8]) -> bool {

@@ -142,7 +142,7 @@ fn a_register_of_a_dense_hyperloglog_is_logged_alone() {
     open().make_dense(key).expect("a string").expect("a HyperLogLog");
     assert!(drained_bytes(&node) > 12_000);
     for element in 1..=20_u8 {
-        let raised = open().raise_in_text(key, &[hll::hash(&[element])], false, 0);
+        let raised = open().raise_in_string(key, &[hll::hash(&[element])], false, 0);
         assert_eq!(raised, Ok(Ok(true)));
         assert!(drained_bytes(&node) < 60);
         assert_eq!(open().cardinality(key), Ok(Ok(element.into())));
@@ -157,7 +157,7 @@ fn strings_that_were_changed_stay_small() {
     node.note_unshared();
     let bytes_after = |change: &dyn Fn(&mut headcount_store::Keys<'_>)| {
         let mut keys = node.open(key, Mode::Exclusive, START_MS);
-        keys.set_text(key, b"10", Deadline::Clear);
+        keys.set_string(key, b"10", Deadline::Clear);
         change(&mut keys);
         keys.memory_bytes(key).expect("a key").expect("a key")
     };

@@ -58,7 +58,7 @@ fn no_increment_is_lost_and_no_reply_is_given_twice() {
         let keyspace = keyspace(history);
         // One key starts as a string, which the first INCR turns into a counter.
         let warm = KeyRef::new(0, NAMES[1]);
-        keyspace.open(warm, Mode::Exclusive, START_MS).set_text(warm, b"0", Deadline::Clear);
+        keyspace.open(warm, Mode::Exclusive, START_MS).set_string(warm, b"0", Deadline::Clear);
         let replies = in_threads(|thread| {
             let turn = |n: usize| (n + thread) % NAMES.len();
             let count = |n| {
@@ -119,7 +119,7 @@ fn nobody_sees_half_of_a_write_to_two_keys() {
     let write = |value: i64| {
         let mut keys = keyspace.open(&pair, Mode::Exclusive, START_MS);
         let text = value.to_string();
-        pair.iter().for_each(|key| keys.set_text(*key, text.as_bytes(), Deadline::Clear));
+        pair.iter().for_each(|key| keys.set_string(*key, text.as_bytes(), Deadline::Clear));
         if value % 3 == 0 {
             pair.iter().for_each(|key| assert_eq!(keys.add(*key, 1), Ok(value + 1)));
         }
@@ -156,7 +156,7 @@ fn a_merge_does_not_tear_a_reader() {
                 let tag = Tag::new(Stamp(stamp.0 + part), Replica { node: 2, epoch: 1 });
                 let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
                 match part {
-                    0 => theirs.set_text(&write, count.to_string().as_bytes(), Deadline::Clear),
+                    0 => theirs.set_string(&write, count.to_string().as_bytes(), Deadline::Clear),
                     _ => theirs.add(&write, count),
                 }
             }
@@ -209,7 +209,7 @@ fn drains_tell_everything_and_no_half_of_a_command() {
             for value in 0..EACH {
                 let mut keys = keyspace.open(&pair, Mode::Exclusive, START_MS);
                 let text = value.to_string();
-                pair.iter().for_each(|key| keys.set_text(*key, text.as_bytes(), Deadline::Clear));
+                pair.iter().for_each(|key| keys.set_string(*key, text.as_bytes(), Deadline::Clear));
             }
             running.store(false, Ordering::Release);
         }
@@ -240,7 +240,7 @@ fn anything(keyspace: &Keyspace, random: &mut SmallRng) {
         40..60 => {
             let mut keys = keyspace.open(&*refs, Mode::Exclusive, now_ms);
             let ends = Deadline::At(now_ms + random.random_range(1..100));
-            all().for_each(|key| keys.set_text(key, b"1", ends));
+            all().for_each(|key| keys.set_string(key, b"1", ends));
         }
         60..70 => {
             let mut keys = keyspace.open(&*refs, Mode::Exclusive, now_ms);

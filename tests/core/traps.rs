@@ -409,12 +409,12 @@ fn trap_8_a_clock_that_went_back_gives_no_stamp_twice() {
     // A later write has a later stamp than the value that it replaces, even if the wall clock went
     // back.
     let mut a = Node::new(1);
-    a.write(5_000, |key, write| key.set_text(write, b"old", Deadline::Clear));
-    a.write(0, |key, write| key.set_text(write, b"new", Deadline::Clear));
+    a.write(5_000, |key, write| key.set_string(write, b"old", Deadline::Clear));
+    a.write(0, |key, write| key.set_string(write, b"new", Deadline::Clear));
     assert_eq!(string_at(&a.key, 0).as_deref(), Some("new"));
     let mut b = Node::new(2);
     b.merge(&a.key);
-    b.write(0, |key, write| key.set_text(write, b"newer", Deadline::Clear));
+    b.write(0, |key, write| key.set_string(write, b"newer", Deadline::Clear));
     a.merge(&b.key);
     assert_eq!(string_at(&a.key, 0).as_deref(), Some("newer"), "however late b's clock is");
     assert!(Stamp::at_ms(0) < a.key.max_stamp());
@@ -435,7 +435,7 @@ fn trap_9_digests_leave_out_what_is_forgotten_or_past() {
     for keyspace in [&dropping, &keeping] {
         let write = |name: &[u8], ends| {
             let key = KeyRef::new(1, name);
-            keyspace.open(key, Mode::Exclusive, START_MS).set_text(key, name, ends);
+            keyspace.open(key, Mode::Exclusive, START_MS).set_string(key, name, ends);
         };
         write(b"stays", Deadline::Clear);
         write(b"goes", Deadline::Clear);
@@ -449,7 +449,7 @@ fn trap_9_digests_leave_out_what_is_forgotten_or_past() {
         // This database has only a deleted key.
         let key = KeyRef::new(0, b"gone");
         let mut keys = keyspace.open(key, Mode::Exclusive, START_MS);
-        keys.set_text(key, b"1", Deadline::Clear);
+        keys.set_string(key, b"1", Deadline::Clear);
         keys.delete(key);
     }
     assert_eq!(digest(&dropping, START_MS + 30), digest(&keeping, START_MS + 30));

@@ -1,7 +1,7 @@
 //! A full mesh of engines, with one link that can be slow.
 
 use super::{Node, at, deliver, dial};
-use headcount_replication::{LinkId, PeerRefusal, SealedFrame};
+use headcount_replication::{EncodedFrame, LinkId, PeerRefusal};
 use std::collections::VecDeque;
 
 const NODES_MAX: usize = 1_000;
@@ -17,7 +17,7 @@ pub struct Mesh {
 struct Slow {
     link: LinkId,
     kind: u8,
-    on_its_way: VecDeque<SealedFrame>,
+    on_its_way: VecDeque<EncodedFrame>,
 }
 
 impl Mesh {

@@ -8,8 +8,8 @@ pub mod mesh;
 use headcount_base::Replica;
 use headcount_crdt::Key;
 use headcount_replication::{
-    FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine, ReplicationSettings,
-    SealedFrame,
+    EncodedFrame, FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine,
+    ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
@@ -151,7 +151,7 @@ pub fn hand_over_one(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> b
 }
 
 /// Delivers a frame that was sent on `link`.
-pub fn deliver(frame: &SealedFrame, to: &mut Node, link: LinkId, ms: u64) {
+pub fn deliver(frame: &EncodedFrame, to: &mut Node, link: LinkId, ms: u64) {
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");

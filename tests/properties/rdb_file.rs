@@ -116,8 +116,8 @@ fn line(element: StreamElement<'_>) -> String {
         StreamElement::TokenLimits { duration_s, max } => {
             format!("tokens for {duration_s} s, {max}")
         }
-        StreamElement::Token { producer, token, id, ends_ms } => {
-            format!("token {}/{}: {id} until {ends_ms}", shown(producer), shown(token))
+        StreamElement::Token { producer, token, id, expires_at_ms } => {
+            format!("token {}/{}: {id} until {expires_at_ms}", shown(producer), shown(token))
         }
         StreamElement::TokenSettings { duration_s, max, added, duplicates } => {
             format!("tokens for {duration_s} s, {max}; added {added}, duplicates {duplicates}")

@@ -42,7 +42,7 @@ fn the_digest_equals_that_of_a_real_server() {
             match random.random_range(0..8) {
                 0 | 1 => {
                     let text = bytes(&mut random);
-                    keys.set_text(key, &text, Deadline::Clear);
+                    keys.set_string(key, &text, Deadline::Clear);
                     call(&[b"SET", &name, &text]);
                 }
                 2 => {

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use headcount_config::{BackgroundSettings, Config};
-use headcount_tools::cli::{self, CliError, Invocation, Login, Target};
+use headcount_tools::cli::{self, CliError, Invocation, Login, ServerAddress};
 use tempfile::TempDir;
 
 fn parse_with_stdin(arguments: &[&str], stdin: &str) -> Result<Invocation, CliError> {
@@ -271,7 +271,7 @@ fn subcommands_and_their_help_are_parsed() {
     for flag in ["--version", "-v"] {
         assert_eq!(parse(&[flag, "x"]).expect(flag), Invocation::Version);
     }
-    let target = Target::Tcp { host: "127.0.0.1".to_owned(), port: 7001 };
+    let target = ServerAddress::Tcp { host: "127.0.0.1".to_owned(), port: 7001 };
     let login = Login { target, user: None, password: None, tls: None };
     assert_eq!(parse(&["ping", "--port", "7001"]).expect("ping"), Invocation::Ping(login));
     let error = parse(&["ping", "--what", "1"]).expect_err("must be refused").to_string();

@@ -66,13 +66,13 @@ fn a_heartbeat_counts_on_the_side_that_heard_it_and_after_the_cut_everywhere() {
     for seed in 0..20 {
         let plan = plan(seed);
         let mut world = World::new(&plan, false);
-        let (ends_ms, beat_ends_ms) = (BORN_MS + TTL_MS, BEATS_MS + BEAT_TTL_MS);
+        let (expires_at_ms, beat_ends_ms) = (BORN_MS + TTL_MS, BEATS_MS + BEAT_TTL_MS);
         for node in 0..3 {
-            expect(&mut world, ends_ms - 1, node, true, BOTH);
+            expect(&mut world, expires_at_ms - 1, node, true, BOTH);
         }
-        expect(&mut world, ends_ms, 0, false, 0);
+        expect(&mut world, expires_at_ms, 0, false, 0);
         for node in 1..3 {
-            expect(&mut world, ends_ms, node, true, BEATING);
+            expect(&mut world, expires_at_ms, node, true, BEATING);
         }
         for node in 0..3 {
             expect(&mut world, beat_ends_ms - 1, node, true, BEATING);

@@ -71,7 +71,7 @@ fn a_tally_answers_in_one_order_and_knows_what_was_taken() {
         assert_eq!(atomic_counter.value(), 1);
         assert_eq!((atomic_counter.added(0), atomic_counter.subtracted()), (5, 4));
         assert_orderly(steps.into_iter().flatten(), 1);
-        let slot = atomic_counter.to_slot(Stamp(1), 0);
+        let slot = atomic_counter.to_cell(Stamp(1), 0);
         assert_eq!((slot.added(), slot.subtracted(), slot.value()), (5, 4, 1));
     });
 }
@@ -145,7 +145,7 @@ fn what_has_ended_is_not_counted_on() {
         let keyspace = keyspace();
         let key = KeyRef::new(0, b"k");
         let ends = Deadline::At(NOW_MS + 5);
-        keyspace.open(key, Mode::Exclusive, NOW_MS).set_text(key, b"100", ends);
+        keyspace.open(key, Mode::Exclusive, NOW_MS).set_string(key, b"100", ends);
         add(&keyspace, b"k", 1, NOW_MS);
         let later_ms = NOW_MS + 5;
         let count = || {
@@ -181,9 +181,9 @@ fn no_two_scopes_wait_for_each_other() {
         in_threads(vec![
             spawn(|keyspace, zero, one| {
                 let mut keys = keyspace.open(&[one[0], zero[1], zero[2]], Mode::Exclusive, NOW_MS);
-                keys.set_text(one[0], b"1", Deadline::Clear);
-                keys.set_text(zero[1], b"1", Deadline::Clear);
-                keys.set_text(zero[2], b"1", Deadline::At(NOW_MS + 1));
+                keys.set_string(one[0], b"1", Deadline::Clear);
+                keys.set_string(zero[1], b"1", Deadline::Clear);
+                keys.set_string(zero[2], b"1", Deadline::At(NOW_MS + 1));
             }),
             spawn(|keyspace, zero, one| {
                 let keys = keyspace.open(&[zero[1], one[0], zero[3]], Mode::Shared, NOW_MS);
@@ -266,7 +266,7 @@ fn what_is_written_together_is_drained_together() {
         let pair = [KeyRef::new(0, b"a"), KeyRef::new(1, b"b")];
         let write = move |keyspace: &Keyspace, text: &[u8]| {
             let mut keys = keyspace.open(&pair, Mode::Exclusive, NOW_MS);
-            pair.iter().for_each(|key| keys.set_text(*key, text, Deadline::Clear));
+            pair.iter().for_each(|key| keys.set_string(*key, text, Deadline::Clear));
         };
         write(&keyspace, b"0");
         let writer = Arc::clone(&keyspace);
@@ -298,7 +298,7 @@ fn merge_beside_readers(pair: [KeyRef<'static>; 2], is_together: bool) {
         let peer =
             Keyspace::new(1, Replica { node: 2, epoch: 1 }, ChangeHistory::Replicated, NOW_MS);
         let mut keys = peer.open(&pair, Mode::Exclusive, NOW_MS);
-        pair.iter().for_each(|key| keys.set_text(*key, number, Deadline::Clear));
+        pair.iter().for_each(|key| keys.set_string(*key, number, Deadline::Clear));
         drop(keys);
         pair.map(|key| peer.state(0, key.name).expect("it was written"))
     };

@@ -100,7 +100,7 @@ fn parse_overflow(word: &[u8]) -> Result<Overflow, CommandError> {
 
 fn run(call: &mut Call<'_, '_>, steps: &[Step], last: Option<u64>) -> Result<(), CommandError> {
     let key = call.key(1);
-    let len = call.keys.text_len(key)?.unwrap_or(0);
+    let len = call.keys.string_len(key)?.unwrap_or(0);
     let (mut is_grown, mut is_changed) = (false, false);
     // As in Redis, the string is first extended for all writes, even for those that then fail on
     // overflow.

@@ -83,7 +83,7 @@ fn write_limit(
         reply.bulk(name);
         reply.array(3);
         reply.integer(integer(held.amount));
-        reply.integer(integer(held.ends_ms.saturating_sub(now_ms)));
+        reply.integer(integer(held.expires_at_ms.saturating_sub(now_ms)));
         reply.bulk(format!("{node:08x}").as_bytes());
     }
     reply.bulk(b"heard_ms");

@@ -34,9 +34,9 @@ impl<'b> Batch<'b, '_> {
         let keyspace = &self.node.keyspace;
         // The script thread can purge expired members of its keys without delaying others.
         let is_behind = || {
-            request
-                .keys()
-                .any(|name| keyspace.has_due_members(KeyRef::new(session.db, name), self.now_ms))
+            request.keys().any(|name| {
+                keyspace.has_expired_members(KeyRef::new(session.db, name), self.now_ms)
+            })
         };
         let is_brief = is_brief(&self.node.scripts, entry, args) && !is_behind();
         let open = || keyspace.open_nowait(Scope::Script, Mode::Exclusive, self.now_ms);

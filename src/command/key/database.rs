@@ -101,7 +101,7 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     for db in every_database(call) {
         call.keys.flush(db);
     }
-    call.keys.forget_guests();
+    call.keys.clear_external_writers();
     call.node.keyspace.large_replies.give_up_all();
     save_flushed(call);
     Ok(())

@@ -12,7 +12,7 @@ use headcount_base::number::{parse_i64, parse_u64};
 use headcount_crdt::hll::{self, HllEncoding};
 use headcount_resp::{ReplyWriter, Words};
 use headcount_store::{
-    End, EventClasses, ExternalWriter, GuestChange, KeyRef, Kind, StringWriters,
+    End, EventClasses, ExternalChange, ExternalWriter, KeyRef, Kind, StringWriters,
 };
 
 pub const GUEST: Command = Command {
@@ -49,10 +49,10 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         b"setbit" | b"bitfield" | b"pfadd" => run_in_place(call, key, guest, &name)?,
         _ => {
             let (change, class, event) = parse(&name, args)?;
-            if matches!(change, GuestChange::WriteParts { .. }) {
+            if matches!(change, ExternalChange::WriteParts { .. }) {
                 check_type(call.node, Kind::Stream)?;
             }
-            if call.keys.merge_guest(key, guest, &change) {
+            if call.keys.merge_external(key, guest, &change) {
                 call.keys.notify(class, event, key);
             }
         }
@@ -69,12 +69,12 @@ fn revive(
     guest: ExternalWriter,
     payload: &[u8],
 ) -> Result<(), CommandError> {
-    if call.keys.has_guest(key, guest.node) {
+    if call.keys.has_external_writes(key, guest.node) {
         return Ok(());
     }
     let value = value_in(payload, key.name)?;
-    for change in value.iter().flat_map(GuestChange::creating) {
-        call.keys.merge_guest(key, guest, &change);
+    for change in value.iter().flat_map(ExternalChange::creating) {
+        call.keys.merge_external(key, guest, &change);
     }
     call.keys.notify(EventClasses::GENERIC, "restore", key);
     Ok(())
@@ -95,11 +95,11 @@ fn run_in_place(
     let is_new = call.keys.kind(key)?.is_none();
     if is_new {
         let text = if name == b"pfadd" { hll::empty() } else { Vec::new() };
-        if !call.keys.merge_guest(key, guest, &GuestChange::Write { value: &text }) {
+        if !call.keys.merge_external(key, guest, &ExternalChange::Write { value: &text }) {
             return Ok(());
         }
     }
-    let is_own = call.keys.written(key, guest.node)? == StringWriters::ByGuest;
+    let is_own = call.keys.written(key, guest.node)? == StringWriters::OnlyExternal;
     call.keys.write_cells_as(is_own.then_some(guest));
     let mut reply = Vec::new();
     let mut nested = Call {
@@ -115,13 +115,13 @@ fn run_in_place(
     call.keys.write_cells_as(None);
     if let Err(error) = result {
         if is_new {
-            let delete = GuestChange::Delete { unless_renewed: false };
-            call.keys.merge_guest(key, guest, &delete);
+            let delete = ExternalChange::Delete { unless_renewed: false };
+            call.keys.merge_external(key, guest, &delete);
         }
         return Err(error);
     }
-    if is_own && call.keys.written(key, guest.node)? != StringWriters::ByGuest {
-        call.keys.give_text_to_guest(key, guest);
+    if is_own && call.keys.written(key, guest.node)? != StringWriters::OnlyExternal {
+        call.keys.attribute_string_to_external(key, guest);
     }
     Ok(())
 }
@@ -153,7 +153,7 @@ fn amend(
             call.keys.put_bits(key, bits.iter().copied())?;
         }
         _ => {
-            call.keys.merge_guest(key, guest, &GuestChange::Write { value: to });
+            call.keys.merge_external(key, guest, &ExternalChange::Write { value: to });
         }
     }
     call.keys.notify(EventClasses::STRING, "set", key);
@@ -166,56 +166,56 @@ fn deadline(word: &[u8]) -> Result<Option<u64>, CommandError> {
     Ok(u64::try_from(at_ms).ok())
 }
 
-type Parsed<'a> = (GuestChange<'a>, EventClasses, &'static str);
+type Parsed<'a> = (ExternalChange<'a>, EventClasses, &'static str);
 
 fn parse<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
     let first = args.get(0);
     let generic = |change, event| Ok((change, EventClasses::GENERIC, event));
     match name {
-        b"del" => generic(GuestChange::Delete { unless_renewed: false }, "del"),
-        b"expired" => generic(GuestChange::Delete { unless_renewed: true }, "del"),
+        b"del" => generic(ExternalChange::Delete { unless_renewed: false }, "del"),
+        b"expired" => generic(ExternalChange::Delete { unless_renewed: true }, "del"),
         b"pexpireat" => {
             let at_ms = deadline(first.ok_or(CommandError::SYNTAX)?)?;
             generic(
-                GuestChange::Expire { at_ms },
+                ExternalChange::Expire { at_ms },
                 if at_ms.is_some() { "expire" } else { "persist" },
             )
         }
         b"set" => {
             let text = first.ok_or(CommandError::SYNTAX)?;
-            Ok((GuestChange::Write { value: text }, EventClasses::STRING, "set"))
+            Ok((ExternalChange::Write { value: text }, EventClasses::STRING, "set"))
         }
         b"incrby" => {
             let by = integer(first)?;
-            Ok((GuestChange::Count { by }, EventClasses::STRING, "incrby"))
+            Ok((ExternalChange::Count { by }, EventClasses::STRING, "incrby"))
         }
-        b"sadd" => Ok((GuestChange::Add { names: some(args)? }, EventClasses::SET, "sadd")),
+        b"sadd" => Ok((ExternalChange::Add { names: some(args)? }, EventClasses::SET, "sadd")),
         b"srem" => remove(Kind::Set, some(args)?, EventClasses::SET, "srem"),
         b"hdel" => remove(Kind::Hash, some(args)?, EventClasses::HASH, "hdel"),
         b"zrem" => remove(Kind::SortedSet, some(args)?, EventClasses::SORTED_SET, "zrem"),
         b"hset" => {
             let fields = pairs(args)?.collect();
-            Ok((GuestChange::WriteFields { fields }, EventClasses::HASH, "hset"))
+            Ok((ExternalChange::WriteFields { fields }, EventClasses::HASH, "hset"))
         }
         b"hincrby" => {
             let (name, by) = (first.ok_or(CommandError::SYNTAX)?, integer(args.get(1))?);
-            Ok((GuestChange::CountField { name, by }, EventClasses::HASH, "hincrby"))
+            Ok((ExternalChange::CountField { name, by }, EventClasses::HASH, "hincrby"))
         }
         b"zadd" => {
             let scores = pairs(args)?.map(|(score, name)| Ok((number(Some(score))?, name)));
             let scores = scores.collect::<Result<_, CommandError>>()?;
-            Ok((GuestChange::WriteScores { scores }, EventClasses::SORTED_SET, "zadd"))
+            Ok((ExternalChange::WriteScores { scores }, EventClasses::SORTED_SET, "zadd"))
         }
         b"zincrby" => {
             let name = first.ok_or(CommandError::SYNTAX)?;
             let (from, to) = (number(args.get(1))?, number(args.get(2))?);
-            let change = GuestChange::CountScore { name, from, to };
+            let change = ExternalChange::CountScore { name, from, to };
             Ok((change, EventClasses::SORTED_SET, "zincr"))
         }
         b"xput" => {
             let at_ms = deadline(first.ok_or(CommandError::SYNTAX)?)?;
             let parts = pairs(args.from(1))?.collect();
-            Ok((GuestChange::WriteParts { at_ms, parts }, EventClasses::STREAM, "xadd"))
+            Ok((ExternalChange::WriteParts { at_ms, parts }, EventClasses::STREAM, "xadd"))
         }
         b"xdrop" => remove(Kind::Stream, some(args)?, EventClasses::STREAM, "xdel"),
         b"sexpireat" => expire_members(Kind::Set, args, EventClasses::SET, "sexpire"),
@@ -229,10 +229,10 @@ fn parse<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
 fn parse_list<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandError> {
     let texts = some(args)?;
     let (change, event) = match name {
-        b"lpush" => (GuestChange::Push { end: End::Left, values: texts }, "lpush"),
-        b"rpush" => (GuestChange::Push { end: End::Right, values: texts }, "rpush"),
-        b"lpop" => (GuestChange::Pop { end: End::Left, values: texts }, "lpop"),
-        b"rpop" => (GuestChange::Pop { end: End::Right, values: texts }, "rpop"),
+        b"lpush" => (ExternalChange::Push { end: End::Left, values: texts }, "lpush"),
+        b"rpush" => (ExternalChange::Push { end: End::Right, values: texts }, "rpush"),
+        b"lpop" => (ExternalChange::Pop { end: End::Left, values: texts }, "lpop"),
+        b"rpop" => (ExternalChange::Pop { end: End::Right, values: texts }, "rpop"),
         _ => {
             let count = |at| {
                 let number = args.get(at).and_then(parse_u64);
@@ -245,7 +245,7 @@ fn parse_list<'a>(name: &[u8], args: Args<'a>) -> Result<Parsed<'a>, CommandErro
             let (removed, inserted) =
                 texts.split_at_checked(removed).ok_or(CommandError::SYNTAX)?;
             let (removed, inserted) = (removed.to_vec(), inserted.to_vec());
-            (GuestChange::Splice { skipped, removed, inserted }, "linsert")
+            (ExternalChange::Splice { skipped, removed, inserted }, "linsert")
         }
     };
     Ok((change, EventClasses::LIST, event))
@@ -257,7 +257,7 @@ fn remove<'a>(
     class: EventClasses,
     event: &'static str,
 ) -> Result<Parsed<'a>, CommandError> {
-    Ok((GuestChange::Remove { kind, names }, class, event))
+    Ok((ExternalChange::Remove { kind, names }, class, event))
 }
 
 fn expire_members<'a>(
@@ -268,7 +268,7 @@ fn expire_members<'a>(
 ) -> Result<Parsed<'a>, CommandError> {
     let at_ms = deadline(args.get(0).ok_or(CommandError::SYNTAX)?)?;
     let names = some(args.from(1))?;
-    Ok((GuestChange::ExpireMembers { kind, at_ms, names }, class, event))
+    Ok((ExternalChange::ExpireMembers { kind, at_ms, names }, class, event))
 }
 
 /// Returns the arguments, or an error if there are none.

@@ -51,13 +51,17 @@ fn store(
     bucket: ThrottleBucket,
 ) -> Result<(), CommandError> {
     let key = call.key(1);
-    let ThrottleBucket { full_at_ns, was_full, ends_ms } = bucket;
+    let ThrottleBucket { full_at_ns, was_full, expires_at_ms } = bucket;
     match known.filter(|_| !was_full) {
         Some(known) => {
             call.keys.add(key, full_at_ns - known)?;
-            call.keys.set_deadline(key, Some(ends_ms));
+            call.keys.set_deadline(key, Some(expires_at_ms));
         }
-        None => call.keys.set_text(key, full_at_ns.to_string().as_bytes(), Deadline::At(ends_ms)),
+        None => call.keys.set_string(
+            key,
+            full_at_ns.to_string().as_bytes(),
+            Deadline::At(expires_at_ms),
+        ),
     }
     call.keys.notify(EventClasses::STRING, "set", key);
     Ok(())

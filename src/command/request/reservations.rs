@@ -7,7 +7,7 @@
 
 use crate::shared::linearizable_command::{LIMIT_NUMBERS, integers};
 use headcount_base::Name;
-use headcount_base::limit::Portion;
+use headcount_base::limit::Reservation;
 use headcount_paxos::Outcome;
 use headcount_paxos::operation::{Operation, Reply, Request};
 
@@ -21,11 +21,11 @@ impl Reservations {
         let have_passed = first.iter().all(|outcome| reserved_until_ms(outcome).is_some());
         let next = |((key, reserve), outcome): (&(Name, Operation), &Outcome)| {
             let Operation::Reserve { request, name } = reserve.clone() else { return None };
-            let ends_ms = reserved_until_ms(outcome)?;
-            let reserved = Portion { ends_ms, amount: request.amount };
+            let expires_at_ms = reserved_until_ms(outcome)?;
+            let reserved = Reservation { expires_at_ms, amount: request.amount };
             let operation = match have_passed {
                 true => Operation::Assign { reserved, name: name? },
-                false => Operation::Release { request, name, ends_ms },
+                false => Operation::Release { request, name, expires_at_ms },
             };
             Some((key.clone(), Request { operation, token: None }))
         };
@@ -52,8 +52,8 @@ pub fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
 /// When a reservation expires; `None` if nothing is known to be reserved.
 fn reserved_until_ms(outcome: &Outcome) -> Option<u64> {
     let Outcome::Done(reply) = outcome else { return None };
-    let ends_ms = integers(reply).nth(LIMIT_NUMBERS)?;
-    u64::try_from(ends_ms).ok().filter(|ends_ms| *ends_ms > 0)
+    let expires_at_ms = integers(reply).nth(LIMIT_NUMBERS)?;
+    u64::try_from(expires_at_ms).ok().filter(|expires_at_ms| *expires_at_ms > 0)
 }
 
 #[cfg(test)]
@@ -71,7 +71,7 @@ mod tests {
         let reserve = |key| (Name::from_slice(key), Operation::Reserve { request, name: None });
         let reservations = Reservations(vec![reserve(b"a"), reserve(b"b")]);
         let first = [Outcome::NoQuorum, done("2 3 0 1000 77")];
-        let release = Operation::Release { request, name: None, ends_ms: 77 };
+        let release = Operation::Release { request, name: None, expires_at_ms: 77 };
         let expected = (Name::from_slice(b"b"), Request { operation: release, token: None });
         assert_eq!(reservations.second_round(&first), [expected]);
 

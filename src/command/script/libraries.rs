@@ -106,7 +106,7 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
     for Library { name, text, .. } in after.iter().filter(is_new).map(|loaded| &loaded.library) {
         let key = KeyRef::new(FUNCTIONS, name.as_bytes());
         call.keys.lock(key);
-        call.keys.set_text(key, text, Deadline::Clear);
+        call.keys.set_string(key, text, Deadline::Clear);
         note_change(call);
     }
     let version = Some(call.node.keyspace.functions_version());

@@ -138,7 +138,7 @@ fn populate(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         if size != 0 {
             value.resize(size as usize, 0);
         }
-        call.keys.set_text(key, &value, Deadline::Clear);
+        call.keys.set_string(key, &value, Deadline::Clear);
     }
     call.reply.ok();
     Ok(())

@@ -3,7 +3,7 @@
 
 use headcount_base::number::parse_i64;
 use headcount_config::Config;
-use headcount_store::{AccessError, HashView, KeyRef, Keys, Kind, SortedView, TextForm};
+use headcount_store::{AccessError, HashView, KeyRef, Keys, Kind, SortedView, StringEncoding};
 
 /// Maximum length of a string that Redis embeds in its object.
 const EMBSTR_MAX_BYTES: usize = 44;
@@ -20,9 +20,9 @@ pub fn encoding(
 ) -> Result<Option<&'static str>, AccessError> {
     let Some(kind) = keys.kind(key)? else { return Ok(None) };
     Ok(if kind == Kind::String {
-        let form = keys.text_form(key)?.unwrap_or(TextForm::Plain);
+        let form = keys.string_encoding(key)?.unwrap_or(StringEncoding::Plain);
         // The encoding of a long string follows from its length.
-        let start = keys.text_part(key, |len| 0..len.min(EMBSTR_MAX_BYTES + 1))?;
+        let start = keys.substring(key, |len| 0..len.min(EMBSTR_MAX_BYTES + 1))?;
         start.map(|start| of_string(&start, form))
     } else if kind == Kind::Set {
         let limits = SetThresholds::of(config);
@@ -134,10 +134,10 @@ fn listpack_bytes(element: &[u8]) -> usize {
         }
 }
 
-fn of_string(text: &[u8], form: TextForm) -> &'static str {
-    if form == TextForm::Plain && parse_i64(text).is_some() {
+fn of_string(text: &[u8], form: StringEncoding) -> &'static str {
+    if form == StringEncoding::Plain && parse_i64(text).is_some() {
         "int"
-    } else if form != TextForm::Grown && text.len() <= EMBSTR_MAX_BYTES {
+    } else if form != StringEncoding::Grown && text.len() <= EMBSTR_MAX_BYTES {
         "embstr"
     } else {
         "raw"
@@ -184,16 +184,16 @@ mod tests {
     fn strings_are_named_as_redis_names_them() {
         let integers = ["0", "-1", "12", "9223372036854775807", "-9223372036854775808"];
         for text in integers {
-            assert_eq!(of_string(text.as_bytes(), TextForm::Plain), "int", "{text}");
+            assert_eq!(of_string(text.as_bytes(), StringEncoding::Plain), "int", "{text}");
         }
-        assert_eq!(of_string(b"2", TextForm::Float), "embstr");
-        assert_eq!(of_string(b"2", TextForm::Grown), "raw");
+        assert_eq!(of_string(b"2", StringEncoding::Float), "embstr");
+        assert_eq!(of_string(b"2", StringEncoding::Grown), "raw");
         let short = ["", "a", "-0", "09", "+1", " 1", "12345678901234567890"];
         for text in short {
-            assert_eq!(of_string(text.as_bytes(), TextForm::Plain), "embstr", "{text}");
+            assert_eq!(of_string(text.as_bytes(), StringEncoding::Plain), "embstr", "{text}");
         }
-        assert_eq!(of_string(&[b'a'; 44], TextForm::Plain), "embstr");
-        assert_eq!(of_string(&[b'a'; 45], TextForm::Plain), "raw");
+        assert_eq!(of_string(&[b'a'; 44], StringEncoding::Plain), "embstr");
+        assert_eq!(of_string(&[b'a'; 45], StringEncoding::Plain), "raw");
     }
 
     fn of_strings(members: &[String]) -> &'static str {

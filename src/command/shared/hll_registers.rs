@@ -54,7 +54,7 @@ fn raise_string(
         raised = rising;
     }
     let limit = sparse_max_bytes(call);
-    Ok(call.keys.raise_in_text(key, &raised, false, limit)??)
+    Ok(call.keys.raise_in_string(key, &raised, false, limit)??)
 }
 
 /// Raises registers that are replicated individually. Registers that do not rise are not sent to
@@ -104,7 +104,7 @@ pub fn merge(
         if is_dense {
             call.keys.make_dense(key)??;
         }
-        call.keys.raise_in_text(key, &raised, true, limit)??;
+        call.keys.raise_in_string(key, &raised, true, limit)??;
     }
     Ok(())
 }

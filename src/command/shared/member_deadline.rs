@@ -6,7 +6,9 @@ use crate::shared::time_unit::{TimeOption, TimeUnit, invalid_expire_time};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_resp::ReplyWriter;
-use headcount_store::{AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberEnd};
+use headcount_store::{
+    AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberExpiry,
+};
 
 const NEGATIVE: CommandError = CommandError::fixed("ERR invalid expire time, must be >= 0");
 
@@ -146,9 +148,9 @@ fn set_deadline(
     now_ms: u64,
 ) -> i64 {
     let is_allowed = match members.end(name) {
-        MemberEnd::NotIn => return NOT_IN,
-        MemberEnd::Never => condition.allows(None, at_ms),
-        MemberEnd::At(current_ms) => condition.allows(Some(current_ms), at_ms),
+        MemberExpiry::NotIn => return NOT_IN,
+        MemberExpiry::Never => condition.allows(None, at_ms),
+        MemberExpiry::At(current_ms) => condition.allows(Some(current_ms), at_ms),
     };
     if !is_allowed {
         return NOT_ALLOWED;
@@ -165,9 +167,9 @@ pub fn persist_each(call: &mut Call<'_, '_>, names: Args<'_>) -> Result<(), Comm
     let key = call.key(1);
     let edited = call.keys.edit_deadlines(key, |members| {
         let mut persist = |name: &[u8]| match members.end(name) {
-            MemberEnd::NotIn => NOT_IN,
-            MemberEnd::Never => NO_DEADLINE,
-            MemberEnd::At(_) => {
+            MemberExpiry::NotIn => NOT_IN,
+            MemberExpiry::Never => NO_DEADLINE,
+            MemberExpiry::At(_) => {
                 members.set_deadline(name, None);
                 PERSISTED
             }
@@ -196,7 +198,7 @@ pub fn reply_times(
     names: Args<'_>,
     time: TimeOption,
     now_ms: u64,
-    end: impl Fn(&[u8]) -> MemberEnd,
+    end: impl Fn(&[u8]) -> MemberExpiry,
 ) {
     reply.array(names.len());
     names
@@ -206,11 +208,11 @@ pub fn reply_times(
 
 /// Returns the deadline of a member relative to `base_ms`. Seconds are rounded up, unlike those of
 /// TTL.
-fn time_of(end: MemberEnd, unit: TimeUnit, base_ms: u64) -> i64 {
+fn time_of(end: MemberExpiry, unit: TimeUnit, base_ms: u64) -> i64 {
     let left_ms = match end {
-        MemberEnd::NotIn => return NOT_IN,
-        MemberEnd::Never => return NO_DEADLINE,
-        MemberEnd::At(at_ms) => at_ms.saturating_sub(base_ms),
+        MemberExpiry::NotIn => return NOT_IN,
+        MemberExpiry::Never => return NO_DEADLINE,
+        MemberExpiry::At(at_ms) => at_ms.saturating_sub(base_ms),
     };
     let left = match unit {
         TimeUnit::Seconds => left_ms.div_ceil(1_000),
@@ -237,11 +239,11 @@ pub fn reply_ttl(
     unit: TimeUnit,
     if_no_member: i64,
 ) -> Result<(), CommandError> {
-    let ttl = match call.keys.member_end(call.key(1), &call.args[2])? {
+    let ttl = match call.keys.member_expiry_of(call.key(1), &call.args[2])? {
         None => NO_KEY,
-        Some(MemberEnd::NotIn) => if_no_member,
-        Some(MemberEnd::Never) => NO_DEADLINE,
-        Some(MemberEnd::At(at_ms)) => unit.of_ms(at_ms.saturating_sub(call.now_ms())),
+        Some(MemberExpiry::NotIn) => if_no_member,
+        Some(MemberExpiry::Never) => NO_DEADLINE,
+        Some(MemberExpiry::At(at_ms)) => unit.of_ms(at_ms.saturating_sub(call.now_ms())),
     };
     call.reply.integer(ttl);
     Ok(())
@@ -254,7 +256,7 @@ pub fn reply_ttl(
 pub fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, name) = (call.key(1), &call.args[2]);
     let persisted = call.keys.edit_deadlines(key, |members| {
-        matches!(members.end(name), MemberEnd::At(_)) && members.set_deadline(name, None)
+        matches!(members.end(name), MemberExpiry::At(_)) && members.set_deadline(name, None)
     })?;
     let persisted = persisted.filter(|(_, persisted)| *persisted);
     if let Some((kind, _)) = persisted {

@@ -88,7 +88,7 @@ fn key_indices(call: &Call<'_, '_>) -> impl Iterator<Item = usize> + use<> {
 fn set_all(call: &mut Call<'_, '_>) {
     for index in key_indices(call) {
         let key = call.key(index);
-        call.keys.set_text(key, &call.args[index + 1], Deadline::Clear);
+        call.keys.set_string(key, &call.args[index + 1], Deadline::Clear);
         call.keys.notify(EventClasses::STRING, "set", key);
     }
 }

@@ -10,13 +10,13 @@ const OFFSET_OUT_OF_RANGE: CommandError = CommandError::fixed("ERR offset is out
 pub(super) fn append(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let tail = &call.args[2];
-    let len = call.keys.text_len(key)?;
+    let len = call.keys.string_len(key)?;
     size_limit::check(call, len.unwrap_or(0) as u64, tail.len())?;
     let len = match len {
         Some(len) => call.keys.overwrite(key, len, tail)?,
         None => {
             // A new key is written as by SET, which OBJECT ENCODING reveals.
-            call.keys.set_text(key, tail, Deadline::Keep);
+            call.keys.set_string(key, tail, Deadline::Keep);
             tail.len()
         }
     };
@@ -30,7 +30,7 @@ pub(super) fn setrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let offset = u64::try_from(call.integer(2)?).map_err(|_| OFFSET_OUT_OF_RANGE)?;
     let key = call.key(1);
     let bytes = &call.args[3];
-    let mut len = call.keys.text_len(key)?.unwrap_or(0);
+    let mut len = call.keys.string_len(key)?.unwrap_or(0);
     if !bytes.is_empty() {
         size_limit::check(call, offset, bytes.len())?;
         len = call.keys.overwrite(key, offset as usize, bytes)?;
@@ -42,7 +42,7 @@ pub(super) fn setrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 pub(super) fn getrange(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (start, end) = (call.integer(2)?, call.integer(3)?);
-    match call.keys.text_part(call.key(1), |len| window(len, start, end))? {
+    match call.keys.substring(call.key(1), |len| window(len, start, end))? {
         Some(part) => call.reply.bulk(&part),
         None => call.reply.bulk(b""),
     }

@@ -92,7 +92,7 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
     if is_past && keys.reports_events() && keys.exists(key) == Ok(false) {
         keys.notify(EventClasses::NEW, "new", key);
     }
-    keys.set_text(key, value, deadline);
+    keys.set_string(key, value, deadline);
     keys.notify(EventClasses::STRING, "set", key);
     if let Deadline::At(_) = deadline {
         keys.notify(EventClasses::GENERIC, "expire", key);

@@ -24,7 +24,7 @@ pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 pub(super) fn strlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let len = call.keys.text_len(call.key(1))?.unwrap_or(0);
+    let len = call.keys.string_len(call.key(1))?.unwrap_or(0);
     call.reply.integer(len as i64);
     Ok(())
 }
@@ -43,7 +43,7 @@ pub(super) fn getset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     reply_string(call, key)?;
     call.keys.notify_missed(true);
-    call.keys.set_text(key, &call.args[2], Deadline::Clear);
+    call.keys.set_string(key, &call.args[2], Deadline::Clear);
     call.keys.notify(EventClasses::STRING, "set", key);
     Ok(())
 }

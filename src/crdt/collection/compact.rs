@@ -24,7 +24,7 @@ pub enum MemberRemoval {
     Logged,
     /// The member left no tombstone, and the next delta is the whole collection. The log has to
     /// record the removal of the key before that.
-    Restated,
+    Rewritten,
 }
 
 impl<V: Value> Default for Compact<V> {
@@ -149,7 +149,7 @@ impl<V: Value> Compact<V> {
         max: usize,
         in_full: impl FnOnce(&mut Collection<V>) -> usize,
     ) -> usize {
-        if self.next_due_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
+        if self.next_expiry_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return 0;
         }
         match self {
@@ -209,8 +209,8 @@ impl<V: Value> Members for Compact<V> {
         either!(self, members => members.digest())
     }
 
-    fn next_due_ms(&self) -> Option<u64> {
-        either!(self, members => members.next_due_ms())
+    fn next_expiry_ms(&self) -> Option<u64> {
+        either!(self, members => members.next_expiry_ms())
     }
 
     fn has_member_tombstones(&self) -> bool {
@@ -258,7 +258,7 @@ impl<V: Value> Members for Compact<V> {
         self.purge(now_ms, tombstones, max, |full| full.purge_some_expired(now_ms, tombstones, max))
     }
 
-    fn is_spent(&self) -> bool {
+    fn is_fully_expired(&self) -> bool {
         !V::LEAVES_TOMBSTONES && self.is_blank()
     }
 

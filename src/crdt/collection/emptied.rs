@@ -115,7 +115,7 @@ impl<V: Value> Members for Emptied<V> {
         0
     }
 
-    fn next_due_ms(&self) -> Option<u64> {
+    fn next_expiry_ms(&self) -> Option<u64> {
         None
     }
 

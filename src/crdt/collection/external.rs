@@ -3,12 +3,12 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, MemberDeadline, Value};
-use crate::{GuestWrite, Tombstones, Write};
+use crate::{ExternalWrite, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
     /// Adds a member for an external writer, or changes the value that this writer has given it.
-    pub fn put_as_guest(
+    pub fn put_external(
         &mut self,
         write: &Write,
         me: Replica,
@@ -25,7 +25,7 @@ impl<V: Value> Collection<V> {
         // An external writer's stream entry may arrive late, like a peer's.
         V::begin_merge(self);
         if self.tombstones.is_empty() && !self.contains(name) {
-            self.add_as_guest(write, me, name, dot, edit);
+            self.add_external(write, me, name, dot, edit);
         } else {
             self.edit_external(write, me, name, |part| {
                 if !part.has_live_dot() {
@@ -39,7 +39,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Adds a member for an external writer, if the collection has no state of that member.
-    fn add_as_guest(
+    fn add_external(
         &mut self,
         write: &Write,
         me: Replica,
@@ -59,22 +59,22 @@ impl<V: Value> Collection<V> {
     /// Like [`Collection::put_external`], but first removes the member if it has expired, so that
     /// its old increments do not come back. The member is kept if the external writer may have
     /// written before the expiry time, because that write may have renewed it.
-    pub fn write_as_guest(
+    pub fn write_external(
         &mut self,
-        external: &GuestWrite,
+        external: &ExternalWrite,
         me: Replica,
         name: &[u8],
         deadline: MemberDeadline,
         edit: impl FnOnce(&mut V),
     ) {
         let is_continued = |member: &Member<V>| {
-            member.is_of_guest(external.write.replica().node)
+            member.has_write_by(external.write.replica().node)
                 && member.deadline_ms().is_some_and(|at_ms| external.as_of < Stamp::at_ms(at_ms))
         };
         if self.expired(name).is_some_and(|member| !is_continued(member)) {
             self.remove_expired(&external.write, me, name);
         }
-        self.put_as_guest(&external.write, me, name, deadline, edit);
+        self.put_external(&external.write, me, name, deadline, edit);
     }
 
     /// The state of a member that has expired and has not been removed since.
@@ -85,7 +85,7 @@ impl<V: Value> Collection<V> {
     /// The expired members that the external writer `node` has written: those among `names`, or all
     /// if `names` is `None`.
     pub(crate) fn expired_written_by(&self, node: u32, names: Option<&[&[u8]]>) -> Vec<Name> {
-        let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.is_of_guest(node));
+        let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.has_write_by(node));
         match names {
             Some(names) => names.iter().copied().filter(is_meant).map(Name::from_slice).collect(),
             None => self.tombstones.keys().filter(|name| is_meant(&&name[..])).cloned().collect(),
@@ -105,11 +105,11 @@ impl<V: Value> Collection<V> {
     }
 
     /// Removes an external writer's writes to a member.
-    pub fn remove_as_guest(&mut self, write: &Write, me: Replica, name: &[u8]) {
+    pub fn remove_external(&mut self, write: &Write, me: Replica, name: &[u8]) {
         if V::REMOVES_WHOLE_MEMBERS {
             // A part of a stream has a single value, whichever node wrote it, so it is removed as a
             // whole.
-            if self.is_of_guest(name, write.replica().node) {
+            if self.has_write_by(name, write.replica().node) {
                 self.begin_dot_range(me);
                 self.remove(name, write.tombstones);
             }
@@ -122,13 +122,13 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether the member has a live dot of the external writer `node`.
-    pub fn is_of_guest(&self, name: &[u8], node: u32) -> bool {
-        self.live_member(name).is_some_and(|known| known.is_of_guest(node))
+    pub fn has_write_by(&self, name: &[u8], node: u32) -> bool {
+        self.live_member(name).is_some_and(|known| known.has_write_by(node))
     }
 
     /// Whether the external writer `node` has written any live member.
-    pub(crate) fn has_guest(&self, node: u32) -> bool {
-        self.live().any(|(_, known)| known.is_of_guest(node))
+    pub(crate) fn has_external_writes(&self, node: u32) -> bool {
+        self.live().any(|(_, known)| known.has_write_by(node))
     }
 
     /// Whether any writer other than `node` has added a live member.
@@ -141,10 +141,10 @@ impl<V: Value> Collection<V> {
     pub(crate) fn reset_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         let names = self.live().map(|(name, _)| name);
-        let names = names.filter(|name| self.is_of_guest(name, node));
+        let names = names.filter(|name| self.has_write_by(name, node));
         let mut names: Vec<Name> = names.map(|name| Name::from_slice(&name)).collect();
         names.extend(self.expired_written_by(node, None));
-        names.iter().for_each(|name| self.remove_as_guest(write, me, name));
+        names.iter().for_each(|name| self.remove_external(write, me, name));
     }
 
     /// Runs `edit` on the external writer's part of a member, and merges the result. The change
@@ -185,7 +185,7 @@ impl<V: Value> Collection<V> {
 }
 
 impl<V: Value> Member<V> {
-    fn is_of_guest(&self, node: u32) -> bool {
+    fn has_write_by(&self, node: u32) -> bool {
         self.dots().iter().any(|dot| dot.is_live() && dot.replica.node == node)
     }
 

@@ -43,8 +43,8 @@ impl<V: Value> Collection<V> {
     }
 
     /// Discards the order in which merges have added the members.
-    pub fn forget_arrival_order(&mut self) {
-        self.index.forget_arrival_order();
+    pub fn clear_arrival_order(&mut self) {
+        self.index.clear_arrival_order();
     }
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {

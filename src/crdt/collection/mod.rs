@@ -211,7 +211,7 @@ impl<V: Value> Collection<V> {
 
     /// The earliest time at which a member may expire. From then on [`Collection::purge_expired`]
     /// must run before the collection is read.
-    pub fn next_due_ms(&self) -> Option<u64> {
+    pub fn next_expiry_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
     }
 

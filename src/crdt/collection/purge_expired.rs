@@ -21,7 +21,7 @@ impl<V: Value> Collection<V> {
         // together, a pass over all members is cheaper, and still costs O(1) for each expired one.
         let most = (self.members.len() / ONE_BY_ONE_PART).max(ONE_BY_ONE_MIN);
         let expired = self.purge_some_expired(now_ms, tombstones, most);
-        if self.next_due_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
+        if self.next_expiry_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return expired;
         }
         expired + self.purge_in_one_pass(now_ms, tombstones)
@@ -33,7 +33,7 @@ impl<V: Value> Collection<V> {
         let tombstones = after_expiry::<V>(tombstones);
         let mut expired = 0;
         for _ in 0..max {
-            let Some(hash) = self.expiry_queue.pop_due(now_ms) else { break };
+            let Some(hash) = self.expiry_queue.pop_expired(now_ms) else { break };
             let location = self.members.locate_hash(hash);
             let Some(member) = self.members.at(&location) else { continue };
             let Some(deadline) = member.deadline_ms() else { continue };

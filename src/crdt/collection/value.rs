@@ -212,7 +212,7 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     fn remove_deadline(&mut self, _at_ms: u64) {}
 
     /// Discards the order in which merges have added the members.
-    fn forget_arrival_order(&mut self) {}
+    fn clear_arrival_order(&mut self) {}
 
     /// Whether even a small collection must stay in its full form to keep this index: because the
     /// index cannot be rebuilt from the members, or because most commands need it.

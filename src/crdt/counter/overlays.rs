@@ -25,12 +25,12 @@ impl Counter {
     }
 
     /// Whether a replica of `node` has written live bits or registers.
-    pub fn has_cells_of(&self, node: u32) -> bool {
+    pub fn has_overlay_cells_of(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node == node)
     }
 
     /// Whether a node other than `node` has written live bits or registers.
-    pub fn has_cells_of_others(&self, node: u32) -> bool {
+    pub fn has_overlay_cells_of_others(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node != node)
     }
 

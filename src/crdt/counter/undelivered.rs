@@ -1,7 +1,7 @@
 //! The part of a counter that a removed node brings back when it rejoins.
 
 use super::Counter;
-use crate::{CounterCell, DeliveredWrites, FloatSlot, Tombstones};
+use crate::{CounterCell, DeliveredWrites, FloatCell, Tombstones};
 
 impl Counter {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
@@ -15,7 +15,7 @@ impl Counter {
             part.base = self.base.clone();
         }
         let cell = self.cell(writer).and_then(|mine| cell(mine, delivered, theirs.cell(writer)));
-        cell.into_iter().for_each(|cell| part.put_slot(writer, cell));
+        cell.into_iter().for_each(|cell| part.put_cell(writer, cell));
         let sum = self.float(writer).and_then(|mine| float(mine, delivered, theirs.float(writer)));
         sum.into_iter().for_each(|sum| part.put_float(writer, sum));
         let known = theirs.overlays.as_deref();
@@ -48,17 +48,17 @@ fn cell(
 }
 
 fn float(
-    mine: &FloatSlot,
+    mine: &FloatCell,
     delivered: &DeliveredWrites<'_>,
-    theirs: Option<&FloatSlot>,
-) -> Option<FloatSlot> {
+    theirs: Option<&FloatCell>,
+) -> Option<FloatCell> {
     let opened = mine.opened();
     let is_live = theirs.is_some_and(|theirs| theirs.opened() == opened && !theirs.is_reset());
     let mut cell = mine.clone();
     if delivered.is_deleted(opened, is_live) {
         let had = delivered.counts?.float.as_deref().filter(|had| had.opened == opened)?;
         let had = (had.seq, had.sum.clone());
-        cell.merge(&FloatSlot::of(opened, [had.clone(), had]));
+        cell.merge(&FloatCell::of(opened, [had.clone(), had]));
     }
     cell.exceeds(theirs).then_some(cell)
 }

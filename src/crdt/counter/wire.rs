@@ -3,7 +3,7 @@
 use super::Counter;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    CounterCell, DeadlineRegister, FloatSlot, Overlays, Plain, PlainSlot, Register, ReplicaMap,
+    CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, Register, ReplicaMap,
 };
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -148,7 +148,7 @@ impl Encoder {
             self.replica(plain.replica);
             self.bytes(string);
         }
-        if let Some(PlainSlot { opened, added, subtracted }) = plain.counted {
+        if let Some(PlainCell { opened, added, subtracted }) = plain.counted {
             let at_creation = flag_if(opened == plain.created, OPENED_AT_CREATION);
             self.replica_and(
                 plain.replica,
@@ -193,7 +193,7 @@ impl<'a> Decoder<'a> {
             let opened = if at_creation { created } else { self.stamp()? };
             let added = self.varint()?;
             let subtracted = if flags & SUBTRACTED != 0 { self.varint()? } else { 0 };
-            (replica, counted) = (counter, Some(PlainSlot { opened, added, subtracted }));
+            (replica, counted) = (counter, Some(PlainCell { opened, added, subtracted }));
         }
         Ok(Some(Plain { deadline, replica, created, base, counted }))
     }
@@ -239,7 +239,7 @@ fn decode_cell(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Count
 /// Writes a float cell: its replica and flags, the stamp at which it was opened, and the number and
 /// sum of its additions. If anything is reset, the number of live additions and the reset sum
 /// follow.
-fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatSlot, created: Stamp, more: u8) {
+fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatCell, created: Stamp, more: u8) {
     let [(seq, sum), (seq_reset, sum_reset)] = cell.sums();
     let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
     let reset = flag_if(seq_reset > 0, RESET);
@@ -255,7 +255,7 @@ fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatSlot, created: 
     }
 }
 
-fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<FloatSlot, Malformed> {
+fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<FloatCell, Malformed> {
     let seq = from.varint()?;
     let sum = decode_decimal(from)?;
     let (left, sum_reset) = match flags & RESET {
@@ -267,7 +267,7 @@ fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Floa
     if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || resets_nothing {
         return Err(Malformed("a sum out of range"));
     }
-    Ok(FloatSlot::of(opened, [(seq, sum), (seq - left, sum_reset)]))
+    Ok(FloatCell::of(opened, [(seq, sum), (seq - left, sum_reset)]))
 }
 
 fn decode_decimal(from: &mut Decoder<'_>) -> Result<Decimal, Malformed> {

@@ -15,13 +15,13 @@ impl Key {
     }
 
     /// Resets the values of members that expired up to the GC epoch `upto`, before their tombstones
-    /// are dropped ([`Collection::forget_expired`]). Returns whether peers have to receive the
+    /// are dropped ([`Collection::reset_expired`]). Returns whether peers have to receive the
     /// change.
-    pub fn forget_expired(&mut self, now_ms: u64, upto: GcEpoch, now: GcEpoch) -> bool {
+    pub fn reset_expired(&mut self, now_ms: u64, upto: GcEpoch, now: GcEpoch) -> bool {
         let present =
             self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(now_ms));
         let members = present.flat_map(|incarnation| incarnation.collections.each_mut());
-        members.fold(false, |has_changed, members| has_changed | members.forget_expired(upto, now))
+        members.fold(false, |has_changed, members| has_changed | members.reset_expired(upto, now))
     }
 
     /// Whether the key does not exist for users but still has a deadline in the future.
@@ -33,7 +33,7 @@ impl Key {
     /// Resets the deadlines of a key that does not exist for users. The deletion of its data must
     /// be causally stable, so that no write is in flight to which the deadlines apply. Peers have
     /// to receive the change.
-    pub fn forget_unused_deadlines(&mut self, now_ms: u64) {
+    pub fn reset_unused_deadlines(&mut self, now_ms: u64) {
         self.clear_deadlines_if_missing(now_ms);
     }
 

@@ -20,14 +20,14 @@ use crate::{Collection, Counter, DeadlineRegister, Field, Incarnation, Tombstone
 use headcount_base::{Replica, Stamp, Tag};
 
 #[derive(Clone, Copy, Debug)]
-pub struct GuestWrite {
+pub struct ExternalWrite {
     /// The write as this node merges it. Its replica belongs to the external writer.
     pub write: Write,
     /// The earliest time at which the external writer can have made the write.
     pub as_of: Stamp,
 }
 
-impl GuestWrite {
+impl ExternalWrite {
     /// The tag with which the external writer writes a register whose last stamp is `before`.
     pub fn tag_after(&self, before: Stamp) -> Tag {
         let stamp = self.as_of.max(Stamp(before.0.saturating_add(1)));
@@ -37,7 +37,7 @@ impl GuestWrite {
 
 impl Key {
     /// Changes the external writer's part of a string or counter.
-    pub fn edit_text_as_guest(&mut self, write: &Write, edit: impl FnOnce(&mut Counter)) {
+    pub fn edit_string_external(&mut self, write: &Write, edit: impl FnOnce(&mut Counter)) {
         self.clear_deadlines_if_missing(write.now_ms);
         let counter = &mut self.writable(write).counter;
         let mut part = counter.written_by(write.replica().node);
@@ -46,13 +46,13 @@ impl Key {
     }
 
     /// Writes a string over what the external writer has written or incremented.
-    pub fn set_text_as_guest(&mut self, external: &GuestWrite, string: &[u8]) {
+    pub fn set_string_external(&mut self, external: &ExternalWrite, string: &[u8]) {
         let write = &external.write;
         let node = write.replica().node;
-        if self.present(write.now_ms).any(|it| it.counter.has_cells_of_others(node)) {
-            return self.set_text(write, string, super::Deadline::Keep);
+        if self.present(write.now_ms).any(|it| it.counter.has_overlay_cells_of_others(node)) {
+            return self.set_string(write, string, super::Deadline::Keep);
         }
-        self.edit_text_as_guest(write, |part| {
+        self.edit_string_external(write, |part| {
             part.write(external.tag_after(part.base().tag().stamp), string);
         });
         let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
@@ -64,7 +64,7 @@ impl Key {
     /// Adds an increment of an external writer. As in INCR, a string with overlays is first
     /// flattened into its base. That base is attributed to the external writer only if no other
     /// writer has a part in it.
-    pub fn add_as_guest(&mut self, write: &Write, me: Replica, by: i128) {
+    pub fn add_external(&mut self, write: &Write, me: Replica, by: i128) {
         let node = write.replica().node;
         if self.present(write.now_ms).any(Incarnation::is_overlaid) {
             let is_shared = self.present(write.now_ms).any(|it| it.has_other_writers(node));
@@ -73,14 +73,14 @@ impl Key {
         }
         // A counter cell without increments is not visible, so adding 0 to a missing value writes
         // `0`.
-        self.edit_text_as_guest(write, |part| match by == 0 && !part.has_value() {
+        self.edit_string_external(write, |part| match by == 0 && !part.has_value() {
             true => part.write(write.tag, b"0"),
             false => part.add(write.tag, by),
         });
     }
 
     /// Attributes a string that `me` has just written in place to the external writer of `write`.
-    pub fn give_text_to_guest(&mut self, write: &Write, me: Replica) {
+    pub fn attribute_string_to_external(&mut self, write: &Write, me: Replica) {
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms)) {
             incarnation.counter.attribute_base(me, write.replica());
         }
@@ -88,7 +88,7 @@ impl Key {
 
     /// Sets or removes the deadline for an external writer, unless another writer has done so
     /// later.
-    pub fn expire_as_guest(&mut self, external: &GuestWrite, at_ms: Option<u64>) {
+    pub fn expire_external(&mut self, external: &ExternalWrite, at_ms: Option<u64>) {
         let now_ms = external.write.now_ms;
         for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
             // The tag must be later than the incarnation's id, because it becomes the id of the
@@ -105,7 +105,7 @@ impl Key {
 
     /// Changes a collection for an external writer. `edit` calls methods such as
     /// [`Collection::put_external`].
-    pub fn edit_members_as_guest<V: Value>(
+    pub fn edit_members_external<V: Value>(
         &mut self,
         write: &Write,
         edit: impl FnOnce(&mut Collection<V>),
@@ -117,7 +117,7 @@ impl Key {
     }
 
     /// Resets all that the external writer has written (DEL).
-    pub fn delete_as_guest(&mut self, write: &Write, me: Replica) {
+    pub fn delete_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
         if !self.present(write.now_ms).any(|incarnation| incarnation.has_other_writers(node)) {
             return self.delete(write);
@@ -144,8 +144,8 @@ impl Key {
     }
 
     /// Whether anything that the external writer `node` has written is visible.
-    pub fn has_guest(&self, node: u32, now_ms: u64) -> bool {
-        self.present(now_ms).any(|incarnation| incarnation.has_guest(node))
+    pub fn has_external_writes(&self, node: u32, now_ms: u64) -> bool {
+        self.present(now_ms).any(|incarnation| incarnation.has_external_writes(node))
     }
 
     /// Whether another writer has set or removed the deadline since the external writer `node` last
@@ -165,19 +165,19 @@ impl Key {
 impl Incarnation {
     fn has_other_writers(&self, node: u32) -> bool {
         self.counter.has_other_writers(node)
-            || self.counter.has_cells_of_others(node)
+            || self.counter.has_overlay_cells_of_others(node)
             || self.collections.has_other_writers(node)
     }
 
-    fn has_guest(&self, node: u32) -> bool {
+    fn has_external_writes(&self, node: u32) -> bool {
         self.counter.written_by(node).has_value()
-            || self.counter.has_cells_of(node)
-            || self.collections.has_guest(node)
+            || self.counter.has_overlay_cells_of(node)
+            || self.collections.has_external_writes(node)
     }
 
     fn reset_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
-        if !self.counter.has_cells_of_others(node) {
+        if !self.counter.has_overlay_cells_of_others(node) {
             let mut part = self.counter.written_by(node);
             part.reset();
             merge_part(&mut self.counter, &part, write);
@@ -213,8 +213,8 @@ mod tests {
         key.add(&write(100, ME), 1);
         key.set_deadline(&write(101, ME), Some(200));
         key.add(&write(210, ME), 1);
-        let external = GuestWrite { write: write(220, EXTERNAL), as_of: Stamp::at_ms(90) };
-        key.expire_as_guest(&external, Some(300));
+        let external = ExternalWrite { write: write(220, EXTERNAL), as_of: Stamp::at_ms(90) };
+        key.expire_external(&external, Some(300));
         assert_eq!(key.deadline_ms(220), Some(300));
         for (now_ms, expected) in [(310, 1), (311, 2), (312, 3)] {
             key.add(&write(now_ms, ME), 1);

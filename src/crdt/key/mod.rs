@@ -12,7 +12,7 @@ mod tombstones;
 mod undelivered;
 mod wire;
 
-pub use external::GuestWrite;
+pub use external::ExternalWrite;
 pub use wire::{Delta, KeyDelta};
 
 use super::{
@@ -134,11 +134,11 @@ impl Key {
     }
 
     /// The earliest time at which an incarnation or a member may expire.
-    pub fn next_due_ms(&self, now_ms: u64) -> Option<u64> {
+    pub fn next_expiry_ms(&self, now_ms: u64) -> Option<u64> {
         let incarnations =
             self.present(now_ms).filter_map(|incarnation| incarnation.deadline.at_ms());
         let members = self.present(now_ms).flat_map(|incarnation| incarnation.collections.each());
-        incarnations.chain(members.filter_map(|(_, members)| members.next_due_ms())).min()
+        incarnations.chain(members.filter_map(|(_, members)| members.next_expiry_ms())).min()
     }
 
     /// Whether several types are live, because nodes have created them concurrently.
@@ -187,7 +187,7 @@ impl Key {
 
     /// Writes the whole string (SET, and commands that write a changed copy, such as APPEND and
     /// SETRANGE).
-    pub fn set_text(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
+    pub fn set_string(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
         self.clear_deadlines_if_missing(write.now_ms);
         self.incarnations.iter_mut().for_each(|incarnation| incarnation.reset(write.tombstones));
         self.writable(write).counter.write(write.tag, value);

@@ -64,7 +64,7 @@ impl Key {
             return;
         }
         if let Some(string) = self.string(write.now_ms).map(|string| string.into_bytes()) {
-            self.set_text(write, &string, Deadline::Keep);
+            self.set_string(write, &string, Deadline::Keep);
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use super::Key;
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{Collections, Counter, DeadlineRegister, Incarnation, Kind, Members, Plain, TextPatch};
+use crate::{
+    Collections, Counter, DeadlineRegister, Incarnation, Kind, Members, Plain, StringPatch,
+};
 use headcount_base::codec::Malformed;
 use headcount_base::{Stamp, Tag};
 use smallvec::SmallVec;
@@ -127,7 +129,7 @@ pub enum Delta<'a> {
     Members(DeadlineRegister, &'a dyn Members),
     Key(&'a Key),
     /// A change within a long string. Only the log of a node without peers records it.
-    Patch(TextPatch<'a>),
+    Patch(StringPatch<'a>),
     /// The key was removed without a tombstone. Only the log of a node without peers records this.
     Removed,
     /// This member of the key's only collection was removed without a tombstone. Only the log of a
@@ -140,7 +142,7 @@ pub enum Delta<'a> {
 pub enum KeyDelta<'a> {
     Plain(Plain<'a>),
     Key(Box<Key>),
-    Patch(TextPatch<'a>),
+    Patch(StringPatch<'a>),
     Removed,
     RemovedMember(&'a [u8]),
 }

@@ -1,25 +1,29 @@
 //! The encoding of a holder's reservations.
 
 use headcount_base::codec::{Reader, put_varint};
-use headcount_base::limit::Portion;
+use headcount_base::limit::Reservation;
 
 /// The amount that a holder has reserved until one expiry time, and how much of it DEL has reset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LimitBucket {
-    pub ends_ms: u64,
+    pub expires_at_ms: u64,
     /// The reserved amount. Like all amounts, it is at most `i64::MAX`.
     pub taken: u64,
     pub reset: u64,
 }
 
 impl LimitBucket {
-    pub fn of(reservation: Portion) -> LimitBucket {
-        LimitBucket { ends_ms: reservation.ends_ms, taken: reservation.amount, reset: 0 }
+    pub fn of(reservation: Reservation) -> LimitBucket {
+        LimitBucket {
+            expires_at_ms: reservation.expires_at_ms,
+            taken: reservation.amount,
+            reset: 0,
+        }
     }
 
-    pub fn reservation(self) -> Portion {
+    pub fn reservation(self) -> Reservation {
         let amount = self.taken.saturating_sub(self.reset);
-        Portion { ends_ms: self.ends_ms, amount }
+        Reservation { expires_at_ms: self.expires_at_ms, amount }
     }
 
     pub fn reset(&mut self, amount: u64) {
@@ -56,7 +60,7 @@ impl Iterator for BucketReader<'_> {
         let taken = self.reader.varint().ok()?;
         let reset = if taken & 1 == 0 { 0 } else { self.reader.varint().ok()? };
         self.last_ms = self.last_ms.saturating_add(later_ms);
-        Some(LimitBucket { ends_ms: self.last_ms, taken: taken >> 1, reset })
+        Some(LimitBucket { expires_at_ms: self.last_ms, taken: taken >> 1, reset })
     }
 }
 
@@ -88,12 +92,12 @@ impl BucketWriter {
 
     #[inline]
     pub fn put(&mut self, bucket: LimitBucket) {
-        put_varint(&mut self.bytes, bucket.ends_ms.saturating_sub(self.last_ms));
+        put_varint(&mut self.bytes, bucket.expires_at_ms.saturating_sub(self.last_ms));
         put_varint(&mut self.bytes, bucket.taken << 1 | u64::from(bucket.reset > 0));
         if bucket.reset > 0 {
             put_varint(&mut self.bytes, bucket.reset);
         }
-        self.last_ms = bucket.ends_ms;
+        self.last_ms = bucket.expires_at_ms;
     }
 }
 
@@ -105,7 +109,7 @@ mod tests {
     fn buckets_are_read_as_they_were_written() {
         let buckets =
             [(5, 1, 0), (5, 7, 7), (1_800_000_000_000, i64::MAX as u64, 3), (u64::MAX, 0, 0)]
-                .map(|(ends_ms, taken, reset)| LimitBucket { ends_ms, taken, reset });
+                .map(|(expires_at_ms, taken, reset)| LimitBucket { expires_at_ms, taken, reset });
         assert_eq!(BucketReader::new(&put_buckets(&buckets)).collect::<Vec<_>>(), buckets);
         assert_eq!(BucketReader::new(b"").count(), 0);
         assert_eq!(BucketReader::new(b"\xff\xff").count(), 0);

@@ -2,14 +2,14 @@
 
 use super::Limit;
 use super::bucket::{BucketReader, BucketWriter, LimitBucket, put_buckets};
-use super::holder::Taker;
+use super::holder::LimitHolder;
 use super::index::LimitIndex;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write,
 };
 use headcount_base::codec::Malformed;
-use headcount_base::limit::Portion;
+use headcount_base::limit::Reservation;
 use headcount_base::{Stamp, Tag};
 use xxhash_rust::xxh3::Xxh3Default;
 
@@ -38,7 +38,7 @@ const WITH_TAG: u8 = 2;
 
 impl HeldAmounts {
     /// Creates the value of a named holder with one reservation.
-    pub fn by_name(tag: Tag, reservation: Portion) -> HeldAmounts {
+    pub fn by_name(tag: Tag, reservation: Reservation) -> HeldAmounts {
         HeldAmounts {
             tag,
             is_window: false,
@@ -47,21 +47,21 @@ impl HeldAmounts {
     }
 
     /// Adds a reservation to a window, and drops the expired ones.
-    pub fn add(&mut self, tag: Tag, reservation: Portion, now_ms: u64) {
+    pub fn add(&mut self, tag: Tag, reservation: Reservation, now_ms: u64) {
         let (buckets, _) = HeldAmounts::added(&self.buckets, reservation, now_ms);
         *self = HeldAmounts { tag, is_window: true, buckets: buckets.into() };
     }
 
     /// Returns the encoded buckets of a window after adding a reservation, and their last expiry
     /// time.
-    pub fn added(window: &[u8], reservation: Portion, now_ms: u64) -> (Vec<u8>, u64) {
+    pub fn added(window: &[u8], reservation: Reservation, now_ms: u64) -> (Vec<u8>, u64) {
         let mut out = BucketWriter::new(window.len() + BUCKET_BYTES_MAX);
         let (mut new, mut count) = (Some(reservation), 0);
-        for mut bucket in BucketReader::new(window).filter(|bucket| bucket.ends_ms > now_ms) {
+        for mut bucket in BucketReader::new(window).filter(|bucket| bucket.expires_at_ms > now_ms) {
             if let Some(reservation) =
-                new.take_if(|reservation| reservation.ends_ms <= bucket.ends_ms)
+                new.take_if(|reservation| reservation.expires_at_ms <= bucket.expires_at_ms)
             {
-                if reservation.ends_ms == bucket.ends_ms {
+                if reservation.expires_at_ms == bucket.expires_at_ms {
                     bucket.add(reservation.amount, 0);
                 } else {
                     out.put(LimitBucket::of(reservation));
@@ -81,12 +81,14 @@ impl HeldAmounts {
         self.tag
     }
 
-    pub fn portions(&self) -> impl Iterator<Item = Portion> + Clone {
+    pub fn reservations(&self) -> impl Iterator<Item = Reservation> + Clone {
         BucketReader::new(&self.buckets).map(LimitBucket::reservation)
     }
 
     /// The reservations of a packed value.
-    pub fn packed_portions(value: PackedValue<'_>) -> impl Iterator<Item = Portion> + Clone {
+    pub fn packed_reservations(
+        value: PackedValue<'_>,
+    ) -> impl Iterator<Item = Reservation> + Clone {
         BucketReader::new(HeldAmounts::packed_buckets(value)).map(LimitBucket::reservation)
     }
 
@@ -115,7 +117,7 @@ impl HeldAmounts {
         }
         let mut buckets: Vec<LimitBucket> = BucketReader::new(&self.buckets).collect();
         for theirs in reset {
-            match buckets.binary_search_by_key(&theirs.ends_ms, |mine| mine.ends_ms) {
+            match buckets.binary_search_by_key(&theirs.expires_at_ms, |mine| mine.expires_at_ms) {
                 Ok(at) => buckets[at].reset(theirs.reset),
                 // A complete state lacks only expired buckets, so the bucket is added only to a
                 // state of tombstones, which has no tag.
@@ -168,9 +170,9 @@ impl Value for HeldAmounts {
             for name in limit.iter() {
                 let taken = limit.get(name).unwrap_or_default();
                 let deadline = MemberDeadline::Set(limit.deadline_ms(name).flatten());
-                let is_window = matches!(Taker::of(name), Some(Taker::Window { .. }));
+                let is_window = matches!(LimitHolder::of(name), Some(LimitHolder::Window { .. }));
                 if is_copy && is_window {
-                    taken.portions().for_each(|it| window.add(write.tag, it, write.now_ms));
+                    taken.reservations().for_each(|it| window.add(write.tag, it, write.now_ms));
                     continue;
                 }
                 joined.change(write, name, deadline, |all| {
@@ -180,8 +182,9 @@ impl Value for HeldAmounts {
             }
         }
         if !window.buckets.is_empty() {
-            let holder = Taker::Window { replica: write.replica(), opened: write.stamp() };
-            let deadline = MemberDeadline::Set(window.portions().map(|held| held.ends_ms).max());
+            let holder = LimitHolder::Window { replica: write.replica(), opened: write.stamp() };
+            let deadline =
+                MemberDeadline::Set(window.reservations().map(|held| held.expires_at_ms).max());
             joined.change(write, &holder.to_name(), deadline, |all| *all = window);
         }
         joined

@@ -1,10 +1,10 @@
 //! The index of a limit: sums over all holders, so that a request need not read each of them.
 
 use super::held_amounts::HeldAmounts;
-use super::holder::Taker;
+use super::holder::LimitHolder;
 use super::sum_tree::SumTree;
 use crate::Index;
-use headcount_base::limit::{LimitUsage, Portion};
+use headcount_base::limit::{LimitUsage, Reservation};
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
 
@@ -23,15 +23,15 @@ pub struct LimitIndex {
 
 impl LimitIndex {
     /// Visits the sum of the reservations for each expiry time.
-    pub fn for_each_sum(&self, mut visit: impl FnMut(Portion)) {
-        self.amounts.for_each(&mut |ends_ms, amount| {
-            visit(Portion { ends_ms, amount: u64::try_from(amount).unwrap_or(u64::MAX) });
+    pub fn for_each_sum(&self, mut visit: impl FnMut(Reservation)) {
+        self.amounts.for_each(&mut |expires_at_ms, amount| {
+            visit(Reservation { expires_at_ms, amount: u64::try_from(amount).unwrap_or(u64::MAX) });
         });
     }
 
     /// Computes the usage of the limit as [`LimitUsage::of`] does, without visiting each reservation.
-    pub fn usage(&self, own: Portion, now_ms: u64) -> LimitUsage {
-        let own = if own.is_live(now_ms) { own } else { Portion::default() };
+    pub fn usage(&self, own: Reservation, now_ms: u64) -> LimitUsage {
+        let own = if own.is_live(now_ms) { own } else { Reservation::default() };
         let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
         let mut usage =
             LimitUsage { own, others: live.saturating_sub(own.amount.into()), others_end_ms: 0 };
@@ -58,7 +58,7 @@ impl LimitIndex {
 
     /// The member name of a replica's window.
     pub fn window_of(&self, me: Replica) -> Option<&Name> {
-        self.windows.iter().find(|name| Taker::is_window_of(name, me))
+        self.windows.iter().find(|name| LimitHolder::is_window_of(name, me))
     }
 
     /// The time at which the reservations of other holders will have fallen to `most`. They must
@@ -67,7 +67,7 @@ impl LimitIndex {
         let with_own = self.amounts.total().saturating_sub(most);
         let at_ms = self.amounts.time_of_sum(with_own.saturating_sub(usage.own.amount.into()));
         // From its expiry time on, the requester's own reservation is part of the prefix sums.
-        match usage.own.amount > 0 && at_ms >= usage.own.ends_ms {
+        match usage.own.amount > 0 && at_ms >= usage.own.expires_at_ms {
             true => self.amounts.time_of_sum(with_own),
             false => at_ms,
         }
@@ -76,17 +76,21 @@ impl LimitIndex {
 
 impl Index<HeldAmounts> for LimitIndex {
     fn add_member(&mut self, name: &[u8], taken: &HeldAmounts) {
-        for Portion { ends_ms, amount } in taken.portions().filter(|held| held.amount > 0) {
-            self.len += usize::from(self.amounts.add(ends_ms, amount.into()));
+        for Reservation { expires_at_ms, amount } in
+            taken.reservations().filter(|held| held.amount > 0)
+        {
+            self.len += usize::from(self.amounts.add(expires_at_ms, amount.into()));
         }
-        if matches!(Taker::of(name), Some(Taker::Window { .. })) {
+        if matches!(LimitHolder::of(name), Some(LimitHolder::Window { .. })) {
             self.windows.push(Name::from_slice(name));
         }
     }
 
     fn remove_member(&mut self, name: &[u8], taken: &HeldAmounts) {
-        for Portion { ends_ms, amount } in taken.portions().filter(|held| held.amount > 0) {
-            self.len -= usize::from(self.amounts.subtract(ends_ms, amount.into()));
+        for Reservation { expires_at_ms, amount } in
+            taken.reservations().filter(|held| held.amount > 0)
+        {
+            self.len -= usize::from(self.amounts.subtract(expires_at_ms, amount.into()));
         }
         self.windows.retain(|known| **known != *name);
     }
@@ -128,13 +132,13 @@ mod tests {
             ),
             requests in prop::collection::vec((any::<u64>(), 0..20usize, 0..9u64, 0..30u64), 60),
         ) {
-            let (mut index, mut held) = (LimitIndex::default(), Vec::<Portion>::new());
-            for ((ends_ms, amount, removed), request) in changes.into_iter().zip(requests) {
+            let (mut index, mut held) = (LimitIndex::default(), Vec::<Reservation>::new());
+            for ((expires_at_ms, amount, removed), request) in changes.into_iter().zip(requests) {
                 if removed < held.len() {
                     let reservation = held.swap_remove(removed);
                     index.remove_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
                 } else {
-                    let reservation = Portion { ends_ms: ends_ms & last_ms, amount };
+                    let reservation = Reservation { expires_at_ms: expires_at_ms & last_ms, amount };
                     index.add_member(b"\x01", &HeldAmounts::by_name(Tag::NEVER, reservation));
                     held.push(reservation);
                 }

@@ -18,7 +18,7 @@ mod index;
 mod sum_tree;
 
 pub use held_amounts::HeldAmounts;
-pub use holder::Taker;
+pub use holder::LimitHolder;
 pub use index::LimitIndex;
 
 use super::Collection;

@@ -2,13 +2,13 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
-use crate::{RepeatedCounts, RepeatedSlot, ReplicaMap};
+use crate::{RepeatedCell, RepeatedCounts, ReplicaMap};
 
 impl Score {
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
     /// cancelled already.
     pub(crate) fn cancellation(&self, repeats: &RepeatedCounts<f64>) -> Option<Score> {
-        let RepeatedSlot { writer, opened, .. } = repeats.cell;
+        let RepeatedCell { writer, opened, .. } = repeats.cell;
         let cell_of = |replica| {
             let share = self.shares(|shares| shares.get(replica).copied());
             share.map(|share| share.cell).filter(|cell| cell.opened == opened)

@@ -6,10 +6,10 @@ use crate::{Collection, Key, Tombstones};
 impl Key {
     /// Discards the order of arrival of the key's stream, as if its entries had arrived in the
     /// order of their ids.
-    pub fn forget_arrival_order(&mut self) {
+    pub fn clear_arrival_order(&mut self) {
         let incarnations = self.incarnations.iter_mut();
         let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
-        streams.for_each(Collection::forget_arrival_order);
+        streams.for_each(Collection::clear_arrival_order);
     }
 
     /// Removes the entries of a stream that were added twice under one of the idempotency tokens in

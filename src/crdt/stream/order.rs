@@ -145,7 +145,7 @@ impl StreamOrder {
             Some(merge) if id <= merge.top => merge.late.push((writer, id)),
             // XSETID has lowered the last id, so the recorded order of arrival no longer fits new
             // entries.
-            None if id < self.arrivals.top() && id == added.top => self.forget_arrival_order(),
+            None if id < self.arrivals.top() && id == added.top => self.clear_arrival_order(),
             _ => {}
         }
     }
@@ -196,7 +196,7 @@ impl Index<StreamPart> for StreamOrder {
         !is_of(name, PartKind::Consumer) && !is_of(name, PartKind::Settings)
     }
 
-    fn forget_arrival_order(&mut self) {
+    fn clear_arrival_order(&mut self) {
         self.arrivals = Arrivals::default();
     }
 

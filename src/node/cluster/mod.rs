@@ -11,8 +11,8 @@ use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
-    DrainProgress, GcRecord, HandingOver, KnownTypes, Now, Readiness, ReplicationEngine, SlotTable,
-    Status, Vitals,
+    DrainProgress, GcRecord, HandingOver, HealthReport, KnownTypes, Now, Readiness,
+    ReplicationEngine, SlotTable, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -167,13 +167,13 @@ impl Cluster {
     }
 
     /// Sends this node's health report to all connected peers.
-    pub fn send_health_report(&self, report: &Vitals) {
-        self.engine.lock().send_vitals(report);
+    pub fn send_health_report(&self, report: &HealthReport) {
+        self.engine.lock().send_health_report(report);
         self.wake.notify_one();
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
-    pub fn health_reports(&self) -> Option<BTreeMap<u32, Vitals>> {
+    pub fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
     }
 

@@ -7,7 +7,7 @@ use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::{Problem, away, disk, groups, key_counts, memory, peers, service};
 use crate::Node;
-use headcount_replication::{Remedy, Vitals, WorstProblem};
+use headcount_replication::{HealthReport, Remedy, WorstProblem};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -43,7 +43,7 @@ struct State {
     measured: Measured,
     moves: Tracker,
     /// The last report to the peers, and its time.
-    reported: (Vitals, u64),
+    reported: (HealthReport, u64),
 }
 
 impl Board {
@@ -132,7 +132,7 @@ impl State {
     }
 
     /// Returns this node's report to its peers, if they need one.
-    fn next_report(&mut self, facts: &Facts) -> Option<Vitals> {
+    fn next_report(&mut self, facts: &Facts) -> Option<HealthReport> {
         let status = facts.cluster.as_ref()?;
         let mut report = facts.reports.get(&status.node)?.clone();
         let is_own = |it: &&Problem| it.is_own && it.severity > Severity::Hint;
@@ -146,7 +146,8 @@ impl State {
         }
         let (last, last_ms) = &self.reported;
         // The memory of an idle node changes all the time, by a few bytes.
-        let has_changed = *last != Vitals { memory_bytes: last.memory_bytes, ..report.clone() };
+        let has_changed =
+            *last != HealthReport { memory_bytes: last.memory_bytes, ..report.clone() };
         let mut ages_ms = status.peers.iter().filter_map(|peer| peer.out_age_ms);
         let must_send = has_changed
             || facts.now_ms.abs_diff(*last_ms) >= REPORTED_EVERY_MS
@@ -174,7 +175,9 @@ mod tests {
             let mut peer = peers::tests::peer(1);
             peer.out_age_ms = Some(connected_ms);
             let mut facts = Facts { now_ms: now_s * 1000, ..peers::tests::facts(vec![peer]) };
-            facts.reports.insert(0, Vitals { memory_bytes, clients, ..Vitals::default() });
+            facts
+                .reports
+                .insert(0, HealthReport { memory_bytes, clients, ..HealthReport::default() });
             state.next_report(&facts).is_some()
         };
         let sent: Vec<u64> =

@@ -6,7 +6,7 @@ use super::rises::Event;
 use crate::clock::unix_ms;
 use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
-use headcount_replication::{KeyCounts, NodeStatistics, Status, Vitals};
+use headcount_replication::{HealthReport, KeyCounts, NodeStatistics, Status};
 use headcount_store::allocator;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,7 +23,7 @@ pub struct Measured {
     pub free_bytes: Option<u64>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
-    reports: BTreeMap<u32, Vitals>,
+    reports: BTreeMap<u32, HealthReport>,
     /// The last details of each member, however old.
     details: BTreeMap<u32, NodeStatistics>,
 }
@@ -33,7 +33,7 @@ impl Measured {
     pub fn update(
         &mut self,
         status: Option<&Status>,
-        reports: Option<BTreeMap<u32, Vitals>>,
+        reports: Option<BTreeMap<u32, HealthReport>>,
         keys: Option<KeyCounts>,
     ) {
         if let Some(keys) = keys {
@@ -87,7 +87,7 @@ pub struct Facts {
     pub cluster: Option<Status>,
     /// The recent health reports of the nodes, by node id. This node is among them, with id 0 if it
     /// has no `cluster-port`.
-    pub reports: BTreeMap<u32, Vitals>,
+    pub reports: BTreeMap<u32, HealthReport>,
     /// The details in the nodes' health reports, and the last ones of members that are away.
     pub details: BTreeMap<u32, NodeStatistics>,
     /// The moves of slots, and why they have stalled. The board fills in both.
@@ -214,7 +214,7 @@ impl Facts {
 }
 
 /// The statistics that this node reports to its peers.
-fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vitals {
+fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> HealthReport {
     let peers = cluster.iter().flat_map(|status| &status.peers);
     let late = peers.filter(|peer| !is_away(peer) && peer.lag_ms >= REPORTED_LAG_MS);
     let details = NodeStatistics {
@@ -225,7 +225,7 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Vit
         lags_ms: late.map(|peer| (peer.node, peer.lag_ms)).collect(),
         remedy: None,
     };
-    Vitals {
+    HealthReport {
         commands_per_second: node.stats.rates().commands_per_second,
         memory_bytes: allocator::used_bytes(),
         memory_max_bytes: node.config().maxmemory_bytes,

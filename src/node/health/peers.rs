@@ -256,7 +256,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use headcount_replication::{ClientAddress, Health, NodeStatistics, Status, Vitals};
+    use headcount_replication::{ClientAddress, Health, HealthReport, NodeStatistics, Status};
 
     pub fn peer(node: u32) -> PeerStatus {
         PeerStatus {
@@ -308,13 +308,15 @@ pub(super) mod tests {
             let title = "Memory is full".to_owned();
             Some(WorstProblem { is_critical, title, since_ms: 50_000 })
         };
-        facts.reports.insert(1, Vitals::default());
+        facts.reports.insert(1, HealthReport::default());
         assert!(found(&facts).is_empty());
-        facts.reports.insert(2, Vitals { problem: problem(false), ..Vitals::default() });
+        facts
+            .reports
+            .insert(2, HealthReport { problem: problem(false), ..HealthReport::default() });
         let problems = found(&facts);
         assert_eq!(problems[0].title, "10.0.0.2:8001 (00000002): Memory is full");
         assert_eq!((problems[0].severity, problems[0].since_ms), (Severity::Warning, 50_000));
-        facts.reports.insert(3, Vitals { problem: problem(true), ..Vitals::default() });
+        facts.reports.insert(3, HealthReport { problem: problem(true), ..HealthReport::default() });
         let problems = found(&facts);
         assert_eq!(problems[0].title, "2 of 3 other nodes have problems");
         assert_eq!((problems.len(), problems[0].severity), (1, Severity::Critical));

@@ -8,14 +8,14 @@ use crate::operation::{AddWithin, DeadlineChange, ExpireIf, Operation, Request, 
 use crate::register::Value;
 use crate::throttle::ThrottleRequest;
 use headcount_base::codec::{Malformed, Reader};
-use headcount_base::limit::{LimitRequest, Portion};
+use headcount_base::limit::{LimitRequest, Reservation};
 
 fields!(Hello { node, start, address, rules, bootstrap_config, configuration });
 fields!(Request { operation, token });
 fields!(AddWithin { by, lower, upper, saturates, deadline, only_without_deadline });
 fields!(AddWithin<u128> { by, lower, upper, saturates, deadline, only_without_deadline });
 fields!(LimitRequest { max, period_ms, amount, is_forced });
-fields!(Portion { ends_ms, amount });
+fields!(Reservation { expires_at_ms, amount });
 fields!(ThrottleRequest { burst, interval_ns, quantity });
 fields!(Comparison<Value> { relation, expected });
 
@@ -51,7 +51,7 @@ variants!(Operation {
     15 => Take { request, name },
     16 => Reserve { request, name },
     17 => Assign { reserved, name },
-    18 => Release { request, name, ends_ms },
+    18 => Release { request, name, expires_at_ms },
     19 => Throttle(request),
 });
 

@@ -11,7 +11,7 @@
 //! a distant peer busy.
 
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest};
-use crate::wire::{SealedFrame, VersionVector};
+use crate::wire::{EncodedFrame, VersionVector};
 use foldhash::fast::FixedState;
 use headcount_store::{Keyspace, SlotSet};
 use std::collections::{HashSet, VecDeque};
@@ -76,7 +76,7 @@ struct Differing {
 
 impl SyncClient {
     /// Begins a round. The returned frame has to be sent to the peer.
-    pub fn begin(round: u64, holds: VersionVector, now_ms: u64) -> (SyncClient, SealedFrame) {
+    pub fn begin(round: u64, holds: VersionVector, now_ms: u64) -> (SyncClient, EncodedFrame) {
         let sync_client = SyncClient {
             round,
             began_ms: now_ms,
@@ -124,7 +124,7 @@ impl SyncClient {
         reply: SyncReply,
         keyspace: &Keyspace,
         now_ms: u64,
-    ) -> Vec<SealedFrame> {
+    ) -> Vec<EncodedFrame> {
         self.stepped_ms = now_ms;
         let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
         match (phase, reply) {
@@ -164,7 +164,7 @@ impl SyncClient {
 
     /// Records that the first `answered` states of the oldest open request are merged, and returns
     /// the next questions.
-    pub fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<SealedFrame> {
+    pub fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<EncodedFrame> {
         self.stepped_ms = now_ms;
         let RoundPhase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
         let Some(request) = open.pop_front() else { return Vec::new() };
@@ -180,7 +180,7 @@ impl SyncClient {
 
     /// Records that the latest page of tombstones is merged, and returns the next question. `next`
     /// is the position from which more tombstones follow.
-    pub fn tombstones_merged(&mut self, next: Option<u32>, now_ms: u64) -> Vec<SealedFrame> {
+    pub fn tombstones_merged(&mut self, next: Option<u32>, now_ms: u64) -> Vec<EncodedFrame> {
         self.stepped_ms = now_ms;
         if !matches!(self.phase, RoundPhase::Tombstones) {
             return Vec::new();
@@ -196,7 +196,7 @@ impl SyncClient {
 
     /// Scans some of this node's own keys, if the round is in that phase, and returns the next
     /// questions.
-    pub fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64, now_ms: u64) -> Vec<SealedFrame> {
+    pub fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64, now_ms: u64) -> Vec<EncodedFrame> {
         let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
         self.stepped_ms = now_ms;
         let slots: SlotSet = differing.slots.iter().copied().collect();
@@ -220,7 +220,7 @@ impl SyncClient {
         self.ask_keys(differing, 0)
     }
 
-    fn next_states(&mut self) -> Vec<SealedFrame> {
+    fn next_states(&mut self) -> Vec<EncodedFrame> {
         let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
         let RoundPhase::States { differing, mut open, mut rest, next } = phase else {
             return Vec::new();
@@ -241,14 +241,14 @@ impl SyncClient {
         }
     }
 
-    fn ask_keys(&mut self, differing: Differing, from: u64) -> Vec<SealedFrame> {
+    fn ask_keys(&mut self, differing: Differing, from: u64) -> Vec<EncodedFrame> {
         let question =
             SyncQuestion::Keys { db: differing.db, slots: differing.slots.clone(), from };
         self.phase = RoundPhase::Keys { differing };
         vec![self.ask(question)]
     }
 
-    fn next_database(&mut self) -> Vec<SealedFrame> {
+    fn next_database(&mut self) -> Vec<EncodedFrame> {
         let question = match self.databases.pop_front() {
             Some(db) => {
                 self.phase = RoundPhase::Slots { db };
@@ -262,7 +262,7 @@ impl SyncClient {
         vec![self.ask(question)]
     }
 
-    fn ask(&self, what: SyncQuestion) -> SealedFrame {
+    fn ask(&self, what: SyncQuestion) -> EncodedFrame {
         ControlMessage::Ask(SyncRequest { round: self.round, what }).to_frame()
     }
 }

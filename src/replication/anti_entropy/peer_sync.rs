@@ -6,7 +6,7 @@ use super::server::SyncServer;
 use crate::caller::Now;
 use crate::wire::batch::{AnswerKind, StatesHead};
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncRequest, SyncResponse};
-use crate::wire::{SealedFrame, VersionVector};
+use crate::wire::{EncodedFrame, VersionVector};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
@@ -91,7 +91,7 @@ impl PeerSync {
         holds: VersionVector,
         interval_ms: u64,
         now: Now,
-    ) -> SealedFrame {
+    ) -> EncodedFrame {
         let (client, question) = SyncClient::begin(round, holds, now.mono_ms);
         self.client = Some(client);
         (self.is_urgent, self.next_round_ms) = (false, now.mono_ms + interval_ms);
@@ -99,7 +99,7 @@ impl PeerSync {
     }
 
     /// Takes those steps of the round that need no answer, and returns the next questions.
-    pub fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<SealedFrame> {
+    pub fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<EncodedFrame> {
         let client = self.client.as_mut();
         client.map_or_else(Vec::new, |client| client.advance(keyspace, now.wall_ms, now.mono_ms))
     }
@@ -110,13 +110,13 @@ impl PeerSync {
         answer: SyncResponse,
         keyspace: &Keyspace,
         now: Now,
-    ) -> Vec<SealedFrame> {
+    ) -> Vec<EncodedFrame> {
         let client = self.client_of(answer.round);
         client.map_or_else(Vec::new, |client| client.answered(answer.what, keyspace, now.mono_ms))
     }
 
     /// Records that the states of an answer are merged, and returns the next questions.
-    pub fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<SealedFrame> {
+    pub fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<EncodedFrame> {
         if let AnswerKind::Named { answered } = head.of {
             self.end_request(answered);
             return Vec::new();
@@ -201,7 +201,7 @@ impl PeerSync {
 
     /// Requests the whole states of the next queued keys, up to a limit. Returns `None` if there
     /// are none, a request is open, or a round is in progress, which may bring them anyway.
-    pub fn request_gap_keys(&mut self) -> Option<SealedFrame> {
+    pub fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
         if !self.requested.is_empty() || self.gap_keys.is_empty() || self.is_pulling() {
             return None;
         }

@@ -4,7 +4,7 @@ use super::recent_merges::{Lacked, RecentMerges};
 use crate::garbage::{Collector, SharedTombstones};
 use crate::wire::batch::{AnswerKind, Deltas, StatesHead};
 use crate::wire::message::{KIND_STATES, SyncQuestion, SyncReply, SyncRequest};
-use crate::wire::{SealedFrame, VersionVector, vector};
+use crate::wire::{EncodedFrame, VersionVector, vector};
 use headcount_base::{Name, Stamp, key_slot};
 use headcount_crdt::Key;
 use headcount_store::{Keyspace, SlotSet, TOKENS, is_hidden};
@@ -85,10 +85,10 @@ impl FoundStates {
     /// the frame after all batches that were drained when the states were read. Otherwise a peer
     /// could learn of only one of the keys that a command wrote, and if this node died then, no
     /// peer would ever learn of the others.
-    pub fn into_frame(self, round: u64, may: &VersionVector) -> SealedFrame {
+    pub fn into_frame(self, round: u64, may: &VersionVector) -> EncodedFrame {
         let FoundStates { deltas, of } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
-        SealedFrame::new(KIND_STATES, deltas.finish(&head))
+        EncodedFrame::new(KIND_STATES, deltas.finish(&head))
     }
 }
 

@@ -9,7 +9,7 @@ use crate::settings::ReplicationSettings;
 use crate::status::{CounterReport, Health, PeerStatus, Status};
 use crate::wire::message::ControlMessage;
 use crate::wire::{
-    ClientAddress, KnownBatchLog, MemberState, Payload, PayloadOrigin, Vitals, vector,
+    ClientAddress, HealthReport, KnownBatchLog, MemberState, Payload, PayloadOrigin, vector,
 };
 use headcount_base::Name;
 use headcount_base::clock::MedianClock;
@@ -100,12 +100,12 @@ impl ReplicationEngine {
     }
 
     /// Sends this node's health report to all connected peers.
-    pub fn send_vitals(&mut self, health_report: &Vitals) {
+    pub fn send_health_report(&mut self, health_report: &HealthReport) {
         self.peers.send_to_all(&health_report.to_frame());
     }
 
     /// The peers' recent health reports, by node id.
-    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
+    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
         self.peers.health_reports(now)
     }
 

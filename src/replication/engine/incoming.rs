@@ -13,7 +13,8 @@ use crate::wire::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, SyncRequest, SyncResponse, VersionReport,
 };
 use crate::wire::{
-    Marked, Marks, MemberState, Notice, PeerFrame, Service, VersionVector, ViewEntry, Vitals, batch,
+    HealthReport, Marked, Marks, MemberState, Notice, PeerFrame, Service, VersionVector, ViewEntry,
+    batch,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -335,7 +336,7 @@ impl ReplicationEngine {
             self.peers.publish_types();
         } else if let Some(marks) = Marks::read(packet) {
             peer.marked(marks);
-        } else if let Some(health_report) = Vitals::read(packet) {
+        } else if let Some(health_report) = HealthReport::read(packet) {
             peer.set_health_report(health_report, now);
         } else {
             self.detector.receive(packet, now);

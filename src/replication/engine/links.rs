@@ -10,7 +10,7 @@ use crate::progress::Confirmed;
 use crate::rejoin;
 use crate::wire::message::{ControlMessage, TrailingField, VersionReport};
 use crate::wire::{
-    Awaiting, Greeting, MemberState, PeerRefusal, RemovalNotice, Resume, SealedFrame, ViewEntry,
+    Awaiting, EncodedFrame, Greeting, MemberState, PeerRefusal, RemovalNotice, Resume, ViewEntry,
     vector,
 };
 use headcount_store::Keyspace;
@@ -166,7 +166,7 @@ impl ReplicationEngine {
     }
 
     /// Returns the next frame to write to a connection that this node dialled.
-    pub fn next_frame(&mut self, link: LinkId) -> Option<SealedFrame> {
+    pub fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
         let (node, _) = self.peers.links_out().find(|(_, out)| *out == link)?;
         if !self.may_send_to(node) {
             return None;

@@ -40,7 +40,7 @@ use super::settings::ReplicationSettings;
 use super::status::Health;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
-use super::wire::{MemberState, SealedFrame, VersionVector};
+use super::wire::{EncodedFrame, MemberState, VersionVector};
 use headcount_base::Replica;
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
@@ -288,7 +288,7 @@ impl ReplicationEngine {
     }
 
     /// Records new batches of this node in the journal and in its version vectors.
-    fn record_batches(&mut self, frames: &[SealedFrame]) {
+    fn record_batches(&mut self, frames: &[EncodedFrame]) {
         if let Some(journal) = &mut self.journal {
             let node = self.identity.settings().node;
             frames.iter().for_each(|frame| journal.own(node, frame));

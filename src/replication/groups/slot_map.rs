@@ -5,7 +5,7 @@
 //! Maps merge by maximum, so nodes that have heard of the same events agree. The module `moves` has
 //! the protocol that advances a move.
 
-use crate::wire::SealedFrame;
+use crate::wire::EncodedFrame;
 use crate::wire::message::ControlMessage;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
 use headcount_store::SlotSet;
@@ -307,7 +307,7 @@ impl SlotMap {
     }
 
     /// Encodes the map as a frame for peers.
-    pub fn to_frame(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> EncodedFrame {
         ControlMessage::Gossip([&MARK[..], &self.to_bytes()].concat()).to_frame()
     }
 

@@ -18,7 +18,7 @@ pub use replica_state::{CannotResume, ReplicaState, first_stamp};
 use super::garbage::IncarnationStep;
 use super::progress::DrainProgress;
 use super::wire::vector::covers;
-use super::wire::{SealedFrame, VersionVector};
+use super::wire::{EncodedFrame, VersionVector};
 use coverage::{Coverage, suspended};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_store::{KeyTombstones, SlotSet};
@@ -227,7 +227,7 @@ impl Journal {
     }
 
     /// Records a batch of this node itself.
-    pub fn own(&mut self, node: u32, frame: &SealedFrame) {
+    pub fn own(&mut self, node: u32, frame: &EncodedFrame) {
         let flags = OWN | if frame.is_compressed() { COMPRESSED } else { 0 };
         self.batch(node, flags, frame.payload());
     }

@@ -2,7 +2,7 @@
 
 use super::baselines::Baselines;
 use super::dropped_baselines::DroppedBaselines;
-use crate::wire::SealedFrame;
+use crate::wire::EncodedFrame;
 use crate::wire::batch::DbKey;
 use headcount_base::{Name, Stamp};
 use headcount_crdt::{Kind, LocalContribution};
@@ -30,13 +30,13 @@ struct RetainedBatch {
 #[derive(Debug)]
 pub(super) struct BatchFrames {
     /// Announces which keys of the batch were written atomically (see `atomic_writes`).
-    pub marks: Option<SealedFrame>,
-    pub batch: SealedFrame,
+    pub marks: Option<EncodedFrame>,
+    pub batch: EncodedFrame,
 }
 
 impl BatchFrames {
     fn bytes(&self) -> usize {
-        self.marks.as_ref().map_or(0, SealedFrame::len) + self.batch.len()
+        self.marks.as_ref().map_or(0, EncodedFrame::len) + self.batch.len()
     }
 }
 
@@ -178,13 +178,13 @@ impl BatchLog {
     }
 
     /// The frame of a batch, if the batch is still in the window.
-    pub fn frame(&self, seq: u64, reader: BatchAudience) -> Option<SealedFrame> {
+    pub fn frame(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
     /// The frame with the marks of a batch, which has to precede it; `None` if the batch has no
     /// marks.
-    pub fn marks(&self, seq: u64, reader: BatchAudience) -> Option<SealedFrame> {
+    pub fn marks(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
@@ -346,7 +346,7 @@ mod tests {
     }
 
     fn frames() -> BatchFrames {
-        BatchFrames { marks: None, batch: SealedFrame::new(2, vec![0; 100]) }
+        BatchFrames { marks: None, batch: EncodedFrame::new(2, vec![0; 100]) }
     }
 
     /// Adds batch `n`, which raises this node's count on one key from `n - 1` to `n`.

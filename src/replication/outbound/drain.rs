@@ -6,7 +6,7 @@ use crate::caller::Now;
 use crate::groups::Division;
 use crate::progress::DrainProgress;
 use crate::wire::batch::Deltas;
-use crate::wire::{Marks, SealedFrame, VersionVector, vector};
+use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
 use headcount_base::{Replica, Stamp};
@@ -98,7 +98,7 @@ impl Outbound {
         extent: DrainExtent,
         may: &VersionVector,
         needs_states: bool,
-    ) -> Vec<SealedFrame> {
+    ) -> Vec<EncodedFrame> {
         let (keyspace, now_ms) = (context.keyspace, context.now.wall_ms);
         let (target, division) = match keyspace.has_peers() {
             true => (DrainTarget::Peers { now_ms }, context.division),

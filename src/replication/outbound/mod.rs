@@ -14,7 +14,7 @@ mod dropped_baselines;
 use super::settings::ReplicationSettings;
 use super::wire::batch::{BatchBuffers, BatchHead, Deltas};
 use super::wire::message::KIND_BATCH;
-use super::wire::{Marked, SealedFrame, VersionVector};
+use super::wire::{EncodedFrame, Marked, VersionVector};
 use atomic_writes::AtomicWrites;
 use batch_log::BatchFrames;
 use drain::{Draft, MarkedStates};
@@ -85,7 +85,7 @@ impl Outbound {
 
     /// Appends a batch without baselines, and returns its frame. All of its states are marked as
     /// written atomically.
-    pub fn append_atomic(&mut self, context: &BatchContext<'_>, deltas: Deltas) -> SealedFrame {
+    pub fn append_atomic(&mut self, context: &BatchContext<'_>, deltas: Deltas) -> EncodedFrame {
         let mut draft = Draft::new(deltas);
         let MarkedStates { deltas, marks } = &mut draft.states;
         (0..deltas.count()).for_each(|position| marks.add(position, 0));
@@ -94,7 +94,7 @@ impl Outbound {
 
     /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an
     /// earlier one.
-    fn push(&mut self, context: &BatchContext<'_>, draft: Draft<'_>, upto: Stamp) -> SealedFrame {
+    fn push(&mut self, context: &BatchContext<'_>, draft: Draft<'_>, upto: Stamp) -> EncodedFrame {
         let Draft { states: MarkedStates { deltas, marks }, baselines, remote } = draft;
         let head = BatchHead {
             epoch: context.me.epoch,
@@ -107,7 +107,7 @@ impl Outbound {
         let frames = BatchFrames { marks: marks.into_frame(head.seq), batch: frame.clone() };
         let remote = remote.map(|(_, MarkedStates { deltas, marks })| {
             let head = BatchHead { deltas: deltas.count(), ..head };
-            let batch = SealedFrame::new(KIND_BATCH, deltas.finish(&head));
+            let batch = EncodedFrame::new(KIND_BATCH, deltas.finish(&head));
             BatchFrames { marks: marks.into_frame(head.seq), batch }
         });
         self.batch_log.push(context.now.mono_ms, upto, (frames, remote), baselines);

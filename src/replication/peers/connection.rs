@@ -4,7 +4,7 @@
 use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, VersionReport};
-use crate::wire::{Marks, PeerRefusal, SealedFrame};
+use crate::wire::{EncodedFrame, Marks, PeerRefusal};
 use headcount_base::Replica;
 use std::collections::VecDeque;
 
@@ -60,7 +60,7 @@ pub struct IncomingLink {
 #[derive(Debug)]
 struct QueuedFrame {
     after_seq: u64,
-    frame: SealedFrame,
+    frame: EncodedFrame,
     kind: QueuedKind,
 }
 
@@ -167,17 +167,17 @@ impl OutgoingLink {
         self.sent
     }
 
-    pub fn push(&mut self, frame: SealedFrame) {
+    pub fn push(&mut self, frame: EncodedFrame) {
         self.push_after(0, frame);
     }
 
     /// Queues a frame that is to be sent after the batches up to `after_seq`.
-    pub fn push_after(&mut self, after_seq: u64, frame: SealedFrame) {
+    pub fn push_after(&mut self, after_seq: u64, frame: EncodedFrame) {
         self.queue.push_back(QueuedFrame { after_seq, frame, kind: QueuedKind::Other });
     }
 
     /// Queues a frame that may be lost, unless the queue is full.
-    pub fn push_if_room(&mut self, frame: SealedFrame) {
+    pub fn push_if_room(&mut self, frame: EncodedFrame) {
         if self.queue.len() < QUEUE_MAX {
             self.push(frame);
         }
@@ -190,7 +190,7 @@ impl OutgoingLink {
         &mut self,
         (batch_log, reader): (&BatchLog, BatchAudience),
         last: u64,
-    ) -> Option<SealedFrame> {
+    ) -> Option<EncodedFrame> {
         // Batches that were dropped from the window are skipped. The peer notices the gap.
         if self.next_seq < batch_log.first_kept() {
             (self.next_seq, self.is_marked) = (batch_log.first_kept(), false);

@@ -3,7 +3,7 @@
 use super::PeerTable;
 use super::peer::PeerState;
 use crate::caller::{Dial, LinkId, Now};
-use crate::wire::{Greeting, SealedFrame, ViewEntry};
+use crate::wire::{EncodedFrame, Greeting, ViewEntry};
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 
@@ -87,7 +87,7 @@ impl PeerTable {
         link: LinkId,
         address: &str,
         delivered: u64,
-        first: impl IntoIterator<Item = SealedFrame>,
+        first: impl IntoIterator<Item = EncodedFrame>,
         now: Now,
     ) {
         let Some(peer) = self.get_mut(&node) else { return };

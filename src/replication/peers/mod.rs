@@ -20,7 +20,7 @@ pub use peer::{ArrivedReport, PeerState};
 
 use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
-use super::wire::{SealedFrame, ViewEntry, Vitals};
+use super::wire::{EncodedFrame, HealthReport, ViewEntry};
 use dial_scheduler::DialScheduler;
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
@@ -134,7 +134,7 @@ impl PeerTable {
     }
 
     /// The peers' recent health reports, by node id.
-    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, Vitals> {
+    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
         let health_report =
             |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
         self.iter().filter_map(health_report).collect()
@@ -146,12 +146,12 @@ impl PeerTable {
     }
 
     /// Sends a frame to every connected peer.
-    pub fn send_to_all(&mut self, frame: &SealedFrame) {
+    pub fn send_to_all(&mut self, frame: &EncodedFrame) {
         self.values_mut().for_each(|peer| peer.send(frame.clone()));
     }
 
     /// Sends a frame to every connected peer, after the batches up to `seq`.
-    pub fn send_to_all_after(&mut self, seq: u64, frame: &SealedFrame) {
+    pub fn send_to_all_after(&mut self, seq: u64, frame: &EncodedFrame) {
         self.values_mut().for_each(|peer| peer.send_after(seq, frame.clone()));
     }
 

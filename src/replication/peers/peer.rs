@@ -10,8 +10,8 @@ use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    BootId, ClientAddress, FIRST_TYPES, Greeting, Marks, Notice, PeerRefusal, SealedFrame, Service,
-    ViewEntry, Vitals,
+    BootId, ClientAddress, EncodedFrame, FIRST_TYPES, Greeting, HealthReport, Marks, Notice,
+    PeerRefusal, Service, ViewEntry,
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
@@ -32,7 +32,7 @@ pub struct PeerState {
     /// Number of data types that the peer knows; `None` until it has sent anything.
     pub types: Option<u8>,
     /// The peer's latest health report, and when it arrived (monotonic ms).
-    health_report: Option<(Vitals, u64)>,
+    health_report: Option<(HealthReport, u64)>,
     /// The replica that the peer writes as; `None` until the peer was met.
     replica: Option<Replica>,
     /// The peer's boot id at the last handshake.
@@ -322,12 +322,12 @@ impl PeerState {
         self.types = Some(types);
     }
 
-    pub fn set_health_report(&mut self, health_report: Vitals, now: Now) {
+    pub fn set_health_report(&mut self, health_report: HealthReport, now: Now) {
         self.health_report = Some((health_report, now.mono_ms));
     }
 
     /// The peer's health report; `None` if it has sent none recently.
-    pub fn health_report(&self, now: Now) -> Option<&Vitals> {
+    pub fn health_report(&self, now: Now) -> Option<&HealthReport> {
         let (health_report, at_ms) = self.health_report.as_ref()?;
         (now.mono_ms.saturating_sub(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
     }
@@ -390,19 +390,19 @@ impl PeerState {
 
 /// What this node sends, and how much of its batch log the peer has.
 impl PeerState {
-    pub fn send(&mut self, frame: SealedFrame) {
+    pub fn send(&mut self, frame: EncodedFrame) {
         self.send_after(0, frame);
     }
 
     /// Sends a frame after the batches up to `seq`.
-    pub fn send_after(&mut self, seq: u64, frame: SealedFrame) {
+    pub fn send_after(&mut self, seq: u64, frame: EncodedFrame) {
         if let Some(out) = &mut self.out {
             out.push_after(seq, frame);
         }
     }
 
     /// Sends a frame that may be lost, unless too many frames are waiting.
-    pub fn send_if_room(&mut self, frame: SealedFrame) {
+    pub fn send_if_room(&mut self, frame: EncodedFrame) {
         if let Some(out) = &mut self.out {
             out.push_if_room(frame);
         }
@@ -410,13 +410,13 @@ impl PeerState {
 
     /// Sends digests. If they equal the peer's own, the peer holds this node's batch log up to
     /// batch `seq`.
-    pub fn send_digests(&mut self, seq: u64, frame: SealedFrame) {
+    pub fn send_digests(&mut self, seq: u64, frame: EncodedFrame) {
         self.position.note_sent(seq);
         self.send(frame);
     }
 
     /// Sends states that contain writes up to batch `seq`, after that batch.
-    pub fn send_states(&mut self, seq: u64, frame: SealedFrame) {
+    pub fn send_states(&mut self, seq: u64, frame: EncodedFrame) {
         self.position.note_sent_states(seq);
         self.send_after(seq, frame);
     }
@@ -427,7 +427,7 @@ impl PeerState {
         &mut self,
         from: (&BatchLog, BatchAudience),
         last: u64,
-    ) -> Option<SealedFrame> {
+    ) -> Option<EncodedFrame> {
         let out = self.out.as_mut()?;
         let frame = out.next_frame(from, last);
         self.position.note_sent(out.sent());

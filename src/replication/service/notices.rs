@@ -1,7 +1,7 @@
 //! Keeps the peers informed of whether this node serves clients, and where clients reach it.
 
 use crate::caller::Now;
-use crate::wire::{ClientAddress, Notice, SealedFrame, Service};
+use crate::wire::{ClientAddress, EncodedFrame, Notice, Service};
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl ServiceNotices {
 
     /// Updates the notice, and returns it if it has changed since the last call. `is_open`
     /// indicates whether clients are served.
-    pub fn take_changed(&mut self, is_open: bool, now: Now) -> Option<SealedFrame> {
+    pub fn take_changed(&mut self, is_open: bool, now: Now) -> Option<EncodedFrame> {
         let service = match (self.notice.service, is_open) {
             (Service::Ending, _) => Service::Ending,
             (_, false) => Service::Loading,

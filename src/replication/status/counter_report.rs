@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn the_base_and_all_contributions_make_the_value() {
         let mut key = Key::default();
-        key.set_text(&write(1, 1, 1), b"100", Deadline::Clear);
+        key.set_string(&write(1, 1, 1), b"100", Deadline::Clear);
         key.add(&write(1, 1, 2), 5);
         key.add(&write(1, 9, 3), 2);
         key.add(&write(2, 1, 4), -3);
@@ -102,7 +102,7 @@ mod tests {
     fn what_is_hidden_or_gone_counts_nothing() {
         let mut key = Key::default();
         key.add(&write(1, 1, 1), 5);
-        key.set_text(&write(2, 1, 2), b"text", Deadline::Clear);
+        key.set_string(&write(2, 1, 2), b"text", Deadline::Clear);
         let mut elsewhere = Key::default();
         elsewhere.add(&write(3, 1, 1), 7);
         key.merge(&elsewhere, Tombstones::KEEP);

@@ -1,6 +1,6 @@
 //! Frames that carry states of keys: batches, and states that a peer has asked for.
 
-use super::frame::SealedFrame;
+use super::frame::EncodedFrame;
 use super::vector::VersionVector;
 use crate::caller::InputFault;
 use headcount_base::codec::Malformed;
@@ -163,9 +163,9 @@ impl BatchBuffers {
     }
 
     /// Encodes the frame with `head` and the states.
-    pub fn encode(&mut self, kind: u8, deltas: Deltas, head: &impl Serialize) -> SealedFrame {
+    pub fn encode(&mut self, kind: u8, deltas: Deltas, head: &impl Serialize) -> EncodedFrame {
         self.states = deltas.finish(head);
-        SealedFrame::copied(kind, &self.states, &mut self.compressed)
+        EncodedFrame::copied(kind, &self.states, &mut self.compressed)
     }
 
     pub fn free(&mut self) {
@@ -294,7 +294,7 @@ mod tests {
                     let me = Replica { node, epoch: 1 };
                     let store = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
                     let key = KeyRef::new(0, b"key");
-                    store.open(key, Mode::Exclusive, 9).set_text(
+                    store.open(key, Mode::Exclusive, 9).set_string(
                         key,
                         text.as_bytes(),
                         Deadline::Clear,

@@ -32,7 +32,7 @@ const BUFFER_KEPT_BYTES: usize = 256 << 10;
 
 /// A message that is ready to send, encoded once for all connections.
 #[derive(Clone, Debug)]
-pub struct SealedFrame {
+pub struct EncodedFrame {
     kind: u8,
     flags: u8,
     payload: Bytes,
@@ -40,34 +40,34 @@ pub struct SealedFrame {
     checksum: u32,
 }
 
-impl SealedFrame {
+impl EncodedFrame {
     /// Encodes a message, and compresses a large payload if that makes it smaller. `payload` has to
     /// be shorter than 4 GiB and within the reader's limit, or the reader closes the connection.
-    pub fn new(kind: u8, payload: Vec<u8>) -> SealedFrame {
+    pub fn new(kind: u8, payload: Vec<u8>) -> EncodedFrame {
         match compress(&payload, &mut Vec::new()) {
             Some(compressed) => {
-                SealedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
+                EncodedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
             }
-            None => SealedFrame::with_checksum(kind, 0, payload.into()),
+            None => EncodedFrame::with_checksum(kind, 0, payload.into()),
         }
     }
 
-    /// Encodes a message like [`SealedFrame::new`], and uses `buffer` as scratch space for
+    /// Encodes a message like [`EncodedFrame::new`], and uses `buffer` as scratch space for
     /// compression.
     #[must_use]
-    pub fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> SealedFrame {
+    pub fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> EncodedFrame {
         match compress(payload, buffer) {
             Some(compressed) => {
-                SealedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
+                EncodedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
             }
-            None => SealedFrame::with_checksum(kind, 0, Bytes::copy_from_slice(payload)),
+            None => EncodedFrame::with_checksum(kind, 0, Bytes::copy_from_slice(payload)),
         }
     }
 
-    fn with_checksum(kind: u8, flags: u8, payload: Bytes) -> SealedFrame {
+    fn with_checksum(kind: u8, flags: u8, payload: Bytes) -> EncodedFrame {
         let head = head(kind, flags, 0, payload.len());
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&head), &payload);
-        SealedFrame { kind, flags, payload, checksum }
+        EncodedFrame { kind, flags, payload, checksum }
     }
 
     pub fn kind(&self) -> u8 {

@@ -28,7 +28,7 @@
 //! has to be long (see [`is_short`]). The handshake does not encrypt the connection, and does not
 //! protect it from an attacker who can change the traffic.
 
-use super::frame::{PeerFrame, SealedFrame};
+use super::frame::{EncodedFrame, PeerFrame};
 use super::greeting::{Greeting, PeerRefusal, Resume};
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -139,7 +139,7 @@ impl<P: DialPurpose> HandshakeClient<P> {
     }
 
     /// Returns the first frame to send.
-    pub fn hello(&self) -> SealedFrame {
+    pub fn hello(&self) -> EncodedFrame {
         opening(kind::HELLO, self.nonce)
     }
 
@@ -151,7 +151,7 @@ impl<P: DialPurpose> HandshakeClient<P> {
     pub fn challenged(
         self,
         frame: &PeerFrame,
-    ) -> Result<(Challenged, SealedFrame), HandshakeError> {
+    ) -> Result<(Challenged, EncodedFrame), HandshakeError> {
         let acceptor = read_opening(kind::CHALLENGE, frame)?;
         let exchange = Authenticator { secret: self.secret, dialler: self.nonce, acceptor };
         let proof = exchange.prove(self.purpose.kind(), &self.purpose);
@@ -201,7 +201,7 @@ impl HandshakeServer {
     /// # Errors
     /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
     /// logs the error.
-    pub fn greeted(self, frame: &PeerFrame) -> Result<(Greeted, SealedFrame), Rejected> {
+    pub fn greeted(self, frame: &PeerFrame) -> Result<(Greeted, EncodedFrame), Rejected> {
         let challenge = opening(kind::CHALLENGE, self.nonce);
         match read_opening(kind::HELLO, frame) {
             Ok(dialler) => {
@@ -228,7 +228,7 @@ impl Greeted {
     /// # Errors
     /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
     /// logs the error.
-    pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, SealedFrame), Rejected> {
+    pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, EncodedFrame), Rejected> {
         let is_link = frame.kind == kind::LINK;
         let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
         Ok((Forwarder { node, is_link }, self.0.prove(kind::ADMITTED, &())))
@@ -260,12 +260,12 @@ impl Proven {
     }
 
     /// Accepts the dialler, whose batch log then continues after the batch that `resume` names.
-    pub fn welcome(&self, greeting: Greeting, resume: Resume) -> SealedFrame {
+    pub fn welcome(&self, greeting: Greeting, resume: Resume) -> EncodedFrame {
         self.exchange.prove(kind::WELCOME, &Welcome { greeting, resume })
     }
 
     /// Refuses the dialler.
-    pub fn refusal(&self, refusal: &PeerRefusal) -> SealedFrame {
+    pub fn refusal(&self, refusal: &PeerRefusal) -> EncodedFrame {
         self.exchange.prove(kind::REFUSAL, refusal)
     }
 }
@@ -274,7 +274,7 @@ impl Proven {
 #[derive(Debug)]
 pub struct Rejected {
     pub error: HandshakeError,
-    pub reply: Option<SealedFrame>,
+    pub reply: Option<EncodedFrame>,
 }
 
 impl From<HandshakeError> for Rejected {
@@ -292,10 +292,10 @@ struct Authenticator {
 
 impl Authenticator {
     /// Builds an authenticated frame: the HMAC, then the message.
-    fn prove(&self, kind: u8, message: &impl Serialize) -> SealedFrame {
+    fn prove(&self, kind: u8, message: &impl Serialize) -> EncodedFrame {
         let message = to_bytes(message);
         let proof = self.mac(kind, &message).finalize().into_bytes();
-        SealedFrame::new(kind, [&proof[..], &message].concat())
+        EncodedFrame::new(kind, [&proof[..], &message].concat())
     }
 
     /// Reads a frame that the other side has built by [`Authenticator::prove`].
@@ -338,13 +338,13 @@ pub fn is_short(secret: &str) -> bool {
 
 /// Builds a message with zeros in place of the HMAC. No dialler takes such a message for authentic,
 /// and every dialler concludes from it that the secrets differ.
-fn unproven(kind: u8, message: &impl Serialize) -> SealedFrame {
-    SealedFrame::new(kind, [&[0; PROOF_BYTES][..], &to_bytes(message)].concat())
+fn unproven(kind: u8, message: &impl Serialize) -> EncodedFrame {
+    EncodedFrame::new(kind, [&[0; PROOF_BYTES][..], &to_bytes(message)].concat())
 }
 
 /// Builds a Hello or Challenge frame.
-fn opening(kind: u8, nonce: Nonce) -> SealedFrame {
-    SealedFrame::new(kind, to_bytes(&(VERSION, nonce)))
+fn opening(kind: u8, nonce: Nonce) -> EncodedFrame {
+    EncodedFrame::new(kind, to_bytes(&(VERSION, nonce)))
 }
 
 fn read_opening(kind: u8, frame: &PeerFrame) -> Result<Nonce, HandshakeError> {

@@ -4,7 +4,7 @@
 //! Health reports travel as packets of the failure detector, as notices do (see `notice`): releases
 //! that do not know them drop a packet that they cannot read.
 
-use super::frame::SealedFrame;
+use super::frame::EncodedFrame;
 use super::message::ControlMessage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ const MARK: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0xfe];
 
 /// The load and the worst problem of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Vitals {
+pub struct HealthReport {
     pub commands_per_second: u64,
     pub memory_bytes: u64,
     /// The limit `maxmemory`, or 0.
@@ -79,9 +79,9 @@ pub struct WorstProblem {
     pub since_ms: u64,
 }
 
-impl Vitals {
+impl HealthReport {
     /// Encodes the report as a frame.
-    pub fn to_frame(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
         let health_report = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
@@ -89,11 +89,11 @@ impl Vitals {
 
     /// Decodes the health report in a gossip packet; `None` if the packet has none. Later releases
     /// may append fields.
-    pub fn read(packet: &[u8]) -> Option<Vitals> {
+    pub fn read(packet: &[u8]) -> Option<HealthReport> {
         let health_report = packet.strip_prefix(&MARK)?;
         let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
         let details = postcard::take_from_bytes(appended).map_or(None, |(details, _)| details);
-        Some(Vitals { details, ..health_report })
+        Some(HealthReport { details, ..health_report })
     }
 }
 
@@ -105,36 +105,37 @@ mod tests {
     #[test]
     fn details_are_appended_to_what_earlier_releases_send() {
         let earlier = [&MARK[..], &[1, 2, 3, 4, 0]].concat();
-        let health_report = Vitals::read(&earlier).expect("a report");
+        let health_report = HealthReport::read(&earlier).expect("a report");
         assert_eq!(
             (health_report.commands_per_second, health_report.clients, &health_report.details),
             (1, 4, &None)
         );
         let details = NodeStatistics { version: "1.2.3".to_owned(), ..NodeStatistics::default() };
-        let health_report = Vitals { details: Some(details), ..health_report };
+        let health_report = HealthReport { details: Some(details), ..health_report };
         let Some(ControlMessage::Gossip(packet)) =
             ControlMessage::read(health_report.to_frame().payload())
         else {
             panic!("a health report is gossip")
         };
         assert!(packet.starts_with(&earlier), "earlier releases read the beginning");
-        assert_eq!(Vitals::read(&packet), Some(health_report));
+        assert_eq!(HealthReport::read(&packet), Some(health_report));
     }
 
     #[test]
     fn a_health_report_is_no_notice() {
         let worst =
             WorstProblem { is_critical: true, title: "memory is full".to_owned(), since_ms: 7 };
-        let health_report = Vitals { clients: 3, problem: Some(worst), ..Vitals::default() };
+        let health_report =
+            HealthReport { clients: 3, problem: Some(worst), ..HealthReport::default() };
         let Some(ControlMessage::Gossip(packet)) =
             ControlMessage::read(health_report.to_frame().payload())
         else {
             panic!("older releases close the connection")
         };
         assert_eq!(Notice::read(&packet), None);
-        assert_eq!(Vitals::read(&packet), Some(health_report.clone()));
+        assert_eq!(HealthReport::read(&packet), Some(health_report.clone()));
         assert_eq!(
-            Vitals::read(&[&packet[..], b"more"].concat()),
+            HealthReport::read(&[&packet[..], b"more"].concat()),
             Some(health_report),
             "later fields"
         );
@@ -142,6 +143,6 @@ mod tests {
         let Some(ControlMessage::Gossip(notice)) = ControlMessage::read(notice.payload()) else {
             panic!("a notice is gossip")
         };
-        assert_eq!(Vitals::read(&notice), None);
+        assert_eq!(HealthReport::read(&notice), None);
     }
 }

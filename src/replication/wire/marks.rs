@@ -5,7 +5,7 @@
 //! not know marks ignore them.
 
 use super::batch::ReceivedState;
-use super::frame::SealedFrame;
+use super::frame::EncodedFrame;
 use super::message::ControlMessage;
 use super::vector::VersionVector;
 use serde::{Deserialize, Serialize};
@@ -48,7 +48,7 @@ impl Marks {
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
-    pub fn into_frame(mut self, seq: u64) -> Option<SealedFrame> {
+    pub fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
         if !(2..=MARKED_MAX).contains(&self.positions.len()) {
             return None;
         }

@@ -3,7 +3,7 @@
 //! Control messages are encoded by postcard, whose format is stable and specified. Batches and
 //! pulled states are encoded by hand (`batch`), because there are many of them.
 
-use super::frame::SealedFrame;
+use super::frame::EncodedFrame;
 use super::member::ViewEntry;
 use super::vector::VersionVector;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -201,9 +201,9 @@ pub enum SyncReply {
 
 impl ControlMessage {
     /// Encodes the message as a frame.
-    pub fn to_frame(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        SealedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
+        EncodedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
     }
 
     /// Decodes a message; `None` if the payload is not one.

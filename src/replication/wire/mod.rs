@@ -13,11 +13,13 @@ mod payload;
 mod post;
 pub mod vector;
 
-pub use frame::{FrameError, FrameReader, HEADER_BYTES, PeerFrame, SealedFrame, decompress};
+pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame, decompress};
 pub use greeting::{
     Awaiting, Away, ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume,
 };
-pub use health_report::{KeyCounts, MovingKeys, NodeStatistics, Remedy, Vitals, WorstProblem};
+pub use health_report::{
+    HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
+};
 pub use marks::{Marked, Marks};
 pub use member::{BootId, MemberState, ViewEntry};
 pub use notice::{FIRST_TYPES, Notice, Service};

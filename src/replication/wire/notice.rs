@@ -6,7 +6,7 @@
 //! drop a packet that they cannot read, while an unknown message would make them close the
 //! connection.
 
-use super::frame::SealedFrame;
+use super::frame::EncodedFrame;
 use super::greeting::ClientAddress;
 use super::message::ControlMessage;
 use headcount_crdt::Kind;
@@ -41,7 +41,7 @@ pub struct Notice {
 }
 
 impl Notice {
-    pub fn to_frame(&self) -> SealedFrame {
+    pub fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
         let notice = (self, self.clients.tls_port, TYPES);
         let notice = postcard::to_stdvec(&notice).unwrap_or_default();

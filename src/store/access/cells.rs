@@ -4,7 +4,7 @@
 //! overlay cell, which lies over the string and merges by itself. The same goes for the
 //! [registers](super::registers) of HyperLogLogs.
 
-use crate::forms::{AccessError, Entry, State, StringChange, StringValue, TextForm, extend};
+use crate::forms::{AccessError, Entry, State, StringChange, StringEncoding, StringValue, extend};
 use crate::key::KeyRef;
 use crate::scope::{ChangeOutcome, Keys};
 use headcount_base::Tag;
@@ -16,7 +16,7 @@ const PIECE_BYTES: usize = 4_096;
 
 impl Keys<'_> {
     /// The length of the visible string in bytes; `None` if there is no such key.
-    pub fn text_len(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
+    pub fn string_len(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
         match entry.layered(self.now_ms) {
             Some(layered) => Ok(Some(layered.len_bytes())),
@@ -64,7 +64,7 @@ impl Keys<'_> {
     }
 
     /// A substring of the visible string. `window` gets the string's length and returns the range.
-    pub fn text_part(
+    pub fn substring(
         &self,
         key: KeyRef<'_>,
         window: impl FnOnce(usize) -> Range<usize>,
@@ -137,7 +137,7 @@ impl Keys<'_> {
     /// watch the key are not notified.
     pub fn make_raw(&mut self, key: KeyRef<'_>) {
         self.change(key, |entry, _| {
-            entry.encoding = TextForm::Grown;
+            entry.encoding = StringEncoding::Grown;
             false
         });
     }
@@ -145,8 +145,8 @@ impl Keys<'_> {
     /// BITOP: replaces the key by this string without a deadline, as SET does. Redis encodes it as
     /// `raw`.
     pub fn put_raw(&mut self, key: KeyRef<'_>, string: &[u8]) {
-        self.set_text(key, string, Deadline::Clear);
-        self.set_encoding(key, TextForm::Grown);
+        self.set_string(key, string, Deadline::Clear);
+        self.set_encoding(key, StringEncoding::Grown);
     }
 
     /// Whether bits and registers are replicated one by one, because other nodes may have the data.
@@ -174,7 +174,7 @@ impl Keys<'_> {
             let mut whole = entry.take_key(me);
             put(&mut whole, write);
             entry.set_key(whole, me, write.now_ms);
-            entry.encoding = TextForm::Grown;
+            entry.encoding = StringEncoding::Grown;
             Some(is_seen)
         });
         if let (None, Some(put)) = (changed.flatten(), put) {
@@ -184,7 +184,7 @@ impl Keys<'_> {
             put(&mut whole, &write);
             entry.set_key(whole, me, self.now_ms);
             self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
-            self.set_encoding(key, TextForm::Grown);
+            self.set_encoding(key, StringEncoding::Grown);
         }
     }
 
@@ -217,12 +217,12 @@ impl Keys<'_> {
             return Ok(result);
         }
         if self.shard_mut(key).find(key.hash, key.name).is_some() {
-            self.set_text(key, &string, Deadline::Keep);
+            self.set_string(key, &string, Deadline::Keep);
         } else {
             let write = self.keyspace.write(self.now_ms);
             self.put_new(key, State::edited(write.stamp(), string), Deadline::Keep, &write);
         }
-        self.set_encoding(key, TextForm::Grown);
+        self.set_encoding(key, StringEncoding::Grown);
         Ok(result)
     }
 }

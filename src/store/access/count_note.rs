@@ -10,7 +10,7 @@ use crate::key::{KeyRef, TOKENS};
 use crate::scope::Keys;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
 use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_crdt::{Field, MemberDeadline, RepeatedSlot, Score, Value};
+use headcount_crdt::{Field, MemberDeadline, RepeatedCell, Score, Value};
 use smallvec::SmallVec;
 
 /// The note format of earlier releases, whose field names have no epoch. The node that wrote such a
@@ -66,7 +66,7 @@ pub(super) struct Note {
 
 /// An increment that has to be cancelled, because its command ran again later.
 pub(super) struct Repeat {
-    pub slot: RepeatedSlot,
+    pub slot: RepeatedCell,
     pub count: Count,
 }
 
@@ -136,7 +136,7 @@ impl Note {
             self.format == CANCELLED_BY_WRITER && self.tag.replica.node != me.node;
         let has_counted = self.count.opened != Stamp::NEVER;
         let (writer, opened) = (self.tag.replica, self.count.opened);
-        let slot = RepeatedSlot { writer, opened, period: self.expires_at_ms / PERIOD_MS };
+        let slot = RepeatedCell { writer, opened, period: self.expires_at_ms / PERIOD_MS };
         (has_counted && !is_left_to_writer).then(|| Repeat { slot, count: self.count.clone() })
     }
 }
@@ -150,7 +150,7 @@ impl Repeat {
     /// Encodes the record as a member of the set of duplicate increments. Every node computes the
     /// same bytes.
     pub fn to_member(&self, token: &[u8]) -> Vec<u8> {
-        let RepeatedSlot { writer, period, .. } = self.slot;
+        let RepeatedCell { writer, period, .. } = self.slot;
         let mut member = Vec::new();
         for number in [period, writer.node.into(), writer.epoch.into()] {
             put_varint(&mut member, number);
@@ -166,7 +166,7 @@ impl Repeat {
         let period = reader.varint()?;
         let writer = Replica { node: reader.varint()? as u32, epoch: reader.varint()? as u32 };
         let count = Count::read(&mut reader)?;
-        Ok(Repeat { slot: RepeatedSlot { writer, opened: count.opened, period }, count })
+        Ok(Repeat { slot: RepeatedCell { writer, opened: count.opened, period }, count })
     }
 }
 

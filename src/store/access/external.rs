@@ -5,13 +5,13 @@ use super::external_lists::{pop, put_element, splice};
 use super::external_names::{NameEdit, edit_names};
 use super::stream_value::write_parts_external;
 use super::value_snapshot::Value;
-use crate::forms::{AccessError, State, StoredType, TextForm, named_writer};
+use crate::forms::{AccessError, State, StoredType, StringEncoding, named_writer};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Compact, End, Field, GuestWrite, Key, Kind, List, ListWriter, MemberDeadline, Members,
+    Compact, End, ExternalWrite, Field, Key, Kind, List, ListWriter, MemberDeadline, Members,
     PlainPart, Score, Write,
 };
 use std::sync::atomic::Ordering;
@@ -30,7 +30,7 @@ pub struct ExternalWriter {
 
 /// A change that clients of an external writer have made to a key.
 #[derive(Clone, Debug, PartialEq)]
-pub enum GuestChange<'a> {
+pub enum ExternalChange<'a> {
     /// The key was deleted. `unless_renewed` means that it expired or was evicted there. The key
     /// then stays if another writer has renewed its deadline.
     Delete {
@@ -105,55 +105,55 @@ pub enum GuestChange<'a> {
     },
 }
 
-impl GuestChange<'_> {
+impl ExternalChange<'_> {
     /// Whether the change creates a key that does not exist.
     fn creates(&self) -> bool {
         match self {
-            GuestChange::Delete { .. }
-            | GuestChange::Expire { .. }
-            | GuestChange::Remove { .. }
-            | GuestChange::ExpireMembers { .. }
-            | GuestChange::Pop { .. } => false,
-            GuestChange::Splice { inserted, .. } => !inserted.is_empty(),
+            ExternalChange::Delete { .. }
+            | ExternalChange::Expire { .. }
+            | ExternalChange::Remove { .. }
+            | ExternalChange::ExpireMembers { .. }
+            | ExternalChange::Pop { .. } => false,
+            ExternalChange::Splice { inserted, .. } => !inserted.is_empty(),
             _ => true,
         }
     }
 }
 
-impl<'a> GuestChange<'a> {
+impl<'a> ExternalChange<'a> {
     /// The changes that create a key with this value. An integer becomes an increment, which takes
     /// less memory than a written string once other nodes increment it, too.
-    pub fn creating(value: &'a Value) -> Vec<GuestChange<'a>> {
+    pub fn creating(value: &'a Value) -> Vec<ExternalChange<'a>> {
         let (mut changes, mut deadlines) = (Vec::new(), Vec::new());
         let kind = match value {
             Value::Text(value) => {
-                let by = parse_i64(value).map(|by| GuestChange::Count { by });
-                return vec![by.unwrap_or(GuestChange::Write { value })];
+                let by = parse_i64(value).map(|by| ExternalChange::Count { by });
+                return vec![by.unwrap_or(ExternalChange::Write { value })];
             }
             Value::List(values) => {
                 let values = values.iter().map(Vec::as_slice).collect();
-                return vec![GuestChange::Push { end: End::Right, values }];
+                return vec![ExternalChange::Push { end: End::Right, values }];
             }
             Value::Set(members) => {
                 let names = members.iter().map(|(name, _)| &name[..]).collect();
-                changes.push(GuestChange::Add { names });
+                changes.push(ExternalChange::Add { names });
                 deadlines.extend(members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
                 Kind::Set
             }
             Value::Hash(fields) => {
                 let pairs = fields.iter().map(|(name, value, _)| (&name[..], &value[..]));
-                changes.push(GuestChange::WriteFields { fields: pairs.collect() });
+                changes.push(ExternalChange::WriteFields { fields: pairs.collect() });
                 deadlines.extend(fields.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
                 Kind::Hash
             }
             Value::Sorted(members) => {
                 let scores = members.iter().map(|(name, score, _)| (*score, &name[..])).collect();
-                changes.push(GuestChange::WriteScores { scores });
+                changes.push(ExternalChange::WriteScores { scores });
                 deadlines.extend(members.iter().map(|(name, _, at_ms)| (&name[..], *at_ms)));
                 Kind::SortedSet
             }
             Value::Stream(parts) => {
-                let change = |(name, body, at_ms): &'a PlainPart| GuestChange::WriteParts {
+                let change = |(name, body, at_ms): &'a PlainPart| ExternalChange::WriteParts {
                     at_ms: *at_ms,
                     parts: vec![(name, body)],
                 };
@@ -163,7 +163,7 @@ impl<'a> GuestChange<'a> {
             Value::Members(_) => return changes,
         };
         let deadlines = deadlines.into_iter().filter(|(_, at_ms)| at_ms.is_some());
-        changes.extend(deadlines.map(|(name, at_ms)| GuestChange::ExpireMembers {
+        changes.extend(deadlines.map(|(name, at_ms)| ExternalChange::ExpireMembers {
             kind,
             at_ms,
             names: vec![name],
@@ -176,7 +176,7 @@ impl<'a> GuestChange<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StringWriters {
     /// Nobody else has written the string.
-    ByGuest,
+    OnlyExternal,
     /// Others have set or incremented the string.
     Whole,
     /// Others have changed the string in place, as SETBIT and PFADD do.
@@ -185,14 +185,14 @@ pub enum StringWriters {
 
 impl Keys<'_> {
     /// Whether any part of the key that the external writer `node` has written is visible.
-    pub fn has_guest(&self, key: KeyRef<'_>, node: u32) -> bool {
-        let look = |key: &Key| key.has_guest(node, self.now_ms);
+    pub fn has_external_writes(&self, key: KeyRef<'_>, node: u32) -> bool {
+        let look = |key: &Key| key.has_external_writes(node, self.now_ms);
         self.whole_or_string(key, look, |writer| writer.node == node).unwrap_or_default()
     }
 
     /// Records that no data of external writers is left. The caller has emptied all databases, and
     /// the scope holds them exclusively.
-    pub fn forget_guests(&self) {
+    pub fn clear_external_writers(&self) {
         self.keyspace.has_external_writers.store(false, Ordering::Relaxed);
     }
 
@@ -201,17 +201,17 @@ impl Keys<'_> {
         let look = |key: &Key| {
             let counters = key.incarnations().iter().map(|incarnation| incarnation.counter());
             counters.fold((false, false), |(has_others, has_cells), counter| {
-                let has_cells = has_cells || counter.has_cells_of_others(node);
+                let has_cells = has_cells || counter.has_overlay_cells_of_others(node);
                 (has_others || counter.has_other_writers(node), has_cells)
             })
         };
         let found = self.whole_or_string(key, look, |writer| (writer.node != node, false));
         let (has_others, has_cells) = found.unwrap_or_default();
-        let is_grown = self.text_form(key)? == Some(TextForm::Grown);
+        let is_grown = self.string_encoding(key)? == Some(StringEncoding::Grown);
         Ok(match (has_cells || has_others && is_grown, has_others) {
             (true, _) => StringWriters::InPlace,
             (false, true) => StringWriters::Whole,
-            (false, false) => StringWriters::ByGuest,
+            (false, false) => StringWriters::OnlyExternal,
         })
     }
 
@@ -242,24 +242,24 @@ impl Keys<'_> {
 
     /// Attributes a string to an external writer, after this node has edited it in place on that
     /// writer's behalf.
-    pub fn give_text_to_guest(&mut self, key: KeyRef<'_>, external: ExternalWriter) {
+    pub fn attribute_string_to_external(&mut self, key: KeyRef<'_>, external: ExternalWriter) {
         let me = self.keyspace.me();
         self.change(key, |entry, write| {
             let write =
                 Write { tag: Tag::new(write.stamp(), me.of_guest(external.node)), ..*write };
             let mut whole = entry.take_key(me);
-            whole.give_text_to_guest(&write, me);
+            whole.attribute_string_to_external(&write, me);
             entry.set_key(whole, me, write.now_ms);
         });
     }
 
     /// Merges a change of an external writer, without touching what others have written. Returns
     /// whether the change had any effect.
-    pub fn merge_guest(
+    pub fn merge_external(
         &mut self,
         key: KeyRef<'_>,
         external: ExternalWriter,
-        change: &GuestChange<'_>,
+        change: &ExternalChange<'_>,
     ) -> bool {
         self.keyspace.has_external_writers.store(true, Ordering::Relaxed);
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
@@ -269,7 +269,8 @@ impl Keys<'_> {
         self.purge_expired(key);
         let exists = self.without_touching(|keys| keys.exists(key)) == Ok(true);
         if !exists && (is_late || !change.creates())
-            || matches!(change, GuestChange::Delete { .. }) && !self.has_guest(key, external.node)
+            || matches!(change, ExternalChange::Delete { .. })
+                && !self.has_external_writes(key, external.node)
         {
             self.remove_expired_fields(key, external.node, change);
             return false;
@@ -277,7 +278,7 @@ impl Keys<'_> {
         let as_external = |write: &Write| {
             let tag = Tag::new(write.stamp(), me.of_guest(external.node));
             let as_of = Stamp::at_ms(now_ms.saturating_sub(external.age_ms)).min(tag.stamp);
-            GuestWrite { write: Write { tag, ..*write }, as_of }
+            ExternalWrite { write: Write { tag, ..*write }, as_of }
         };
         if self.shard_mut(key).find(key.hash, key.name).is_none() {
             let external_write = as_external(&keyspace.write(now_ms));
@@ -286,7 +287,7 @@ impl Keys<'_> {
         let changed = self.change(key, |entry, write| {
             let external_write = as_external(write);
             let mut whole = entry.take_key(me);
-            let is_meant = !is_late || whole.has_guest(external.node, now_ms);
+            let is_meant = !is_late || whole.has_external_writes(external.node, now_ms);
             if is_meant {
                 change.apply(&mut whole, &external_write, me);
                 if !exists && external.expires_at_ms.is_some() {
@@ -301,10 +302,10 @@ impl Keys<'_> {
 
     /// Applies an external writer's deletion to its hash fields that have already expired here.
     /// Otherwise its next write would look like a late renewal, and bring back their values.
-    fn remove_expired_fields(&mut self, key: KeyRef<'_>, node: u32, change: &GuestChange<'_>) {
+    fn remove_expired_fields(&mut self, key: KeyRef<'_>, node: u32, change: &ExternalChange<'_>) {
         let names = match change {
-            GuestChange::Delete { .. } => None,
-            GuestChange::Remove { kind: Kind::Hash, names } => Some(&names[..]),
+            ExternalChange::Delete { .. } => None,
+            ExternalChange::Remove { kind: Kind::Hash, names } => Some(&names[..]),
             _ => return,
         };
         let (me, now_ms) = (self.keyspace.me(), self.now_ms);
@@ -323,9 +324,9 @@ impl Keys<'_> {
     fn create_external(
         &mut self,
         key: KeyRef<'_>,
-        external_write: &GuestWrite,
+        external_write: &ExternalWrite,
         expires_at_ms: Option<u64>,
-        change: &GuestChange<'_>,
+        change: &ExternalChange<'_>,
     ) -> bool {
         let (keyspace, now_ms, write) = (self.keyspace, self.now_ms, &external_write.write);
         let me = keyspace.me();
@@ -355,7 +356,7 @@ impl Keys<'_> {
     }
 }
 
-impl GuestChange<'_> {
+impl ExternalChange<'_> {
     /// The packed state of a new collection that has only this change. Returns `None` for changes
     /// that have to be applied to a whole key.
     fn new_state(&self, write: &Write) -> Option<State> {
@@ -370,19 +371,19 @@ impl GuestChange<'_> {
         }
         let keep = MemberDeadline::Keep;
         match self {
-            GuestChange::Add { names } => packed(write, |set| {
+            ExternalChange::Add { names } => packed(write, |set| {
                 for name in names {
                     set.change(write, name, keep, |()| {});
                 }
             }),
-            GuestChange::WriteFields { fields } => packed(write, |hash| {
+            ExternalChange::WriteFields { fields } => packed(write, |hash| {
                 for (name, value) in fields {
                     hash.change(write, name, keep, |field: &mut Field| {
                         field.write(write.tag, value)
                     });
                 }
             }),
-            GuestChange::WriteScores { scores } => packed(write, |set| {
+            ExternalChange::WriteScores { scores } => packed(write, |set| {
                 for (score, name) in scores {
                     set.change(write, name, keep, |known: &mut Score| {
                         known.write(write.tag, *score)
@@ -393,23 +394,23 @@ impl GuestChange<'_> {
         }
     }
 
-    fn apply(&self, key: &mut Key, external: &GuestWrite, me: Replica) {
+    fn apply(&self, key: &mut Key, external: &ExternalWrite, me: Replica) {
         let (write, node) = (&external.write, external.write.replica().node);
         match self {
-            GuestChange::Delete { unless_renewed } => {
+            ExternalChange::Delete { unless_renewed } => {
                 if !(*unless_renewed && key.is_deadline_overridden(node, write.now_ms)) {
-                    key.delete_as_guest(write, me);
+                    key.delete_external(write, me);
                 }
             }
-            GuestChange::Expire { at_ms } => key.expire_as_guest(external, *at_ms),
-            GuestChange::Write { value } => key.set_text_as_guest(external, value),
-            GuestChange::Count { by } => key.add_as_guest(write, me, i128::from(*by)),
-            GuestChange::Add { names } => key.edit_members_as_guest(write, |set| {
+            ExternalChange::Expire { at_ms } => key.expire_external(external, *at_ms),
+            ExternalChange::Write { value } => key.set_string_external(external, value),
+            ExternalChange::Count { by } => key.add_external(write, me, i128::from(*by)),
+            ExternalChange::Add { names } => key.edit_members_external(write, |set| {
                 for name in names {
-                    set.put_as_guest(write, me, name, MemberDeadline::Keep, |()| {});
+                    set.put_external(write, me, name, MemberDeadline::Keep, |()| {});
                 }
             }),
-            GuestChange::WriteFields { fields } => key.edit_members_as_guest(write, |hash| {
+            ExternalChange::WriteFields { fields } => key.edit_members_external(write, |hash| {
                 for (name, value) in fields {
                     let edit = |field: &mut Field| {
                         field.write(
@@ -417,51 +418,55 @@ impl GuestChange<'_> {
                             value,
                         )
                     };
-                    hash.write_as_guest(external, me, name, MemberDeadline::Set(None), edit);
+                    hash.write_external(external, me, name, MemberDeadline::Set(None), edit);
                 }
             }),
-            GuestChange::CountField { name, by } => key.edit_members_as_guest(write, |hash| {
+            ExternalChange::CountField { name, by } => key.edit_members_external(write, |hash| {
                 let edit = |field: &mut Field| field.add(write.tag, i128::from(*by));
-                hash.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
+                hash.write_external(external, me, name, MemberDeadline::Keep, edit);
             }),
-            GuestChange::WriteScores { scores } => key.edit_members_as_guest(write, |set| {
+            ExternalChange::WriteScores { scores } => key.edit_members_external(write, |set| {
                 for (score, name) in scores {
                     let edit = |known: &mut Score| {
                         known.write(external.tag_after(known.max_stamp()), *score)
                     };
-                    set.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
+                    set.write_external(external, me, name, MemberDeadline::Keep, edit);
                 }
             }),
-            GuestChange::WriteParts { at_ms, parts } => {
+            ExternalChange::WriteParts { at_ms, parts } => {
                 write_parts_external(key, write, me, *at_ms, parts);
             }
-            GuestChange::CountScore { name, from, to } => key.edit_members_as_guest(write, |set| {
-                let edit = |score: &mut Score| count_score(score, write, *from, *to);
-                set.write_as_guest(external, me, name, MemberDeadline::Keep, edit);
-            }),
-            GuestChange::Remove { kind, names } => {
+            ExternalChange::CountScore { name, from, to } => {
+                key.edit_members_external(write, |set| {
+                    let edit = |score: &mut Score| count_score(score, write, *from, *to);
+                    set.write_external(external, me, name, MemberDeadline::Keep, edit);
+                })
+            }
+            ExternalChange::Remove { kind, names } => {
                 edit_names(key, *kind, write, me, names, NameEdit::Remove);
             }
-            GuestChange::ExpireMembers { kind, at_ms, names } => {
+            ExternalChange::ExpireMembers { kind, at_ms, names } => {
                 edit_names(key, *kind, write, me, names, NameEdit::Expire(*at_ms));
             }
-            GuestChange::Push { .. } | GuestChange::Pop { .. } | GuestChange::Splice { .. } => {
-                key.edit_members_as_guest(write, |list| self.apply_to_list(list, write, me));
+            ExternalChange::Push { .. }
+            | ExternalChange::Pop { .. }
+            | ExternalChange::Splice { .. } => {
+                key.edit_members_external(write, |list| self.apply_to_list(list, write, me));
             }
         }
     }
 
     fn apply_to_list(&self, list: &mut List, write: &Write, me: Replica) {
         match self {
-            GuestChange::Push { end, values } => {
+            ExternalChange::Push { end, values } => {
                 let mut writer = ListWriter::new(*write);
                 for value in values {
                     let position = writer.pushed(list, *end);
                     put_element(list, write, me, &position, value);
                 }
             }
-            GuestChange::Pop { end, values } => pop(list, write, me, *end, values),
-            GuestChange::Splice { skipped, removed, inserted } => {
+            ExternalChange::Pop { end, values } => pop(list, write, me, *end, values),
+            ExternalChange::Splice { skipped, removed, inserted } => {
                 splice(list, write, me, *skipped, removed, inserted);
             }
             _ => {}

@@ -5,7 +5,7 @@ use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadl
 
 /// Adds an element at a position of the list, for an external writer.
 pub fn put_element(list: &mut List, write: &Write, me: Replica, position: &[u8], element: &[u8]) {
-    list.put_as_guest(write, me, position, MemberDeadline::Keep, |item: &mut ListElement| {
+    list.put_external(write, me, position, MemberDeadline::Keep, |item: &mut ListElement| {
         item.write(element)
     });
 }
@@ -28,12 +28,12 @@ pub fn pop(
                 End::Right => list.len() - 1 - nth,
             };
             let position = list.position(index)?;
-            list.is_of_guest(position, write.replica().node).then(|| (nth, position.clone()))
+            list.has_write_by(position, write.replica().node).then(|| (nth, position.clone()))
         });
         let Some((nth, position)) = outermost else { return };
         passed = nth;
         if list.get(&position).is_some_and(|item| item.bytes() == *element) {
-            list.remove_as_guest(write, me, &position);
+            list.remove_external(write, me, &position);
         }
     }
 }
@@ -52,7 +52,7 @@ pub fn splice(
     let node = write.replica().node;
     let own = (0..list.len()).filter_map(|index| {
         let position = list.position(index)?;
-        list.is_of_guest(position, node).then(|| (index, position.clone()))
+        list.has_write_by(position, node).then(|| (index, position.clone()))
     });
     let own: Vec<_> = own.take(skipped + removed.len()).collect();
     // The index in `own` of the element after which the new ones are inserted.
@@ -71,7 +71,7 @@ pub fn splice(
             Some(from) => (from..upto).find(is_it),
         };
         if let Some((at, (_, position))) = nearest.and_then(|at| Some((at, own.get(at)?))) {
-            list.remove_as_guest(write, me, position);
+            list.remove_external(write, me, position);
             if from.replace(at + 1).is_none() {
                 after = at.checked_sub(1);
             }

@@ -26,14 +26,14 @@ pub(super) fn edit_names(
         edit: NameEdit,
     ) {
         let node = write.replica().node;
-        key.edit_members_as_guest::<V>(write, |members| {
+        key.edit_members_external::<V>(write, |members| {
             for name in names {
                 match edit {
-                    NameEdit::Remove => members.remove_as_guest(write, me, name),
+                    NameEdit::Remove => members.remove_external(write, me, name),
                     // A deadline does not bring back what others have removed.
-                    NameEdit::Expire(at_ms) if members.is_of_guest(name, node) => {
+                    NameEdit::Expire(at_ms) if members.has_write_by(name, node) => {
                         let deadline = MemberDeadline::Set(at_ms);
-                        members.put_as_guest(write, me, name, deadline, |_| {});
+                        members.put_external(write, me, name, deadline, |_| {});
                     }
                     NameEdit::Expire(_) => {}
                 }

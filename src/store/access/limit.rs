@@ -8,8 +8,8 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use either::{Left, Right};
 use headcount_base::Name;
-use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Portion};
-use headcount_crdt::{HeldAmounts, MemberDeadline, Packed, Taker, Write};
+use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Reservation};
+use headcount_crdt::{HeldAmounts, LimitHolder, MemberDeadline, Packed, Write};
 
 /// A limit as a reader sees it.
 pub type LimitView<'a> = MembersView<'a, HeldAmounts>;
@@ -24,7 +24,7 @@ pub struct LimitReport {
     /// names hold that were last written there.
     pub nodes: Vec<(u32, u128)>,
     /// Each name, its reservation, and the node on which it was last written.
-    pub names: Vec<(Vec<u8>, Portion, u32)>,
+    pub names: Vec<(Vec<u8>, Reservation, u32)>,
 }
 
 impl Keys<'_> {
@@ -74,7 +74,8 @@ impl Keys<'_> {
         usage: &LimitUsage,
     ) -> Result<LimitAnswer, AccessError> {
         let now_ms = self.now_ms;
-        let reservation = Portion { ends_ms: request.ends_ms(now_ms), amount: request.amount };
+        let reservation =
+            Reservation { expires_at_ms: request.expires_at_ms(now_ms), amount: request.amount };
         self.edit_members(key, Missing::Create, |limit: &mut LimitEdit<'_>| match name {
             Some(name) => limit.hold(name, reservation),
             None => limit.add(reservation),
@@ -88,10 +89,10 @@ impl Keys<'_> {
         let mut report = LimitReport::default();
         for name in limit.iter() {
             let Some(taken) = limit.all().get(name) else { continue };
-            let live = taken.portions().filter(|reservation| reservation.is_live(self.now_ms));
-            let node = match Taker::of(name) {
-                Some(Taker::Window { replica, .. }) => replica.node,
-                Some(Taker::Name(name)) => {
+            let live = taken.reservations().filter(|reservation| reservation.is_live(self.now_ms));
+            let node = match LimitHolder::of(name) {
+                Some(LimitHolder::Window { replica, .. }) => replica.node,
+                Some(LimitHolder::Name(name)) => {
                     let node = taken.tag().replica.node;
                     live.clone().for_each(|held| report.names.push((name.to_vec(), held, node)));
                     node
@@ -112,8 +113,8 @@ impl Keys<'_> {
 }
 
 /// The reservations of all holders of a packed limit.
-fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Portion> {
-    limit.values().flat_map(|(_, taken)| HeldAmounts::packed_portions(taken))
+fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Reservation> {
+    limit.values().flat_map(|(_, taken)| HeldAmounts::packed_reservations(taken))
 }
 
 impl LimitView<'_> {
@@ -126,23 +127,27 @@ impl LimitView<'_> {
     }
 
     /// The reservation that a name holds.
-    fn held_by(&self, name: &[u8]) -> Option<Portion> {
-        let name = Taker::Name(name).to_name();
+    fn held_by(&self, name: &[u8]) -> Option<Reservation> {
+        let name = LimitHolder::Name(name).to_name();
         match self.either() {
-            Left(packed) => HeldAmounts::packed_portions(packed.value(&name)?).next(),
-            Right(full) => full.get(&name)?.portions().next(),
+            Left(packed) => HeldAmounts::packed_reservations(packed.value(&name)?).next(),
+            Right(full) => full.get(&name)?.reservations().next(),
         }
     }
 
     /// The name of the writing replica's window, and the window's buckets and deadline once the
     /// reservation is added; `None` if the replica has no window yet.
-    fn add_to_window(&self, reservation: Portion, write: &Write) -> Option<(Name, (Vec<u8>, u64))> {
+    fn add_to_window(
+        &self,
+        reservation: Reservation,
+        write: &Write,
+    ) -> Option<(Name, (Vec<u8>, u64))> {
         let added = |buckets: &[u8]| HeldAmounts::added(buckets, reservation, write.now_ms);
         match self.either() {
             Left(packed) => {
                 let mut holders = packed.values();
                 let (name, taken) =
-                    holders.find(|(name, _)| Taker::is_window_of(name, write.replica()))?;
+                    holders.find(|(name, _)| LimitHolder::is_window_of(name, write.replica()))?;
                 Some((Name::from_slice(name), added(HeldAmounts::packed_buckets(taken))))
             }
             Right(full) => {
@@ -155,14 +160,14 @@ impl LimitView<'_> {
 
 impl LimitEdit<'_> {
     /// Adds the reservation of an unnamed request to this replica's window.
-    fn add(&mut self, reservation: Portion) {
+    fn add(&mut self, reservation: Reservation) {
         let Write { now_ms, tag, .. } = self.write;
         let known = self.view().add_to_window(reservation, &self.write);
-        let (name, (bytes, ends_ms)) = known.unwrap_or_else(|| {
-            let holder = Taker::Window { replica: tag.replica, opened: tag.stamp };
+        let (name, (bytes, expires_at_ms)) = known.unwrap_or_else(|| {
+            let holder = LimitHolder::Window { replica: tag.replica, opened: tag.stamp };
             (holder.to_name(), HeldAmounts::added(&[], reservation, now_ms))
         });
-        let deadline = MemberDeadline::Set(Some(ends_ms));
+        let deadline = MemberDeadline::Set(Some(expires_at_ms));
         let edit = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
         self.changed = true;
         match &mut self.target {
@@ -173,10 +178,11 @@ impl LimitEdit<'_> {
 
     /// Replaces the reservation of a name. The name stays in the limit until the old reservation
     /// would have expired, because a node that missed this write could bring that one back.
-    fn hold(&mut self, name: &[u8], reservation: Portion) {
-        let (name, tag) = (Taker::Name(name).to_name(), self.write.tag);
-        let ends_ms = self.view().deadline(&name).flatten().max(Some(reservation.ends_ms));
-        self.change(&name, MemberDeadline::Set(ends_ms), |taken: &mut HeldAmounts| {
+    fn hold(&mut self, name: &[u8], reservation: Reservation) {
+        let (name, tag) = (LimitHolder::Name(name).to_name(), self.write.tag);
+        let expires_at_ms =
+            self.view().deadline(&name).flatten().max(Some(reservation.expires_at_ms));
+        self.change(&name, MemberDeadline::Set(expires_at_ms), |taken: &mut HeldAmounts| {
             *taken = HeldAmounts::by_name(tag, reservation);
         });
     }
@@ -187,17 +193,19 @@ impl DataType for HeldAmounts {
         let limit = entry.members::<HeldAmounts>(now_ms).ok()??;
         mix_type(digest, 64);
         let limit = limit.all();
-        let mut reservation = |of: &[u8], reservation: Portion| {
+        let mut reservation = |of: &[u8], reservation: Reservation| {
             if reservation.is_live(now_ms) {
-                let (ends_ms, amount) =
-                    (reservation.ends_ms.to_be_bytes(), reservation.amount.to_be_bytes());
-                xor(digest, &[of, &ends_ms, &amount].concat());
+                let (expires_at_ms, amount) =
+                    (reservation.expires_at_ms.to_be_bytes(), reservation.amount.to_be_bytes());
+                xor(digest, &[of, &expires_at_ms, &amount].concat());
             }
         };
         limit.index().for_each_sum(|sum| reservation(b"", sum));
-        for name in limit.iter().filter(|name| matches!(Taker::of(name), Some(Taker::Name(_)))) {
+        for name in
+            limit.iter().filter(|name| matches!(LimitHolder::of(name), Some(LimitHolder::Name(_))))
+        {
             let held = limit.get(name).unwrap_or_default();
-            held.portions().for_each(|held| reservation(name, held));
+            held.reservations().for_each(|held| reservation(name, held));
         }
         Some(())
     }

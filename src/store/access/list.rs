@@ -206,7 +206,7 @@ impl ListEdit<'_> {
             && indexes.len() < len / 2
         {
             list.keep(indexes);
-            self.removals.is_restated |= self.removals.is_allowed;
+            self.removals.is_rewritten |= self.removals.is_allowed;
             self.changed = true;
             return;
         }

@@ -8,7 +8,7 @@ use headcount_crdt::{Field, Kind, Score, Value};
 
 /// When a member expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberEnd {
+pub enum MemberExpiry {
     /// The key has no such member.
     NotIn,
     /// The member has no deadline.
@@ -17,19 +17,19 @@ pub enum MemberEnd {
     At(u64),
 }
 
-impl From<Option<Option<u64>>> for MemberEnd {
-    fn from(deadline: Option<Option<u64>>) -> MemberEnd {
+impl From<Option<Option<u64>>> for MemberExpiry {
+    fn from(deadline: Option<Option<u64>>) -> MemberExpiry {
         match deadline {
-            None => MemberEnd::NotIn,
-            Some(None) => MemberEnd::Never,
-            Some(Some(at_ms)) => MemberEnd::At(at_ms),
+            None => MemberExpiry::NotIn,
+            Some(None) => MemberExpiry::Never,
+            Some(Some(at_ms)) => MemberExpiry::At(at_ms),
         }
     }
 }
 
 /// Access to the deadlines of members of any type, during an edit.
 pub trait MemberDeadlines {
-    fn end(&self, name: &[u8]) -> MemberEnd;
+    fn end(&self, name: &[u8]) -> MemberExpiry;
 
     /// Sets or removes a member's deadline; returns false if there is no such member. A deadline
     /// that has passed removes the member.
@@ -37,7 +37,7 @@ pub trait MemberDeadlines {
 }
 
 impl<V: Value> MemberDeadlines for MembersEdit<'_, V> {
-    fn end(&self, name: &[u8]) -> MemberEnd {
+    fn end(&self, name: &[u8]) -> MemberExpiry {
         self.view().deadline(name).into()
     }
 
@@ -48,16 +48,16 @@ impl<V: Value> MemberDeadlines for MembersEdit<'_, V> {
 
 impl Keys<'_> {
     /// When a member of the key expires; `None` if there is no such key.
-    pub fn member_end(
+    pub fn member_expiry_of(
         &self,
         key: KeyRef<'_>,
         name: &[u8],
-    ) -> Result<Option<MemberEnd>, AccessError> {
+    ) -> Result<Option<MemberExpiry>, AccessError> {
         fn end<V: StoredType>(
             entry: &Entry,
             now_ms: u64,
             name: &[u8],
-        ) -> Result<Option<MemberEnd>, AccessError> {
+        ) -> Result<Option<MemberExpiry>, AccessError> {
             let members = entry.members::<V>(now_ms)?;
             Ok(members.map(|members| members.deadline(name).into()))
         }

@@ -222,7 +222,7 @@ impl<'a, V: Value> MembersView<'a, V> {
 
     /// Whether any member may have a deadline. If not, the caller need not look up each member's.
     pub fn has_deadlines(&self) -> bool {
-        either!(self.either(), members => members.next_due_ms()).is_some()
+        either!(self.either(), members => members.next_expiry_ms()).is_some()
     }
 }
 

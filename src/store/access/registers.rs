@@ -26,7 +26,7 @@ impl Keys<'_> {
     /// PFADD, PFMERGE on a node that edits the string in place: returns whether a register was
     /// raised. PFMERGE invalidates the cached cardinality even if none was. A HyperLogLog that
     /// exceeds `sparse_max_bytes` becomes dense.
-    pub fn raise_in_text(
+    pub fn raise_in_string(
         &mut self,
         key: KeyRef<'_>,
         raised: &[(u16, u8)],

@@ -1,6 +1,6 @@
 //! DEBUG RELOAD: encodes every key and decodes it again.
 
-use crate::forms::TextForm;
+use crate::forms::StringEncoding;
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_crdt::wire::{Decoder, Encoder};
@@ -32,7 +32,7 @@ impl Keys<'_> {
         let is_same = reread(&state, tombstones).is_some_and(|again| again == state);
         // Only OBJECT ENCODING shows a difference, so clients that watch the key are not notified.
         self.change(key, |entry, _| {
-            entry.encoding = TextForm::Plain;
+            entry.encoding = StringEncoding::Plain;
             false
         });
         Some(is_same)

@@ -47,7 +47,7 @@ impl Keys<'_> {
             is_large_record(record).then(|| [&record[..RECORD_HEAD_BYTES], DROPPED].concat())
         };
         if let Some(record) = self.string(key).ok().flatten().and_then(|it| shortened(&it)) {
-            return self.set_text(key, &record, Deadline::Keep);
+            return self.set_string(key, &record, Deadline::Keep);
         }
         let Ok(Some(of_users)) = self.hash(key) else { return };
         let records = of_users.fields().filter(|(name, _)| is_record_field(name));

@@ -14,7 +14,7 @@ use crate::key::{KeyRef, TOKENS};
 use crate::scope::{Keys, Mode, Scope};
 use crate::table::Keyspace;
 use headcount_base::Name;
-use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedCounts, RepeatedSlot, Score};
+use headcount_crdt::{Cancel, Field, Kind, MemberDeadline, RepeatedCell, RepeatedCounts, Score};
 use std::collections::BTreeMap;
 
 /// Number of tokens that one step scans, and of counter cells that it checks.
@@ -42,7 +42,7 @@ struct CountedCell {
     key: Name,
     kind: Kind,
     member: Name,
-    slot: RepeatedSlot,
+    slot: RepeatedCell,
 }
 
 /// The duplicate increments of one counter cell: in `scores` for a score, otherwise in `integers`.

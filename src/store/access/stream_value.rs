@@ -36,10 +36,10 @@ pub(super) fn write_parts_external(
     at_ms: Option<u64>,
     parts: &[(&[u8], &[u8])],
 ) {
-    key.edit_members_as_guest(write, |stream| {
+    key.edit_members_external(write, |stream| {
         for (name, body) in parts {
             let edit = |part: &mut StreamPart| part.write(write, body);
-            stream.put_as_guest(write, me, name, MemberDeadline::Set(at_ms), edit);
+            stream.put_external(write, me, name, MemberDeadline::Set(at_ms), edit);
         }
     });
 }
@@ -82,8 +82,8 @@ impl StreamBuilder {
                 let settings = TokenSettings { duration_s, max, added, duplicates };
                 (PartName::Settings, settings.to_body())
             }
-            StreamElement::Token { producer, token, id, ends_ms } => {
-                at_ms = Some(ends_ms);
+            StreamElement::Token { producer, token, id, expires_at_ms } => {
+                at_ms = Some(expires_at_ms);
                 (PartName::Token { producer, token }, id.to_bytes().to_vec())
             }
         };
@@ -129,8 +129,8 @@ pub fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElemen
                 StreamElement::TokenSettings { duration_s, max, added, duplicates }
             }
             PartName::Token { producer, token } => {
-                let (id, ends_ms) = (EntryId::of_bytes(body), at_ms.unwrap_or_default());
-                StreamElement::Token { producer, token, id, ends_ms }
+                let (id, expires_at_ms) = (EntryId::of_bytes(body), at_ms.unwrap_or_default());
+                StreamElement::Token { producer, token, id, expires_at_ms }
             }
             PartName::Progress { .. } => return None,
         })

@@ -1,7 +1,7 @@
 //! Access to strings and counters.
 
 use crate::forms::{
-    AccessError, AtomicCounter, Entry, State, StringChange, StringValue, TextForm, extend,
+    AccessError, AtomicCounter, Entry, State, StringChange, StringEncoding, StringValue, extend,
 };
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -20,14 +20,14 @@ impl Keys<'_> {
     }
 
     /// SET: replaces the key, whatever its type.
-    pub fn set_text(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
+    pub fn set_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();
         let needs_no_tombstones = self.needs_no_tombstones();
         let is_set = self.change(key, |entry, write| {
             // If no tombstones are needed, removing the old value is cheaper than resetting it.
             let is_removed_first = needs_no_tombstones && entry.state.only_string().is_none();
             if !is_removed_first {
-                set_text(entry, me, write, value, deadline);
+                set_string(entry, me, write, value, deadline);
             }
             !is_removed_first
         });
@@ -42,7 +42,7 @@ impl Keys<'_> {
         }
     }
 
-    /// As [`Keys::set_text`], but first removes the old entry, without a tombstone.
+    /// As [`Keys::set_string`], but first removes the old entry, without a tombstone.
     fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();
         let old = self.entry(key).ok().flatten().filter(|_| matches!(deadline, Deadline::Keep));
@@ -88,11 +88,11 @@ impl Keys<'_> {
     }
 
     /// How the string was written, which OBJECT ENCODING shows; `None` if there is no such key.
-    pub fn text_form(&self, key: KeyRef<'_>) -> Result<Option<TextForm>, AccessError> {
+    pub fn string_encoding(&self, key: KeyRef<'_>) -> Result<Option<StringEncoding>, AccessError> {
         Ok(self.entry(key)?.map(|entry| entry.encoding))
     }
 
-    pub(crate) fn set_encoding(&mut self, key: KeyRef<'_>, encoding: TextForm) {
+    pub(crate) fn set_encoding(&mut self, key: KeyRef<'_>, encoding: StringEncoding) {
         self.change(key, |entry, _| entry.encoding = encoding);
     }
 
@@ -138,7 +138,7 @@ impl Keys<'_> {
             if !entry.move_packed_number(&number, to, write.now_ms) {
                 entry.set_key(move_to(entry.to_key(me), write)?, me, write.now_ms);
             }
-            entry.encoding = TextForm::Float;
+            entry.encoding = StringEncoding::Float;
             Ok(())
         });
         if let Some(result) = changed {
@@ -148,18 +148,18 @@ impl Keys<'_> {
         let mut entry = Entry::empty(key.name);
         entry.set_key(move_to(Key::default(), &write)?, me, self.now_ms);
         self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
-        self.set_encoding(key, TextForm::Float);
+        self.set_encoding(key, StringEncoding::Float);
         Ok(())
     }
 }
 
-fn set_text(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
-    entry.encoding = TextForm::Plain;
+fn set_string(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
+    entry.encoding = StringEncoding::Plain;
     // A plain string here was written by this replica, so a later SET replaces it without a trace.
     let is_own_string = entry.state.only_string().is_some() && !entry.is_past(write.now_ms);
     if !is_own_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
         let mut whole = entry.take_key(me);
-        whole.set_text(write, value, deadline);
+        whole.set_string(write, value, deadline);
         if write.tombstones == Tombstones::Drop {
             whole.collect_all(write.now_ms);
         }
@@ -191,7 +191,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
         whole.collect_all(write.now_ms);
     }
     entry.set_key(whole, me, write.now_ms);
-    entry.encoding = TextForm::Plain;
+    entry.encoding = StringEncoding::Plain;
     // The visible value may differ from the sum: if merges have taken the counter beyond 64 bits,
     // the nearest 64-bit integer is shown.
     match entry.string(write.now_ms)? {

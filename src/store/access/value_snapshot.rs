@@ -2,7 +2,7 @@
 
 use super::data_type::{DataType, with_data_type};
 use super::members::MembersView;
-use crate::forms::{Entry, State, TextForm};
+use crate::forms::{Entry, State, StringEncoding};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
@@ -12,7 +12,7 @@ use headcount_crdt::{Deadline, Key, PlainPart, Tombstones};
 pub struct ValueSnapshot {
     value: Value,
     expires_at_ms: Option<u64>,
-    encoding: TextForm,
+    encoding: StringEncoding,
 }
 
 /// A value as users see it.
@@ -36,7 +36,7 @@ impl Keys<'_> {
     pub(crate) fn value_snapshot(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
         self.purge_expired(key);
         let expires_at_ms = self.deadline(key).ok()??;
-        let encoding = self.text_form(key).ok()??;
+        let encoding = self.string_encoding(key).ok()??;
         let entry = self.entry_touched(key).ok()??;
         let value = Value::of_entry(entry, self.keyspace.me(), self.now_ms)?;
         Some(ValueSnapshot { value, expires_at_ms, encoding })
@@ -72,8 +72,11 @@ impl Keys<'_> {
         value: Option<Value>,
         expires_at_ms: Option<u64>,
     ) -> bool {
-        let value_snapshot =
-            value.map(|value| ValueSnapshot { value, expires_at_ms, encoding: TextForm::Plain });
+        let value_snapshot = value.map(|value| ValueSnapshot {
+            value,
+            expires_at_ms,
+            encoding: StringEncoding::Plain,
+        });
         match value_snapshot.and_then(|value_snapshot| value_snapshot.without_expired(self.now_ms))
         {
             Some(value_snapshot) => self.put(key, &value_snapshot),
@@ -91,11 +94,11 @@ impl Keys<'_> {
             Value::Text(string) => {
                 let deadline = value_snapshot.expires_at_ms.map_or(Deadline::Clear, Deadline::At);
                 let was_there = self.exists(key).unwrap_or(false);
-                self.set_text(key, string, deadline);
+                self.set_string(key, string, deadline);
                 if was_there {
                     self.notify_new(key);
                 }
-                if value_snapshot.encoding != TextForm::Plain {
+                if value_snapshot.encoding != StringEncoding::Plain {
                     self.set_encoding(key, value_snapshot.encoding);
                 }
             }

@@ -134,7 +134,7 @@ impl Keyspace {
             let added: SmallVec<[Tag; 1]> =
                 added.filter(|tag| !stable.contains(tag)).copied().collect();
             stable.extend(added);
-            shard.keep_sealed(key.hash, &held);
+            shard.retain_stable_deadlines(key.hash, &held);
         }
     }
 
@@ -163,7 +163,7 @@ impl Keyspace {
         let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
-        let mut resets = state.forget_expired(now_ms, upto, self.gc_epoch());
+        let mut resets = state.reset_expired(now_ms, upto, self.gc_epoch());
         let is_confirmed = entry.renewed() <= upto.0;
         let had_member_tombstones = state.has_member_tombstones();
         state.collect(now_ms, upto, is_confirmed, expired);
@@ -174,7 +174,7 @@ impl Keyspace {
         // confirmed one more batch.
         let waits = is_unused && had_member_tombstones && self.has_peers();
         if is_unused && !waits {
-            state.forget_unused_deadlines(now_ms);
+            state.reset_unused_deadlines(now_ms);
         }
         resets |= is_unused;
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
@@ -194,7 +194,7 @@ impl Keyspace {
             self.put_fingerprint(key.db, shard, position, 0);
         }
         shard.note_change(key.hash, before, after, now_ms);
-        shard.keep_sealed(key.hash, &held);
+        shard.retain_stable_deadlines(key.hash, &held);
         shard.collected = shard.collected.max(upto);
         if is_gone {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);

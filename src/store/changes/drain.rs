@@ -207,7 +207,7 @@ impl Drain<'_> {
 
     fn entry_for_peers(&mut self, db: u16, shard: &mut Shard, dirty: Dirty, now_ms: u64) {
         let (keyspace, me) = (self.keyspace, self.keyspace.me());
-        let stable = shard.sealed_of(dirty.hash);
+        let stable = shard.stable_deadlines_of(dirty.hash);
         let Some(position) = shard.dirty_position(dirty.hash) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
@@ -234,7 +234,7 @@ impl Drain<'_> {
         let mut sink = |name: &[u8], delta: &Delta<'_>| {
             (self.sink)(Drained::for_log(db, name, delta));
         };
-        let stable = shard.sealed_of(dirty.hash);
+        let stable = shard.stable_deadlines_of(dirty.hash);
         let position = shard.dirty_position(dirty.hash);
         let Some(entry) = position.and_then(|position| shard.at_mut(position)) else { return true };
         if stable.is_empty()

@@ -8,7 +8,7 @@ use crate::forms::{EXPIRED, Entry, State, StringChange, named_writer};
 use crate::key::KeyRef;
 use crate::table::{EntrySummary, Keyspace, SHARDS, Shard, lock_number};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{Key, KeyDelta, Plain, TextPatch};
+use headcount_crdt::{Key, KeyDelta, Plain, StringPatch};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A key and its delta, as read from disk.
@@ -64,7 +64,7 @@ impl Keyspace {
         for shard_positions in positions.chunk_by(|(one, _), (other, _)| one == other) {
             let states = shard_positions.iter().filter_map(|(_, at)| states.get(*at as usize));
             let lock = shard_positions.first().map_or(0, |(lock, _)| *lock);
-            if self.shard(lock).read().next_due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
+            if self.shard(lock).read().next_expiry_ms().is_some_and(|due_ms| due_ms <= now_ms) {
                 states.clone().for_each(|loaded| self.purge_in_steps(loaded.key, now_ms));
             }
             let mut shard = self.shard(lock).write();
@@ -94,7 +94,7 @@ impl Keyspace {
                 true
             }
             KeyDelta::Removed => {
-                self.forget_locked(shard, key);
+                self.drop_key_locked(shard, key);
                 true
             }
             KeyDelta::RemovedMember(member) => {
@@ -124,7 +124,7 @@ impl Keyspace {
     /// Applies a patch to a string that this node wrote. Nothing happens if the string has the
     /// change already or was deleted since, as in a later snapshot, or if a repair has dropped
     /// earlier records.
-    fn load_patch(&self, shard: &mut Shard, key: KeyRef<'_>, patch: &TextPatch<'_>, now_ms: u64) {
+    fn load_patch(&self, shard: &mut Shard, key: KeyRef<'_>, patch: &StringPatch<'_>, now_ms: u64) {
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         if let Some(patched) = entry.key().and_then(|key| patch.patched(key)) {
@@ -218,7 +218,7 @@ impl Keyspace {
 
 impl Entry {
     /// Applies a patch to a string in a compact form. Returns false if the patch does not apply.
-    fn apply_patch(&mut self, patch: &TextPatch<'_>, me: Replica) -> bool {
+    fn apply_patch(&mut self, patch: &StringPatch<'_>, me: Replica) -> bool {
         let written = match &*self.state {
             State::String(text) => text.stamp(),
             State::Growing(growing_string) => growing_string.stamp(),

@@ -117,7 +117,7 @@ impl Keyspace {
         if is_new {
             shard.insert(key.hash, self.new_entry(name, State::whole(Key::default())));
         }
-        let stable = shard.sealed_of(key.hash);
+        let stable = shard.stable_deadlines_of(key.hash);
         let Some(position) = shard.position(key.hash, name) else { return MergeOutcome::USUAL };
         let fingerprint = shard.fingerprints.get(position);
         let Some(entry) = shard.at_mut(position) else { return MergeOutcome::USUAL };
@@ -132,7 +132,7 @@ impl Keyspace {
         }
         merged.has_changed = shard.fingerprints.get(position) != fingerprint;
         shard.note_change(key.hash, before, after, now_ms);
-        shard.keep_sealed(key.hash, &expired);
+        shard.retain_stable_deadlines(key.hash, &expired);
         if merged.has_changed {
             if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
@@ -181,7 +181,7 @@ impl Keyspace {
         let whole = key.merge(theirs, tombstones);
         let has_removed = self.has_peers() && key.remove_repeated_entries(theirs, tombstones);
         if readers == Readers::None {
-            key.forget_arrival_order();
+            key.clear_arrival_order();
         }
         key.purge_expired(now_ms, tombstones);
         if !self.history.keeps_invisible_entries() {
@@ -221,7 +221,7 @@ impl Keyspace {
             let (state, next) = {
                 let shard = self.shard(self.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, name) else { return };
-                let part = match shard.sealed_of(key.hash).is_empty() {
+                let part = match shard.stable_deadlines_of(key.hash).is_empty() {
                     true => entry.part_from(cursor, MEMBERS_AT_ONCE, self.me()),
                     false => None,
                 };
@@ -268,7 +268,7 @@ fn without_stable(
     state_of: impl FnOnce(&Entry) -> Key,
 ) -> Option<Key> {
     let mut state = state_of(shard.find(key.hash, key.name)?);
-    let stable = shard.sealed_of(key.hash);
+    let stable = shard.stable_deadlines_of(key.hash);
     state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
     (!state.incarnations().is_empty()).then_some(state)
 }

@@ -71,7 +71,7 @@ impl Keys<'_> {
         }
         keyspace.observe(theirs.max_stamp());
         keyspace.history.note_merged_backup(now_ms);
-        let stable = self.shard_mut(key).sealed_of(key.hash);
+        let stable = self.shard_mut(key).stable_deadlines_of(key.hash);
         self.change(key, |entry, write| {
             keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());
@@ -82,7 +82,7 @@ impl Keys<'_> {
         let entry = shard.find(key.hash, key.name);
         let expired =
             entry.map(|entry| entry.expired_deadlines(keyspace.me(), now_ms)).unwrap_or_default();
-        shard.keep_sealed(key.hash, &expired);
+        shard.retain_stable_deadlines(key.hash, &expired);
     }
 }
 

@@ -42,7 +42,7 @@ impl Keyspace {
                         Some((first, next)) => (first, Some(next)),
                         None => (entry.to_key(self.me()), None),
                     };
-                    states.push((name, state, shard.sealed_of(key.hash), next));
+                    states.push((name, state, shard.stable_deadlines_of(key.hash), next));
                 }
             }
             for (name, state, stable, next) in states.drain(..) {

@@ -78,7 +78,7 @@ impl AtomicCounter {
     }
 
     /// The counter cell with all increments and decrements since the value was `start`.
-    pub fn to_slot(&self, created: Stamp, start: i64) -> CounterCell {
+    pub fn to_cell(&self, created: Stamp, start: i64) -> CounterCell {
         let mut cell = CounterCell::new(created);
         cell.add(self.added(start) as i128);
         cell.add(-i128::from(self.subtracted()));

@@ -17,8 +17,8 @@ pub struct BasedCount {
 }
 
 impl BasedCount {
-    fn to_slot(&self) -> CounterCell {
-        self.atomic_counter.to_slot(self.cell_opened, self.base)
+    fn to_cell(&self) -> CounterCell {
+        self.atomic_counter.to_cell(self.cell_opened, self.base)
     }
 }
 
@@ -35,12 +35,12 @@ impl Form for BasedCount {
         let (mut counter, mut digits) = (Counter::default(), itoa::Buffer::new());
         let string = digits.format(self.base).as_bytes();
         counter.write(Tag::new(self.base_stamp, context.writer), string);
-        counter.put_slot(context.writer, self.to_slot());
+        counter.put_cell(context.writer, self.to_cell());
         counter
     }
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
-        own_of(&self.to_slot())
+        own_of(&self.to_cell())
     }
 
     fn load(&self) {

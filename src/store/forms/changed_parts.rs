@@ -1,7 +1,7 @@
 //! The parts of a long string that have changed since the last drain: a log records only these.
 
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::TextPatch;
+use headcount_crdt::StringPatch;
 use smallvec::SmallVec;
 use std::ops::Range;
 
@@ -73,7 +73,7 @@ impl ChangedParts {
         string: &[u8],
         me: Replica,
         deadline_stamp: Stamp,
-    ) -> Option<Vec<TextPatch<'_>>> {
+    ) -> Option<Vec<StringPatch<'_>>> {
         self.join();
         let bytes: usize = self.parts.iter().map(|(part, _)| part.len() + PATCH_BYTES).sum();
         if self.deadline_stamp != deadline_stamp || bytes + PATCH_BYTES > string.len() {
@@ -81,7 +81,7 @@ impl ChangedParts {
         }
         let patch_of = |(part, stamp): (Range<usize>, Stamp)| {
             let (offset, bytes) = (part.start, string.get(part)?);
-            Some(TextPatch { replica: me, from: self.from, stamp, offset, bytes })
+            Some(StringPatch { replica: me, from: self.from, stamp, offset, bytes })
         };
         self.parts.into_iter().map(patch_of).collect()
     }

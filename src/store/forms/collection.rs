@@ -23,7 +23,7 @@ impl<V: Value> Form for Compact<V> {
     }
 
     fn first_expiry_ms(&self, expires_at_ms: u64) -> u64 {
-        expires_at_ms.min(self.next_due_ms().unwrap_or(NEVER_EXPIRES))
+        expires_at_ms.min(self.next_expiry_ms().unwrap_or(NEVER_EXPIRES))
     }
 
     fn load(&self) {

@@ -5,7 +5,7 @@ use super::state::State;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
 use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
-use headcount_crdt::{Counter, Kind, LocalContribution, PlainSlot};
+use headcount_crdt::{Counter, Kind, LocalContribution, PlainCell};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The tombstone of a counter that only one replica had incremented.
@@ -76,8 +76,8 @@ pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
 impl DeletedCount {
     fn counter_of(&self, writer: Replica) -> Counter {
         let added = u64::from_le_bytes(self.added);
-        let cell = PlainSlot { opened: self.created.stamp(), added, subtracted: 0 };
-        let mut counter = Counter::counted(writer, cell.to_slot());
+        let cell = PlainCell { opened: self.created.stamp(), added, subtracted: 0 };
+        let mut counter = Counter::counted(writer, cell.to_cell());
         counter.reset();
         counter
     }

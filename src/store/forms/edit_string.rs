@@ -1,11 +1,11 @@
 //! Changes of a string in place.
 
-use super::entry::{Entry, TextForm};
+use super::entry::{Entry, StringEncoding};
 use super::flags::SHARES_STRING_STAMP;
 use super::growing_string::StringChange;
 use super::state::State;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::TextPatch;
+use headcount_crdt::StringPatch;
 
 impl Entry {
     /// Edits the string in place, as the write with this stamp. Returns `None`, and does nothing,
@@ -37,7 +37,7 @@ impl Entry {
             }
             _ => return None,
         };
-        self.encoding = TextForm::Grown;
+        self.encoding = StringEncoding::Grown;
         if shares_stamp {
             self.set_deadline(stamp, None);
         }
@@ -54,7 +54,7 @@ impl Entry {
 
     /// Takes the key's name and the patches since the last drain; `None` if the whole key has to be
     /// logged.
-    pub fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<TextPatch<'_>>)> {
+    pub fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<StringPatch<'_>>)> {
         let deadline_stamp = self.deadline_stamp();
         match &mut *self.state {
             State::Growing(growing) => {

@@ -26,7 +26,7 @@ pub struct Entry {
     pub name: Name,
     pub usage: AccessStats,
     /// How the string was written, which OBJECT ENCODING shows. Local to this node, never merged.
-    pub encoding: TextForm,
+    pub encoding: StringEncoding,
     pub flags: EntryFlags,
     /// The replica that wrote the state, if the form [has only one writer](State::has_one_writer),
     /// and otherwise the replica that wrote the deadline. `None` means this node. Unused for whole
@@ -37,7 +37,7 @@ pub struct Entry {
 
 /// How a string was written, which decides what OBJECT ENCODING replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TextForm {
+pub enum StringEncoding {
     /// The string was set as a whole, or incremented.
     Plain,
     /// The string was edited in place, as by APPEND or SETRANGE. Redis encodes it as `raw`.
@@ -57,7 +57,7 @@ impl Entry {
         Entry {
             name: Name::from_slice(name),
             usage: AccessStats::default(),
-            encoding: TextForm::Plain,
+            encoding: StringEncoding::Plain,
             flags: EntryFlags::default(),
             writer: None,
             state: StateAndExtras::new(state),
@@ -143,7 +143,7 @@ impl Entry {
         // An increment resets the string's encoding, which needs exclusive access. So does clearing
         // the flag [`EXPIRED`] after the clock was set back.
         let is_to_be_noted = self.first_expiry_ms() <= now_ms || self.flags.has(EXPIRED);
-        if self.encoding != TextForm::Plain || is_to_be_noted || self.is_of_another() {
+        if self.encoding != StringEncoding::Plain || is_to_be_noted || self.is_of_another() {
             return None;
         }
         with_form!(&*self.state, form => form.atomic_counter())
@@ -204,13 +204,13 @@ impl Entry {
 
     /// Whether all members have expired and left no tombstones, so that neither peers nor the log
     /// need the entry.
-    pub fn is_spent(&self) -> bool {
+    pub fn is_fully_expired(&self) -> bool {
         self.expires_at_ms() == NEVER_EXPIRES
-            && self.state.members().is_some_and(|members| members.is_spent())
+            && self.state.members().is_some_and(|members| members.is_fully_expired())
     }
 
     /// Whether the key is live, but may have expired members that are not purged yet.
-    pub fn has_due_members(&self, now_ms: u64) -> bool {
+    pub fn has_expired_members(&self, now_ms: u64) -> bool {
         self.state.members().is_some()
             && self.expires_at_ms() > now_ms
             && self.first_expiry_ms() <= now_ms

@@ -5,7 +5,7 @@ use super::atomic_counter::SharedCounter;
 use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{
-    Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainSlot,
+    Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell,
 };
 
 /// A form in which an entry holds the state of its key.
@@ -99,7 +99,7 @@ pub fn own_of(cell: &CounterCell) -> LocalContribution {
 }
 
 /// Builds a plain state whose writer and deadline the entry still has to fill in.
-pub fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainSlot>) -> Plain<'_> {
+pub fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainCell>) -> Plain<'_> {
     let (deadline, replica) = (DeadlineRegister::default(), Replica::default());
     Plain { deadline, replica, created, base, counted }
 }

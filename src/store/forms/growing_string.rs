@@ -5,7 +5,7 @@ use super::changed_parts::ChangedParts;
 use super::form::{Form, FormContext, plain};
 use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{Counter, Plain, TextPatch};
+use headcount_crdt::{Counter, Plain, StringPatch};
 use std::hint::black_box;
 use std::ops::Range;
 
@@ -76,7 +76,7 @@ impl GrowingString {
         &mut self,
         me: Replica,
         deadline_stamp: Stamp,
-    ) -> Option<Vec<TextPatch<'_>>> {
+    ) -> Option<Vec<StringPatch<'_>>> {
         self.changed.take()?.into_patches(&self.string, me, deadline_stamp)
     }
 }

@@ -6,7 +6,7 @@ use super::form::{Form, FormContext, own_of};
 use super::string_value::StringValue;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
-use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainSlot, Register};
+use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainCell, Register};
 use smallvec::SmallVec;
 use std::hint::black_box;
 
@@ -84,7 +84,7 @@ impl MergedCount {
     /// The current cells, ordered by replica, including this replica's latest increments.
     fn cells(&self, created: Stamp, me: Replica) -> Cells {
         let cells = self.contributions.iter(created);
-        let mut cells: Cells = cells.map(|(replica, cell)| (replica, cell.to_slot())).collect();
+        let mut cells: Cells = cells.map(|(replica, cell)| (replica, cell.to_cell())).collect();
         let start: i128 = cells.iter().map(|(_, cell)| cell.value()).sum();
         if let Some((_, own)) = cells.iter_mut().find(|(replica, _)| *replica == me) {
             // The value was `start` at the last merge; this replica may have incremented it since.
@@ -154,7 +154,7 @@ impl Contributions {
     }
 
     /// Unpacks the cells. `created` is the stamp of the counter.
-    fn iter(&self, created: Stamp) -> impl Iterator<Item = (Replica, PlainSlot)> {
+    fn iter(&self, created: Stamp) -> impl Iterator<Item = (Replica, PlainCell)> {
         let mut reader = Reader::new(self.bytes().get(1..).unwrap_or_default());
         std::iter::from_fn(move || take(&mut reader, created).ok())
     }
@@ -162,7 +162,7 @@ impl Contributions {
 
 /// Appends a cell: its replica, its stamp, the sum of its increments shifted left by a flag bit,
 /// and, if that flag is set, the sum of its decrements.
-fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainSlot) {
+fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainCell) {
     bytes.extend(replica.to_bytes());
     put_signed(bytes, cell.opened.ms() as i64 - created.ms() as i64);
     put_varint(bytes, cell.opened.count());
@@ -173,13 +173,13 @@ fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainSl
 }
 
 /// Reads a cell that [`put`] has appended; fails at the end of the input.
-fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainSlot), Malformed> {
+fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainCell), Malformed> {
     let replica = ReplicaIndex::from_bytes(reader.array()?).ok_or(Malformed("no replica"))?;
     let ms = created.ms().wrapping_add_signed(reader.signed()?);
     let created = Stamp::new(ms, reader.varint()?).ok_or(Malformed("no stamp"))?;
     let added = reader.varint_128()?;
     let subtracted = if added & 1 == 0 { 0 } else { reader.varint()? };
-    let cell = PlainSlot { opened: created, added: (added >> 1) as u64, subtracted };
+    let cell = PlainCell { opened: created, added: (added >> 1) as u64, subtracted };
     Ok((replica.replica(), cell))
 }
 
@@ -197,8 +197,8 @@ mod tests {
     fn counter(cells: &[(u32, u64, u64, u64)]) -> Counter {
         let cells = cells.iter().map(|(node, created, added, subtracted)| {
             let (created, added, subtracted) = (Stamp(*created), *added, *subtracted);
-            let cell = PlainSlot { opened: created, added, subtracted };
-            (Replica { node: *node, epoch: 5 }, cell.to_slot())
+            let cell = PlainCell { opened: created, added, subtracted };
+            (Replica { node: *node, epoch: 5 }, cell.to_cell())
         });
         Counter::merged(Stamp::at_ms(1_000_000), cells)
     }

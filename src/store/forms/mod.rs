@@ -42,7 +42,7 @@ mod whole_key;
 
 pub use access_error::AccessError;
 pub use atomic_counter::AtomicCounter;
-pub use entry::{Entry, NEVER_EXPIRES, TextForm};
+pub use entry::{Entry, NEVER_EXPIRES, StringEncoding};
 pub use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, VISIBLE};
 pub use growing_string::{StringChange, extend};
 pub use list_elements::Elements;

@@ -5,7 +5,7 @@ use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, FormContext, own_of, plain};
 use super::string_value::StringValue;
 use headcount_base::Stamp;
-use headcount_crdt::{Counter, LocalContribution, Plain, PlainSlot};
+use headcount_crdt::{Counter, LocalContribution, Plain, PlainCell};
 use std::hint::black_box;
 
 #[derive(Debug)]
@@ -24,18 +24,18 @@ impl Form for OwnCount {
     }
 
     fn to_counter(&self, context: &FormContext) -> Counter {
-        Counter::counted(context.writer, self.atomic_counter.to_slot(self.created, 0))
+        Counter::counted(context.writer, self.atomic_counter.to_cell(self.created, 0))
     }
 
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {
         let added = u64::try_from(self.atomic_counter.added(0)).ok()?;
         let subtracted = self.atomic_counter.subtracted();
         let created = self.created;
-        Some(plain(created, None, Some(PlainSlot { opened: created, added, subtracted })))
+        Some(plain(created, None, Some(PlainCell { opened: created, added, subtracted })))
     }
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
-        own_of(&self.atomic_counter.to_slot(self.created, 0))
+        own_of(&self.atomic_counter.to_cell(self.created, 0))
     }
 
     fn load(&self) {

@@ -6,7 +6,7 @@ use super::form::{Form, FormContext, own_of, plain};
 use super::string_value::StringValue;
 use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
-use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainSlot};
+use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainCell};
 
 /// A counter that only this replica has changed, and only by increments, so that its value is their
 /// sum.
@@ -33,7 +33,7 @@ impl RisingCounter {
     }
 
     /// The counter cell with all increments.
-    fn to_slot(&self, created: Stamp) -> CounterCell {
+    fn to_cell(&self, created: Stamp) -> CounterCell {
         let mut cell = CounterCell::new(created);
         cell.add(self.value().into());
         cell
@@ -50,15 +50,15 @@ impl Form for RisingCounter {
     }
 
     fn to_counter(&self, context: &FormContext) -> Counter {
-        Counter::counted(context.writer, self.to_slot(context.created))
+        Counter::counted(context.writer, self.to_cell(context.created))
     }
 
     fn plain(&self, created: Stamp) -> Option<Plain<'_>> {
         let added = u64::try_from(self.value()).ok()?;
-        Some(plain(created, None, Some(PlainSlot { opened: created, added, subtracted: 0 })))
+        Some(plain(created, None, Some(PlainCell { opened: created, added, subtracted: 0 })))
     }
 
     fn own(&self, context: &FormContext) -> LocalContribution {
-        own_of(&self.to_slot(context.created))
+        own_of(&self.to_cell(context.created))
     }
 }

@@ -12,7 +12,7 @@ use super::rising_counter::RisingCounter;
 use super::state::State;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
-use headcount_crdt::{Collections, Counter, CounterCell, DeadlineRegister, Key, Plain, PlainSlot};
+use headcount_crdt::{Collections, Counter, CounterCell, DeadlineRegister, Key, Plain, PlainCell};
 
 /// A key in its smallest form, as entries hold it.
 pub struct Compacted {
@@ -98,7 +98,7 @@ impl State {
         if !is_same || !is_field(deadline) {
             return None;
         }
-        let atomic_counter = |counted: PlainSlot, base| {
+        let atomic_counter = |counted: PlainCell, base| {
             let is_any = counted.added > 0 || counted.subtracted > 0;
             atomic_counter_of(counted.added.into(), counted.subtracted.into(), base)
                 .filter(|_| is_any)

@@ -224,7 +224,7 @@ impl Entry {
     fn set_whole(&mut self, key: Key, me: Replica, now_ms: u64) {
         self.writer = None;
         self.set_deadline(Stamp::NEVER, key.deadline_ms(now_ms));
-        let (start, first_expiry_ms) = (countable(&key, me, now_ms), key.next_due_ms(now_ms));
+        let (start, first_expiry_ms) = (countable(&key, me, now_ms), key.next_expiry_ms(now_ms));
         let whole = Whole::new(key, first_expiry_ms.unwrap_or(NEVER_EXPIRES));
         *self.state = match start {
             Some(start) => State::Counted(Box::new(Counted::new(start, whole))),

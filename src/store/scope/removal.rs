@@ -18,7 +18,7 @@ pub struct LoggedRemovals {
     pub members: SmallVec<[Name; 1]>,
     /// Whether the log has to record the removal of the whole key, followed by its complete new
     /// state.
-    pub is_restated: bool,
+    pub is_rewritten: bool,
 }
 
 impl LoggedRemovals {
@@ -40,7 +40,7 @@ impl LoggedRemovals {
         match removal {
             MemberRemoval::Absent | MemberRemoval::Done => {}
             MemberRemoval::Logged => self.members.push(Name::from_slice(name)),
-            MemberRemoval::Restated => self.is_restated = true,
+            MemberRemoval::Rewritten => self.is_rewritten = true,
         }
         removal != MemberRemoval::Absent
     }
@@ -140,13 +140,13 @@ impl<'k> Keys<'k> {
     ) -> R {
         let mut removals = self.new_removals();
         let result = edit(self, &mut removals);
-        let LoggedRemovals { members, is_restated, .. } = removals;
+        let LoggedRemovals { members, is_rewritten, .. } = removals;
         // If the edit has emptied the key, the key's own removal is already recorded.
-        if (is_restated || !members.is_empty())
+        if (is_rewritten || !members.is_empty())
             && self.shard_mut(key).find(key.hash, key.name).is_some()
         {
             members.into_iter().for_each(|member| self.log_removal(key, Some(member)));
-            if is_restated {
+            if is_rewritten {
                 self.log_removal(key, None);
             }
         }

@@ -100,11 +100,11 @@ mod tests {
         keyspace.locks.overrun().begin(std::time::Instant::now(), Some(std::time::Duration::ZERO));
         keyspace.unwatch(&[watched], &watch);
         keyspace.stop_waiting(&waiter);
-        keyspace.forget_left_behind();
+        keyspace.remove_stale_watchers();
         drop(script);
         let is_watched = || keyspace.shard(keyspace.lock_of(key)).read().watched.is_some();
         assert!(is_watched(), "a script holds it");
-        keyspace.forget_left_behind();
+        keyspace.remove_stale_watchers();
         assert!(!is_watched());
     }
 }

@@ -104,7 +104,7 @@ impl Keyspace {
             if self
                 .shard(lock)
                 .read()
-                .next_due_ms()
+                .next_expiry_ms()
                 .is_none_or(|first_expiry_ms| first_expiry_ms > now_ms)
             {
                 break;
@@ -112,7 +112,7 @@ impl Keyspace {
             let mut shard = self.shard(lock).write();
             let end = done + BATCH.min(budget - done);
             while done < end {
-                let Some(hash) = shard.pop_due(now_ms) else { return done };
+                let Some(hash) = shard.pop_expired(now_ms) else { return done };
                 done += self.expire_entry(lock, &mut shard, hash, now_ms, end - done);
             }
         }
@@ -139,7 +139,7 @@ impl Keyspace {
             entry.purge_some_members(self.me(), now_ms, self.tombstones(), max)
         });
         let expired = expired.unwrap_or(0);
-        let unfinished = shard.find(hash, &name).filter(|entry| entry.has_due_members(now_ms));
+        let unfinished = shard.find(hash, &name).filter(|entry| entry.has_expired_members(now_ms));
         if unfinished.is_none() {
             return 1 + expired;
         }
@@ -162,22 +162,22 @@ impl Keyspace {
             entry.purge_some_members(self.me(), now_ms, self.tombstones(), PURGE_STEP)
         });
         purged.is_some()
-            && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_due_members(now_ms))
+            && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_expired_members(now_ms))
     }
 
     /// Purges the expired data of a key in steps, between which others can lock its shard.
     pub fn purge_in_steps(&self, key: KeyRef<'_>, now_ms: u64) {
         let shard = self.shard(self.lock_of(key));
         let has_expired =
-            shard.read().next_due_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms);
+            shard.read().next_expiry_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms);
         while has_expired && self.purge_step(&mut shard.write(), key, now_ms) {}
     }
 
     /// Whether expired members of a key wait to be purged.
-    pub fn has_due_members(&self, key: KeyRef<'_>, now_ms: u64) -> bool {
+    pub fn has_expired_members(&self, key: KeyRef<'_>, now_ms: u64) -> bool {
         let shard = self.shard(self.lock_of(key)).read();
-        shard.next_due_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms)
-            && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_due_members(now_ms))
+        shard.next_expiry_ms().is_some_and(|first_expiry_ms| first_expiry_ms <= now_ms)
+            && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_expired_members(now_ms))
     }
 
     /// Purges the expired data of an entry, calling `purge_members` for its members. Returns the
@@ -207,8 +207,8 @@ impl Keyspace {
         if gone {
             entry.state.shrink_emptied(expired);
         }
-        let is_spent = entry.is_spent() && !entry.flags.has(DIRTY);
-        if is_spent {
+        let is_fully_expired = entry.is_fully_expired() && !entry.flags.has(DIRTY);
+        if is_fully_expired {
             entry.flags.put(VISIBLE, false);
         } else {
             self.account(key.db, entry, &before, now_ms);
@@ -224,7 +224,7 @@ impl Keyspace {
         if expired > 0 || key_expired {
             self.notify_change(shard, key, 0);
         }
-        if is_spent || gone && !self.history.keeps_invisible_entries() {
+        if is_fully_expired || gone && !self.history.keeps_invisible_entries() {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());
         }

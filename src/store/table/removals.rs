@@ -68,11 +68,11 @@ impl Keyspace {
     /// Removes a key with all its state, when the log is replayed.
     pub fn drop_key(&self, db: u16, name: &[u8]) {
         let key = KeyRef::new(db, name);
-        self.forget_locked(&mut self.shard(self.lock_of(key)).write(), key);
+        self.drop_key_locked(&mut self.shard(self.lock_of(key)).write(), key);
     }
 
     /// As [`Keyspace::drop_key`], for a caller that holds the key's shard.
-    pub(crate) fn forget_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
+    pub(crate) fn drop_key_locked(&self, shard: &mut Shard, key: KeyRef<'_>) {
         if let Some(position) = shard.position(key.hash, key.name) {
             // The key has a fingerprint if the node was given peers after the log was written.
             self.put_fingerprint(key.db, shard, position, 0);

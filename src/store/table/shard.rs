@@ -110,13 +110,13 @@ impl Shard {
     }
 
     /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
-    pub fn sealed_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
+    pub fn stable_deadlines_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
         self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
     }
 
     /// Drops those of a key's causally stable deadlines that are not in `held`, because their
     /// incarnations are gone.
-    pub fn keep_sealed(&mut self, hash: u64, held: &[Tag]) {
+    pub fn retain_stable_deadlines(&mut self, hash: u64, held: &[Tag]) {
         if let Some(stable_deadlines) = self.stable_deadlines.get_mut(&hash) {
             stable_deadlines.retain(|tag| held.contains(tag));
             if stable_deadlines.is_empty() {
@@ -240,13 +240,13 @@ impl Shard {
     }
 
     /// The earliest time at which anything in the shard may expire.
-    pub fn next_due_ms(&self) -> Option<u64> {
+    pub fn next_expiry_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
     }
 
     /// Pops the hash of an entry that may have expired at `now_ms` from the expiry queue.
-    pub fn pop_due(&mut self, now_ms: u64) -> Option<u64> {
-        self.expiry_queue.pop_due(now_ms)
+    pub fn pop_expired(&mut self, now_ms: u64) -> Option<u64> {
+        self.expiry_queue.pop_expired(now_ms)
     }
 
     /// Finds an entry by its hash alone; returns its name, and when something in it may expire.

@@ -62,7 +62,7 @@ impl Keyspace {
         }
     }
 
-    /// Removes a watcher now, or leaves it to [`Keyspace::forget_left_behind`] if a script holds
+    /// Removes a watcher now, or leaves it to [`Keyspace::remove_stale_watchers`] if a script holds
     /// the shard.
     pub(crate) fn remove_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
         let lock = self.lock_of(key);
@@ -73,7 +73,7 @@ impl Keyspace {
     }
 
     /// Retries the removal of watchers whose shards a script was holding.
-    pub fn forget_left_behind(&self) {
+    pub fn remove_stale_watchers(&self) {
         let left = std::mem::take(&mut *self.stale_watchers.lock());
         for (lock, hash, watcher) in left {
             match self.shard(lock).try_write() {

@@ -12,17 +12,19 @@ use std::path::PathBuf;
 
 /// Address of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum ServerAddress {
     Tcp { host: String, port: u16 },
     Unix(PathBuf),
 }
 
-impl fmt::Display for Target {
+impl fmt::Display for ServerAddress {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Target::Tcp { host, port } if host.contains(':') => write!(out, "[{host}]:{port}"),
-            Target::Tcp { host, port } => write!(out, "{host}:{port}"),
-            Target::Unix(path) => write!(out, "{}", path.display()),
+            ServerAddress::Tcp { host, port } if host.contains(':') => {
+                write!(out, "[{host}]:{port}")
+            }
+            ServerAddress::Tcp { host, port } => write!(out, "{host}:{port}"),
+            ServerAddress::Unix(path) => write!(out, "{}", path.display()),
         }
     }
 }
@@ -30,7 +32,7 @@ impl fmt::Display for Target {
 /// A server and the credentials for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
-    pub target: Target,
+    pub target: ServerAddress,
     pub user: Option<Vec<u8>>,
     pub password: Option<Vec<u8>>,
     /// The TLS settings, or `None` for a connection without TLS.
@@ -105,8 +107,8 @@ impl LoginArgs {
             return Err("--cacert, --cert and the like need --tls".to_owned());
         }
         let target = match self.socket {
-            Some(path) => Target::Unix(path),
-            None => Target::Tcp {
+            Some(path) => ServerAddress::Unix(path),
+            None => ServerAddress::Tcp {
                 host: self.host.unwrap_or_else(|| "127.0.0.1".to_owned()),
                 port: self.port.unwrap_or(Config::default().port),
             },

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 pub use error::{CliError, ConfigSource};
 pub use key_map::KeyMap;
-pub use login::{Login, Target};
+pub use login::{Login, ServerAddress};
 pub use options::{
     ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
     ScaleOptions, ScalePhase, StatusOptions,

@@ -2,7 +2,7 @@
 //!
 //! Each part of an address is used or refused. A message never quotes what may be a password.
 
-use super::login::{Login, Target};
+use super::login::{Login, ServerAddress};
 use clap::builder::NonEmptyStringValueParser as NonEmpty;
 use clap::{Args, ValueHint};
 use headcount_config::Config;
@@ -124,7 +124,7 @@ fn refuse_tail(tail: &str) -> Result<(), String> {
 }
 
 /// Parses `HOST[:PORT]`, where an IPv6 address is in brackets.
-fn parse_target(address: &str) -> Result<Target, String> {
+fn parse_target(address: &str) -> Result<ServerAddress, String> {
     let (host, port) = match address.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => (host, Some(port)),
         _ => (address, None),
@@ -137,14 +137,14 @@ fn parse_target(address: &str) -> Result<Target, String> {
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     if bare.split('%').next().is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok()) {
         // A percent sign begins the zone here.
-        return Ok(Target::Tcp { host: bare.replacen("%25", "%", 1), port });
+        return Ok(ServerAddress::Tcp { host: bare.replacen("%25", "%", 1), port });
     }
     let decoded = percent_decode_str(host).decode_utf8_lossy();
     let is_of_name = |char: char| char.is_ascii_alphanumeric() || ".-_".contains(char);
     match decoded.chars().find(|char| !is_of_name(*char)) {
         Some(char) => Err(format!("the host of the address has the character {char:?}")),
         None if decoded.is_empty() => Err(WRONG.to_owned()),
-        None => Ok(Target::Tcp { host: decoded.into_owned(), port }),
+        None => Ok(ServerAddress::Tcp { host: decoded.into_owned(), port }),
     }
 }
 

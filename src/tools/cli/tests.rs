@@ -14,7 +14,7 @@ fn parsed(arguments: &str) -> Invocation {
 }
 
 fn login(host: &str, port: u16) -> Login {
-    let target = Target::Tcp { host: host.to_owned(), port };
+    let target = ServerAddress::Tcp { host: host.to_owned(), port };
     Login { target, user: None, password: None, tls: None }
 }
 
@@ -23,7 +23,7 @@ fn a_server_is_named_as_in_redis_cli() {
     assert_eq!(parsed("ping"), Invocation::Ping(login("127.0.0.1", 6379)));
     assert_eq!(parsed("ping -p 7001 -h db"), Invocation::Ping(login("db", 7001)));
     let expected = Login {
-        target: Target::Unix("/run/s".into()),
+        target: ServerAddress::Unix("/run/s".into()),
         user: Some(b"ann".to_vec()),
         password: Some(b"--x".to_vec()),
         tls: None,

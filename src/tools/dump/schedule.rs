@@ -10,8 +10,9 @@
 
 use super::write_backup;
 use crate::backup::BackupError;
-use crate::remote::{self, AllKeys, Local, RemoteError};
+use crate::remote::{self, AllKeys, RemoteError};
 use crate::transfer::write_atomically;
+use headcount_command::LocalClient;
 use headcount_config::Backups;
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
@@ -102,7 +103,7 @@ fn first_s(node: &Arc<Node>, backups: &Backups, now_s: u64) -> u64 {
 }
 
 fn has_keys(node: &Arc<Node>) -> Result<bool, RemoteError> {
-    Ok(!remote::databases(&mut Local::running(node.clone()))?.is_empty())
+    Ok(!remote::databases(&mut LocalClient::running(node.clone()))?.is_empty())
 }
 
 fn back_up(node: &Arc<Node>, backups: &Backups) -> bool {
@@ -126,7 +127,7 @@ fn write(node: &Arc<Node>, folder: &Path) -> Result<PathBuf, BackupError> {
     fs::create_dir_all(folder).map_err(BackupError::Write)?;
     let path = folder.join(format!("{BEGIN}{}{END}", time()));
     write_atomically(&path.with_extension("part"), &path, BackupError::Write, |out| {
-        write_backup(&mut AllKeys::of(Local::running(node.clone())), out, |_, _| {}).map(drop)
+        write_backup(&mut AllKeys::of(LocalClient::running(node.clone())), out, |_, _| {}).map(drop)
     })?;
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(BackupError::Write)?;
     Ok(path)

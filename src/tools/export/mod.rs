@@ -4,11 +4,12 @@ mod rdb_writer;
 
 use crate::cli::ExportOptions;
 use crate::remote::{
-    AllKeys, CommandBatch, KeyPage, Link, Local, ProgressMeter, RemoteError, grouped, keys,
-    libraries, receive, unexpected,
+    AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, RemoteError, grouped, keys, libraries,
+    receive, unexpected,
 };
 use crate::transfer::{is_checkpoint, write_atomically};
 use headcount_client::Reply;
+use headcount_command::LocalClient;
 use headcount_node::Node;
 use headcount_rdb::{value_and_state, write_value};
 use headcount_replication::Payload;
@@ -69,7 +70,8 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
 pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
     let temporary = PathBuf::from(format!("temp-{}.rdb", std::process::id()));
     let written = write_atomically(&temporary, path, ExportError::Write, |out| {
-        write_rdb(&mut AllKeys::of(Local::running(node.clone())), out, false, |_, _| {}).map(drop)
+        write_rdb(&mut AllKeys::of(LocalClient::running(node.clone())), out, false, |_, _| {})
+            .map(drop)
     });
     written.map_err(|error| error.to_string())
 }

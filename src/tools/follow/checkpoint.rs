@@ -4,7 +4,7 @@
 //! is applied once, even if `headcount follow` or the server is killed and restarted.
 
 use super::spool::SpoolOffset;
-use crate::cli::{KeyMap, Target};
+use crate::cli::{KeyMap, ServerAddress};
 use crate::remote::{Link, RemoteError, call};
 use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_client::Reply;
@@ -57,7 +57,7 @@ impl StoredCheckpoint {
 }
 
 /// Returns the name of the checkpoint's key. Each source and selection of keys has its own.
-pub fn key_of(source: &Target, map: &KeyMap) -> Vec<u8> {
+pub fn key_of(source: &ServerAddress, map: &KeyMap) -> Vec<u8> {
     format!("{CHECKPOINT_PREFIX}{source}{map}").into_bytes()
 }
 

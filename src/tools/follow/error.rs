@@ -1,6 +1,6 @@
 //! Errors of `headcount follow`.
 
-use crate::cli::Target;
+use crate::cli::ServerAddress;
 use crate::import::ImportError;
 use crate::remote::{RemoteError, grouped};
 use std::io;
@@ -15,12 +15,12 @@ pub enum FollowError {
         "{0} is not a Headcount server. --host and --port name the Headcount server, and redis://HOST:PORT the Redis \
          server"
     )]
-    NotHeadcount(Target),
+    NotHeadcount(ServerAddress),
     #[error(
         "The cluster of {0} divides its keys over groups of nodes, and `headcount follow` needs a node that has all of \
          them. Give its group all slots by `headcount rebalance --drain`, and spread them again afterwards"
     )]
-    Divided(Target),
+    Divided(ServerAddress),
     /// Unlike [`FollowError::Remote`], this error is not retried, because the copy of the source's
     /// data is already ahead of Headcount.
     #[error(
@@ -69,28 +69,28 @@ pub enum FollowError {
     OldTarget,
     /// The server may accept writes later.
     #[error("{server} does not accept writes: {reason}")]
-    NotWritten { server: Target, reason: String },
+    NotWritten { server: ServerAddress, reason: String },
     #[error(
         "`headcount follow` still copies the changes of {0} to Headcount. In both directions at once they would run in a \
          circle: stop it first"
     )]
-    Circle(Target),
+    Circle(ServerAddress),
     #[error(
         "Headcount lacks {} of {} sampled keys of {server}. Has it lost its data? Nothing was deleted. --pattern, \
          --prefix and --db-map have to be the same as when the data was moved to Headcount. If the keys were deleted on \
          purpose, delete them in {server} too, and start again",
         grouped(*missing), grouped(*looked)
     )]
-    LostData { server: Target, missing: u64, looked: u64 },
+    LostData { server: ServerAddress, missing: u64, looked: u64 },
     #[error("{0} has no slots in its Redis Cluster. Run one `--back` for each master")]
-    NoSlots(Target),
+    NoSlots(ServerAddress),
     #[error(
         "{server} has sent all its data again, and lacks {} of {} keys that it had. Has it lost its data? Nothing was deleted \
          in Headcount. To accept the loss, start again with --again: this deletes the missing keys in Headcount too. To keep \
          them, delete the key {position} in Headcount, and start again without --again",
         grouped(*missing), grouped(*looked)
     )]
-    SourceLostData { server: Target, missing: u64, looked: u64, position: String },
+    SourceLostData { server: ServerAddress, missing: u64, looked: u64, position: String },
     #[error(
         "The move is not complete. These keys and writes were left out:{0}\n`headcount compare` lists the keys that differ"
     )]

@@ -8,9 +8,10 @@ use super::spool::segment::SpoolSegment;
 use super::transaction_writer::{CommitOutcome, TransactionWriter};
 use crate::cli::{KeyMap, MigrateOptions};
 use crate::import::{LoadReport, load_file};
-use crate::remote::{self, CommandBatch, KeyPage, Local, Pages, call, grouped, libraries};
+use crate::remote::{self, CommandBatch, KeyPage, Pages, call, grouped, libraries};
 use crate::transfer::is_checkpoint;
 use headcount_client::Reply;
+use headcount_command::LocalClient;
 use headcount_node::clock::unix_ms;
 use headcount_store::allocator::used_bytes;
 use headcount_store::{KeyRef, Value};
@@ -35,9 +36,9 @@ pub fn load(
     file: &Path,
     selection: &KeyMap,
     memory_max_bytes: Option<u64>,
-) -> Result<(Local, LoadReport), FollowError> {
+) -> Result<(LocalClient, LoadReport), FollowError> {
     let max = memory_max_bytes.unwrap_or(u64::MAX);
-    let mut copy = Local::scratch().with_memory_max(max);
+    let mut copy = LocalClient::scratch().with_memory_max(max);
     match load_file(file, &mut copy, selection) {
         _ if used_bytes() > max => Err(FollowError::Memory(max)),
         Ok(loaded) => Ok((copy.with_memory_max(u64::MAX), loaded)),
@@ -59,7 +60,7 @@ pub enum ExistingKeys {
 /// Returns `false` if Headcount has lost a part meanwhile, so that the sync has to be repeated.
 pub fn write_all_data(
     writer: &mut TransactionWriter<'_>,
-    copy: &mut Local,
+    copy: &mut LocalClient,
     options: &MigrateOptions,
     external_id: u32,
     existing: ExistingKeys,
@@ -91,7 +92,7 @@ type Commit<'c> = &'c mut dyn FnMut(WriteBatch) -> Result<bool, FollowError>;
 /// Deletes what an earlier sync has written in keys that are no longer in `copy`.
 fn delete_gone_keys(
     options: &MigrateOptions,
-    copy: &Local,
+    copy: &LocalClient,
     mut writes: ExternalWrites<'_>,
     commit: Commit<'_>,
 ) -> Result<bool, FollowError> {
@@ -116,7 +117,7 @@ fn delete_gone_keys(
 }
 
 fn write_keys(
-    copy: &mut Local,
+    copy: &mut LocalClient,
     writes: ExternalWrites<'_>,
     existing: ExistingKeys,
     commit: Commit<'_>,
@@ -143,7 +144,7 @@ fn write_keys(
 /// Sends commands that create all keys, in batches with the number of keys in each. Ends early if
 /// nobody receives them any more.
 fn read_all(
-    copy: &mut Local,
+    copy: &mut LocalClient,
     mut writes: ExternalWrites<'_>,
     existing: ExistingKeys,
     batches: &SyncSender<(u64, WriteBatch)>,
@@ -178,13 +179,13 @@ fn read_all(
     Ok(())
 }
 
-fn value(copy: &Local, db: u64, name: &[u8]) -> Option<(Value, Option<u64>)> {
+fn value(copy: &LocalClient, db: u64, name: &[u8]) -> Option<(Value, Option<u64>)> {
     let key = KeyRef::new(u16::try_from(db).ok()?, name);
     copy.open(key).value(key)
 }
 
 /// Returns the deadline of a key, or `None` if there is no such key.
-fn deadline(copy: &Local, db: u64, name: &[u8]) -> Option<Option<u64>> {
+fn deadline(copy: &LocalClient, db: u64, name: &[u8]) -> Option<Option<u64>> {
     let key = KeyRef::new(u16::try_from(db).ok()?, name);
     copy.open(key).deadline(key).ok()?
 }
@@ -201,8 +202,8 @@ pub struct SyncDifference {
 
 /// Writes commands that turn the earlier data into the new.
 pub fn write_difference(
-    before: &mut Local,
-    after: &mut Local,
+    before: &mut LocalClient,
+    after: &mut LocalClient,
     segment: &SpoolSegment,
 ) -> Result<SyncDifference, FollowError> {
     let mut out = SegmentWriter { segment, commands: CommandBatch::default(), selected: None };
@@ -251,9 +252,9 @@ pub fn write_difference(
 }
 
 /// Writes commands that create all data of a copy, and select the same database as it has.
-pub fn write_all(copy: &mut Local, segment: &SpoolSegment) -> Result<(), FollowError> {
+pub fn write_all(copy: &mut LocalClient, segment: &SpoolSegment) -> Result<(), FollowError> {
     let selected = copy.db();
-    write_difference(&mut Local::scratch(), copy, segment)?;
+    write_difference(&mut LocalClient::scratch(), copy, segment)?;
     let select = CommandBatch::from_iter([[b"SELECT", selected.to_string().as_bytes()]]);
     append(segment, &select)
 }

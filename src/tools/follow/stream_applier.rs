@@ -7,9 +7,10 @@ use super::external_writes::ExternalWrites;
 use super::left_out::LeftOut;
 use super::spool::SpoolOffset;
 use super::spool::segment::SpoolSegment;
-use crate::remote::{self, Local};
+use crate::remote::{self};
 use crate::transfer::{concerns, run_on, run_replicated, with_absolute_deadline};
 use headcount_command::Args;
+use headcount_command::LocalClient;
 use headcount_node::clock::unix_ms;
 use headcount_resp::{Limits, RequestParser, Span};
 use std::time::Duration;
@@ -22,7 +23,7 @@ const READ_BYTES: usize = 1 << 20;
 
 /// A copy of the source's data, to which the stream is applied.
 pub struct StreamApplier {
-    pub copy: Local,
+    pub copy: LocalClient,
     /// The position up to which the stream is applied.
     pub spool_offset: SpoolOffset,
     /// Bytes of the stream that were read and not applied yet.
@@ -53,7 +54,7 @@ pub enum ApplyOutcome {
 }
 
 impl StreamApplier {
-    pub fn new(copy: Local) -> StreamApplier {
+    pub fn new(copy: LocalClient) -> StreamApplier {
         let (spool_offset, input) = (SpoolOffset::default(), Vec::new());
         StreamApplier { copy, spool_offset, input, is_asked: false, has_relative_deadlines: false }
     }

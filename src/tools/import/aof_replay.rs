@@ -8,8 +8,9 @@ use super::key_writer::KeyWriter;
 use super::rdb_import::{RdbDestination, import_rdb};
 use super::scratch_copy::copy_all;
 use super::summary::ImportSummary;
-use crate::remote::{Link, Local, ProgressMeter, shown};
+use crate::remote::{Link, ProgressMeter, shown};
 use crate::transfer::{concerns, run_on, run_replicated};
+use headcount_command::LocalClient;
 use headcount_command::table::Flags;
 use headcount_command::{Args, registry};
 use headcount_node::clock::unix_ms;
@@ -23,7 +24,7 @@ const SELECT: &[u8] = b"select";
 /// A replay of append-only files.
 pub struct AofReplay<'a> {
     settings: &'a ImportSettings,
-    scratch: Local,
+    scratch: LocalClient,
     summary: ImportSummary,
     progress: &'a mut ProgressMeter,
     /// Commands since MULTI. They run at EXEC, because the last transaction of a file may be
@@ -33,7 +34,7 @@ pub struct AofReplay<'a> {
 
 impl<'a> AofReplay<'a> {
     pub fn new(settings: &'a ImportSettings, progress: &'a mut ProgressMeter) -> AofReplay<'a> {
-        let (scratch, summary) = (Local::scratch(), ImportSummary::default());
+        let (scratch, summary) = (LocalClient::scratch(), ImportSummary::default());
         AofReplay { settings, scratch, summary, progress, transaction: None }
     }
 

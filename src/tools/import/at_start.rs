@@ -7,8 +7,8 @@
 //! delete it and repeat the import.
 
 use super::{ImportError, ImportSettings, RedisData};
-use crate::remote::Local;
 use crate::remote::ProgressMeter;
+use headcount_command::LocalClient;
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{Disk, Node, ShutdownRequest};
@@ -161,7 +161,7 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     tracing::info!("Importing {}: this server has no data of its own yet", source.display());
     let data = RedisData::open(source)?;
     let (begun, mut progress) = (Instant::now(), ProgressMeter::in_log(data.files.bytes()));
-    let mut link = Local::running(node.clone());
+    let mut link = LocalClient::running(node.clone());
     let (summary, result) = data.import(&ImportSettings::default(), &mut link, &mut progress);
     result?;
     let has_problems = summary.problems().is_some() || !summary.missing().is_empty();

@@ -23,9 +23,10 @@ pub use at_start::{Importing, StartImport, StartImportError};
 pub use error::ImportError;
 
 use crate::cli::{ImportOptions, KeyMap};
-use crate::remote::{self, Link, Local, ProgressMeter};
+use crate::remote::{self, Link, ProgressMeter};
 use aof_replay::AofReplay;
 use files::{FileSource, ImportFiles, open};
+use headcount_command::LocalClient;
 use headcount_rdb::{DataFile, Reader};
 use rdb_import::{RdbDestination, import_rdb};
 use summary::ImportSummary;
@@ -87,7 +88,7 @@ pub struct LoadReport {
 /// Fails if the file is damaged.
 pub fn load_file(
     file: &Path,
-    scratch: &mut Local,
+    scratch: &mut LocalClient,
     selection: &KeyMap,
 ) -> Result<LoadReport, ImportError> {
     let DataFile::Rdb(mut reader) = open(file)? else {

@@ -2,13 +2,14 @@
 
 use super::error::ImportError;
 use super::key_writer::KeyWriter;
-use crate::remote::{KeyPage, Local, Pages, call, libraries};
+use crate::remote::{KeyPage, Pages, call, libraries};
+use headcount_command::LocalClient;
 use headcount_node::clock::unix_ms;
 use headcount_rdb::{Element, Key, Kind};
 use headcount_store::{KeyRef, Keys, Kind as StoredKind};
 
 /// Writes all function libraries and keys, and waits until the target has confirmed them.
-pub fn copy_all(scratch: &mut Local, writer: &mut KeyWriter<'_>) -> Result<(), ImportError> {
+pub fn copy_all(scratch: &mut LocalClient, writer: &mut KeyWriter<'_>) -> Result<(), ImportError> {
     for code in libraries(scratch)? {
         writer.library(&code)?;
     }

@@ -2,7 +2,7 @@
 //! groups. Each node counts those of its own clients, so all nodes are asked.
 
 use super::{call_for_text, replication_info};
-use crate::cli::{Login, Target};
+use crate::cli::{Login, ServerAddress};
 use crate::remote::{self, grouped};
 use headcount_client::Client;
 use headcount_resp::info_text::{field, fields, numbered, part};
@@ -60,12 +60,12 @@ fn ask(id: &str, members: &Result<String, String>, login: &Login) -> Result<Stri
 }
 
 /// Finds in the reply of CLUSTER NODES where clients reach a node.
-fn address(members: &str, id: &str) -> Option<Target> {
+fn address(members: &str, id: &str) -> Option<ServerAddress> {
     let mut lines = members.lines().filter_map(|line| line.split_once(' '));
     let (_, rest) = lines.find(|(long_id, _)| long_id.ends_with(id))?;
     let (host, port) = rest.split_once('@')?.0.rsplit_once(':')?;
     let port = port.parse().ok().filter(|port| *port != 0)?;
-    Some(Target::Tcp { host: host.trim_matches(['[', ']']).to_owned(), port })
+    Some(ServerAddress::Tcp { host: host.trim_matches(['[', ']']).to_owned(), port })
 }
 
 fn describe(reports: &[NodeInfoReport]) -> String {
@@ -152,7 +152,9 @@ mod tests {
     #[test]
     fn addresses_come_from_cluster_nodes() {
         let members = "0000000a ::1:7001@8001 master - 0\n0000000b :0@8002 handshake - 0\n";
-        let Some(Target::Tcp { host, port }) = address(members, "0000000a") else { panic!() };
+        let Some(ServerAddress::Tcp { host, port }) = address(members, "0000000a") else {
+            panic!()
+        };
         assert_eq!((&*host, port), ("::1", 7001));
         assert!(address(members, "0000000b").is_none());
     }

@@ -1,7 +1,7 @@
 //! Lists all keys of a server or, if its cluster has several groups of nodes, of the whole cluster.
 
 use super::{KeyPage, Link, Pages, RemoteError, ask, connect, info};
-use crate::cli::{Login, Target};
+use crate::cli::{Login, ServerAddress};
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_client::Reply;
 use headcount_resp::info_text::field;
@@ -50,7 +50,10 @@ impl AllKeys {
         let primaries = primaries(&mut *all.first)?;
         all.extent = ListingScope::Groups(primaries.values().cloned().collect());
         for ((host, port), slots) in primaries {
-            all.groups.push((Login { target: Target::Tcp { host, port }, ..login.clone() }, slots));
+            all.groups.push((
+                Login { target: ServerAddress::Tcp { host, port }, ..login.clone() },
+                slots,
+            ));
         }
         Ok(all)
     }

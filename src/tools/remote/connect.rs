@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
 use super::error::RemoteError;
-use crate::cli::{Login, Target};
+use crate::cli::{Login, ServerAddress};
 use headcount_client::{Client, Reply};
 
 /// Maximum time to wait for the replies to a batch.
@@ -61,7 +61,7 @@ pub fn ping(login: &Login) -> Result<(), RemoteError> {
 fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), RemoteError> {
     let target = &login.target;
     let connected = match target {
-        Target::Tcp { host, port } => {
+        ServerAddress::Tcp { host, port } => {
             let client = Client::connect_within((host.as_str(), *port), PING_TIMEOUT);
             match &login.tls {
                 Some(tls) => client.and_then(|mut client| {
@@ -72,7 +72,7 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
                 None => client,
             }
         }
-        Target::Unix(path) => Client::connect_unix(path),
+        ServerAddress::Unix(path) => Client::connect_unix(path),
     };
     let broken = |error| RemoteError::Connect { target: target.clone(), error };
     let mut client = connected.map_err(broken)?;
@@ -101,7 +101,7 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
 /// Runs a command and returns the text of its error reply, if there is one.
 fn ask(
     client: &mut Client,
-    target: &Target,
+    target: &ServerAddress,
     command: &[&[u8]],
 ) -> Result<Option<String>, RemoteError> {
     match client.call(command) {
@@ -115,7 +115,7 @@ fn ask(
     }
 }
 
-fn refused(target: Target, reason: String) -> RemoteError {
+fn refused(target: ServerAddress, reason: String) -> RemoteError {
     match ErrorCode::of(&reason) {
         Some(ErrorCode::Loading) => RemoteError::Loading(target),
         Some(ErrorCode::NoAuth) => RemoteError::NoPassword(target),

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 
 use thiserror::Error;
 
-use crate::cli::Target;
+use crate::cli::ServerAddress;
 use headcount_net::failure_text;
 use headcount_node::system::error_text;
 
@@ -15,32 +15,32 @@ pub enum RemoteError {
         "Cannot connect to {target}: {}. Is the server running? --host, --port and --socket say where it is",
         reason(error)
     )]
-    Connect { target: Target, error: io::Error },
+    Connect { target: ServerAddress, error: io::Error },
     #[error("Cannot connect to Redis at {target}: {}", error_text(error))]
-    ConnectRedis { target: Target, error: io::Error },
+    ConnectRedis { target: ServerAddress, error: io::Error },
     #[error("{0} needs a password: redis://[USER]:PASSWORD@HOST:PORT")]
-    NoRedisPassword(Target),
+    NoRedisPassword(ServerAddress),
     #[error("{0} is loading its data and serves clients when that is done")]
-    Loading(Target),
+    Loading(ServerAddress),
     #[error(
         "{0} needs a password: give it by --pass (for a user also --user), or by the variable REDISCLI_AUTH"
     )]
-    NoPassword(Target),
+    NoPassword(ServerAddress),
     #[error(
         "{0} asks its clients for a certificate: name yours by --cert and --key, or by --source-cert and --source-key if \
          this is the server that is followed or compared"
     )]
-    NoCertificate(Target),
+    NoCertificate(ServerAddress),
     #[error("{target} refuses writes: {reason}")]
-    NoWrites { target: Target, reason: String },
+    NoWrites { target: ServerAddress, reason: String },
     #[error("{target} refuses this login: {reason}")]
-    Login { target: Target, reason: String },
+    Login { target: ServerAddress, reason: String },
     #[error(
         "{target} does not answer like a Redis server: {}. {}Is this the port for clients, and does it need --tls?",
         reason(error),
         if is_timeout(error) { "If it is frozen or overloaded, ask another node. " } else { "" }
     )]
-    NoAnswer { target: Target, error: io::Error },
+    NoAnswer { target: ServerAddress, error: io::Error },
     #[error(
         "The keys are divided over groups of nodes, and one group has no node that answers, so its keys would be missing. \
          INFO replication shows which group it is. Start one of its nodes, and run this again"

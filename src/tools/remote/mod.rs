@@ -13,7 +13,6 @@ mod scan;
 pub use all_keys::{AllKeys, has_all_keys};
 pub use connect::{connect, connect_for_info, connect_redis, ping};
 pub use error::RemoteError;
-pub use headcount_command::LocalClient as Local;
 pub use headcount_node::health::text::grouped;
 pub use health::overview;
 pub use link::{Link, ask, call, config_value, info};

@@ -1,6 +1,6 @@
 //! Asks nodes how they see their cluster.
 
-use crate::cli::{Login, PlannedNode, Target};
+use crate::cli::{Login, PlannedNode, ServerAddress};
 use crate::remote::{self, RemoteError, ask, bulk_strings, call, unexpected};
 use headcount_client::Reply;
 use headcount_resp::KnownError;
@@ -88,7 +88,7 @@ impl Survey {
 /// Returns the login for the node that announces `address` to its peers.
 pub fn login_at(login: &Login, address: &str) -> Login {
     let mut login = login.clone();
-    if let Target::Tcp { host, .. } = &mut login.target {
+    if let ServerAddress::Tcp { host, .. } = &mut login.target {
         let announced = address.rsplit_once(':').map_or(address, |(host, _)| host);
         announced.trim_matches(['[', ']']).clone_into(host);
     }

@@ -1,6 +1,6 @@
 //! Builds a partial overview from INFO and CLUSTER NODES of a node that runs an earlier release.
 
-use crate::cli::{Login, Target};
+use crate::cli::{Login, ServerAddress};
 use crate::remote::{self, RemoteError, ask, call};
 use headcount_base::{FIRST_GROUP, KEY_SLOTS};
 use headcount_client::{Client, Reply};
@@ -25,7 +25,7 @@ pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     others.into_iter().take_while(|_| begun.elapsed() < SEARCH_TIMEOUT).find_map(|node| {
         let (host, port) = node.address.as_ref()?.rsplit_once(':')?;
         let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
-        let login = Login { target: Target::Tcp { host, port }, ..login.clone() };
+        let login = Login { target: ServerAddress::Tcp { host, port }, ..login.clone() };
         remote::overview(&mut remote::connect_for_info(&login).ok()?).ok()?
     })
 }

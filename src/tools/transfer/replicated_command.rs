@@ -6,9 +6,10 @@
 
 use super::absolute_expiry::with_absolute_deadline;
 use crate::cli::KeyMap;
-use crate::remote::{Local, RemoteError, call, scan_all};
+use crate::remote::{RemoteError, call, scan_all};
 use headcount_base::key_slot;
 use headcount_base::number::parse_u64;
+use headcount_command::LocalClient;
 use headcount_command::{Args, find_keys, registry};
 use headcount_resp::Words;
 use headcount_store::KeyRef;
@@ -24,10 +25,10 @@ const LACKING: &str = "its key has a type that Headcount lacks";
 /// Returns why the command cannot be applied. The keys that it has replaced in the source are
 /// deleted then, so that they do not keep their old values.
 pub fn run_replicated(
-    copy: &mut Local,
+    copy: &mut LocalClient,
     args: Args<'_>,
     now_ms: u64,
-    mut run: impl FnMut(&mut Local, Args<'_>) -> Result<(), String>,
+    mut run: impl FnMut(&mut LocalClient, Args<'_>) -> Result<(), String>,
 ) -> Result<(), String> {
     let name = String::from_utf8_lossy(args.get(0).unwrap_or_default()).to_ascii_lowercase();
     // RESTORE-ASKING is how a node of a Redis Cluster takes over a key.
@@ -83,9 +84,10 @@ pub fn copy_database(args: Args<'_>) -> Option<u16> {
 }
 
 /// Returns the names of all keys of a database. The selected database stays the same.
-pub fn key_names(copy: &mut Local, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
+pub fn key_names(copy: &mut LocalClient, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
     let selected = copy.db();
-    let select = |copy: &mut Local, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
+    let select =
+        |copy: &mut LocalClient, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
     select(copy, db)?;
     let names = scan_all(copy, b"*")?;
     select(copy, selected.into())?;
@@ -93,7 +95,7 @@ pub fn key_names(copy: &mut Local, db: u64) -> Result<Vec<Vec<u8>>, RemoteError>
 }
 
 /// Runs a command on the copy, and returns its error reply if there is one.
-pub fn run_on(copy: &mut Local, args: Args<'_>) -> Result<(), String> {
+pub fn run_on(copy: &mut LocalClient, args: Args<'_>) -> Result<(), String> {
     copy.execute(args);
     copy.take_error().map_or(Ok(()), Err)
 }
@@ -183,7 +185,7 @@ fn exact_limits(args: Args<'_>) -> Vec<usize> {
 }
 
 /// Whether the command gives a key another name or database, and the copy does not have that key.
-fn lacks_first_key(name: &str, args: Args<'_>, copy: &Local) -> bool {
+fn lacks_first_key(name: &str, args: Args<'_>, copy: &LocalClient) -> bool {
     let key = args.get(1).filter(|_| matches!(name, "rename" | "renamenx" | "copy" | "move"));
     key.map(|name| KeyRef::new(copy.db(), name))
         .is_some_and(|key| copy.open(key).exists(key) == Ok(false))
@@ -204,7 +206,7 @@ mod tests {
     use super::*;
 
     /// Returns the commands that are run for a command, and why it is not applied.
-    fn translated(copy: &mut Local, command: &str) -> (String, Option<String>) {
+    fn translated(copy: &mut LocalClient, command: &str) -> (String, Option<String>) {
         let (words, mut seen) = (Words::new(command.split(' ').map(str::as_bytes)), Vec::new());
         let result = run_replicated(copy, Args::of(&words), 1_000, |copy, args| {
             seen.push(args.iter().map(String::from_utf8_lossy).collect::<Vec<_>>().join(" "));
@@ -215,7 +217,7 @@ mod tests {
 
     #[test]
     fn options_that_replicas_ignore_are_left_out() {
-        let mut copy = Local::scratch();
+        let mut copy = LocalClient::scratch();
         for (command, expected) in [
             ("XADD s MAXLEN = 5 LIMIT 9 1-1 limit 2", "XADD s MAXLEN = 5 1-1 limit 2"),
             ("XADD s limit 9 IDMP limit b MINID = 1 2 a b", "XADD s IDMP limit b MINID = 1 2 a b"),
@@ -234,7 +236,7 @@ mod tests {
 
     #[test]
     fn a_key_that_a_failed_command_replaces_is_deleted() {
-        let mut copy = Local::scratch();
+        let mut copy = LocalClient::scratch();
         for (command, expected) in [
             ("RENAME array a", "SELECT 0; DEL a; SELECT 0"),
             ("COPY array a DB 1 DB 2 REPLACE", "SELECT 2; DEL a; SELECT 0"),
@@ -250,7 +252,7 @@ mod tests {
     /// The key `a` is in slot 15495, `b` in 3300, and `c` in 7365.
     #[test]
     fn keys_of_slots_that_have_moved_are_deleted() {
-        let mut copy = Local::scratch();
+        let mut copy = LocalClient::scratch();
         translated(&mut copy, "MSET a 1 b 2 c 3");
         for (command, expected) in [
             ("CLUSTER SYNCSLOTS FINISH STATE success", ""),

@@ -95,8 +95,8 @@ pub fn reference_command(
                 PendingEntry { consumer: Name::from_slice(consumer), delivered_ms, count };
             (PartName::Pending { group, id }, pending.to_body(), word(-1))
         }
-        StreamElement::Token { producer, token, id, ends_ms } => {
-            (PartName::Token { producer, token }, id.to_bytes().to_vec(), word(ends_ms))
+        StreamElement::Token { producer, token, id, expires_at_ms } => {
+            (PartName::Token { producer, token }, id.to_bytes().to_vec(), word(expires_at_ms))
         }
         _ => return None,
     };

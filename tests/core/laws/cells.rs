@@ -201,11 +201,11 @@ fn registers_are_visible_only_over_a_hyperloglog() {
     registers.raise_registers(&write(1, 2), [(3, 4)]);
     let mut ranks = Box::new([0; hll::REGISTERS]);
     ranks[5] = 6;
-    set.set_text(&write(1, 1), &hll::of_ranks(&ranks, 3_000), Deadline::Keep);
+    set.set_string(&write(1, 1), &hll::of_ranks(&ranks, 3_000), Deadline::Keep);
     ranks[3] = 4;
     let both = string(&merged(&[&set, &registers])).expect("a text");
     assert_eq!(hll::ranks(&both), Ok(ranks));
-    set.set_text(&write(2, 1), b"other", Deadline::Keep);
+    set.set_string(&write(2, 1), b"other", Deadline::Keep);
     assert_eq!(string(&merged(&[&set, &registers])), Some(b"other".to_vec()));
 }
 
@@ -214,7 +214,7 @@ fn registers_are_visible_only_over_a_hyperloglog() {
 fn a_batch_contains_only_the_changed_bit() {
     let me = Replica { node: 1, epoch: 1 };
     let mut key = Key::default();
-    key.set_text(&write(1, 1), &vec![0x55; 12 << 20], Deadline::Keep);
+    key.set_string(&write(1, 1), &vec![0x55; 12 << 20], Deadline::Keep);
     key.put_bits(&write(2, 1), [(5, true)]);
     let _ = key.take_delta(me);
     key.put_bits(&write(3, 1), [(99_999_999, true)]);

@@ -2,7 +2,7 @@
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    Field, GuestWrite, Key, List, ListElement, ListWriter, MemberDeadline, Score, Value, Write,
+    ExternalWrite, Field, Key, List, ListElement, ListWriter, MemberDeadline, Score, Value, Write,
 };
 use proptest::prelude::*;
 
@@ -48,40 +48,40 @@ pub fn apply(key: &mut Key, op: &ExternalOp, age_ms: u64, write: &Write) {
     let me = write.replica();
     let write = Write { tag: Tag::new(write.stamp(), me.of_guest(EXTERNAL)), ..*write };
     let as_of = Stamp::at_ms(write.now_ms.saturating_sub(age_ms)).min(write.stamp());
-    let (external, write) = (GuestWrite { write, as_of }, &write);
+    let (external, write) = (ExternalWrite { write, as_of }, &write);
     match op {
         ExternalOp::Add(by) => {
-            key.edit_text_as_guest(write, |part| part.add(write.tag, i128::from(*by)));
+            key.edit_string_external(write, |part| part.add(write.tag, i128::from(*by)));
         }
-        ExternalOp::SetString(string) => key.set_text_as_guest(&external, string.as_bytes()),
-        ExternalOp::Insert(name) => key.edit_members_as_guest::<()>(write, |set| {
-            set.put_as_guest(write, me, &[*name], MemberDeadline::Keep, |()| {});
+        ExternalOp::SetString(string) => key.set_string_external(&external, string.as_bytes()),
+        ExternalOp::Insert(name) => key.edit_members_external::<()>(write, |set| {
+            set.put_external(write, me, &[*name], MemberDeadline::Keep, |()| {});
         }),
         ExternalOp::Remove(name) => {
-            key.edit_members_as_guest::<()>(write, |set| set.remove_as_guest(write, me, &[*name]));
+            key.edit_members_external::<()>(write, |set| set.remove_external(write, me, &[*name]));
         }
-        ExternalOp::CountField(name, by) => key.edit_members_as_guest(write, |hash| {
+        ExternalOp::CountField(name, by) => key.edit_members_external(write, |hash| {
             let edit = |field: &mut Field| field.add(write.tag, i128::from(*by));
-            hash.put_as_guest(write, me, &[*name], MemberDeadline::Keep, edit);
+            hash.put_external(write, me, &[*name], MemberDeadline::Keep, edit);
         }),
-        ExternalOp::WriteField(name, string) => key.edit_members_as_guest(write, |hash| {
+        ExternalOp::WriteField(name, string) => key.edit_members_external(write, |hash| {
             let edit = |field: &mut Field| {
                 field.write(external.tag_after(field.max_stamp()), string.as_bytes());
             };
-            hash.put_as_guest(write, me, &[*name], MemberDeadline::Set(None), edit);
+            hash.put_external(write, me, &[*name], MemberDeadline::Set(None), edit);
         }),
-        ExternalOp::WriteScore(name, to) => key.edit_members_as_guest(write, |set| {
+        ExternalOp::WriteScore(name, to) => key.edit_members_external(write, |set| {
             let edit = |score: &mut Score| score.write(external.tag_after(score.max_stamp()), *to);
-            set.put_as_guest(write, me, &[*name], MemberDeadline::Keep, edit);
+            set.put_external(write, me, &[*name], MemberDeadline::Keep, edit);
         }),
-        ExternalOp::Push(name) => key.edit_members_as_guest(write, |list: &mut List| {
+        ExternalOp::Push(name) => key.edit_members_external(write, |list: &mut List| {
             let place = ListWriter::new(*write).pushed(list, headcount_crdt::End::Right);
             let edit = |item: &mut ListElement| item.write(&[*name]);
-            list.put_as_guest(write, me, &place, MemberDeadline::Keep, edit);
+            list.put_external(write, me, &place, MemberDeadline::Keep, edit);
         }),
         ExternalOp::Expire(left_ms) => {
-            key.expire_as_guest(&external, left_ms.map(|left_ms| write.now_ms + left_ms));
+            key.expire_external(&external, left_ms.map(|left_ms| write.now_ms + left_ms));
         }
-        ExternalOp::Delete => key.delete_as_guest(write, me),
+        ExternalOp::Delete => key.delete_external(write, me),
     }
 }

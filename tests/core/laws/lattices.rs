@@ -9,7 +9,7 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::hll;
 use headcount_crdt::{
-    Counter, CounterCell, Deadline, DeadlineRegister, End, FloatSlot, Hash, Key, Kind, Limit,
+    Counter, CounterCell, Deadline, DeadlineRegister, End, FloatCell, Hash, Key, Kind, Limit,
     MemberDeadline, Register, Score, Set, SortedSet, Tombstones, Visible, Write,
 };
 use proptest::prelude::*;
@@ -66,7 +66,7 @@ macro_rules! laws {
 
 laws! {
     counter_cells_obey_the_laws: Owned<CounterCell>;
-    float_cells_obey_the_laws: Owned<FloatSlot>;
+    float_cells_obey_the_laws: Owned<FloatCell>;
     registers_obey_the_laws: Register;
     deadline_registers_obey_the_laws: DeadlineRegister;
     counters_obey_the_laws: Counter;
@@ -139,7 +139,7 @@ impl Subject for Owned<CounterCell> {
     }
 }
 
-impl Subject for Owned<FloatSlot> {
+impl Subject for Owned<FloatCell> {
     type Op = CellOp;
     type World = ();
 
@@ -150,14 +150,14 @@ impl Subject for Owned<FloatSlot> {
     fn apply(&mut self, op: &CellOp, write: &Write, _: usize, (): &mut ()) {
         match op {
             CellOp::Add(by) if write.replica() == OWNER => {
-                if self.0.as_ref().is_none_or(FloatSlot::is_reset) {
-                    self.0 = Some(FloatSlot::new(write.stamp()));
+                if self.0.as_ref().is_none_or(FloatCell::is_reset) {
+                    self.0 = Some(FloatCell::new(write.stamp()));
                 }
                 let by = Decimal::from(i128::from(*by));
                 self.0.iter_mut().for_each(|cell| cell.add(&by));
             }
             CellOp::Add(_) => {}
-            CellOp::Reset => self.0.iter_mut().for_each(FloatSlot::reset),
+            CellOp::Reset => self.0.iter_mut().for_each(FloatCell::reset),
         }
     }
 
@@ -170,7 +170,7 @@ impl Subject for Owned<FloatSlot> {
     }
 
     fn max_stamp(&self) -> Stamp {
-        self.0.as_ref().map(FloatSlot::opened).unwrap_or_default()
+        self.0.as_ref().map(FloatCell::opened).unwrap_or_default()
     }
 }
 
@@ -417,7 +417,7 @@ impl Subject for Key {
                 assert!(!moved || visible(self.string(write.now_ms).as_ref()) == *string);
             }
             KeyOp::SetString(string, ends) => {
-                self.set_text(write, string.as_bytes(), *ends);
+                self.set_string(write, string.as_bytes(), *ends);
                 if !matches!(ends, Deadline::At(at_ms) if *at_ms <= write.now_ms) {
                     assert_eq!(visible(self.string(write.now_ms).as_ref()), *string);
                 }

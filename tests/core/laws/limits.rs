@@ -3,8 +3,8 @@
 
 use crate::laws::cluster::Subject;
 use headcount_base::Stamp;
-use headcount_base::limit::Portion;
-use headcount_crdt::{HeldAmounts, Limit, MemberDeadline, Taker, Tombstones, Write};
+use headcount_base::limit::Reservation;
+use headcount_crdt::{HeldAmounts, Limit, LimitHolder, MemberDeadline, Tombstones, Write};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
@@ -34,29 +34,30 @@ impl Subject for Limit {
     }
 
     fn apply(&mut self, op: &LimitOp, write: &Write, _: usize, (): &mut ()) {
-        let ends_ms = |ms: &u64| (write.now_ms + ms) / 50 * 50;
+        let expires_at_ms = |ms: &u64| (write.now_ms + ms) / 50 * 50;
         match op {
             LimitOp::Take(amount, ms) => {
-                let reservation = Portion { ends_ms: ends_ms(ms), amount: *amount };
+                let reservation = Reservation { expires_at_ms: expires_at_ms(ms), amount: *amount };
                 let known = self.index().window_of(write.replica()).cloned();
                 let name = known.unwrap_or_else(|| {
-                    Taker::Window { replica: write.replica(), opened: write.stamp() }.to_name()
+                    LimitHolder::Window { replica: write.replica(), opened: write.stamp() }
+                        .to_name()
                 });
                 let before_ms = self.deadline_ms(&name).flatten();
-                let deadline = MemberDeadline::Set(before_ms.max(Some(reservation.ends_ms)));
+                let deadline = MemberDeadline::Set(before_ms.max(Some(reservation.expires_at_ms)));
                 let add = |taken: &mut HeldAmounts| taken.add(write.tag, reservation, write.now_ms);
                 self.change(write, &name, deadline, add);
             }
             LimitOp::Hold(name, amount, ms) => {
-                let held = Portion { ends_ms: ends_ms(ms), amount: *amount };
-                let name = Taker::Name(&[*name]).to_name();
-                let deadline = MemberDeadline::Set(Some(held.ends_ms));
+                let held = Reservation { expires_at_ms: expires_at_ms(ms), amount: *amount };
+                let name = LimitHolder::Name(&[*name]).to_name();
+                let deadline = MemberDeadline::Set(Some(held.expires_at_ms));
                 self.change(write, &name, deadline, |taken| {
                     *taken = HeldAmounts::by_name(write.tag, held)
                 });
             }
             LimitOp::Remove(name) => {
-                self.remove(&Taker::Name(&[*name]).to_name(), Tombstones::KEEP);
+                self.remove(&LimitHolder::Name(&[*name]).to_name(), Tombstones::KEEP);
             }
             LimitOp::Reset => self.reset(Tombstones::KEEP),
         }

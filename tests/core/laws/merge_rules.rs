@@ -94,7 +94,7 @@ impl Subject for Traced {
                 history.add(tag, now_ms, seen, 0);
             }
             Op::Set(string, ends) => {
-                self.key.set_text(write, string.as_bytes(), *ends);
+                self.key.set_string(write, string.as_bytes(), *ends);
                 let ends = match ends {
                     Deadline::Keep => Ends::Keep,
                     Deadline::Clear => Ends::Write(None),
@@ -159,7 +159,7 @@ fn add_as_float(key: &mut Key, write: &Write, by: i128) {
 fn view(key: &Key, now_ms: u64) -> View {
     let mut key = key.clone();
     key.purge_expired(now_ms, Tombstones::KEEP);
-    let ends_ms = key.deadline_ms(now_ms);
+    let expires_at_ms = key.deadline_ms(now_ms);
     match key.kind(now_ms) {
         None => View::Nothing,
         Some(Kind::String) => {
@@ -170,7 +170,7 @@ fn view(key: &Key, now_ms: u64) -> View {
                 Some(Visible::Composed(string)) => String::from_utf8_lossy(&string).into_owned(),
                 None => "(nil)".into(),
             };
-            View::Text(string, ends_ms)
+            View::Text(string, expires_at_ms)
         }
         Some(Kind::Set) => {
             let mut members = BTreeMap::new();
@@ -178,7 +178,7 @@ fn view(key: &Key, now_ms: u64) -> View {
                 let names = set.iter().map(|name| (name[0], set.deadline_ms(name).flatten()));
                 members.extend(names);
             }
-            View::Members(members, ends_ms)
+            View::Members(members, expires_at_ms)
         }
         Some(kind) => panic!("no {kind:?} was written"),
     }

@@ -28,7 +28,7 @@ fn incr(by: i128) -> impl FnOnce(&mut Node) {
 }
 
 fn set(ms: u64, string: &'static str) -> impl FnOnce(&mut Node) {
-    move |node| node.write(ms, |key, w| key.set_text(w, string.as_bytes(), Deadline::Clear))
+    move |node| node.write(ms, |key, w| key.set_string(w, string.as_bytes(), Deadline::Clear))
 }
 
 fn del(ms: u64) -> impl FnOnce(&mut Node) {

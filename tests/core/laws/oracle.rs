@@ -72,11 +72,11 @@ impl History {
                 living.push((self.created(seen, incarnation, Kind::Set), Kind::Set));
             }
         }
-        let ends_ms = self.ends_ms(seen, now_ms);
+        let expires_at_ms = self.expires_at_ms(seen, now_ms);
         match living.into_iter().max() {
             None => View::Nothing,
-            Some((_, Kind::String)) => View::Text(self.string(seen, now_ms), ends_ms),
-            Some((_, _)) => View::Members(self.union(seen, now_ms), ends_ms),
+            Some((_, Kind::String)) => View::Text(self.string(seen, now_ms), expires_at_ms),
+            Some((_, _)) => View::Members(self.union(seen, now_ms), expires_at_ms),
         }
     }
 
@@ -230,7 +230,8 @@ impl History {
             return (newest, Vec::new());
         }
         let opened = self.deadline(seen, newest).map_or(Tag::NEVER, |(tag, _)| tag);
-        let beside = self.ends_ms(seen, now_ms).filter(|_| self.begun(seen, now_ms).is_empty());
+        let beside =
+            self.expires_at_ms(seen, now_ms).filter(|_| self.begun(seen, now_ms).is_empty());
         (opened, beside.map(|at_ms| (opened, Some(at_ms))).into_iter().collect())
     }
 
@@ -276,7 +277,7 @@ impl History {
         Some((tag, if silenced { None } else { at_ms }))
     }
 
-    fn ends_ms(&self, seen: &Seen, now_ms: u64) -> Option<u64> {
+    fn expires_at_ms(&self, seen: &Seen, now_ms: u64) -> Option<u64> {
         let present = self.present(seen, now_ms);
         let words = present
             .into_iter()

@@ -189,7 +189,7 @@ impl World {
                 }
                 at.key.raise_registers(&write, [(*register, *rank)]);
             }
-            Op::Set(string) => at.key.set_text(&write, &[*string; 3], Deadline::Keep),
+            Op::Set(string) => at.key.set_string(&write, &[*string; 3], Deadline::Keep),
             Op::Delete => at.key.delete(&write),
         }
         at.note();

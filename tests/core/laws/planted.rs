@@ -39,7 +39,7 @@ fn unseen_set() -> Option<String> {
     let (mut a, mut b) = (Node::new(1), Node::new(2));
     incr(&mut a, 1, 1);
     merge_from(&mut b, &a);
-    b.write(2, |key, write| key.set_text(write, b"v", Deadline::Keep));
+    b.write(2, |key, write| key.set_string(write, b"v", Deadline::Keep));
     a.write(3, |key, write| key.delete(write));
     merge_from(&mut a, &b);
     string_at(&a.key, 10)

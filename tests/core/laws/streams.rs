@@ -7,7 +7,7 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Counter, CounterCell, DeadlineRegister, Field, FloatSlot, GcEpoch, Hash, Incarnation, Key,
+    Counter, CounterCell, DeadlineRegister, Field, FloatCell, GcEpoch, Hash, Incarnation, Key,
     Kind, List, MemberDeadline, Members, Overlay, Score, Set, SortedSet, Tombstones, Write,
 };
 use proptest::prelude::*;
@@ -32,7 +32,7 @@ struct Living {
     created: Option<Stamp>,
     base: Option<(Tag, Vec<u8>)>,
     counter_cells: Vec<(Replica, CounterCell)>,
-    floats: Vec<(Replica, FloatSlot)>,
+    floats: Vec<(Replica, FloatCell)>,
     /// Digests of the bits and registers, with or without timestamps.
     cells: [Option<u64>; 2],
     set: Option<Set>,
@@ -415,9 +415,9 @@ fn reset_state_stays_until_the_whole_key_is_confirmed() {
 #[test]
 fn what_is_past_stays_until_it_is_said_to_have_ended() {
     let mut key = Key::default();
-    for (ms, ends_ms) in [(0, 10), (20, 30), (40, 50)] {
+    for (ms, expires_at_ms) in [(0, 10), (20, 30), (40, 50)] {
         key.add(&write(ms, 1, 0), 1);
-        key.set_deadline(&write(ms + 1, 1, 0), Some(START_MS + ends_ms));
+        key.set_deadline(&write(ms + 1, 1, 0), Some(START_MS + expires_at_ms));
     }
     let ends: Vec<_> =
         key.incarnations().iter().map(|incarnation| incarnation.deadline().tag()).collect();

@@ -130,7 +130,7 @@ fn small_states_take_few_bytes() {
     assert_eq!(bytes(created, &part).1, 18, "a first heartbeat");
 
     let mut string = Key::default();
-    string.set_text(&write(1, created), b"hello", Deadline::Clear);
+    string.set_string(&write(1, created), b"hello", Deadline::Clear);
     assert_eq!(bytes(created, &string).1, 14);
 }
 

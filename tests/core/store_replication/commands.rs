@@ -112,7 +112,7 @@ impl Command {
             }
             Command::Set(place, text, ends) => {
                 let ends = at(ends).map_or(Deadline::Clear, Deadline::At);
-                exclusive(*place).set_text(key(*place), text.as_bytes(), ends);
+                exclusive(*place).set_string(key(*place), text.as_bytes(), ends);
             }
             Command::Append(place, text) => {
                 let mut keys = exclusive(*place);
@@ -185,7 +185,7 @@ impl Command {
             Command::SetMany(places, text) => {
                 let mut keys = open(places);
                 for place in places {
-                    keys.set_text(key(*place), text.as_bytes(), Deadline::Clear);
+                    keys.set_string(key(*place), text.as_bytes(), Deadline::Clear);
                 }
             }
             Command::Store(place, members) => {

@@ -6,7 +6,7 @@ use headcount_replication::batch::{AnswerKind, ReceivedState, read_answer, read_
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_STATES, MoveProgress, SyncQuestion, SyncReply, VersionReport,
 };
-use headcount_replication::{FrameReader, LinkId, SealedFrame, SlotMap};
+use headcount_replication::{EncodedFrame, FrameReader, LinkId, SlotMap};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -16,7 +16,7 @@ pub struct Describer {
 }
 
 impl Describer {
-    pub fn describe(&mut self, frame: &SealedFrame, link: LinkId) -> Option<String> {
+    pub fn describe(&mut self, frame: &EncodedFrame, link: LinkId) -> Option<String> {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");

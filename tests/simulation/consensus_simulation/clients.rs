@@ -39,8 +39,8 @@ impl Clients {
         let begin = |asked: Asked| {
             let operation = asked.operation.clone();
             let history = &mut self.histories[asked.key];
-            let ends_ms = asked.lives_ms.map(|lives_ms| now_ms + lives_ms);
-            history.push(Event { operation, asked_ms: now_ms, ends_ms, end: End::Unknown });
+            let expires_at_ms = asked.lives_ms.map(|lives_ms| now_ms + lives_ms);
+            history.push(Event { operation, asked_ms: now_ms, expires_at_ms, end: End::Unknown });
             self.last += 1;
             Attempt { event: history.len() - 1, token: self.last, is_first: true, asked }
         };

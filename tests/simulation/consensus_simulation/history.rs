@@ -12,7 +12,7 @@ pub struct Event {
     pub operation: Operation,
     pub asked_ms: u64,
     /// When the key should expire, if the client gave a time to live.
-    pub ends_ms: Option<u64>,
+    pub expires_at_ms: Option<u64>,
     pub end: End,
 }
 
@@ -138,7 +138,7 @@ mod tests {
     use headcount_paxos::operation::ExpireIf;
 
     fn event(operation: Operation, asked_ms: u64, at_ms: u64, reply: Reply) -> Event {
-        Event { operation, asked_ms, ends_ms: None, end: End::Answered { at_ms, reply } }
+        Event { operation, asked_ms, expires_at_ms: None, end: End::Answered { at_ms, reply } }
     }
 
     fn lives_until(end_ms: u64) -> [Event; 2] {

@@ -198,16 +198,18 @@ impl<'p> World<'p> {
     /// Finds when the deadlines of a key pass. If clocks are checked, this must be when clients
     /// want it, with a tolerance.
     fn deadlines(&self, history: &[Event]) -> Vec<Deadline> {
-        let all = history.iter().filter_map(|it| Some((deadline_of(&it.operation)?, it.ends_ms)));
+        let all =
+            history.iter().filter_map(|it| Some((deadline_of(&it.operation)?, it.expires_at_ms)));
         let all: BTreeMap<u64, Option<u64>> = all.collect();
-        let come = all.into_iter().filter_map(|(at_ms, ends_ms)| {
-            let Some(ends_ms) = ends_ms.filter(|_| self.setting.clocks_are_checked) else {
+        let come = all.into_iter().filter_map(|(at_ms, expires_at_ms)| {
+            let Some(expires_at_ms) = expires_at_ms.filter(|_| self.setting.clocks_are_checked)
+            else {
                 return self.deadline(at_ms);
             };
-            let last_ms = ends_ms + TOLERANCE_MS;
+            let last_ms = expires_at_ms + TOLERANCE_MS;
             Some(Deadline {
                 at_ms,
-                first_ms: ends_ms.saturating_sub(TOLERANCE_MS),
+                first_ms: expires_at_ms.saturating_sub(TOLERANCE_MS),
                 last_ms: (last_ms <= self.now_ms).then_some(last_ms),
             })
         });

@@ -328,7 +328,7 @@ fn write(keys: &mut Keys<'_>, key_id: KeyId, intent: &Intent) -> bool {
             };
             return keys.edit_hash(key, Missing::Create, set).is_ok();
         }
-        Intent::Base(text, ends) => keys.set_text(key, text, *ends),
+        Intent::Base(text, ends) => keys.set_string(key, text, *ends),
         Intent::Insert(members) => {
             let add = |set: &mut SetEdit<'_>| {
                 for (member, ends) in members {

@@ -3,7 +3,7 @@
 
 use super::plan::{NodeIndex, Setting};
 use crate::random::Random;
-use headcount_replication::{FrameReader, Greeting, LinkId, PeerRefusal, Resume, SealedFrame};
+use headcount_replication::{EncodedFrame, FrameReader, Greeting, LinkId, PeerRefusal, Resume};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Time after which TCP retransmits a lost segment.
@@ -175,7 +175,7 @@ impl Network {
     }
 
     /// Sends a frame.
-    pub fn send(&mut self, link: LinkId, frame: &SealedFrame, now_ms: u64) -> Sent {
+    pub fn send(&mut self, link: LinkId, frame: &EncodedFrame, now_ms: u64) -> Sent {
         let Some(connection) = self.connections.get_mut(&link) else { return Sent::Reset };
         let way = (connection.dialler, connection.acceptor);
         let bytes = frame.encode(connection.frames);

@@ -145,7 +145,11 @@ fn what_expires_while_it_is_watched_has_changed() {
             let key = KeyRef::new(0, b"k");
             let ends = |at_ms| headcount_store::Deadline::At(at_ms);
             let keyspace = &connected.node.keyspace;
-            keyspace.open(key, Mode::Exclusive, NOW_MS - 10).set_text(key, b"1", ends(NOW_MS - 5));
+            keyspace.open(key, Mode::Exclusive, NOW_MS - 10).set_string(
+                key,
+                b"1",
+                ends(NOW_MS - 5),
+            );
             // The key had already expired when it was watched, so its removal is no change.
             connected.run(&["WATCH k"]);
             connected.node.keyspace.expire(NOW_MS, 100);
@@ -155,7 +159,7 @@ fn what_expires_while_it_is_watched_has_changed() {
             let keyspace = &connected.node.keyspace;
             let watch = connected.session.client.watch();
             let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS - 3);
-            keys.set_text(key, b"1", ends(NOW_MS - 1));
+            keys.set_string(key, b"1", ends(NOW_MS - 1));
             let watched = keys.watch(key, &watch).expect("held").expect("not watched yet");
             drop(keys);
             if reclaimed {

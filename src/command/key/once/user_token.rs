@@ -69,7 +69,7 @@ impl<'a> UserToken<'a> {
                 return Ok(());
             }
         }
-        keys.set_text(shared, record, Deadline::At(expires_at_ms));
+        keys.set_string(shared, record, Deadline::At(expires_at_ms));
         Ok(())
     }
 

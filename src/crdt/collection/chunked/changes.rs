@@ -43,7 +43,7 @@ impl<V: Value> Chunked<V> {
         // After so many removals, the whole collection takes less room in the log than they do.
         if self.removals >= self.len / 2 {
             self.mark_rewritten();
-            return MemberRemoval::Restated;
+            return MemberRemoval::Rewritten;
         }
         self.removals += 1;
         MemberRemoval::Logged
@@ -212,8 +212,8 @@ impl<V: Value> Chunked<V> {
 
     /// Whether the next delta would be empty.
     pub fn reports_nothing(&self) -> bool {
-        let is_restated = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
-        !is_restated && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)
+        let is_rewritten = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
+        !is_rewritten && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)
     }
 
     /// The range of dots that the next delta covers.

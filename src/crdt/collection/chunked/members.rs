@@ -46,7 +46,7 @@ impl<V: Value> Members for Chunked<V> {
         self.members().fold(0, |sum, (name, member)| sum.wrapping_add(digest_of(&name, &member)))
     }
 
-    fn next_due_ms(&self) -> Option<u64> {
+    fn next_expiry_ms(&self) -> Option<u64> {
         None
     }
 

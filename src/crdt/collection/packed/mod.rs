@@ -141,7 +141,7 @@ impl<V: Value> Packed<V> {
             tracking.raise_seen(replica, seen);
         }
         tracking.set_drained(self.drained());
-        if self.is_restated() {
+        if self.is_rewritten() {
             tracking.note_all();
         }
         Some(tracking)
@@ -217,7 +217,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// The earliest expiry time of any member.
-    pub fn next_due_ms(&self) -> Option<u64> {
+    pub fn next_expiry_ms(&self) -> Option<u64> {
         if self.byte_at(FLAGS) & DEADLINES == 0 {
             return None;
         }
@@ -279,7 +279,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    fn is_restated(&self) -> bool {
+    fn is_rewritten(&self) -> bool {
         self.byte_at(FLAGS) & REWRITTEN != 0
     }
 

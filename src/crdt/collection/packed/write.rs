@@ -148,7 +148,7 @@ impl<V: Value> Packed<V> {
 
     /// Counts a removal without a tombstone, and returns what the log has to record.
     pub(super) fn note_removal(&mut self) -> MemberRemoval {
-        if self.is_restated() {
+        if self.is_rewritten() {
             return MemberRemoval::Done;
         }
         // In the log, a removal takes about as much as two members. So once a third of the members
@@ -159,7 +159,7 @@ impl<V: Value> Packed<V> {
             return MemberRemoval::Logged;
         }
         self.block[FLAGS] |= REWRITTEN;
-        MemberRemoval::Restated
+        MemberRemoval::Rewritten
     }
 
     /// Takes the delta for the batch log of `me`, as [`Collection::take_delta`] does. Returns
@@ -175,7 +175,7 @@ impl<V: Value> Packed<V> {
             return Some(whole);
         }
         self.begin_dot_range(me)?;
-        if self.is_restated() {
+        if self.is_rewritten() {
             let part = self.to_collection().take_delta(me);
             self.finish_delta();
             return Some(part);
@@ -214,7 +214,7 @@ impl<V: Value> Packed<V> {
     /// call [`Packed::finish_delta`] afterwards.
     pub fn encode_delta(&self, out: &mut Encoder) {
         let header = self.header();
-        if self.is_restated() {
+        if self.is_rewritten() {
             let mut tracking = DeltaTracking::default();
             self.replicas().for_each(|(replica, seen)| tracking.raise_seen(replica, seen));
             let (created, seen, members) = (self.created(), Some(&tracking.seen), self.len());
@@ -245,7 +245,7 @@ impl<V: Value> Packed<V> {
     /// Whether the next delta would be empty.
     pub fn reports_nothing(&self) -> bool {
         let dot_range = self.dot_range();
-        self.is_tracked() && !self.is_restated() && dot_range.since == dot_range.upto
+        self.is_tracked() && !self.is_rewritten() && dot_range.since == dot_range.upto
     }
 
     /// The range of dots that the next delta covers.

@@ -1,6 +1,6 @@
 //! The slots that a node of a Redis Cluster has.
 
-use crate::cli::Target;
+use crate::cli::ServerAddress;
 use crate::follow::error::FollowError;
 use crate::remote::{call, info, unexpected};
 use headcount_client::{Client, Reply};
@@ -10,7 +10,10 @@ use headcount_store::SlotSet;
 ///
 /// # Errors
 /// Fails if the node has no slots, as is the case with replicas.
-pub fn own_slots(redis: &mut Client, target: &Target) -> Result<Option<SlotSet>, FollowError> {
+pub fn own_slots(
+    redis: &mut Client,
+    target: &ServerAddress,
+) -> Result<Option<SlotSet>, FollowError> {
     if !info(redis, "cluster")?.is_some_and(|info| info.contains("cluster_enabled:1")) {
         return Ok(None);
     }

@@ -3,7 +3,7 @@
 //! RESTORE replaces a key at once. Where it is refused, a transaction deletes the key and creates
 //! it again.
 
-use crate::cli::{Login, Target};
+use crate::cli::{Login, ServerAddress};
 use crate::follow::error::FollowError;
 use crate::follow::left_out::LeftOut;
 use crate::remote::{self, CommandBatch, ask_each, is_lasting, longest_argument};
@@ -38,7 +38,7 @@ impl MemberExpiry {
 pub struct RedisWriter {
     pub link: Client,
     pub expiry: MemberExpiry,
-    pub target: Target,
+    pub target: ServerAddress,
     /// Whether the server accepts RESTORE.
     restores: bool,
     argument_bytes_max: usize,

@@ -11,11 +11,12 @@ mod stream_parts;
 use super::external_writes::{
     ExternalWrites, MemberChanges, SourceKey, deadline_word, has_nearly_expired, increment_of,
 };
-use crate::remote::{Local, RemoteError, call, databases};
+use crate::remote::{RemoteError, call, databases};
 use crate::transfer::{copy_database, key_names, run_on};
 use footprint::Footprint;
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
+use headcount_command::LocalClient;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::table::Flags;
 use headcount_command::{Args, find_keys};
@@ -53,7 +54,7 @@ impl KeyBefore {
 }
 
 pub struct ChangeCapture<'e, 'm> {
-    pub copy: &'e mut Local,
+    pub copy: &'e mut LocalClient,
     pub writes: &'e mut ExternalWrites<'m>,
     pub now_ms: u64,
     /// Whether the source may delete a key to free memory.

@@ -7,7 +7,7 @@ use crate::follow::checkpoint::Checkpoint;
 use crate::follow::error::FollowError;
 use crate::follow::full_sync::{load, write_all};
 use crate::follow::stream_applier::{ApplyOutcome, StreamApplier};
-use crate::remote::Local;
+use headcount_command::LocalClient;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +65,7 @@ fn open_data(
     }
     let data = SpoolSegment::open(path.to_owned(), 0).map_err(|error| spool.io_error(error))?;
     let data = data.ok_or_else(|| FollowError::SpoolMissing(spool.path().to_owned()))?;
-    let mut applier = StreamApplier::new(Local::scratch());
+    let mut applier = StreamApplier::new(LocalClient::scratch());
     applier.begin(&data);
     apply(&mut applier, &data, data.len())?;
     Ok(applier)

@@ -47,7 +47,7 @@ impl Deliveries {
                 .map(|_| Increment::Score(Name::from_slice(MEMBER), by as f64)),
         };
         let expires_at_ms = keys.now_ms() + NEVER_REACHED_MS;
-        keys.set_text(record, b"reply", Deadline::At(expires_at_ms));
+        keys.set_string(record, b"reply", Deadline::At(expires_at_ms));
         keys.note_count(name.as_bytes(), b"", key, amount.map_err(text)?, expires_at_ms);
         runs.push(turn.id);
         Ok(true)

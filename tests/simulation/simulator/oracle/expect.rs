@@ -82,10 +82,10 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
                 _ => {}
             }
         }
-        let is_spent = spent == Spent::Gone && events.has_expired_unheard(event);
+        let is_fully_expired = spent == Spent::Gone && events.has_expired_unheard(event);
         let inherited = event.inherited.iter().filter(|_| is_present(*id));
         let births = event.births.iter().chain(inherited);
-        for (incarnation, kind, stamp) in births.filter(|_| !is_spent) {
+        for (incarnation, kind, stamp) in births.filter(|_| !is_fully_expired) {
             let incarnation =
                 incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             let created = incarnation.created.entry(*kind).or_default();
@@ -202,7 +202,9 @@ impl Events<'_> {
     /// set's creation stamp, by which the set hides a value of another type.
     fn has_expired_unheard(&self, event: &Event) -> bool {
         let has_expired = match event.effect {
-            Effect::Insert(_, _, ends_ms) => ends_ms.is_some_and(|at_ms| at_ms <= self.now_ms),
+            Effect::Insert(_, _, expires_at_ms) => {
+                expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
+            }
             _ => false,
         };
         has_expired && self.events.iter().any(|(_, fate, _)| *fate == Fate::Recreated)

@@ -24,9 +24,9 @@ pub fn act(task: &mut Task<'_, '_>, key_id: KeyId, ttl_max_ms: u64) -> Acted {
         }
         8..24 if has_ends && is_there && use_of(key_id) != Use::Limits => {
             let in_ms = task.random.chance(800).then(|| ttl_ms(&mut task.random));
-            let ends_ms = in_ms.map(|in_ms| task.keys.now_ms() + in_ms);
-            match task.keys.set_deadline(task.key, ends_ms) {
-                true => Ok(Some(Change { ends: Some(ends_ms), ..Change::default() })),
+            let expires_at_ms = in_ms.map(|in_ms| task.keys.now_ms() + in_ms);
+            match task.keys.set_deadline(task.key, expires_at_ms) {
+                true => Ok(Some(Change { ends: Some(expires_at_ms), ..Change::default() })),
                 false => Err("EXPIRE of a key that is there finds none".to_owned()),
             }
         }

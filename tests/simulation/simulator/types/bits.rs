@@ -45,7 +45,7 @@ pub fn act(task: &mut Task<'_, '_>) -> Acted {
             Ok(Some(Change { adds: [atom].into(), ..Change::default() }))
         }
         6 => {
-            task.keys.set_text(task.key, b"", Deadline::Clear);
+            task.keys.set_string(task.key, b"", Deadline::Clear);
             let change = Change::deletion(&task.seen);
             Ok(Some(Change { deletes: false, ends: Some(None), ..change }))
         }

@@ -303,7 +303,8 @@ impl Story<'_> {
 
     /// Whether a deadline has passed that may have covered the key, or this member or field.
     fn may_have_ended(&self, slot: Slot) -> bool {
-        let is_past = |ends_ms: &Option<u64>| ends_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+        let is_past =
+            |expires_at_ms: &Option<u64>| expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
         self.done.iter().any(|(.., done)| {
             let of_slot = done.change.slot_ends.get(&slot);
             done.change.ends.iter().chain(of_slot).any(is_past)
@@ -314,33 +315,34 @@ impl Story<'_> {
     /// no other command changed that deadline or created the key again. Otherwise the visible
     /// deadline may belong to one incarnation and the write to another.
     fn has_ended(&self, done: &Done) -> bool {
-        let is_past = |ends_ms: u64| ends_ms <= self.now_ms;
+        let is_past = |expires_at_ms: u64| expires_at_ms <= self.now_ms;
         let mut since_ends = self.done.iter().skip_while(|(.., done)| done.change.ends.is_none());
         if since_ends.any(|(.., done)| !done.before.is_there) {
             return false;
         }
         let is_to_end = |(.., done): &(EventId, Fate, &Event, &Done)| {
-            let keeps = done.change.ends.is_none_or(|ends_ms| ends_ms.is_some_and(is_past));
+            let keeps =
+                done.change.ends.is_none_or(|expires_at_ms| expires_at_ms.is_some_and(is_past));
             keeps && done.after.is_there
         };
-        done.after.ends_ms.is_some_and(is_past) && self.done.iter().all(is_to_end)
+        done.after.expires_at_ms.is_some_and(is_past) && self.done.iter().all(is_to_end)
     }
 
     /// Checks that each deadline was set by a command.
     fn check_ends(&self, seen: &Seen) -> Result<(), String> {
-        for (slot, ends_ms) in &seen.slot_ends {
+        for (slot, expires_at_ms) in &seen.slot_ends {
             let said = self
                 .done
                 .iter()
-                .any(|(.., done)| done.change.slot_ends.get(slot) == Some(&Some(*ends_ms)));
+                .any(|(.., done)| done.change.slot_ends.get(slot) == Some(&Some(*expires_at_ms)));
             if !said {
-                return Err(format!("nobody said that {slot} ends at {ends_ms}"));
+                return Err(format!("nobody said that {slot} ends at {expires_at_ms}"));
             }
         }
-        let Some(ends_ms) = seen.ends_ms else { return Ok(()) };
-        match self.done.iter().any(|(.., done)| done.change.ends == Some(Some(ends_ms))) {
+        let Some(expires_at_ms) = seen.expires_at_ms else { return Ok(()) };
+        match self.done.iter().any(|(.., done)| done.change.ends == Some(Some(expires_at_ms))) {
             true => Ok(()),
-            false => Err(format!("nobody said that it ends at {ends_ms}")),
+            false => Err(format!("nobody said that it ends at {expires_at_ms}")),
         }
     }
 

@@ -23,8 +23,8 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
             true => drop(seen.slots.insert(slot, number as u32)),
             false => seen.atoms.extend(increments(slot, number)),
         }
-        if let Some(ends_ms) = hash.deadline(name).flatten() {
-            seen.slot_ends.insert(slot, ends_ms);
+        if let Some(expires_at_ms) = hash.deadline(name).flatten() {
+            seen.slot_ends.insert(slot, expires_at_ms);
         }
     }
     Ok(seen)
@@ -42,14 +42,14 @@ pub fn act(
     };
     match task.random.below(10) {
         0..2 if has_ends && is_in(&task.seen, slot) => {
-            let ends_ms = end(task);
-            expire(task, slot, ends_ms)
+            let expires_at_ms = end(task);
+            expire(task, slot, expires_at_ms)
         }
         0..3 => remove(task, slot),
         // The next two cases are HSETEX with a deadline and with KEEPTTL.
         3 if slot < WRITTEN => {
-            let ends_ms = end(task);
-            write(task, slot, MemberDeadline::Set(ends_ms))
+            let expires_at_ms = end(task);
+            write(task, slot, MemberDeadline::Set(expires_at_ms))
         }
         4 if slot < WRITTEN => write(task, slot, MemberDeadline::Keep),
         _ if slot < WRITTEN => write(task, slot, MemberDeadline::Set(None)),
@@ -62,7 +62,7 @@ fn write(task: &mut Task<'_, '_>, slot: Slot, ends: MemberDeadline) -> Acted {
     let text = task.number.to_string();
     edit(task, Missing::Create, |hash| hash.set(&name(slot), text.as_bytes(), ends))?;
     let slot_ends = match ends {
-        MemberDeadline::Set(ends_ms) => [(slot, ends_ms)].into(),
+        MemberDeadline::Set(expires_at_ms) => [(slot, expires_at_ms)].into(),
         _ => BTreeMap::new(),
     };
     Ok(Some(Change { writes: [(slot, task.number)].into(), slot_ends, ..Change::default() }))
@@ -99,10 +99,12 @@ fn remove(task: &mut Task<'_, '_>, slot: Slot) -> Acted {
 }
 
 /// Runs HEXPIRE or HPERSIST.
-fn expire(task: &mut Task<'_, '_>, slot: Slot, ends_ms: Option<u64>) -> Acted {
-    let done = edit(task, Missing::Skip, |hash| hash.set_deadline(&name(slot), ends_ms))?;
+fn expire(task: &mut Task<'_, '_>, slot: Slot, expires_at_ms: Option<u64>) -> Acted {
+    let done = edit(task, Missing::Skip, |hash| hash.set_deadline(&name(slot), expires_at_ms))?;
     match done {
-        Some(true) => Ok(Some(Change { slot_ends: [(slot, ends_ms)].into(), ..Change::default() })),
+        Some(true) => {
+            Ok(Some(Change { slot_ends: [(slot, expires_at_ms)].into(), ..Change::default() }))
+        }
         other => Err(format!("HEXPIRE: {other:?}")),
     }
 }

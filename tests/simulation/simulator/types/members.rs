@@ -13,8 +13,8 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
         let number = name.try_into().map_err(|_| "a member that nobody added")?;
         let atom = atom(u32::from_be_bytes(number));
         seen.atoms.insert(atom);
-        if let Some(ends_ms) = set.deadline(name).flatten() {
-            seen.slot_ends.insert(slot_of(atom), ends_ms);
+        if let Some(expires_at_ms) = set.deadline(name).flatten() {
+            seen.slot_ends.insert(slot_of(atom), expires_at_ms);
         }
     }
     Ok(seen)
@@ -43,10 +43,10 @@ pub fn act(task: &mut Task<'_, '_>, has_ends: bool, ttl_ms: &dyn Fn(&mut Random)
 }
 
 /// Runs SEXPIRE or SPERSIST.
-fn expire(task: &mut Task<'_, '_>, atom: Atom, ends_ms: Option<u64>) -> Acted {
-    match edit(task, |set| set.set_deadline(&name(atom), ends_ms))? {
+fn expire(task: &mut Task<'_, '_>, atom: Atom, expires_at_ms: Option<u64>) -> Acted {
+    match edit(task, |set| set.set_deadline(&name(atom), expires_at_ms))? {
         Some(true) => {
-            let slot_ends = [(slot_of(atom), ends_ms)].into();
+            let slot_ends = [(slot_of(atom), expires_at_ms)].into();
             Ok(Some(Change { slot_ends, ..Change::default() }))
         }
         other => Err(format!("SEXPIRE: {other:?}")),

@@ -43,7 +43,7 @@ pub struct Seen {
     pub slots: BTreeMap<Slot, u32>,
     /// The elements of a list from left to right.
     pub order: Vec<Atom>,
-    pub ends_ms: Option<u64>,
+    pub expires_at_ms: Option<u64>,
     /// The deadlines of the fields and members that have one.
     pub slot_ends: BTreeMap<Slot, u64>,
 }
@@ -103,7 +103,7 @@ pub fn look(keys: &Keys<'_>, key_id: KeyId, key: KeyRef<'_>) -> Result<Seen, Str
     };
     let deadline = keys.deadline(key).map_err(|error| format!("{error:?}"))?;
     let seen = seen?;
-    Ok(Seen { is_there: deadline.is_some(), ends_ms: deadline.flatten(), ..seen })
+    Ok(Seen { is_there: deadline.is_some(), expires_at_ms: deadline.flatten(), ..seen })
 }
 
 impl Change {
@@ -130,10 +130,10 @@ impl Change {
         } else if self.ends.is_some() {
             after.order.clone_from(&before.order);
         }
-        after.ends_ms = self.ends.unwrap_or(after.ends_ms);
-        for (slot, ends_ms) in &self.slot_ends {
-            match ends_ms {
-                Some(ends_ms) => drop(after.slot_ends.insert(*slot, *ends_ms)),
+        after.expires_at_ms = self.ends.unwrap_or(after.expires_at_ms);
+        for (slot, expires_at_ms) in &self.slot_ends {
+            match expires_at_ms {
+                Some(expires_at_ms) => drop(after.slot_ends.insert(*slot, *expires_at_ms)),
                 None => drop(after.slot_ends.remove(slot)),
             }
         }

@@ -24,7 +24,7 @@ pub fn act(task: &mut Task<'_, '_>) -> Acted {
     let push = |list: &mut headcount_store::ListEdit<'_>| list.push(End::Right, &text(atom));
     let pushed = task.keys.edit_list(task.key, Missing::Create, push);
     pushed.map_err(|error| format!("{error:?}"))?;
-    task.keys.set_text(task.token, &text(atom), Deadline::Clear);
+    task.keys.set_string(task.token, &text(atom), Deadline::Clear);
     let mut order = task.seen.order.clone();
     order.push(atom);
     Ok(changed(&task.seen, order))

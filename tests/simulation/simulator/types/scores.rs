@@ -27,8 +27,8 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
             return Err("a member with a score that nobody gave it".to_owned());
         }
         seen.atoms.extend(counted);
-        if let Some(ends_ms) = set.as_ref().and_then(|set| set.deadline(name)).flatten() {
-            seen.slot_ends.insert(slot, ends_ms);
+        if let Some(expires_at_ms) = set.as_ref().and_then(|set| set.deadline(name)).flatten() {
+            seen.slot_ends.insert(slot, expires_at_ms);
         }
     }
     Ok(seen)
@@ -39,8 +39,8 @@ pub fn act(task: &mut Task<'_, '_>, has_ends: bool, ttl_ms: &dyn Fn(&mut Random)
     match task.random.below(10) {
         0..2 if has_ends && score(&task.seen, slot).is_some() => {
             let in_ms = task.random.chance(800).then(|| ttl_ms(&mut task.random));
-            let ends_ms = in_ms.map(|in_ms| task.keys.now_ms() + in_ms);
-            expire(task, slot, ends_ms)
+            let expires_at_ms = in_ms.map(|in_ms| task.keys.now_ms() + in_ms);
+            expire(task, slot, expires_at_ms)
         }
         0..3 => write(task, slot),
         3..7 => count(task, slot),
@@ -73,9 +73,11 @@ fn count(task: &mut Task<'_, '_>, slot: Slot) -> Acted {
 }
 
 /// Runs EXPIREMEMBER or PERSIST on a member.
-fn expire(task: &mut Task<'_, '_>, slot: Slot, ends_ms: Option<u64>) -> Acted {
-    match edit(task, |set| set.set_deadline(&name(slot), ends_ms))? {
-        Some(true) => Ok(Some(Change { slot_ends: [(slot, ends_ms)].into(), ..Change::default() })),
+fn expire(task: &mut Task<'_, '_>, slot: Slot, expires_at_ms: Option<u64>) -> Acted {
+    match edit(task, |set| set.set_deadline(&name(slot), expires_at_ms))? {
+        Some(true) => {
+            Ok(Some(Change { slot_ends: [(slot, expires_at_ms)].into(), ..Change::default() }))
+        }
         other => Err(format!("EXPIREMEMBER: {other:?}")),
     }
 }
