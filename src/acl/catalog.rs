@@ -20,7 +20,7 @@ struct Listed {
 /// An ACL category and the numbers of the commands in it.
 pub struct Category {
     pub name: &'static str,
-    pub members: Vec<usize>,
+    pub(crate) members: Vec<usize>,
 }
 
 impl Catalog {
@@ -63,13 +63,13 @@ impl Catalog {
     }
 
     /// Returns the number of a command (`get`) or subcommand (`config|get`), in any letter case.
-    pub fn find(&self, name: &[u8]) -> Option<usize> {
+    pub(crate) fn find(&self, name: &[u8]) -> Option<usize> {
         let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
         self.numbers.get(&name).copied()
     }
 
     /// Returns the category with this name, in any letter case.
-    pub fn category(&self, name: &[u8]) -> Option<&Category> {
+    pub(crate) fn category(&self, name: &[u8]) -> Option<&Category> {
         self.categories.iter().find(|category| category.name.as_bytes().eq_ignore_ascii_case(name))
     }
 
@@ -78,21 +78,21 @@ impl Catalog {
     }
 
     /// Returns the full name of a command.
-    pub fn name(&self, command: usize) -> &str {
+    pub(crate) fn name(&self, command: usize) -> &str {
         self.commands.get(command).map_or("", |listed| &listed.name)
     }
 
     /// Returns the numbers of a command's subcommands.
-    pub fn subcommands(&self, command: usize) -> Range<usize> {
+    pub(crate) fn subcommands(&self, command: usize) -> Range<usize> {
         self.commands.get(command).map_or(0..0, |listed| listed.subcommands.clone())
     }
 
-    pub fn is_subcommand(&self, command: usize) -> bool {
+    pub(crate) fn is_subcommand(&self, command: usize) -> bool {
         self.commands.get(command).is_some_and(|listed| listed.is_subcommand)
     }
 
     /// Returns the numbers of all commands and subcommands.
-    pub fn commands(&self) -> Range<usize> {
+    pub(crate) fn commands(&self) -> Range<usize> {
         0..self.commands.len()
     }
 }

@@ -3,7 +3,7 @@
 /// A set of commands, by their index in the command table. It can include commands that only later
 /// versions have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommandSet {
+pub(crate) struct CommandSet {
     /// One bit for each command.
     words: Vec<u64>,
     /// Whether the set contains all commands that have no bit in `words`.
@@ -11,16 +11,16 @@ pub struct CommandSet {
 }
 
 impl CommandSet {
-    pub const NONE: CommandSet = CommandSet { words: Vec::new(), contains_rest: false };
-    pub const ALL: CommandSet = CommandSet { words: Vec::new(), contains_rest: true };
+    pub(crate) const NONE: CommandSet = CommandSet { words: Vec::new(), contains_rest: false };
+    pub(crate) const ALL: CommandSet = CommandSet { words: Vec::new(), contains_rest: true };
 
-    pub fn contains(&self, command: usize) -> bool {
+    pub(crate) fn contains(&self, command: usize) -> bool {
         self.words
             .get(command / 64)
             .map_or(self.contains_rest, |word| word >> (command % 64) & 1 == 1)
     }
 
-    pub fn put(&mut self, command: usize, is_member: bool) {
+    pub(crate) fn put(&mut self, command: usize, is_member: bool) {
         let at = command / 64;
         if at >= self.words.len() {
             self.words.resize(at + 1, if self.contains_rest { u64::MAX } else { 0 });
@@ -32,12 +32,12 @@ impl CommandSet {
     }
 
     /// Whether the set contains commands that only later versions have.
-    pub fn has_future(&self) -> bool {
+    pub(crate) fn has_future(&self) -> bool {
         self.contains_rest
     }
 
     /// Whether the set contains every command.
-    pub fn is_all(&self) -> bool {
+    pub(crate) fn is_all(&self) -> bool {
         self.contains_rest && self.words.iter().all(|word| *word == u64::MAX)
     }
 }

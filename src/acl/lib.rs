@@ -3,6 +3,7 @@
 //! A [`User`] is built from rules (`+@read ~cache:* >secret`) and can be written as rules again. A
 //! [`Catalog`] provides the commands that rules can name. The module is pure: it knows no
 //! connections, files or clocks.
+#![warn(unreachable_pub)]
 
 mod catalog;
 mod check;
@@ -22,7 +23,7 @@ pub use check::{AclRequest, ChannelUse, Denied, KeyUse};
 pub use file::{Users, parse_file, write_file};
 pub use log::{AclLog, Denial, DenialContext, LogEntry, Reason};
 pub use patterns::AccessMode;
-pub use rules::{RuleContext, RuleError, is_valid_name, merge_selectors};
+pub use rules::{RuleContext, is_valid_name, merge_selectors};
 pub use selector::Selector;
 pub use user::User;
 

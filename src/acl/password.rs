@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 /// The SHA-256 hash of a password.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Password([u8; 32]);
+pub(crate) struct Password([u8; 32]);
 
 /// Hides the hash, because not even a password's hash may appear in logs.
 impl std::fmt::Debug for Password {
@@ -14,12 +14,12 @@ impl std::fmt::Debug for Password {
 }
 
 impl Password {
-    pub fn of(password: &[u8]) -> Password {
+    pub(crate) fn of(password: &[u8]) -> Password {
         Password(Sha256::digest(password).into())
     }
 
     /// Parses a hash of 64 hexadecimal digits in lower case.
-    pub fn from_hex(text: &[u8]) -> Option<Password> {
+    pub(crate) fn from_hex(text: &[u8]) -> Option<Password> {
         let digit = |byte: u8| match byte {
             b'0'..=b'9' => Some(byte - b'0'),
             b'a'..=b'f' => Some(byte - b'a' + 10),
@@ -36,13 +36,13 @@ impl Password {
         Some(Password(hash))
     }
 
-    pub fn hex(&self) -> String {
+    pub(crate) fn hex(&self) -> String {
         self.0.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Compares two hashes in constant time, so that timing does not reveal how much of them is
     /// equal.
-    pub fn is(&self, other: &Password) -> bool {
+    pub(crate) fn is(&self, other: &Password) -> bool {
         let different = |all: u8, (left, right): (&u8, &u8)| all | (left ^ right);
         std::hint::black_box(self.0.iter().zip(&other.0).fold(0, different)) == 0
     }

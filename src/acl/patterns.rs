@@ -4,20 +4,20 @@ use headcount_base::glob;
 
 /// Allows either everything or what matches one of the listed patterns.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AllowedPatterns<P> {
+pub(crate) enum AllowedPatterns<P> {
     All,
     Listed(Vec<P>),
 }
 
 impl<P> AllowedPatterns<P> {
-    pub const NONE: AllowedPatterns<P> = AllowedPatterns::Listed(Vec::new());
+    pub(crate) const NONE: AllowedPatterns<P> = AllowedPatterns::Listed(Vec::new());
 
-    pub fn is_all(&self) -> bool {
+    pub(crate) fn is_all(&self) -> bool {
         matches!(self, AllowedPatterns::All)
     }
 
     /// Returns the listed patterns, or none if everything is allowed.
-    pub fn listed(&self) -> &[P] {
+    pub(crate) fn listed(&self) -> &[P] {
         match self {
             AllowedPatterns::All => &[],
             AllowedPatterns::Listed(patterns) => patterns,
@@ -33,25 +33,25 @@ pub struct AccessMode {
 }
 
 impl AccessMode {
-    pub const BOTH: AccessMode = AccessMode { read: true, write: true };
+    pub(crate) const BOTH: AccessMode = AccessMode { read: true, write: true };
     pub const READ: AccessMode = AccessMode { read: true, write: false };
 
     /// Whether this access includes all of `needed`.
-    pub fn covers(self, needed: AccessMode) -> bool {
+    pub(crate) fn covers(self, needed: AccessMode) -> bool {
         (self.read || !needed.read) && (self.write || !needed.write)
     }
 }
 
 /// A glob pattern for key names, and the access that it allows to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyPattern {
-    pub pattern: Vec<u8>,
-    pub access: AccessMode,
+pub(crate) struct KeyPattern {
+    pub(crate) pattern: Vec<u8>,
+    pub(crate) access: AccessMode,
 }
 
 impl AllowedPatterns<KeyPattern> {
     /// Whether the patterns allow this access to `key`.
-    pub fn allow(&self, key: &[u8], needed: AccessMode) -> bool {
+    pub(crate) fn allow(&self, key: &[u8], needed: AccessMode) -> bool {
         let fits = |listed: &KeyPattern| {
             listed.access.covers(needed) && glob::matches(&listed.pattern, key, false)
         };
@@ -59,7 +59,7 @@ impl AllowedPatterns<KeyPattern> {
     }
 
     /// Whether the patterns allow this access to every key.
-    pub fn allow_any(&self, needed: AccessMode) -> bool {
+    pub(crate) fn allow_any(&self, needed: AccessMode) -> bool {
         let fits = |listed: &KeyPattern| listed.access.covers(needed) && listed.pattern == b"*";
         self.is_all() || self.listed().iter().any(fits)
     }
@@ -68,7 +68,7 @@ impl AllowedPatterns<KeyPattern> {
 impl AllowedPatterns<Vec<u8>> {
     /// Whether the patterns allow a channel. A pattern of channels is allowed only if a rule
     /// contains the identical pattern, as in Redis.
-    pub fn allow(&self, channel: &[u8], is_pattern: bool) -> bool {
+    pub(crate) fn allow(&self, channel: &[u8], is_pattern: bool) -> bool {
         let fits = |listed: &Vec<u8>| match is_pattern {
             true => listed == channel,
             false => glob::matches(listed, channel, false),

@@ -22,7 +22,7 @@ pub struct Selector {
 
 impl Selector {
     /// Creates a selector that allows nothing, except for all channels if `all_channels` is set.
-    pub fn new(all_channels: bool) -> Selector {
+    pub(crate) fn new(all_channels: bool) -> Selector {
         Selector {
             commands: CommandSet::NONE,
             first_args: BTreeMap::new(),
@@ -33,11 +33,11 @@ impl Selector {
     }
 
     /// Creates a selector that allows everything.
-    pub fn everything() -> Selector {
+    pub(crate) fn everything() -> Selector {
         Selector { commands: CommandSet::ALL, keys: AllowedPatterns::All, ..Selector::new(true) }
     }
 
-    pub fn is_everything(&self) -> bool {
+    pub(crate) fn is_everything(&self) -> bool {
         self.commands.is_all() && self.keys.is_all() && self.channels.is_all()
     }
 
@@ -45,7 +45,7 @@ impl Selector {
     ///
     /// # Errors
     /// The rule is invalid; the selector is unchanged.
-    pub fn set(&mut self, rule: &[u8], context: RuleContext<'_>) -> Result<(), RuleError> {
+    pub(crate) fn set(&mut self, rule: &[u8], context: RuleContext<'_>) -> Result<(), RuleError> {
         match rule.to_ascii_lowercase().as_slice() {
             b"allkeys" | b"~*" => self.keys = AllowedPatterns::All,
             b"resetkeys" => self.keys = AllowedPatterns::NONE,

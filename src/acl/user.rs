@@ -82,7 +82,7 @@ impl User {
     }
 
     /// Returns the root selector, then the additional ones.
-    pub fn all_selectors(&self) -> impl Iterator<Item = &Selector> {
+    pub(crate) fn all_selectors(&self) -> impl Iterator<Item = &Selector> {
         std::iter::once(&self.root).chain(&self.selectors)
     }
 

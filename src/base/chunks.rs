@@ -65,7 +65,7 @@ impl<T> Chunks<T> {
     }
 
     /// Gives back the spare capacity of the last chunk.
-    pub fn shrink_to_fit(&mut self) {
+    pub(crate) fn shrink_to_fit(&mut self) {
         self.0.last_mut().into_iter().for_each(Vec::shrink_to_fit);
     }
 

@@ -54,8 +54,8 @@ impl Clock {
 /// values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MedianClock {
-    pub low_ms: u64,
-    pub high_ms: u64,
+    pub(crate) low_ms: u64,
+    pub(crate) high_ms: u64,
 }
 
 impl MedianClock {

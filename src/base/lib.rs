@@ -1,5 +1,6 @@
 //! What every other layer may use: ids, stamps, hash slots, binary encoding, numbers as Redis reads
 //! and writes them, and globs.
+#![warn(unreachable_pub)]
 
 pub mod chunks;
 pub mod clock;
@@ -21,10 +22,10 @@ mod one_line;
 #[cfg(debug_assertions)]
 pub mod planted;
 mod position_index;
-pub mod replica;
-pub mod replica_index;
+mod replica;
+mod replica_index;
 mod slim;
-pub mod stamp;
+mod stamp;
 mod strtod;
 
 pub use entry_id::EntryId;

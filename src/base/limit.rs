@@ -49,11 +49,11 @@ pub struct LimitAnswer {
     /// What was taken, or what the name holds now; 0 if the request was refused.
     pub taken: u64,
     /// What others can still take.
-    pub left: u64,
+    pub(crate) left: u64,
     /// Milliseconds until the request can pass: 0 if it has passed, `None` if it never will.
-    pub retry_ms: Option<u64>,
+    pub(crate) retry_ms: Option<u64>,
     /// Milliseconds until nothing is in use any more.
-    pub free_ms: u64,
+    pub(crate) free_ms: u64,
 }
 
 impl LimitAnswer {

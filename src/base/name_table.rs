@@ -100,12 +100,6 @@ impl<T: Named> NameTable<T> {
         self.position_index.insert(hash, position, &self.entries);
     }
 
-    /// Removes and returns the entry with this name, whose hash is `hash`.
-    pub fn remove(&mut self, hash: u64, name: &[u8]) -> Option<T> {
-        let position = self.position(hash, |entry| entry.name() == name)?;
-        self.take(hash, position)
-    }
-
     /// Removes and returns the entry at a position, the hash of whose name is `hash`.
     pub fn take(&mut self, hash: u64, position: usize) -> Option<T> {
         let last = self.len().checked_sub(1)?;
@@ -138,15 +132,10 @@ impl<T: Named> NameTable<T> {
             self.entries.shrink_to_fit();
         }
     }
-
-    /// Heap bytes of the table, without what its entries hold.
-    pub fn heap_bytes(&self) -> usize {
-        self.entries.heap_bytes() + self.position_index.heap_bytes()
-    }
 }
 
 impl<T: Named> Chunks<T> {
-    pub fn hash(&self, position: usize) -> u64 {
+    pub(crate) fn hash(&self, position: usize) -> u64 {
         self.get(position).map_or(0, |entry| hash_name(entry.name()))
     }
 }
@@ -191,6 +180,11 @@ mod tests {
     use std::collections::HashMap;
     use std::ops::Range;
 
+    fn remove<T: Named>(table: &mut NameTable<T>, hash: u64, name: &[u8]) -> Option<T> {
+        let position = table.position(hash, |entry| entry.name() == name)?;
+        table.take(hash, position)
+    }
+
     impl Named for (Vec<u8>, u32) {
         fn name(&self) -> &[u8] {
             &self.0
@@ -222,7 +216,7 @@ mod tests {
                 let name = name(number);
                 let hash = hash_name(&name);
                 if step == 0 {
-                    let removed = table.remove(hash, &name).map(|entry| entry.1);
+                    let removed = remove(&mut table, hash, &name).map(|entry| entry.1);
                     prop_assert_eq!(removed, known.remove(&name));
                     table.shrink_if_sparse();
                 } else if let Some(entry) = table.find_mut(hash, &name) {
@@ -247,7 +241,7 @@ mod tests {
         }
         let full_bytes = table.entries.heap_bytes();
         for number in (0..4_990).map(name) {
-            assert!(table.remove(hash_name(&number), &number).is_some());
+            assert!(remove(&mut table, hash_name(&number), &number).is_some());
             table.shrink_if_sparse();
         }
         assert_holds(&table, &(4_990..5_000).map(|at| (name(at), u32::from(at))).collect());
@@ -270,7 +264,7 @@ mod tests {
         assert!(matches!(table.position_index, PositionIndex::Many(_)));
         assert_holds(&table, &(0..70_000).map(|at| (name(at), at)).collect());
         for number in 1_000..70_000 {
-            let removed = table.remove(hash_name(&name(number)), &name(number));
+            let removed = remove(&mut table, hash_name(&name(number)), &name(number));
             assert_eq!(removed.map(|entry| entry.1), Some(number));
             table.shrink_if_sparse();
         }
@@ -307,7 +301,7 @@ mod tests {
     fn an_empty_table_finds_nothing() {
         let mut table = NameTable::<(Vec<u8>, u32)>::default();
         table.load_bucket(7);
-        assert!(table.find(7, b"a").is_none() && table.remove(7, b"a").is_none());
+        assert!(table.find(7, b"a").is_none() && remove(&mut table, 7, b"a").is_none());
         assert!(table.iter().next().is_none());
     }
 }

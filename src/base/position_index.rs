@@ -39,7 +39,7 @@ fn long(position: usize) -> u32 {
 
 impl PositionIndex {
     /// The positions of all entries, with room for `capacity` in total.
-    pub fn of<T: Named>(entries: &Chunks<T>, capacity: usize) -> PositionIndex {
+    pub(crate) fn of<T: Named>(entries: &Chunks<T>, capacity: usize) -> PositionIndex {
         let capacity = capacity.max(entries.len());
         let hashes = entries.iter().map(|entry| hash_name(entry.name())).enumerate();
         if capacity <= FEW_MAX {
@@ -60,7 +60,7 @@ impl PositionIndex {
     }
 
     /// Whether there is room for another position without a rebuild.
-    pub fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         match self {
             PositionIndex::Few(position_index) => {
                 position_index.len() < position_index.capacity().min(FEW_MAX)
@@ -70,7 +70,7 @@ impl PositionIndex {
     }
 
     /// Whether there is room for this number of positions in total.
-    pub fn has_room_for(&self, entries: usize) -> bool {
+    pub(crate) fn has_room_for(&self, entries: usize) -> bool {
         match self {
             PositionIndex::Few(position_index) => entries <= position_index.capacity().min(FEW_MAX),
             PositionIndex::Many(_) => true,
@@ -78,7 +78,7 @@ impl PositionIndex {
     }
 
     /// Adds a position. The caller has checked [`PositionIndex::has_room`].
-    pub fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &Chunks<T>) {
+    pub(crate) fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &Chunks<T>) {
         match self {
             PositionIndex::Few(position_index) => {
                 position_index
@@ -91,7 +91,7 @@ impl PositionIndex {
         }
     }
 
-    pub fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
+    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         match self {
             PositionIndex::Few(position_index) => {
                 position_index.find(hash, |at| is_it(usize::from(*at))).copied().map(usize::from)
@@ -104,7 +104,7 @@ impl PositionIndex {
     }
 
     /// All positions whose hashes may be `hash`.
-    pub fn iter_hash(&self, hash: u64) -> impl Iterator<Item = usize> {
+    pub(crate) fn iter_hash(&self, hash: u64) -> impl Iterator<Item = usize> {
         let position_index: Either<_, _> = match self {
             PositionIndex::Few(position_index) => {
                 Left(position_index.iter_hash(hash).copied().map(usize::from))
@@ -117,7 +117,7 @@ impl PositionIndex {
     }
 
     /// Reads the bucket where the search for a position begins.
-    pub fn load_bucket(&self, hash: u64) {
+    pub(crate) fn load_bucket(&self, hash: u64) {
         match self {
             PositionIndex::Few(position_index) => load(position_index, hash),
             PositionIndex::Many(tables) => load(&tables[table_of(hash)], hash),
@@ -125,7 +125,7 @@ impl PositionIndex {
     }
 
     /// Removes a position; returns whether it was there.
-    pub fn remove(&mut self, hash: u64, position: usize) -> bool {
+    pub(crate) fn remove(&mut self, hash: u64, position: usize) -> bool {
         match self {
             PositionIndex::Few(position_index) => {
                 let found = position_index.find_entry(hash, |at| usize::from(*at) == position);
@@ -139,7 +139,7 @@ impl PositionIndex {
     }
 
     /// Replaces a position by another one.
-    pub fn replace(&mut self, hash: u64, from: usize, to: usize) {
+    pub(crate) fn replace(&mut self, hash: u64, from: usize, to: usize) {
         match self {
             PositionIndex::Few(position_index) => {
                 let known = position_index.find_mut(hash, |at| usize::from(*at) == from);
@@ -154,7 +154,7 @@ impl PositionIndex {
 
     /// Gives memory back if most entries were removed, in steps that keep the amortised cost of a
     /// removal constant. Returns whether it did.
-    pub fn shrink_if_sparse<T: Named>(&mut self, entries: &Chunks<T>) -> bool {
+    pub(crate) fn shrink_if_sparse<T: Named>(&mut self, entries: &Chunks<T>) -> bool {
         let len = entries.len();
         match self {
             PositionIndex::Few(position_index)
@@ -178,16 +178,6 @@ impl PositionIndex {
             PositionIndex::Few(_) => return false,
         }
         true
-    }
-
-    pub fn heap_bytes(&self) -> usize {
-        match self {
-            PositionIndex::Few(position_index) => position_index.allocation_size(),
-            PositionIndex::Many(tables) => {
-                let tables: usize = tables.iter().map(HashTable::allocation_size).sum();
-                tables + TABLES * size_of::<HashTable<u32>>()
-            }
-        }
     }
 }
 

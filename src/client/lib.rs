@@ -2,6 +2,7 @@
 //!
 //! Requests are encoded by the crate `redis-protocol`. Replies are assembled from the tokens of
 //! [`headcount_resp::ReplyToken`].
+#![warn(unreachable_pub)]
 
 mod reply;
 
@@ -22,7 +23,7 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 
 /// Default time that a read or write may block before it fails. See [`Client::set_timeout`].
-pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection to a server. It uses RESP2, or RESP3 after [`Client::hello3`].
 pub struct Client {

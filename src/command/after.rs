@@ -58,7 +58,7 @@ pub type VotersOutcome = oneshot::Receiver<Result<(), MembershipChangeError>>;
 
 impl After {
     /// Takes over the work that the next command of a transaction has left in `next`.
-    pub fn absorb(&mut self, next: &mut After) {
+    pub(crate) fn absorb(&mut self, next: &mut After) {
         if matches!(next, After::Nothing) {
             return;
         }

@@ -26,7 +26,7 @@ impl<'a> Args<'a> {
     }
 
     /// Copies the arguments, to store the request.
-    pub fn to_words(&self) -> Words {
+    pub(crate) fn to_words(&self) -> Words {
         Words::new(self.iter())
     }
 
@@ -34,7 +34,7 @@ impl<'a> Args<'a> {
         self.spans.len()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.spans.is_empty()
     }
 
@@ -48,7 +48,7 @@ impl<'a> Args<'a> {
     }
 
     /// Returns the first `count` arguments, or all if there are fewer.
-    pub fn first(&self, count: usize) -> Args<'a> {
+    pub(crate) fn first(&self, count: usize) -> Args<'a> {
         Args { buffer: self.buffer, spans: self.spans.get(..count).unwrap_or(self.spans) }
     }
 

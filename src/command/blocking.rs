@@ -27,7 +27,7 @@ const NEGATIVE: CommandError = CommandError::fixed("ERR timeout is negative");
 const TOO_LATE: CommandError = CommandError::fixed("ERR timeout is out of range");
 
 /// Converts a timeout in seconds to milliseconds; 0 means no timeout.
-pub fn timeout_ms(text: &[u8], now_ms: u64) -> Result<u64, CommandError> {
+pub(crate) fn timeout_ms(text: &[u8], now_ms: u64) -> Result<u64, CommandError> {
     let seconds = parse_f64(text).ok_or(NOT_FLOAT)?;
     let timeout_ms = (seconds * 1000.0).ceil();
     if timeout_ms > i64::MAX as f64 {
@@ -42,7 +42,7 @@ pub fn timeout_ms(text: &[u8], now_ms: u64) -> Result<u64, CommandError> {
 
 /// Blocks the client until the operation is possible on one of these keys, all of which the caller
 /// holds. Within a transaction nothing blocks: the reply is empty at once.
-pub fn wait<'n>(
+pub(crate) fn wait<'n>(
     call: &mut Call<'_, '_>,
     names: impl Iterator<Item = &'n [u8]>,
     operation: BlockedOperation,

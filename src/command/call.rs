@@ -9,33 +9,33 @@ use headcount_store::{KeyRef, Keys};
 ///
 /// A command function is synchronous and never touches a socket. It either writes a whole reply or
 /// returns an error; the dispatcher then discards what the function had written.
-pub struct Call<'c, 'k> {
+pub(crate) struct Call<'c, 'k> {
     /// The state that all connections share: configuration, registry of clients, statistics.
-    pub node: &'k Node,
+    pub(crate) node: &'k Node,
     /// The statistics of this thread.
-    pub recorder: &'k Recorder,
+    pub(crate) recorder: &'k Recorder,
     /// The state of this connection.
-    pub session: &'c mut Session,
-    pub args: Args<'c>,
+    pub(crate) session: &'c mut Session,
+    pub(crate) args: Args<'c>,
     /// The command's only key, already hashed, and its argument index. `None` if the command may
     /// have several keys.
-    pub only_key: Option<(usize, KeyRef<'c>)>,
+    pub(crate) only_key: Option<(usize, KeyRef<'c>)>,
     /// The keys that the command's table row names, locked as the row demands.
-    pub keys: &'c mut Keys<'k>,
-    pub reply: ReplyWriter<'c>,
+    pub(crate) keys: &'c mut Keys<'k>,
+    pub(crate) reply: ReplyWriter<'c>,
 }
 
 /// Maximum number of members that a command changes on a serving thread, whose other clients wait
 /// meanwhile.
-pub const MANY: usize = 5_000;
+pub(crate) const MANY: usize = 5_000;
 
 /// The function that implements a command.
-pub type CommandFn = fn(&mut Call<'_, '_>) -> Result<(), CommandError>;
+pub(crate) type CommandFn = fn(&mut Call<'_, '_>) -> Result<(), CommandError>;
 
 impl<'c> Call<'c, '_> {
     /// Returns the key at argument `index` (which the arity guarantees) in the connection's
     /// database.
-    pub fn key(&self, index: usize) -> KeyRef<'c> {
+    pub(crate) fn key(&self, index: usize) -> KeyRef<'c> {
         if let Some((at, key)) = self.only_key
             && at == index
             && key.db == self.session.db
@@ -47,14 +47,14 @@ impl<'c> Call<'c, '_> {
     }
 
     /// Returns the time at which the command runs, in Unix milliseconds.
-    pub fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.keys.now_ms()
     }
 
     /// Hands the command over to the script thread if it is about to remove so many members that
     /// the other clients of this thread would wait. The command must call this before any change or
     /// reply.
-    pub fn check_load(&self, members: usize) -> Result<(), CommandError> {
+    pub(crate) fn check_load(&self, members: usize) -> Result<(), CommandError> {
         match members > MANY && self.session.can_repeat() {
             true => Err(CommandError::Heavy),
             false => Ok(()),
@@ -64,7 +64,7 @@ impl<'c> Call<'c, '_> {
     /// Writes the pub/sub messages and other pushes that are queued for this client. A command
     /// calls this if its reply must follow them. In a transaction they are sent after EXEC's reply
     /// instead, because nothing may interrupt that reply.
-    pub fn write_queued_messages(&mut self) {
+    pub(crate) fn write_queued_messages(&mut self) {
         if self.session.execution.in_exec {
             return;
         }
@@ -74,7 +74,7 @@ impl<'c> Call<'c, '_> {
     }
 
     /// Parses argument `index` as a 64-bit integer.
-    pub fn integer(&self, index: usize) -> Result<i64, CommandError> {
+    pub(crate) fn integer(&self, index: usize) -> Result<i64, CommandError> {
         let text = self.args.get(index).ok_or(CommandError::SYNTAX)?;
         headcount_base::number::parse_i64(text).ok_or(CommandError::NOT_INTEGER)
     }

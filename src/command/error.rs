@@ -9,7 +9,7 @@ use std::borrow::Cow;
 ///
 /// Clients match on error texts, so these are identical to those of Redis.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CommandError {
+pub(crate) enum CommandError {
     /// An error reply, beginning with the code: `ERR …`, `WRONGTYPE …`.
     Reply(Cow<'static, str>),
     /// The error that a script raised or returned.
@@ -26,35 +26,37 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    pub const SYNTAX: CommandError = CommandError::fixed(KnownError::Syntax.text());
-    pub const NOT_INTEGER: CommandError = CommandError::fixed(KnownError::NotInteger.text());
-    pub const NOT_FLOAT: CommandError = CommandError::fixed("ERR value is not a valid float");
-    pub const OUT_OF_RANGE: CommandError =
+    pub(crate) const SYNTAX: CommandError = CommandError::fixed(KnownError::Syntax.text());
+    pub(crate) const NOT_INTEGER: CommandError = CommandError::fixed(KnownError::NotInteger.text());
+    pub(crate) const NOT_FLOAT: CommandError =
+        CommandError::fixed("ERR value is not a valid float");
+    pub(crate) const OUT_OF_RANGE: CommandError =
         CommandError::fixed("ERR value is out of range, must be positive");
-    pub const OVERFLOW: CommandError = CommandError::fixed(KnownError::Overflow.text());
-    pub const INFINITE_VALUE: CommandError = CommandError::fixed("ERR value cannot be Infinity");
+    pub(crate) const OVERFLOW: CommandError = CommandError::fixed(KnownError::Overflow.text());
+    pub(crate) const INFINITE_VALUE: CommandError =
+        CommandError::fixed("ERR value cannot be Infinity");
     /// The increment that INCREX would have to apply, after clamping to its bounds, is out of
     /// range.
-    pub const APPLIED_OVERFLOW: CommandError =
+    pub(crate) const APPLIED_OVERFLOW: CommandError =
         CommandError::fixed("ERR applied increment would overflow");
-    pub const APPLIED_INFINITE: CommandError =
+    pub(crate) const APPLIED_INFINITE: CommandError =
         CommandError::fixed("ERR applied increment would be Infinity");
-    pub const WRONG_TYPE: CommandError =
+    pub(crate) const WRONG_TYPE: CommandError =
         CommandError::fixed("WRONGTYPE Operation against a key holding the wrong kind of value");
-    pub const NO_SUCH_KEY: CommandError = CommandError::fixed("ERR no such key");
+    pub(crate) const NO_SUCH_KEY: CommandError = CommandError::fixed("ERR no such key");
 
     /// Creates an error with a constant text.
-    pub const fn fixed(text: &'static str) -> CommandError {
+    pub(crate) const fn fixed(text: &'static str) -> CommandError {
         CommandError::Reply(Cow::Borrowed(text))
     }
 
     /// Creates an error whose text depends on the request.
-    pub fn text(text: impl Into<String>) -> CommandError {
+    pub(crate) fn text(text: impl Into<String>) -> CommandError {
         CommandError::Reply(Cow::Owned(text.into()))
     }
 
     /// Returns `ERR wrong number of arguments for 'NAME' command`.
-    pub fn arity(name: &str) -> CommandError {
+    pub(crate) fn arity(name: &str) -> CommandError {
         CommandError::text(format!("ERR wrong number of arguments for '{name}' command"))
     }
 }

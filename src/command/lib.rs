@@ -7,6 +7,7 @@
 //! | `dispatch` | runs requests: checks them, locks their keys, and calls the commands' functions |
 //! | `shared` | what several families use |
 //! | all others | the families: their rows in [`FAMILIES`], and the functions of their commands |
+#![warn(unreachable_pub)]
 
 mod after;
 mod args;
@@ -20,29 +21,29 @@ mod session;
 pub mod shared;
 pub mod table;
 
-pub mod bitmap;
-pub mod cluster;
-pub mod connection;
-pub mod hash;
-pub mod hyperloglog;
-pub mod key;
-pub mod limit;
-pub mod list;
-pub mod pubsub;
+mod bitmap;
+mod cluster;
+mod connection;
+mod hash;
+mod hyperloglog;
+mod key;
+mod limit;
+mod list;
+mod pubsub;
 pub mod script;
 pub mod server;
-pub mod set;
-pub mod sorted_set;
-pub mod stream;
-pub mod string;
-pub mod transaction;
+mod set;
+mod sorted_set;
+mod stream;
+mod string;
+mod transaction;
 
 pub use after::{After, AwaitConfirmed, VotersOutcome};
 pub use args::Args;
-pub use call::{Call, CommandFn};
+pub(crate) use call::Call;
 use dispatch::run_script;
 pub use dispatch::{ABORTED_BECAUSE, Batch, Plan};
-pub use error::CommandError;
+pub(crate) use error::CommandError;
 pub use local_client::LocalClient;
 pub use request::key_positions::find_keys;
 pub use request::refusal::write_refusal;
@@ -51,14 +52,15 @@ pub use request::script_request::{ScriptDone, ScriptRequest};
 pub use request::users;
 pub use server::SHUTDOWN_REFUSED;
 pub use session::{Drains, ReplyMode, Session};
-pub use shared::script_refusals::{busy, busy_with};
-pub use table::help::subcommand_refused;
+pub use shared::script_refusals::busy;
+pub(crate) use shared::script_refusals::busy_with;
+pub(crate) use table::help::subcommand_refused;
 pub use table::registry;
 
 use table::Command;
 
 /// The table rows of all commands, by family.
-pub const FAMILIES: &[&[Command]] = &[
+pub(crate) const FAMILIES: &[&[Command]] = &[
     bitmap::ROWS,
     cluster::ROWS,
     connection::ROWS,

@@ -92,12 +92,6 @@ impl LocalClient {
         LocalClient { memory_max_bytes, ..self }
     }
 
-    /// Converts a time to live that a scratch node reports into an expiry time. A negative number
-    /// means that there is none.
-    pub fn deadline_ms(left_ms: i64) -> Option<i64> {
-        (left_ms >= 0).then(|| left_ms.saturating_add(FROZEN_MS.cast_signed()))
-    }
-
     /// Returns the selected database.
     pub fn db(&self) -> u16 {
         self.session.db
@@ -195,8 +189,5 @@ mod tests {
         call(&mut scratch, "SET session 1 PXAT 1000000000000");
         assert_eq!(call(&mut scratch, "PEXPIREAT session 4000000000000"), Reply::Integer(1));
         assert_eq!(call(&mut scratch, "PEXPIRETIME session"), Reply::Integer(4_000_000_000_000));
-        let Reply::Integer(left_ms) = call(&mut scratch, "PTTL session") else { panic!() };
-        assert_eq!(LocalClient::deadline_ms(left_ms), Some(4_000_000_000_000));
-        assert_eq!(LocalClient::deadline_ms(-1), None);
     }
 }

@@ -40,25 +40,25 @@ pub struct ClientModes {
     /// Whether reads leave the idle times of keys unchanged (CLIENT NO-TOUCH).
     pub no_touch: bool,
     /// Whether the client receives every command (MONITOR).
-    pub monitoring: bool,
+    pub(crate) monitoring: bool,
     /// Whether the client has subscriptions. With RESP2, where replies and messages look alike, it
     /// may then run only a few commands.
-    pub subscribed: bool,
+    pub(crate) subscribed: bool,
     /// Which reads CLIENT TRACKING remembers; `None` if tracking is off.
-    pub remember: Option<Remember>,
+    pub(crate) remember: Option<Remember>,
     /// Whether CLIENT CACHING applies to the next command.
-    pub caching: bool,
+    pub(crate) caching: bool,
 }
 
 /// Who executes the commands of a session, and within what.
 #[derive(Clone, Copy, Default)]
 pub struct Execution {
     /// Whether EXEC or a script is running, so that no command may block.
-    pub in_exec: bool,
+    pub(crate) in_exec: bool,
     /// Whether a script issues the commands.
-    pub in_script: bool,
+    pub(crate) in_script: bool,
     /// Whether the session imports data into a server that refuses all others until it is done.
-    pub is_importer: bool,
+    pub(crate) is_importer: bool,
     /// Whether a connection executes the requests, which can hand scripts over to the script thread
     /// ([`After::AwaitScript`]).
     pub hands_over: bool,
@@ -70,7 +70,7 @@ pub struct Execution {
 #[derive(Default)]
 pub(super) struct Transaction {
     /// The commands since MULTI, or `None` outside of a transaction.
-    pub queue: Option<Box<Queue>>,
+    pub(crate) queue: Option<Box<Queue>>,
     /// The keys that must not change before EXEC (WATCH).
     watched: Vec<WatchedKey>,
     watched_bytes: usize,
@@ -107,7 +107,7 @@ impl Session {
     }
 
     /// Creates the session in which a script of this connection runs its commands.
-    pub fn for_script(&self, access: &Access) -> Session {
+    pub(crate) fn for_script(&self, access: &Access) -> Session {
         let mut session = Session::new(self.client.clone(), access);
         session.authenticated = true;
         session.account = self.account.clone();
@@ -119,7 +119,7 @@ impl Session {
     }
 
     /// Restores the initial state, except for the client library's name and version (RESET).
-    pub fn reset(&mut self, access: &Access, keyspace: &Keyspace) {
+    pub(crate) fn reset(&mut self, access: &Access, keyspace: &Keyspace) {
         self.release(keyspace);
         let execution = Execution { hands_over: self.execution.hands_over, ..Execution::default() };
         let forwarding = std::mem::take(&mut self.forwarding);
@@ -147,7 +147,7 @@ impl Session {
     }
 
     /// Whether a client or a peer has sent the requests, which decides the slots that they may use.
-    pub fn sender(&self) -> Sender {
+    pub(crate) fn sender(&self) -> Sender {
         if self.forwarding.is_forwarded { Sender::Peer } else { Sender::Client }
     }
 
@@ -173,17 +173,17 @@ impl Session {
     }
 
     /// Whether CLIENT REPLY suppresses the reply to the current command.
-    pub fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         self.modes.reply != ReplyMode::On
     }
 
     /// Returns the client and its user.
-    pub fn caller(&self) -> Caller<'_> {
+    pub(crate) fn caller(&self) -> Caller<'_> {
         Caller { client: &self.client, account: &self.account }
     }
 
     /// Whether keys that are read now are remembered for CLIENT TRACKING.
-    pub fn remembers(&self) -> bool {
+    pub(crate) fn remembers(&self) -> bool {
         match self.modes.remember {
             None => false,
             Some(Remember::Always) => true,
@@ -270,7 +270,7 @@ impl Session {
     }
 
     /// Whether a transaction has been started.
-    pub fn is_in_transaction(&self) -> bool {
+    pub(crate) fn is_in_transaction(&self) -> bool {
         self.transaction.queue.is_some()
     }
 

@@ -10,7 +10,7 @@ macro_rules! choice {
 
         impl $name {
             /// All names, in the order in which error messages list them.
-            pub const NAMES: &[&str] = &[$($text),+];
+            pub(crate) const NAMES: &[&str] = &[$($text),+];
 
             /// Returns the name as written in redis.conf and returned by CONFIG GET.
             pub const fn name(self) -> &'static str {
@@ -18,7 +18,7 @@ macro_rules! choice {
             }
 
             /// Parses a name, ignoring case.
-            pub fn from_name(name: &[u8]) -> Option<$name> {
+            pub(crate) fn from_name(name: &[u8]) -> Option<$name> {
                 [$($name::$variant),+]
                     .into_iter()
                     .find(|choice| choice.name().as_bytes().eq_ignore_ascii_case(name))

@@ -5,7 +5,7 @@
 pub struct EventClasses(pub u32);
 
 impl EventClasses {
-    pub const NONE: EventClasses = EventClasses(0);
+    pub(crate) const NONE: EventClasses = EventClasses(0);
     /// Events are published on `__keyspace@<db>__:<key>`.
     pub const KEYSPACE: EventClasses = EventClasses(1);
     /// Events are published on `__keyevent@<db>__:<event>`.
@@ -43,7 +43,7 @@ impl EventClasses {
     }
 
     /// Parses the directive's letters. Returns `None` if one of them is unknown.
-    pub fn parse(letters: &[u8]) -> Option<EventClasses> {
+    pub(crate) fn parse(letters: &[u8]) -> Option<EventClasses> {
         letters.iter().try_fold(EventClasses::NONE, |all, letter| {
             let class = match letter {
                 b'A' => EventClasses::ALL,
@@ -61,7 +61,7 @@ impl EventClasses {
     }
 
     /// Returns the letters in Redis's format, in which `A` also hides `a`, `n`, `o` and `c`.
-    pub fn letters(self) -> String {
+    pub(crate) fn letters(self) -> String {
         let is_all = self.has(EventClasses::ALL);
         let is_hidden = |letter: char, class: EventClasses| {
             is_all && (EventClasses::ALL.has(class) || "anoc".contains(letter))

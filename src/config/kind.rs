@@ -12,11 +12,11 @@ pub struct Directive {
     /// Name in lower case, as in redis.conf.
     pub name: &'static str,
     /// Other names of the directive in any release of Redis or Valkey.
-    pub aliases: &'static [&'static str],
+    pub(crate) aliases: &'static [&'static str],
     pub change: Mutability,
     pub kind: ValueKind,
     /// Documentation for users. The first line is a summary.
-    pub about: &'static str,
+    pub(crate) about: &'static str,
     /// Reason why only the default value is accepted, or `None` if the server honours every value.
     pub only_default: Option<&'static str>,
     /// Whether the value is secret and must not appear in logs.
@@ -76,15 +76,15 @@ pub enum ValueKind {
 /// A directive with a syntax of its own.
 pub struct CustomSyntax {
     /// Syntax of the arguments, for the documentation.
-    pub syntax: &'static str,
+    pub(crate) syntax: &'static str,
     /// Returns the value for CONFIG GET.
-    pub show: fn(&Config) -> String,
+    pub(crate) show: fn(&Config) -> String,
     /// Returns the arguments of each line that the directive needs in redis.conf.
-    pub lines: fn(&Config) -> Vec<String>,
-    pub set: fn(&mut Config, &[&[u8]]) -> Result<(), &'static str>,
+    pub(crate) lines: fn(&Config) -> Vec<String>,
+    pub(crate) set: fn(&mut Config, &[&[u8]]) -> Result<(), &'static str>,
     /// Resets values that accumulate over several lines. CONFIG SET calls it first, because it
     /// replaces the whole value.
-    pub reset: fn(&mut Config),
+    pub(crate) reset: fn(&mut Config),
 }
 
 impl Directive {
@@ -186,12 +186,12 @@ impl Directive {
     }
 
     /// Returns the reason why the server cannot honour the current value, if there is one.
-    pub fn refusal(&self, config: &Config) -> Option<&'static str> {
+    pub(crate) fn refusal(&self, config: &Config) -> Option<&'static str> {
         self.only_default.filter(|_| !self.is_default(config))
     }
 
     /// Returns whether the directive has its default value.
-    pub fn is_default(&self, config: &Config) -> bool {
+    pub(crate) fn is_default(&self, config: &Config) -> bool {
         self.lines(config) == self.lines(&Config::default())
     }
 

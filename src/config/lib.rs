@@ -2,6 +2,7 @@
 //!
 //! The module `table` defines every directive once. The parser of redis.conf, the flags, CONFIG
 //! GET, SET and REWRITE, redis.conf.example and docs/configuration.md are all derived from it.
+#![warn(unreachable_pub)]
 
 mod backups;
 mod check;
@@ -33,7 +34,6 @@ mod tls;
 mod users;
 
 pub use backups::Backups;
-pub use check::RefusedLine;
 pub use choice::{
     AppendFsync, LogFormat, LogLevel, MaxmemoryPolicy, Permission, PubsubDefault, Supervised,
     TlsAuthClients, TlsCluster,
@@ -43,22 +43,20 @@ pub use commands::SetError;
 pub use docs::{example, flags_help, reference};
 pub use events::EventClasses;
 pub use http::Http;
-pub use latency::{Latency, percentile_text};
+pub use latency::percentile_text;
 pub use line::{Line, lines, quote, split_words};
-pub use linearizable::Linearizable;
 pub use mistakes::LineSource;
 pub use number::parse_memory;
 pub use plain_text::plain_text;
 pub use renaming::RenamedCommand;
 pub use rewrite::{RewriteScope, rewrite};
 pub use settings::{
-    BackgroundSettings, BindAddress, BufferLimit, BufferLimits, Config, LogOutput, Process,
-    SavePoint,
+    BackgroundSettings, BindAddress, BufferLimit, Config, LogOutput, Process, SavePoint,
 };
-pub use share::MemoryAmount;
-pub use signals::{OnSignal, OnSignals};
-pub use tls::{TlsFiles, TlsSettings};
-pub use users::{UserLine, UserSettings};
+pub(crate) use share::MemoryAmount;
+pub use signals::OnSignal;
+pub use tls::TlsFiles;
+pub use users::UserLine;
 
 /// Reason why a directive was refused. The texts are those of Redis if it has one for the case.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -38,12 +38,7 @@ impl Default for Linearizable {
     }
 }
 
-impl Linearizable {
-    /// Returns whether the key with this name is linearizable.
-    pub fn covers(&self, name: &[u8]) -> bool {
-        self.prefixes.iter().any(|prefix| name.starts_with(prefix))
-    }
-}
+impl Linearizable {}
 
 /// A line may name one or several prefixes, which cannot contain blanks.
 pub(super) const PREFIX: CustomSyntax = CustomSyntax {

@@ -34,7 +34,7 @@ impl Unit {
     }
 
     /// Formats a number for CONFIG REWRITE, with the largest unit that divides the size.
-    pub fn write(self, value: i128) -> String {
+    pub(crate) fn write(self, value: i128) -> String {
         match self {
             Unit::Memory => write_memory(value),
             Unit::Plain | Unit::Octal => self.show(value),

@@ -121,7 +121,7 @@ pub struct Inert {
     /// Values of directives. Only those that differ from the default are stored.
     pub values: BTreeMap<&'static str, Vec<u8>>,
     /// Names of settings for modules.
-    pub module_settings: BTreeSet<String>,
+    pub(crate) module_settings: BTreeSet<String>,
 }
 
 /// Options of TCP connections.
@@ -215,9 +215,9 @@ impl Default for BackgroundSettings {
 /// Operations that free memory in a background thread.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LazyFree {
-    pub eviction: bool,
-    pub expire: bool,
-    pub server_del: bool,
+    pub(crate) eviction: bool,
+    pub(crate) expire: bool,
+    pub(crate) server_del: bool,
     pub user_del: bool,
     pub user_flush: bool,
 }
@@ -296,7 +296,7 @@ pub struct BufferLimit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BufferLimits {
     pub normal: BufferLimit,
-    pub replica: BufferLimit,
+    pub(crate) replica: BufferLimit,
     pub pubsub: BufferLimit,
 }
 

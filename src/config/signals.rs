@@ -14,8 +14,8 @@ pub struct OnSignal {
     pub force: bool,
     /// Valkey's `safe` and `failover` protect the slots of a primary. They are kept only to be
     /// shown, because the other nodes of a group serve its slots without a failover.
-    pub safe: bool,
-    pub failover: bool,
+    pub(crate) safe: bool,
+    pub(crate) failover: bool,
 }
 
 /// Modifiers for each of the two signals.

@@ -16,7 +16,7 @@ pub struct TlsSettings {
     pub ca_cert_file: Option<PathBuf>,
     pub ca_cert_dir: Option<PathBuf>,
     /// Names of the accepted versions. If empty, all are accepted.
-    pub protocols: String,
+    pub(crate) protocols: String,
     /// Names of the accepted cipher suites of TLS 1.3. If empty, all are accepted.
     pub ciphersuites: String,
 }

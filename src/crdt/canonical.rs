@@ -27,21 +27,21 @@ pub(super) enum Marker {
 }
 
 impl CanonicalForm {
-    pub fn new() -> CanonicalForm {
+    pub(crate) fn new() -> CanonicalForm {
         // The capacity is enough for a counter that a few replicas have incremented.
         CanonicalForm { bytes: Vec::with_capacity(192) }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    pub fn hash(&self, seed: u64) -> u64 {
+    pub(crate) fn hash(&self, seed: u64) -> u64 {
         xxh3_64_with_seed(&self.bytes, seed)
     }
 
     /// The fingerprint of a key with this live state; 0 if nothing is live, and never 0 otherwise.
-    pub fn fingerprint(&self, name: &[u8]) -> u64 {
+    pub(crate) fn fingerprint(&self, name: &[u8]) -> u64 {
         match self.is_empty() {
             true => 0,
             false => self.hash(xxh3_64(name)).max(1),
@@ -54,7 +54,12 @@ impl CanonicalForm {
     /// in flight. An earlier removal of the deadline was replicated together with the value, so it
     /// is left out. Limits have no such stamp and accept no PERSIST: a removed deadline there is
     /// the remnant of a deleted key, which other nodes may have collected.
-    pub fn incarnation(&mut self, id: Tag, deadline: &DeadlineRegister, created: Option<Stamp>) {
+    pub(crate) fn incarnation(
+        &mut self,
+        id: Tag,
+        deadline: &DeadlineRegister,
+        created: Option<Stamp>,
+    ) {
         self.mark(Marker::Incarnation);
         self.tag(id);
         if let Some(at_ms) = deadline.at_ms() {
@@ -67,7 +72,7 @@ impl CanonicalForm {
         }
     }
 
-    pub fn counter(&mut self, counter: &Counter) {
+    pub(crate) fn counter(&mut self, counter: &Counter) {
         self.counter_created(counter.created());
         if let Some((tag, value)) = counter.base().get() {
             self.base(tag, value);
@@ -87,19 +92,19 @@ impl CanonicalForm {
     }
 
     /// Writes the header with which [`CanonicalForm::counter`] begins.
-    pub fn counter_created(&mut self, created: Stamp) {
+    pub(crate) fn counter_created(&mut self, created: Stamp) {
         self.mark(Marker::Counter);
         self.stamp(created);
     }
 
-    pub fn base(&mut self, tag: Tag, value: &[u8]) {
+    pub(crate) fn base(&mut self, tag: Tag, value: &[u8]) {
         self.mark(Marker::Base);
         self.tag(tag);
         put_varint(&mut self.bytes, value.len() as u64);
         self.bytes.extend_from_slice(&xxh3_64(value).to_le_bytes());
     }
 
-    pub fn cell(&mut self, replica: Replica, cell: &CounterCell) {
+    pub(crate) fn cell(&mut self, replica: Replica, cell: &CounterCell) {
         self.mark(Marker::Cell);
         self.tag(Tag::new(cell.opened(), replica));
         cell.sums().into_iter().for_each(|sum| put_varint_128(&mut self.bytes, sum));
@@ -116,7 +121,7 @@ impl CanonicalForm {
 
     /// Writes a collection: the stamp at which the key became this type, and the sum of its
     /// members' digests.
-    pub fn collection(&mut self, kind: Kind, created: Stamp, digest: u64) {
+    pub(crate) fn collection(&mut self, kind: Kind, created: Stamp, digest: u64) {
         // Sets, hashes and sorted sets have the markers 6 to 8, and later types those from 11 on.
         let first = if kind <= Kind::SortedSet { 5 } else { 7 };
         self.bytes.push(first + kind as u8);

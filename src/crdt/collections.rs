@@ -24,7 +24,7 @@ macro_rules! collections {
                 [$($(#[$only])* any(&self.$field),)*].into_iter().flatten()
             }
 
-            pub fn each_mut(&mut self) -> impl Iterator<Item = &mut dyn FullMembers> {
+            pub(crate) fn each_mut(&mut self) -> impl Iterator<Item = &mut dyn FullMembers> {
                 fn any<V: Value>(of: &mut Option<Box<Collection<V>>>) -> Option<&mut dyn FullMembers> {
                     of.as_deref_mut().map(|members| members as &mut dyn FullMembers)
                 }
@@ -192,7 +192,7 @@ impl Collections {
     }
 
     /// The collection whose values are of type `V`.
-    pub fn get<V: Value>(&self) -> Option<&Collection<V>> {
+    pub(crate) fn get<V: Value>(&self) -> Option<&Collection<V>> {
         V::among(self).as_deref()
     }
 

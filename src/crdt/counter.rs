@@ -73,7 +73,7 @@ impl Counter {
         self.cells.iter()
     }
 
-    pub fn float(&self, replica: Replica) -> Option<&FloatCell> {
+    pub(crate) fn float(&self, replica: Replica) -> Option<&FloatCell> {
         self.floats.get(replica)
     }
 
@@ -107,7 +107,7 @@ impl Counter {
 
     /// Adds increments that the store has accumulated outside of the counter to the live cell of a
     /// replica.
-    pub fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
+    pub(crate) fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
         if let Some(cell) = self.cells.get_mut(replica) {
             cell.add(added);
             cell.add(-subtracted);
@@ -168,7 +168,7 @@ impl Counter {
 
     /// Drops a reset base and the cells that are entirely reset. The caller must know that the
     /// reset is causally stable. [`Counter::collect_with_overlays`] collects the overlays too.
-    pub fn collect(&mut self) {
+    pub(crate) fn collect(&mut self) {
         self.cells.retain(|_, cell| !cell.is_reset());
         self.floats.retain(|_, cell| !cell.is_reset());
         self.base.collect();
@@ -212,7 +212,7 @@ impl Counter {
     }
 
     /// Returns only the reset parts of the counter.
-    pub fn only_tombstones(&self) -> Counter {
+    pub(crate) fn only_tombstones(&self) -> Counter {
         let overlays = self.overlays.as_ref().map(|overlays| overlays.only_tombstones());
         let overlays = overlays.filter(|part| !part.is_blank()).map(Box::new);
         let mut part = Counter { base: self.base.tombstone(), overlays, ..Counter::default() };
@@ -254,7 +254,7 @@ impl Counter {
 
     /// The part of the counter that the replicas of `node` have written or incremented, without
     /// overlays.
-    pub fn written_by(&self, node: u32) -> Counter {
+    pub(crate) fn written_by(&self, node: u32) -> Counter {
         let mut part = Counter::default();
         if self.base.tag().replica.node == node {
             part.base = self.base.clone();
@@ -278,7 +278,7 @@ impl Counter {
     }
 
     /// Whether the counter has increments of the replica `me` that `known` lacks.
-    pub fn exceeds(&self, me: Replica, known: Option<&Counter>) -> bool {
+    pub(crate) fn exceeds(&self, me: Replica, known: Option<&Counter>) -> bool {
         let cell = self.cells.get(me);
         let float = self.floats.get(me);
         cell.is_some_and(|cell| cell.exceeds(known.and_then(|known| known.cells.get(me))))
@@ -293,7 +293,7 @@ impl Counter {
         cells.chain(floats).chain(overlays).chain(own).max().unwrap_or_default()
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let wide: usize = self.cells.iter().map(|(_, cell)| cell.heap_bytes()).sum();
         let base = self.base.get().map_or(0, |(_, value)| value.len());
         let overlays = self.overlays.as_ref().map_or(0, |overlays| overlays.heap_bytes());

@@ -106,19 +106,19 @@ impl CounterCell {
 
     /// The cell without its live increments. Merging it still replaces a cell that was opened
     /// earlier.
-    pub fn tombstone(&self) -> CounterCell {
+    pub(crate) fn tombstone(&self) -> CounterCell {
         let [_, _, added, subtracted] = self.sums();
         CounterCell::of(self.opened, [added, subtracted, added, subtracted])
     }
 
     /// Whether anything in the cell is reset.
-    pub fn has_reset(&self) -> bool {
+    pub(crate) fn has_reset(&self) -> bool {
         self.get(SumKind::AddedReset) > 0 || self.get(SumKind::SubtractedReset) > 0
     }
 
     /// Whether a peer that has `known` lacks increments of this cell, because the cell was opened
     /// later or has higher sums. A peer without the cell lacks nothing if the whole cell is reset.
-    pub fn exceeds(&self, known: Option<&CounterCell>) -> bool {
+    pub(crate) fn exceeds(&self, known: Option<&CounterCell>) -> bool {
         match known {
             None => !self.is_reset(),
             Some(known) if self.opened != known.opened => self.opened > known.opened,
@@ -159,7 +159,7 @@ impl CounterCell {
     }
 
     /// The heap bytes of the cell, without the cell itself.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match self.sums {
             Sums::Narrow(_) => 0,
             Sums::Wide(_) => size_of::<[u128; 4]>(),

@@ -77,7 +77,7 @@ impl Field {
     }
 
     /// The visible value, or `None` if nothing is live.
-    pub fn visible(&self) -> Option<Visible<'_>> {
+    pub(crate) fn visible(&self) -> Option<Visible<'_>> {
         match &self.0 {
             FieldForm::Nothing | FieldForm::Reset { .. } => None,
             FieldForm::Written { string, .. } => Some(Visible::Bytes(string)),
@@ -90,7 +90,7 @@ impl Field {
     }
 
     /// Adds the field to the [`StringParts`] that are collected from several incarnations.
-    pub fn add_to<'a>(&'a self, reading: &mut StringParts<'a>) {
+    pub(crate) fn add_to<'a>(&'a self, reading: &mut StringParts<'a>) {
         match &self.0 {
             FieldForm::Nothing | FieldForm::Reset { .. } => {}
             FieldForm::Written { tag, string } => reading.include_base(*tag, string),

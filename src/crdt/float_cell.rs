@@ -64,24 +64,24 @@ impl FloatCell {
     }
 
     /// Returns the number and sum of all additions, and the number and sum of the reset ones.
-    pub fn sums(&self) -> [(u64, &Decimal); 2] {
+    pub(crate) fn sums(&self) -> [(u64, &Decimal); 2] {
         [(self.seq, &self.sum), (self.seq_reset, &self.sum_reset)]
     }
 
     /// The cell without its live increments. Merging it still replaces a cell that was opened
     /// earlier.
-    pub fn tombstone(&self) -> FloatCell {
+    pub(crate) fn tombstone(&self) -> FloatCell {
         FloatCell { seq: self.seq_reset, sum: self.sum_reset.clone(), ..self.clone() }
     }
 
     /// Whether anything in the cell is reset.
-    pub fn has_reset(&self) -> bool {
+    pub(crate) fn has_reset(&self) -> bool {
         self.seq_reset > 0
     }
 
     /// Whether a peer that has `known` lacks increments of this cell, because the cell was opened
     /// later or has more of them. A peer without the cell lacks nothing if the whole cell is reset.
-    pub fn exceeds(&self, known: Option<&FloatCell>) -> bool {
+    pub(crate) fn exceeds(&self, known: Option<&FloatCell>) -> bool {
         match known {
             None => !self.is_reset(),
             Some(known) => (self.opened, self.seq) > (known.opened, known.seq),

@@ -19,7 +19,7 @@ pub struct Incarnation {
 }
 
 impl Incarnation {
-    pub fn new(id: Tag) -> Incarnation {
+    pub(crate) fn new(id: Tag) -> Incarnation {
         let (deadline, counter) = (DeadlineRegister::default(), Counter::default());
         Incarnation { id, deadline, counter, collections: Collections::default() }
     }

@@ -12,6 +12,7 @@
 //! Prior art: Shapiro et al., "A comprehensive study of CRDTs" (INRIA RR-7506, 2011) for
 //! PN-Counters and observed-remove sets. The rule "base + per site (added − observed when deleted)"
 //! follows XRedis-CRDT. Hybrid logical clocks order the writes to registers.
+#![warn(unreachable_pub)]
 
 mod canonical;
 mod collection;
@@ -48,11 +49,13 @@ mod types;
 pub mod wire;
 
 pub(crate) use collection::Member;
+pub(crate) use collection::{Chunked, Packer, Series, Unpacker};
 pub use collection::{
-    Chunked, ChunkedValues, Collection, Compact, Emptied, Index, MemberDeadline, MemberRemoval,
-    Ordered, Packed, PackedValue, Packer, Sequence, Series, Unpacker, Value,
+    ChunkedValues, Collection, Compact, Emptied, Index, MemberDeadline, MemberRemoval, Ordered,
+    Packed, PackedValue, Sequence, Value,
 };
-pub use collections::{Collections, InCollections};
+pub use collections::Collections;
+pub(crate) use collections::InCollections;
 pub use counter::Counter;
 pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
@@ -61,27 +64,30 @@ pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
 pub use incarnation::Incarnation;
 pub use key::{Deadline, Delta, ExternalWrite, Key, KeyDelta};
-pub use limit::{HeldAmounts, Limit, LimitHolder, LimitIndex};
+pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListElements, ListWriter, LongList, Side};
-pub use local_contribution::{LocalContribution, LocalFloat, LocalMembers, LocalScore};
+pub(crate) use local_contribution::LocalScore;
+pub use local_contribution::{LocalContribution, LocalFloat};
 pub use members::Members;
-pub use overlay::{BitOverlay, Overlay, Overlays, RegisterOverlay};
+pub use overlay::Overlay;
+pub(crate) use overlay::{BitOverlay, Overlays, RegisterOverlay};
 pub use plain::{Plain, PlainCell};
 pub use reading::{LayeredBase, StringParts, Visible};
 pub use register::Register;
 pub use repeats::{Cancel, RepeatedCell, RepeatedCounts};
-pub use replica_map::ReplicaMap;
-pub use score::{Score, ScoreOrder, SortedSet};
+pub(crate) use replica_map::ReplicaMap;
+pub use score::{Score, SortedSet};
 pub use set::Set;
 pub use stream::{
     ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryId, GroupProgress, Ledger,
-    NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntries, StreamEntry,
-    StreamOrder, StreamPart, TokenIndex, TokenSettings, fields, put_fields, validate_part,
+    NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntry, StreamPart,
+    TokenSettings, fields, put_fields, validate_part,
 };
 pub use string_patch::StringPatch;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
-pub use types::{Kind, TypeRules};
+pub use types::Kind;
+pub(crate) use types::TypeRules;
 
 use headcount_base::{Replica, Stamp, Tag};
 

@@ -125,7 +125,7 @@ impl List {
     }
 
     /// The value of the element at a position.
-    pub fn element_at(&self, position: &[u8]) -> Option<&[u8]> {
+    pub(crate) fn element_at(&self, position: &[u8]) -> Option<&[u8]> {
         Some(self.value(position)?.either(|packed| packed.bytes, ListElement::bytes))
     }
 
@@ -140,7 +140,7 @@ impl List {
     }
 
     /// Creates a list with the creation stamp `created`, as if one write had pushed these elements.
-    pub fn of_elements<'t>(
+    pub(crate) fn of_elements<'t>(
         created: Stamp,
         write: &Write,
         elements: impl Iterator<Item = &'t [u8]>,

@@ -30,7 +30,7 @@ pub struct LocalContribution {
 }
 
 /// The contributions of one replica to members of a key, by type and name of the member.
-pub type LocalMembers = BTreeMap<(Kind, Vec<u8>), LocalContribution>;
+pub(crate) type LocalMembers = BTreeMap<(Kind, Vec<u8>), LocalContribution>;
 
 /// The counter cell of one replica in the score of a sorted set's member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct LocalScore {
     /// The number of increments.
     pub seq: u64,
     /// Bits of the two doubles that make up the sum.
-    pub sum: [u64; 2],
+    pub(crate) sum: [u64; 2],
 }
 
 /// The float cell of one replica.

@@ -83,7 +83,7 @@ pub trait Members {
 }
 
 /// The operations that create or drop tombstones, which only the full form supports.
-pub trait FullMembers: Members {
+pub(crate) trait FullMembers: Members {
     fn reset(&mut self, tombstones: Tombstones);
     fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
     fn collect(&mut self, upto: GcEpoch, whole: bool);

@@ -31,8 +31,8 @@ const STEP: u128 = 1 << 32;
 /// The unique mark of the `nth` element of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ElementId {
-    pub tag: Tag,
-    pub nth: u32,
+    pub(crate) tag: Tag,
+    pub(crate) nth: u32,
 }
 
 impl ElementId {

@@ -94,20 +94,20 @@ impl<'a> StringParts<'a> {
     }
 
     /// Adds a base. The one with the latest tag wins.
-    pub fn include_base(&mut self, tag: Tag, value: &'a [u8]) {
+    pub(crate) fn include_base(&mut self, tag: Tag, value: &'a [u8]) {
         if self.base.is_none_or(|(latest, _)| tag > latest) {
             self.base = Some((tag, value));
         }
     }
 
     /// Adds the integer increments of one replica.
-    pub fn include_sum(&mut self, sum: i128) {
+    pub(crate) fn include_sum(&mut self, sum: i128) {
         self.counted = true;
         self.integer_sum = self.integer_sum.saturating_add(sum);
     }
 
     /// Adds the decimal increments of one replica.
-    pub fn include_decimal(&mut self, sum: &Decimal) {
+    pub(crate) fn include_decimal(&mut self, sum: &Decimal) {
         self.counted = true;
         *self.decimal_sum.get_or_insert_default() += sum;
     }

@@ -15,7 +15,7 @@ pub struct Register {
 
 impl Register {
     /// Creates a register that was written once. `value` is `None` if it was reset since.
-    pub fn written(tag: Tag, value: Option<Box<[u8]>>) -> Register {
+    pub(crate) fn written(tag: Tag, value: Option<Box<[u8]>>) -> Register {
         Register { tag, value }
     }
 
@@ -24,7 +24,7 @@ impl Register {
         self.value.as_ref().map(|value| (self.tag, &**value))
     }
 
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.value.is_some()
     }
 
@@ -40,7 +40,7 @@ impl Register {
     }
 
     /// Changes the writer of a value that no other node has received yet.
-    pub fn attribute_to(&mut self, writer: Replica) {
+    pub(crate) fn attribute_to(&mut self, writer: Replica) {
         self.tag.replica = writer;
     }
 
@@ -51,19 +51,19 @@ impl Register {
 
     /// Writes the absence of a value as if it were a value, for the planted defect `DelWritesBase`.
     #[cfg(debug_assertions)]
-    pub fn write_nothing(&mut self, tag: Tag) {
+    pub(crate) fn write_nothing(&mut self, tag: Tag) {
         *self = Register { tag, value: None };
     }
 
     /// Drops the tag of a reset value. The caller must know that the reset is causally stable.
-    pub fn collect(&mut self) {
+    pub(crate) fn collect(&mut self) {
         if self.value.is_none() {
             self.tag = Tag::NEVER;
         }
     }
 
     /// The register if its value is reset, and otherwise a blank one.
-    pub fn tombstone(&self) -> Register {
+    pub(crate) fn tombstone(&self) -> Register {
         let tag = if self.is_live() { Tag::NEVER } else { self.tag };
         Register { tag, value: None }
     }

@@ -32,7 +32,7 @@ pub struct RepeatedCell {
 impl RepeatedCell {
     /// The replica of the cancelling cell. It has the writer's node id, so that the node's
     /// contribution is reported without the repeated increments.
-    pub fn canceller(&self) -> Replica {
+    pub(crate) fn canceller(&self) -> Replica {
         let seed = (u128::from(self.period) << 32 | u128::from(self.writer.epoch)).to_le_bytes();
         Replica { epoch: xxh3_64(&seed) as u32, ..self.writer }
     }
@@ -49,7 +49,7 @@ pub trait Cancel: Value {
 impl Counter {
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
     /// cancelled already.
-    pub fn cancellation(&self, repeats: &RepeatedCounts<i64>) -> Option<Counter> {
+    pub(crate) fn cancellation(&self, repeats: &RepeatedCounts<i64>) -> Option<Counter> {
         let RepeatedCell { writer, opened, .. } = repeats.cell;
         let cell_of = |replica| self.cell(replica).filter(|cell| cell.opened() == opened);
         let canceller = repeats.cell.canceller();

@@ -17,16 +17,20 @@ impl<T> Default for ReplicaMap<T> {
 }
 
 impl<T> ReplicaMap<T> {
-    pub fn get(&self, replica: Replica) -> Option<&T> {
+    pub(crate) fn get(&self, replica: Replica) -> Option<&T> {
         self.find(replica).ok().map(|at| &self.entries[at].1)
     }
 
-    pub fn get_mut(&mut self, replica: Replica) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, replica: Replica) -> Option<&mut T> {
         self.find(replica).ok().map(|at| &mut self.entries[at].1)
     }
 
     /// Returns the value of a replica. If there is none, the result of `new` is inserted first.
-    pub fn get_or_insert_with(&mut self, replica: Replica, new: impl FnOnce() -> T) -> &mut T {
+    pub(crate) fn get_or_insert_with(
+        &mut self,
+        replica: Replica,
+        new: impl FnOnce() -> T,
+    ) -> &mut T {
         let at = match self.find(replica) {
             Ok(at) => at,
             Err(at) => {
@@ -41,7 +45,7 @@ impl<T> ReplicaMap<T> {
     ///
     /// # Errors
     /// The replica does not sort after the others.
-    pub fn push(&mut self, replica: Replica, value: T) -> Result<(), Malformed> {
+    pub(crate) fn push(&mut self, replica: Replica, value: T) -> Result<(), Malformed> {
         if self.entries.last().is_some_and(|(last, _)| *last >= replica) {
             return Err(Malformed("replicas out of order"));
         }
@@ -49,33 +53,33 @@ impl<T> ReplicaMap<T> {
         Ok(())
     }
 
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (Replica, &T)> + Clone {
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (Replica, &T)> + Clone {
         self.entries.iter().map(|(replica, value)| (*replica, value))
     }
 
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.entries.iter_mut().map(|(_, value)| value)
     }
 
-    pub fn retain(&mut self, mut keep: impl FnMut(Replica, &T) -> bool) {
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(Replica, &T) -> bool) {
         self.entries.retain(|(replica, value)| keep(*replica, value));
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
     /// Heap memory of the map in bytes, without that of its values.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.entries.capacity() * size_of::<(Replica, T)>()
     }
 
     /// Merges another map. Where both have a value, `merge` combines them.
-    pub fn merge_with(&mut self, other: &ReplicaMap<T>, merge: impl Fn(&mut T, &T))
+    pub(crate) fn merge_with(&mut self, other: &ReplicaMap<T>, merge: impl Fn(&mut T, &T))
     where
         T: Clone,
     {

@@ -37,14 +37,14 @@ pub struct TypeRules {
     /// member causes `expired` instead of `del`.
     pub announces_expired_members: bool,
     /// Whether nodes agree on when a key became this type, so that fingerprints include that stamp.
-    pub has_creation_stamp: bool,
+    pub(crate) has_creation_stamp: bool,
     /// Whether an external writer can have written a part of a key.
-    pub takes_external_writes: bool,
+    pub(crate) takes_external_writes: bool,
 }
 
 impl TypeRules {
     /// The rules of the types that Redis has.
-    pub const USUAL: TypeRules = TypeRules {
+    pub(crate) const USUAL: TypeRules = TypeRules {
         is_evictable: true,
         takes_deadline: true,
         announces_expired_members: true,

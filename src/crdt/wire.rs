@@ -67,7 +67,7 @@ impl Encoder {
         self.latest = None;
     }
 
-    pub fn byte(&mut self, byte: u8) {
+    pub(crate) fn byte(&mut self, byte: u8) {
         self.out.push(byte);
     }
 
@@ -102,7 +102,7 @@ impl Encoder {
 
     /// Writes a stamp: 0 for `Stamp::NEVER`, and otherwise the signed difference in milliseconds
     /// from the batch's time, and the stamp's logical count.
-    pub fn stamp(&mut self, stamp: Stamp) {
+    pub(crate) fn stamp(&mut self, stamp: Stamp) {
         if stamp == Stamp::NEVER {
             return self.byte(0);
         }
@@ -182,7 +182,7 @@ impl<'a> Decoder<'a> {
     ///
     /// # Errors
     /// No input is left.
-    pub fn byte(&mut self) -> Result<u8, Malformed> {
+    pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         self.reader.byte()
     }
 
@@ -228,7 +228,7 @@ impl<'a> Decoder<'a> {
     ///
     /// # Errors
     /// The input is cut short, or the stamp is out of range.
-    pub fn stamp(&mut self) -> Result<Stamp, Malformed> {
+    pub(crate) fn stamp(&mut self) -> Result<Stamp, Malformed> {
         let Some(zigzag) = self.varint()?.checked_sub(1) else { return Ok(Stamp::NEVER) };
         let from_base = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);
         let count = self.varint()?;

@@ -65,7 +65,7 @@ impl DataFiles {
     }
 
     /// Whether the files contain any records or a snapshot.
-    pub fn has_data(&self) -> bool {
+    pub(crate) fn has_data(&self) -> bool {
         let LogFiles { snapshot, segments, .. } = &self.found;
         snapshot.is_some() || segments.iter().any(|segment| segment.bytes > HEADER_BYTES as u64)
     }

@@ -3,6 +3,7 @@
 //! One thread does all of this. It has the replication engine drain the changes, appends the
 //! records that the engine returns, syncs them as `appendfsync` requires, and reports to the engine
 //! what is durable. Clients that wait for durability (`node::Disk`) share its fsyncs.
+#![warn(unreachable_pub)]
 
 mod files;
 mod inspect;
@@ -13,7 +14,7 @@ mod tail;
 mod thread;
 mod work;
 
-pub use files::{DataFiles, DiskStartError};
+pub use files::DataFiles;
 pub use inspect::{check_directory, repair_directory};
 pub use lock::DirectoryLock;
 pub use thread::DiskThread;

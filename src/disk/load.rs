@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 /// Kind of the snapshot blocks that hold states. A block of another kind holds one record of that
 /// kind.
-pub const STATES_BLOCK: u8 = 0;
+pub(crate) const STATES_BLOCK: u8 = 0;
 
 const STOPPED: &str = "the server was shut down while it was loading";
 
@@ -26,17 +26,17 @@ const STOPPED: &str = "the server was shut down while it was loading";
 const LOG_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The result of a load.
-pub struct LoadedData {
-    pub recovered: Recovered,
+pub(crate) struct LoadedData {
+    pub(crate) recovered: Recovered,
     /// The replica state that was read; `None` if there was none.
-    pub replica_state: Option<ReplicaState>,
+    pub(crate) replica_state: Option<ReplicaState>,
 }
 
 /// Loads all files into the node's store.
 ///
 /// # Errors
 /// What is wrong, with the file, the position and what to do.
-pub fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String> {
+pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String> {
     let begun = Instant::now();
     let mut load = Loader::new(node, files);
     if let Some(snapshot) = &files.found.snapshot {
@@ -186,7 +186,7 @@ impl LoadProgress<'_> {
     ///
     /// # Errors
     /// The node is shutting down.
-    pub fn add(&mut self, bytes: u64) -> Result<(), String> {
+    pub(crate) fn add(&mut self, bytes: u64) -> Result<(), String> {
         if self.node.shutdown.requested().is_some() {
             return Err(STOPPED.to_owned());
         }

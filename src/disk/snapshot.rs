@@ -17,12 +17,12 @@ const BLOCK_BYTES: usize = 256 << 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is determined when a snapshot begins.
-pub struct SnapshotPlan {
-    pub header: FileHeader,
+pub(crate) struct SnapshotPlan {
+    pub(crate) header: FileHeader,
     /// The replica state at the moment when the snapshot begins.
-    pub replica_state: JournalRecord,
+    pub(crate) replica_state: JournalRecord,
     /// Bytes of log that the snapshot makes obsolete.
-    pub log_bytes: u64,
+    pub(crate) log_bytes: u64,
 }
 
 /// Why a snapshot failed.
@@ -43,7 +43,7 @@ enum Failed {
 }
 
 /// Writes a snapshot and reports the result.
-pub fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: SnapshotPlan) {
+pub(crate) fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: SnapshotPlan) {
     let (number, log_bytes) = (plan.header.number, plan.log_bytes);
     let written = guarded(|| write(node, disk, directory, plan));
     match &written {

@@ -55,7 +55,7 @@ enum Instruction {
 ///
 /// # Errors
 /// What is wrong with the log, and at which record.
-pub fn read(
+pub(crate) fn read(
     node: &Node,
     files: &DataFiles,
     replay: &mut JournalReplay,

@@ -31,7 +31,7 @@ struct AppendedRecordGroup {
 }
 
 /// The loop that writes the log and begins snapshots.
-pub struct LogWriterLoop {
+pub(crate) struct LogWriterLoop {
     node: Arc<Node>,
     disk: Arc<Disk>,
     directory: Directory,
@@ -61,7 +61,7 @@ pub struct LogWriterLoop {
 }
 
 impl LogWriterLoop {
-    pub fn new(
+    pub(crate) fn new(
         node: Arc<Node>,
         disk: Arc<Disk>,
         directory: Directory,
@@ -93,7 +93,7 @@ impl LogWriterLoop {
     ///
     /// # Errors
     /// The log cannot be written.
-    pub fn commit_identity(&mut self) -> Result<(), String> {
+    pub(crate) fn commit_identity(&mut self) -> Result<(), String> {
         self.take();
         let written = self.writer.commit().map(drop);
         let error = written.as_ref().err().map(WriteFault::to_string);
@@ -103,7 +103,7 @@ impl LogWriterLoop {
 
     /// Runs until the node ends.
     #[must_use]
-    pub fn run(mut self) -> LogWriterLoop {
+    pub(crate) fn run(mut self) -> LogWriterLoop {
         while !self.disk.is_ending() {
             let due = self.retry.unwrap_or(self.ticked.max(self.synced) + SECOND);
             self.disk.wait_until(due);
@@ -116,7 +116,7 @@ impl LogWriterLoop {
     ///
     /// # Errors
     /// Some changes could not be written.
-    pub fn finish(mut self) -> Result<(), WriteFault> {
+    pub(crate) fn finish(mut self) -> Result<(), WriteFault> {
         // The snapshot thread is stopping, but may still wait for keys that an abandoned script
         // holds.
         if let Some(snapshot) = self.snapshot.take()

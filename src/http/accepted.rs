@@ -56,7 +56,7 @@ fn accepted(method: &str, path: &str) -> Accepted {
 }
 
 /// Middleware that refuses what the route does not accept, and leaves the rest as [`Inputs`].
-pub async fn check(request: Request, next: Next) -> Result<Response, Failure> {
+pub(crate) async fn check(request: Request, next: Next) -> Result<Response, Failure> {
     let (mut parts, body) = request.into_parts();
     let method = if parts.method == Method::HEAD { "GET" } else { parts.method.as_str() };
     let accepted = accepted(method, parts.uri.path());

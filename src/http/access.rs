@@ -36,11 +36,11 @@ const EXPOSED_HEADERS: HeaderValue =
 const ALLOWED_METHODS: HeaderValue = HeaderValue::from_static("GET, POST, PUT, DELETE");
 
 /// A user's name and password; `None` for the default user without a password.
-pub type Credentials = Option<(Vec<u8>, Vec<u8>)>;
+pub(crate) type Credentials = Option<(Vec<u8>, Vec<u8>)>;
 
 /// The credentials of a request, by `Basic` or `Bearer`. A token is `user:password`, or the
 /// password of the default user.
-pub struct Login(pub Credentials);
+pub(crate) struct Login(pub Credentials);
 
 impl FromRequestParts<Arc<App>> for Login {
     type Rejection = Failure;
@@ -72,7 +72,7 @@ impl Login {
 }
 
 /// Middleware that rejects disallowed clients, hosts and origins, and adds CORS headers.
-pub async fn check(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+pub(crate) async fn check(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let config = app.node.config();
     let origin = request.headers().get(header::ORIGIN).cloned();
     let (host, is_tls) = (

@@ -18,7 +18,10 @@ const DEFAULT: &str = "counter";
 const OVERFLOW: &[u8] = KnownError::Overflow.text().as_bytes();
 
 /// Returns the value of a counter. One that does not exist has not counted anything, so it is 0.
-pub async fn get(key: Option<Path<String>>, mut commands: Commands) -> Result<Response, Failure> {
+pub(crate) async fn get(
+    key: Option<Path<String>>,
+    mut commands: Commands,
+) -> Result<Response, Failure> {
     let key = name(key);
     let value = match commands.link.call(&[b"GET", key.as_bytes()]).await? {
         Reply::Null => return Ok(counted(&key, 0, None)),
@@ -41,7 +44,10 @@ async fn time_left_ms(link: &mut Link, key: &str) -> Result<Option<i64>, Failure
 }
 
 /// Returns how much each node has counted, and what is not confirmed yet.
-pub async fn nodes(Path(key): Path<String>, mut commands: Commands) -> Result<Response, Failure> {
+pub(crate) async fn nodes(
+    Path(key): Path<String>,
+    mut commands: Commands,
+) -> Result<Response, Failure> {
     let info = commands.link.call(&[b"COUNTER.INFO", key.as_bytes()]).await?;
     let exact = of_reply(&info);
     let mut value = exact.clone();
@@ -78,7 +84,7 @@ enum Direction {
     Down,
 }
 
-pub async fn increment(
+pub(crate) async fn increment(
     key: Option<Path<String>>,
     inputs: Inputs,
     mut commands: Commands,
@@ -86,7 +92,7 @@ pub async fn increment(
     count(Direction::Up, &name(key), &inputs, &mut commands.link).await
 }
 
-pub async fn decrement(
+pub(crate) async fn decrement(
     key: Option<Path<String>>,
     inputs: Inputs,
     mut commands: Commands,

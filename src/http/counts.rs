@@ -26,7 +26,7 @@ use tokio::time::timeout;
 const PATIENCE: Duration = Duration::from_millis(250);
 
 /// The last result for a key; `None` until its source has answered.
-pub type Reading = Option<Result<i64, Failure>>;
+pub(crate) type Reading = Option<Result<i64, Failure>>;
 
 /// The nodes on which the count of a key depends.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,12 +52,12 @@ impl Source {
 }
 
 /// The keys that a reader polls, and the client as which it does so.
-pub struct Query {
-    pub app: Arc<App>,
+pub(crate) struct Query {
+    pub(crate) app: Arc<App>,
     /// The address that CLIENT LIST shows.
-    pub addr: String,
-    pub credentials: Credentials,
-    pub keys: Vec<String>,
+    pub(crate) addr: String,
+    pub(crate) credentials: Credentials,
+    pub(crate) keys: Vec<String>,
 }
 
 /// The results for the keys of one source.
@@ -70,7 +70,7 @@ struct Answer {
 }
 
 /// Reads the counts of keys. Reads that are in progress end when it is dropped.
-pub struct Reader {
+pub(crate) struct Reader {
     query: Arc<Query>,
     readings: Vec<Reading>,
     idle_links: Vec<Link>,
@@ -81,7 +81,7 @@ pub struct Reader {
 
 impl Reader {
     /// Creates a reader. `link` has logged in with the credentials of the query.
-    pub fn new(query: Query, link: Link) -> Reader {
+    pub(crate) fn new(query: Query, link: Link) -> Reader {
         Reader {
             readings: vec![None; query.keys.len()],
             query: Arc::new(query),
@@ -93,7 +93,7 @@ impl Reader {
 
     /// Reads the keys of all sources that have no read in flight, and returns the last result for
     /// each key. Fails if a key is refused for good, or if none of them can be read at present.
-    pub async fn read(&mut self) -> Result<Vec<Reading>, Failure> {
+    pub(crate) async fn read(&mut self) -> Result<Vec<Reading>, Failure> {
         while let Some(answer) = self.tasks.try_join_next() {
             self.store(answer)?;
         }

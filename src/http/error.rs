@@ -10,22 +10,22 @@ use tokio::task::JoinError;
 
 /// Why a request was not answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    pub status: StatusCode,
-    pub reason: String,
+pub(crate) struct Failure {
+    pub(crate) status: StatusCode,
+    pub(crate) reason: String,
 }
 
 impl Failure {
-    pub fn new(status: StatusCode, reason: impl Into<String>) -> Failure {
+    pub(crate) fn new(status: StatusCode, reason: impl Into<String>) -> Failure {
         Failure { status, reason: reason.into() }
     }
 
-    pub fn bad_request(reason: impl Into<String>) -> Failure {
+    pub(crate) fn bad_request(reason: impl Into<String>) -> Failure {
         Failure::new(StatusCode::BAD_REQUEST, reason)
     }
 
     /// Creates the failure for an error reply of the server.
-    pub fn of_reply(text: &[u8]) -> Failure {
+    pub(crate) fn of_reply(text: &[u8]) -> Failure {
         let reason = String::from_utf8_lossy(text).into_owned();
         let status = match ErrorCode::of(text) {
             Some(ErrorCode::NoAuth | ErrorCode::WrongPassword) => StatusCode::UNAUTHORIZED,
@@ -46,7 +46,7 @@ impl Failure {
     }
 
     /// Whether the reason lies with the server, so that the same request may succeed later.
-    pub fn is_temporary(&self) -> bool {
+    pub(crate) fn is_temporary(&self) -> bool {
         self.status.is_server_error()
     }
 }

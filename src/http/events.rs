@@ -43,13 +43,13 @@ type Subject = (Credentials, Vec<String>);
 
 /// The running watches. Each sends its readings in the order of its keys.
 #[derive(Default)]
-pub struct Watches(Mutex<HashMap<Subject, watch::Sender<Vec<Reading>>>>);
+pub(crate) struct Watches(Mutex<HashMap<Subject, watch::Sender<Vec<Reading>>>>);
 
 /// Sends the count of each key `key=…`, and again whenever it changes.
 ///
 /// A browser's `EventSource` gives up for good after any status but 200. So if a failure is
 /// temporary, it gets an empty stream with the time after which it tries again.
-pub async fn stream(
+pub(crate) async fn stream(
     State(app): State<Arc<App>>,
     Query(pairs): Query<Vec<(String, String)>>,
     mut request: Parts,

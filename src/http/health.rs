@@ -22,18 +22,18 @@ enum Purpose {
 }
 
 #[derive(Deserialize)]
-pub struct Need {
+pub(crate) struct Need {
     #[serde(default, rename = "for")]
     purpose: Purpose,
 }
 
 /// Replies 200 as long as the process runs.
-pub async fn health() -> Response {
+pub(crate) async fn health() -> Response {
     ok(&json!({ "status": "ok" }))
 }
 
 /// Replies 200 if the server has loaded its data and accepts the requests that `need` names.
-pub async fn ready(
+pub(crate) async fn ready(
     State(app): State<Arc<App>>,
     Query(need): Query<Need>,
 ) -> Result<Response, Failure> {

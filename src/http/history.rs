@@ -19,7 +19,7 @@ const SAMPLES_MAX: usize = 360;
 
 /// The samples of the server's load in the last hour.
 #[derive(Default)]
-pub struct LoadHistory(Mutex<Recorded>);
+pub(crate) struct LoadHistory(Mutex<Recorded>);
 
 #[derive(Default)]
 struct Recorded {
@@ -31,7 +31,7 @@ struct Recorded {
 
 impl LoadHistory {
     /// The load since the sample before the last, and the samples after `after_ms` (Unix time).
-    pub fn since(&self, app: &App, after_ms: u64) -> (Load, Vec<Load>) {
+    pub(crate) fn since(&self, app: &App, after_ms: u64) -> (Load, Vec<Load>) {
         let recorded = self.0.lock();
         let mut now = Load::between(&recorded.totals[0], &LoadCounters::of(&app.node));
         now.commands_per_second = app.node.stats.rates().commands_per_second;
@@ -41,7 +41,7 @@ impl LoadHistory {
 }
 
 /// Takes samples until the task is dropped.
-pub async fn record(app: Arc<App>) {
+pub(crate) async fn record(app: Arc<App>) {
     app.history.0.lock().totals = [LoadCounters::of(&app.node), LoadCounters::of(&app.node)];
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -63,7 +63,7 @@ pub async fn record(app: Arc<App>) {
 
 /// Returns the samples, followed by one of the current load. The user needs the permission to run
 /// INFO.
-pub async fn list(
+pub(crate) async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {

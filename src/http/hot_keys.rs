@@ -13,7 +13,7 @@ use tokio::time::sleep;
 const DURATION: Duration = Duration::from_secs(3);
 
 /// Runs HOTKEYS for a few seconds. If somebody else runs it, returns what that has found so far.
-pub async fn find(mut commands: Commands) -> Result<Response, Failure> {
+pub(crate) async fn find(mut commands: Commands) -> Result<Response, Failure> {
     let link = &mut commands.link;
     let seconds = DURATION.as_secs().to_string();
     let start: [&[u8]; 7] =

@@ -15,13 +15,13 @@ const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// The value of a parameter, as the request has it.
 #[derive(Clone)]
-pub enum Given {
+pub(crate) enum Given {
     Query(String),
     Body(Value),
 }
 
 impl Given {
-    pub fn permit(&self) -> &'static str {
+    pub(crate) fn permit(&self) -> &'static str {
         match self {
             Given::Query(_) => "query",
             Given::Body(_) => "body",
@@ -29,7 +29,7 @@ impl Given {
     }
 
     /// Creates the failure for an invalid parameter in the query or the body.
-    pub fn refuse(&self, reason: String) -> Failure {
+    pub(crate) fn refuse(&self, reason: String) -> Failure {
         match self {
             Given::Query(_) => Failure::bad_request(reason),
             Given::Body(_) => Failure::new(StatusCode::UNPROCESSABLE_ENTITY, reason),
@@ -50,10 +50,10 @@ impl Given {
 }
 
 #[derive(Clone, Default)]
-pub struct Inputs {
-    pub parameters: Vec<(String, Given)>,
+pub(crate) struct Inputs {
+    pub(crate) parameters: Vec<(String, Given)>,
     /// The `Idempotency-Key`.
-    pub token: Option<Vec<u8>>,
+    pub(crate) token: Option<Vec<u8>>,
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Inputs {
@@ -67,7 +67,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Inputs {
 impl Inputs {
     /// Returns a parameter, or `None` if it is missing or `null`. If it has another type or is not
     /// valid, the failure says that it must be what `expected` describes.
-    pub fn get<T: FromStr + DeserializeOwned>(
+    pub(crate) fn get<T: FromStr + DeserializeOwned>(
         &self,
         name: &str,
         expected: impl Display,
@@ -83,7 +83,7 @@ impl Inputs {
     }
 
     /// Returns a parameter that is an integer within a range.
-    pub fn integer<T: FromStr + DeserializeOwned + PartialOrd + Display>(
+    pub(crate) fn integer<T: FromStr + DeserializeOwned + PartialOrd + Display>(
         &self,
         name: &str,
         range: RangeInclusive<T>,
@@ -93,12 +93,12 @@ impl Inputs {
     }
 
     /// Returns the parameter `ttl`, in seconds.
-    pub fn ttl_s(&self) -> Result<Option<u32>, Failure> {
+    pub(crate) fn ttl_s(&self) -> Result<Option<u32>, Failure> {
         self.integer("ttl", 1..=u32::MAX)
     }
 
     /// Returns the words of a command, which runs once for each `Idempotency-Key`.
-    pub fn once<'a>(&'a self, command: &[&'a [u8]]) -> Vec<&'a [u8]> {
+    pub(crate) fn once<'a>(&'a self, command: &[&'a [u8]]) -> Vec<&'a [u8]> {
         match &self.token {
             Some(token) => [&[b"ONCE", token.as_slice()], command].concat(),
             None => command.to_vec(),

@@ -6,7 +6,7 @@ use headcount_client::Reply;
 use serde_json::{Map, Value};
 
 /// Creates a response. It must not be cached, because counts change all the time.
-pub fn encode(status: StatusCode, value: &Value) -> Response {
+pub(crate) fn encode(status: StatusCode, value: &Value) -> Response {
     let mut response = (status, format!("{value}\n")).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -15,17 +15,17 @@ pub fn encode(status: StatusCode, value: &Value) -> Response {
 }
 
 /// Creates a successful response.
-pub fn ok(value: &Value) -> Response {
+pub(crate) fn ok(value: &Value) -> Response {
     encode(StatusCode::OK, value)
 }
 
 /// Converts bytes to a string, replacing those that are not UTF-8.
-pub fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Converts a whole reply. The keys of maps become strings.
-pub fn of_reply(reply: &Reply) -> Value {
+pub(crate) fn of_reply(reply: &Reply) -> Value {
     match reply {
         Reply::Simple(bytes)
         | Reply::Bulk(bytes)

@@ -16,7 +16,7 @@ const SHOWN: usize = 10;
 /// About how many members of a set are returned.
 const MEMBERS: &[u8] = b"20";
 
-pub async fn largest(mut commands: Commands) -> Result<Response, Failure> {
+pub(crate) async fn largest(mut commands: Commands) -> Result<Response, Failure> {
     let link = &mut commands.link;
     let total = link.integer(&[b"DBSIZE"]).await?;
     let draws = if total > 0 { DRAWN } else { 0 };
@@ -43,7 +43,7 @@ pub async fn largest(mut commands: Commands) -> Result<Response, Failure> {
 
 /// Returns the type of a key, its size and deadline, and what is in it: how much each node has
 /// counted or taken, or some members.
-pub async fn describe(
+pub(crate) async fn describe(
     Path(key): Path<String>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {

@@ -2,6 +2,7 @@
 //!
 //! It runs on a thread of its own, and executes commands as a client of this server. `link` is the
 //! connection to the server, `access` checks each request, and `routes` lists the paths.
+#![warn(unreachable_pub)]
 
 mod accepted;
 mod access;

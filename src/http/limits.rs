@@ -38,7 +38,7 @@ struct Answer {
 }
 
 /// Returns what is left, and takes nothing.
-pub async fn ask(
+pub(crate) async fn ask(
     Path(key): Path<String>,
     inputs: Inputs,
     mut commands: Commands,
@@ -54,7 +54,7 @@ pub async fn ask(
 /// same token. But ONCE would also repeat a refusal after `Retry-After` has passed, and a retry on
 /// a node that lacks the record would take again. So the amount is held by a name that the token
 /// gives, with which LIMIT itself counts once, and a refused request is repeated without ONCE.
-pub async fn take(
+pub(crate) async fn take(
     Path(key): Path<String>,
     inputs: Inputs,
     mut commands: Commands,
@@ -71,7 +71,7 @@ pub async fn take(
 }
 
 /// Releases the reservation of an id.
-pub async fn give_back(
+pub(crate) async fn give_back(
     Path(key): Path<String>,
     inputs: Inputs,
     mut commands: Commands,

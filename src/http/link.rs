@@ -15,7 +15,7 @@ use tokio::net::UnixStream;
 const READ_BYTES: usize = 4 << 10;
 
 /// A connection that has logged in.
-pub struct Link {
+pub(crate) struct Link {
     stream: UnixStream,
     /// Input that was received and not parsed yet.
     input: Vec<u8>,
@@ -25,7 +25,7 @@ pub struct Link {
 impl Link {
     /// Connects and logs in. Without credentials, the commands run as the default user. `addr` is
     /// the address that CLIENT LIST shows.
-    pub async fn open(
+    pub(crate) async fn open(
         connector: &InternalConnector,
         addr: String,
         credentials: &Credentials,
@@ -47,18 +47,21 @@ impl Link {
     }
 
     /// Whether sending or receiving has failed, so that no further command can run.
-    pub fn is_broken(&self) -> bool {
+    pub(crate) fn is_broken(&self) -> bool {
         self.is_broken
     }
 
     /// Runs a command. An error reply becomes a [`Failure`].
-    pub async fn call(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
+    pub(crate) async fn call(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
         let mut replies = self.call_all(&[words.to_vec()]).await?;
         replies.pop().ok_or_else(|| Failure::from(io::Error::from(io::ErrorKind::UnexpectedEof)))
     }
 
     /// Runs commands that are sent together. The first error reply becomes a [`Failure`].
-    pub async fn call_all(&mut self, requests: &[Vec<&[u8]>]) -> Result<Vec<Reply>, Failure> {
+    pub(crate) async fn call_all(
+        &mut self,
+        requests: &[Vec<&[u8]>],
+    ) -> Result<Vec<Reply>, Failure> {
         let mut sent = Vec::new();
         for words in requests {
             ReplyWriter::new(&mut sent, Protocol::Resp2).request(words);
@@ -83,7 +86,7 @@ impl Link {
     }
 
     /// Runs a command that returns an integer.
-    pub async fn integer(&mut self, words: &[&[u8]]) -> Result<i64, Failure> {
+    pub(crate) async fn integer(&mut self, words: &[&[u8]]) -> Result<i64, Failure> {
         match self.call(words).await? {
             Reply::Integer(number) => Ok(number),
             other => Err(unexpected(&other)),
@@ -105,7 +108,7 @@ impl Link {
 }
 
 /// Creates the failure for a reply that the command cannot have.
-pub fn unexpected(reply: &Reply) -> Failure {
+pub(crate) fn unexpected(reply: &Reply) -> Failure {
     let reason = format!("the server has sent an unexpected reply: {reply:?}");
     Failure::new(StatusCode::INTERNAL_SERVER_ERROR, reason)
 }

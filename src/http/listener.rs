@@ -36,7 +36,7 @@ const STREAMS_MAX: u32 = 100;
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 
 /// Serves all connections until `stop` is notified.
-pub async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) {
+pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) {
     let router = super::routes::router(app.clone());
     let (mut tasks, mut connections) = (JoinSet::new(), OpenConnections::default());
     tasks.spawn_local(super::history::record(app.clone()));
@@ -160,6 +160,6 @@ async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<S
 }
 
 /// Formats an address as CLIENT LIST shows it.
-pub fn shown(address: SocketAddr) -> String {
+pub(crate) fn shown(address: SocketAddr) -> String {
     SocketAddr::new(address.ip().to_canonical(), address.port()).to_string()
 }

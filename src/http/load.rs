@@ -9,7 +9,7 @@ use std::time::Instant;
 
 /// Counts since the start of the server. CONFIG RESETSTAT may set them back.
 #[derive(Clone, Default)]
-pub struct LoadCounters {
+pub(crate) struct LoadCounters {
     at: Option<Instant>,
     commands: u64,
     errors: u64,
@@ -22,10 +22,10 @@ pub struct LoadCounters {
 
 /// The server's activity in an interval, and its state at the end of the interval.
 #[derive(Clone)]
-pub struct Load {
+pub(crate) struct Load {
     /// The end of the interval, in Unix milliseconds.
-    pub time_ms: u64,
-    pub commands_per_second: u64,
+    pub(crate) time_ms: u64,
+    pub(crate) commands_per_second: u64,
     errors_per_second: f64,
     /// CPU seconds per second.
     cpu: f64,
@@ -38,7 +38,7 @@ pub struct Load {
 }
 
 impl LoadCounters {
-    pub fn of(node: &Node) -> LoadCounters {
+    pub(crate) fn of(node: &Node) -> LoadCounters {
         let (totals, cpu) = (node.stats.totals(), system::cpu_times());
         let mut latencies = Latencies::default();
         for command in node.stats.commands() {
@@ -59,7 +59,7 @@ impl LoadCounters {
 
 impl Load {
     /// Computes the load from the totals at two moments, of which the second is now.
-    pub fn between(before: &LoadCounters, now: &LoadCounters) -> Load {
+    pub(crate) fn between(before: &LoadCounters, now: &LoadCounters) -> Load {
         let elapsed = now.at.zip(before.at).map(|(now, before)| now.duration_since(before));
         let seconds = elapsed.map_or(1.0, |elapsed| elapsed.as_secs_f64().max(0.001));
         let mut latencies = now.latencies;
@@ -81,7 +81,7 @@ impl Load {
         }
     }
 
-    pub fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let rounded = |value: f64| (value * 1000.0).round() / 1000.0;
         json!({
             "time_ms": self.time_ms,

@@ -15,17 +15,17 @@ use tokio::task::spawn_blocking;
 
 /// The client that runs the commands of all monitoring requests.
 #[derive(Clone)]
-pub struct Monitoring(Arc<Mutex<LocalClient>>);
+pub(crate) struct Monitoring(Arc<Mutex<LocalClient>>);
 
 impl Monitoring {
-    pub fn new(node: Arc<Node>) -> Monitoring {
+    pub(crate) fn new(node: Arc<Node>) -> Monitoring {
         Monitoring(Arc::new(Mutex::new(LocalClient::running(node))))
     }
 
     /// Runs `work` on another thread once earlier work has ended. It gets a new session of a client
     /// at `addr`, which has logged in with the credentials, or else is the default user. Where
     /// metrics need no login, a session without credentials may do everything.
-    pub async fn run<T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
         node: Arc<Node>,
         addr: String,
@@ -49,7 +49,7 @@ impl Monitoring {
 }
 
 /// Runs a command. An error reply becomes a [`Failure`].
-pub fn call(client: &mut LocalClient, words: &[&[u8]]) -> Result<Reply, Failure> {
+pub(crate) fn call(client: &mut LocalClient, words: &[&[u8]]) -> Result<Reply, Failure> {
     match client.query(words)? {
         Reply::Error(text) => Err(Failure::of_reply(&text)),
         reply => Ok(reply),

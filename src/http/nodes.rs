@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// Returns this node and its peers, with the state of each connection.
-pub async fn list(
+pub(crate) async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
@@ -21,7 +21,7 @@ pub async fn list(
 }
 
 /// Describes the nodes by the values that INFO has for them. It may wait for the engine.
-pub fn describe(node: &Node) -> Value {
+pub(crate) fn describe(node: &Node) -> Value {
     let status = node.cluster.as_ref().map(|cluster| cluster.status_without_keys());
     let id = status.as_ref().map(|status| format!("{:08x}", status.node));
     let groups = status.iter().flat_map(|status| status.groups());

@@ -16,7 +16,7 @@ const DEFAULT_PAGE: u32 = 100;
 const LARGEST_PAGE: u32 = 1_000;
 
 /// Returns the number of members, and a page of them in no particular order.
-pub async fn list(
+pub(crate) async fn list(
     Path(key): Path<String>,
     inputs: Inputs,
     mut commands: Commands,
@@ -41,7 +41,7 @@ pub async fn list(
 }
 
 /// Adds a member for `ttl` seconds, or renews it.
-pub async fn heartbeat(
+pub(crate) async fn heartbeat(
     Path((key, member)): Path<(String, String)>,
     inputs: Inputs,
     mut commands: Commands,
@@ -54,7 +54,7 @@ pub async fn heartbeat(
 }
 
 /// Removes a member.
-pub async fn leave(
+pub(crate) async fn leave(
     Path((key, member)): Path<(String, String)>,
     inputs: Inputs,
     mut commands: Commands,

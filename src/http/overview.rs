@@ -18,14 +18,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::task::spawn_blocking;
 
 #[derive(Deserialize)]
-pub struct SamplesAfter {
+pub(crate) struct SamplesAfter {
     /// The time of the last sample that the page has.
     #[serde(default)]
     after_ms: u64,
 }
 
 /// Returns the problems, the nodes, and the load. The user needs the permission to run INFO.
-pub async fn show(
+pub(crate) async fn show(
     State(app): State<Arc<App>>,
     query: Result<Query<SamplesAfter>, QueryRejection>,
     mut commands: Commands,

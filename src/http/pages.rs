@@ -31,7 +31,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      img-src data:; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
 );
 
-pub async fn dashboard() -> Response {
+pub(crate) async fn dashboard() -> Response {
     let mut response = Html(DASHBOARD).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_SECURITY_POLICY, POLICY);
@@ -39,7 +39,7 @@ pub async fn dashboard() -> Response {
     response
 }
 
-pub async fn dashboard_file(Path(name): Path<String>) -> Result<Response, Failure> {
+pub(crate) async fn dashboard_file(Path(name): Path<String>) -> Result<Response, Failure> {
     let found = DASHBOARD_FILES.iter().find(|(known, ..)| *known == name);
     let (_, kind, text) = found
         .ok_or_else(|| Failure::new(StatusCode::NOT_FOUND, "the dashboard has no such file"))?;
@@ -49,7 +49,7 @@ pub async fn dashboard_file(Path(name): Path<String>) -> Result<Response, Failur
 
 /// Middleware for requests of the dashboard, which asks for passwords itself. If the server asked
 /// for `Basic`, the browser would open a dialog of its own.
-pub async fn without_dialog(request: Request, next: Next) -> Response {
+pub(crate) async fn without_dialog(request: Request, next: Next) -> Response {
     let is_dashboard = request.headers().contains_key("x-requested-with");
     let mut response = next.run(request).await;
     if is_dashboard && response.headers().contains_key(header::WWW_AUTHENTICATE) {
@@ -61,13 +61,13 @@ pub async fn without_dialog(request: Request, next: Next) -> Response {
 
 /// Whether a request only watches the server: it is for a path that exists for this, or the
 /// dashboard reads a key by it.
-pub fn is_polling(request: &Parts) -> bool {
+pub(crate) fn is_polling(request: &Parts) -> bool {
     let first = request.uri.path().split('/').nth(1).unwrap_or_default();
     let is_dashboard = request.headers.get("x-requested-with").is_some_and(|it| it == "dashboard");
     let paths = ["overview", "problems", "nodes", "history", "slowlog", "keys"];
     request.method == Method::GET && (is_dashboard || paths.contains(&first))
 }
 
-pub async fn openapi() -> Response {
+pub(crate) async fn openapi() -> Response {
     ([(header::CONTENT_TYPE, "application/json")], OPENAPI).into_response()
 }

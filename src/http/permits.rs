@@ -23,7 +23,7 @@ pub const PERMITS_MAX: usize = 1_100;
 const VIEWERS_MAX: usize = 1_000;
 
 /// The permits that are not taken.
-pub struct Permits {
+pub(crate) struct Permits {
     all: Arc<Semaphore>,
     viewers: Arc<Semaphore>,
 }
@@ -39,7 +39,7 @@ impl Default for Permits {
 
 impl Permits {
     /// Waits for a permit for a request of this connection.
-    pub async fn take(&self, activity: Arc<ConnectionActivity>) -> RequestPermit {
+    pub(crate) async fn take(&self, activity: Arc<ConnectionActivity>) -> RequestPermit {
         // This fails only if the semaphore is closed, which never happens.
         let permit = self.all.clone().acquire_owned().await.ok();
         activity.permits.fetch_add(1, Relaxed);
@@ -47,14 +47,14 @@ impl Permits {
     }
 
     /// Turns a request's permit into that of a viewer; `None` if there are too many.
-    pub fn admit_viewer(&self, request: RequestPermit) -> Option<ViewerPermit> {
+    pub(crate) fn admit_viewer(&self, request: RequestPermit) -> Option<ViewerPermit> {
         let permit = self.viewers.clone().try_acquire_owned().ok()?;
         Some(ViewerPermit { _request: request, _permit: permit })
     }
 }
 
 /// What a connection is doing.
-pub struct ConnectionActivity {
+pub(crate) struct ConnectionActivity {
     /// Number of permits that the connection's requests hold. HTTP/2 has many requests at a time.
     permits: AtomicUsize,
     /// When the last request began or ended.
@@ -69,13 +69,13 @@ impl Default for ConnectionActivity {
 
 impl ConnectionActivity {
     /// Records that a request has begun or ended.
-    pub fn note(&self) {
+    pub(crate) fn note(&self) {
         *self.last.lock() = Instant::now();
     }
 }
 
 /// The permit of a request, until it is dropped.
-pub struct RequestPermit {
+pub(crate) struct RequestPermit {
     activity: Arc<ConnectionActivity>,
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -88,18 +88,18 @@ impl Drop for RequestPermit {
 }
 
 /// The permit of a viewer, until it is dropped.
-pub struct ViewerPermit {
+pub(crate) struct ViewerPermit {
     _request: RequestPermit,
     _permit: OwnedSemaphorePermit,
 }
 
 /// The open connections.
 #[derive(Default)]
-pub struct OpenConnections(HashMap<Id, (Arc<ConnectionActivity>, AbortHandle)>);
+pub(crate) struct OpenConnections(HashMap<Id, (Arc<ConnectionActivity>, AbortHandle)>);
 
 impl OpenConnections {
     /// Makes room for one more connection. Returns false if all are busy.
-    pub fn make_room(&mut self) -> bool {
+    pub(crate) fn make_room(&mut self) -> bool {
         if self.0.len() < CONNECTIONS_MAX {
             return true;
         }
@@ -112,12 +112,12 @@ impl OpenConnections {
         true
     }
 
-    pub fn add(&mut self, activity: Arc<ConnectionActivity>, task: AbortHandle) {
+    pub(crate) fn add(&mut self, activity: Arc<ConnectionActivity>, task: AbortHandle) {
         self.0.insert(task.id(), (activity, task));
     }
 
     /// Removes a connection that has ended.
-    pub fn remove(&mut self, id: Id) {
+    pub(crate) fn remove(&mut self, id: Id) {
         self.0.remove(&id);
     }
 }

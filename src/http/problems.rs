@@ -9,7 +9,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Returns the problems, the worst first. The user needs the permission to run INFO.
-pub async fn list(
+pub(crate) async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {

@@ -32,18 +32,18 @@ const BODY_BYTES_MAX: usize = 4 << 10;
 const TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The state that all HTTP requests share.
-pub struct App {
-    pub node: Arc<Node>,
-    pub connector: InternalConnector,
-    pub watches: Watches,
-    pub history: LoadHistory,
-    pub last_scrape: LastScrape,
-    pub monitoring: Monitoring,
-    pub permits: Permits,
+pub(crate) struct App {
+    pub(crate) node: Arc<Node>,
+    pub(crate) connector: InternalConnector,
+    pub(crate) watches: Watches,
+    pub(crate) history: LoadHistory,
+    pub(crate) last_scrape: LastScrape,
+    pub(crate) monitoring: Monitoring,
+    pub(crate) permits: Permits,
 }
 
 impl App {
-    pub fn new(node: Arc<Node>, connector: InternalConnector) -> App {
+    pub(crate) fn new(node: Arc<Node>, connector: InternalConnector) -> App {
         App {
             monitoring: Monitoring::new(node.clone()),
             permits: Permits::default(),
@@ -58,22 +58,22 @@ impl App {
 
 /// The client at the other end of a connection.
 #[derive(Clone, Copy)]
-pub struct HttpClient {
-    pub address: SocketAddr,
-    pub uses_tls: bool,
+pub(crate) struct HttpClient {
+    pub(crate) address: SocketAddr,
+    pub(crate) uses_tls: bool,
 }
 
 /// The commands of a request, which run as its user.
-pub struct Commands {
-    pub link: Link,
-    pub credentials: Credentials,
-    pub permit: RequestPermit,
+pub(crate) struct Commands {
+    pub(crate) link: Link,
+    pub(crate) credentials: Credentials,
+    pub(crate) permit: RequestPermit,
 }
 
 impl Commands {
     /// Fails unless the user may run INFO now. Routes call this before they read the node's
     /// statistics directly.
-    pub async fn permit_info(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn permit_info(&mut self) -> Result<(), Failure> {
         self.link.call(&[b"INFO", b"server"]).await.map(drop)
     }
 }
@@ -94,13 +94,13 @@ impl FromRequestParts<Arc<App>> for Commands {
 }
 
 /// Returns the address of a request's client, as CLIENT LIST shows it.
-pub fn client_address(request: &Parts) -> String {
+pub(crate) fn client_address(request: &Parts) -> String {
     request.extensions.get::<HttpClient>().map(|peer| shown(peer.address)).unwrap_or_default()
 }
 
 /// All paths but those of health checks are subject to [`check`]. A route gets only the
 /// parameters that [`accepted`] lists for it.
-pub fn router(app: Arc<App>) -> Router {
+pub(crate) fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/openapi.json", get(pages::openapi))
         .route("/counter", get(counters::get))

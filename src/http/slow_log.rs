@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 const READ: &[u8] = b"50";
 
 /// Returns the newest entries of SLOWLOG.
-pub async fn newest(mut commands: Commands) -> Result<Response, Failure> {
+pub(crate) async fn newest(mut commands: Commands) -> Result<Response, Failure> {
     let entries = of_reply(&commands.link.call(&[b"SLOWLOG", b"GET", READ]).await?);
     let shown = entries.as_array().into_iter().flatten().map(|entry| {
         json!({ "time_s": entry[1], "duration_us": entry[2], "words": entry[3], "client": entry[4], "name": entry[5] })

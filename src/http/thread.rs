@@ -32,9 +32,9 @@ pub struct HttpThread {
 }
 
 /// The listeners of both ports.
-pub struct HttpListeners {
-    pub plain: Vec<TcpListener>,
-    pub tls: Vec<TcpListener>,
+pub(crate) struct HttpListeners {
+    pub(crate) plain: Vec<TcpListener>,
+    pub(crate) tls: Vec<TcpListener>,
 }
 
 impl HttpThread {

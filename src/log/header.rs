@@ -6,11 +6,11 @@ use headcount_base::codec::Reader;
 /// Length of a header in bytes.
 pub const HEADER_BYTES: usize = 44;
 /// Format version of new files. Files with a higher version are refused.
-pub const VERSION: u16 = 1;
+pub(crate) const VERSION: u16 = 1;
 
 /// Highest valid record number. Numbers begin at 1 and no node ever writes this many records, so a
 /// higher number means that the header is damaged.
-pub const NUMBER_MAX: u64 = 1 << 62;
+pub(crate) const NUMBER_MAX: u64 = 1 << 62;
 
 /// File signature, the first bytes of a file.
 pub(super) type Magic = [u8; 8];
@@ -72,7 +72,7 @@ impl FileHeader {
     ///
     /// # Errors
     /// Returns the reason why the header is not valid.
-    pub fn read(kind: FileKind, bytes: &[u8]) -> Result<FileHeader, DamageKind> {
+    pub(crate) fn read(kind: FileKind, bytes: &[u8]) -> Result<FileHeader, DamageKind> {
         FileHeader::read_as(kind.magic(), bytes)
     }
 

@@ -7,6 +7,7 @@
 //! A start calls [`find`], loads the snapshot with a [`SnapshotReader`], reads the segments with
 //! [`replay`] and continues the log with [`LogWriter::open`]. [`LogWriter::commit`] has to succeed
 //! before any recovered data is shown to clients or peers.
+#![warn(unreachable_pub)]
 
 mod check;
 mod directory;
@@ -27,23 +28,22 @@ mod window;
 mod writer;
 mod zero_filled;
 
-pub use check::{DirectoryReport, FileContents, FileReport, check, check_file, try_start};
+pub use check::{FileContents, FileReport, check, check_file, try_start};
 pub use directory::Directory;
 pub use error::{Damage, DamageKind, ReadError};
 pub use frame::{PAYLOAD_BYTES_MAX, RecordKind};
-pub use header::{FileHeader, FileKind, HEADER_BYTES, LogIdentity, NUMBER_MAX, VERSION};
+pub use header::{FileHeader, FileKind, HEADER_BYTES, LogIdentity};
 pub use names::{file_name, parse_name};
 pub use recovery::{
-    LogFiles, Recovered, SegmentEnd, SegmentFile, SnapshotFile, TornTail, combine_ends, find,
-    read_segment, replay,
+    LogFiles, Recovered, SegmentFile, TornTail, combine_ends, find, read_segment, replay,
 };
 pub use repair::{RepairError, RepairedDirectory, RepairedFile, repair, repair_file};
 pub use retention::{remove_covered, remove_unfinished};
 pub use salvage::Dropped;
 pub use segment_reader::LogRecord;
 pub use snapshot::{
-    ArchiveError, ArchiveReader, ArchiveWriter, BLOCK_BYTES_MAX, Block, Compression, SnapshotError,
-    SnapshotReader, SnapshotTotals, SnapshotWriter, StoredBlock,
+    ArchiveError, ArchiveReader, ArchiveWriter, Block, Compression, SnapshotError, SnapshotReader,
+    SnapshotTotals, SnapshotWriter, StoredBlock,
 };
 pub use storage::{Append, ReadAt, Storage, WriteAt};
 pub use writer::{AppendError, LogSettings, LogWriter, WriteFault};

@@ -23,7 +23,7 @@ pub struct LogFiles {
     /// Number of the first record that is needed. Earlier ones are covered by the snapshot.
     pub from: u64,
     /// The last record, if the log was closed.
-    pub closed_at: Option<u64>,
+    pub(crate) closed_at: Option<u64>,
 }
 
 /// A snapshot file of which only the header has been read.

@@ -22,14 +22,14 @@ pub struct LogRecord<'a> {
 
 /// Bytes that were skipped to continue reading after damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SkippedBytes {
-    pub bytes: u64,
+pub(crate) struct SkippedBytes {
+    pub(crate) bytes: u64,
     /// Number of the record at which reading continues, or `None` if no intact mark follows.
-    pub next: Option<u64>,
+    pub(crate) next: Option<u64>,
 }
 
 #[derive(Debug)]
-pub struct SegmentReader<R> {
+pub(crate) struct SegmentReader<R> {
     name: String,
     window: ReadWindow<R>,
     header: FileHeader,
@@ -54,7 +54,7 @@ impl<R: ReadAt> SegmentReader<R> {
     ///
     /// # Errors
     /// Fails if the file cannot be read or is not a segment.
-    pub fn open<S: Storage<Source = R>>(
+    pub(crate) fn open<S: Storage<Source = R>>(
         storage: &S,
         name: &str,
     ) -> Result<SegmentReader<R>, ReadError> {
@@ -71,12 +71,12 @@ impl<R: ReadAt> SegmentReader<R> {
         })
     }
 
-    pub fn header(&self) -> FileHeader {
+    pub(crate) fn header(&self) -> FileHeader {
         self.header
     }
 
     /// Returns the reader's position in the file.
-    pub fn offset(&self) -> u64 {
+    pub(crate) fn offset(&self) -> u64 {
         self.window.position()
     }
 
@@ -86,22 +86,22 @@ impl<R: ReadAt> SegmentReader<R> {
     }
 
     /// Returns the number of bytes after the reader's position.
-    pub fn rest(&self) -> u64 {
+    pub(crate) fn rest(&self) -> u64 {
         self.window.rest()
     }
 
     /// Returns the number that the next record has, if there is one.
-    pub fn next_number(&self) -> u64 {
+    pub(crate) fn next_number(&self) -> u64 {
         self.next
     }
 
     /// Returns the last record that is known to be durable from what was read so far.
-    pub fn durable(&self) -> u64 {
+    pub(crate) fn durable(&self) -> u64 {
         self.durable
     }
 
     /// Returns how many records a repair had left out of the part that was read so far.
-    pub fn left_out(&self) -> u64 {
+    pub(crate) fn left_out(&self) -> u64 {
         self.left_out
     }
 
@@ -111,7 +111,7 @@ impl<R: ReadAt> SegmentReader<R> {
     ///
     /// # Errors
     /// Returns I/O errors only.
-    pub fn read(
+    pub(crate) fn read(
         &mut self,
         end: Option<u64>,
         mut visit: impl FnMut(LogRecord<'_>),
@@ -142,7 +142,7 @@ impl<R: ReadAt> SegmentReader<R> {
     ///
     /// # Errors
     /// Returns I/O errors.
-    pub fn resume(&mut self) -> Result<SkippedBytes, ReadError> {
+    pub(crate) fn resume(&mut self) -> Result<SkippedBytes, ReadError> {
         let from = self.offset();
         self.skip(1);
         while self.find_mark()? {
@@ -156,7 +156,7 @@ impl<R: ReadAt> SegmentReader<R> {
     }
 
     /// Sets the number of the next record, which is necessary after damaged records were skipped.
-    pub fn renumber(&mut self, next: u64) {
+    pub(crate) fn renumber(&mut self, next: u64) {
         self.next = next;
     }
 

@@ -44,9 +44,9 @@ pub enum AppendError {
 #[derive(Debug, Error)]
 #[error("{file} cannot be {doing}: {error}")]
 pub struct WriteFault {
-    pub file: String,
+    pub(crate) file: String,
     /// Past participle of the operation that failed, such as `written`.
-    pub doing: &'static str,
+    pub(crate) doing: &'static str,
     pub error: io::Error,
 }
 

@@ -25,16 +25,16 @@ use x509_cert::ext::pkix::{
 const ANY_USAGE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37.0");
 
 #[derive(Debug)]
-pub struct Authorities {
+pub(crate) struct Authorities {
     /// What webpki verifies chains with.
-    pub roots: Arc<RootCertStore>,
+    pub(crate) roots: Arc<RootCertStore>,
     /// The same certificates, whole. Those of the system are not among them.
     certificates: Vec<CertificateDer<'static>>,
 }
 
 /// What a certificate is presented for.
 #[derive(Clone, Copy, Debug)]
-pub enum CertificateUsage {
+pub(crate) enum CertificateUsage {
     Server,
     Client,
 }
@@ -50,7 +50,7 @@ impl CertificateUsage {
 
 impl Authorities {
     /// Reads the certificates in a file and in a directory.
-    pub fn read(
+    pub(crate) fn read(
         file: Option<&Path>,
         directory: Option<&Path>,
     ) -> Result<Authorities, CertificateError> {
@@ -81,7 +81,7 @@ impl Authorities {
     }
 
     /// The authorities of the system.
-    pub fn system() -> Authorities {
+    pub(crate) fn system() -> Authorities {
         let mut roots = RootCertStore::empty();
         // What cannot be read is missing. The handshake then says that the server is unknown.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -89,12 +89,12 @@ impl Authorities {
     }
 
     /// Whether this very certificate is trusted.
-    pub fn contain(&self, certificate: &CertificateDer<'_>) -> bool {
+    pub(crate) fn contain(&self, certificate: &CertificateDer<'_>) -> bool {
         self.certificates.contains(certificate)
     }
 
     /// Whether a certificate is valid that webpki refuses for its form.
-    pub fn vouch_for(
+    pub(crate) fn vouch_for(
         &self,
         certificate: &CertificateDer<'_>,
         usage: CertificateUsage,

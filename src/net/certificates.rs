@@ -40,7 +40,7 @@ pub enum CertificateError {
 const LABELS: [&str; 3] = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
 
 /// Reads a certificate with the chain that follows it.
-pub fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
+pub(crate) fn read_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let bytes = read(path)?;
     let text = String::from_utf8_lossy(&bytes);
     let sections = PemSection::all(&text).filter(|section| LABELS.contains(&section.label));
@@ -58,7 +58,7 @@ fn first_value(der: &[u8]) -> Option<CertificateDer<'static>> {
 }
 
 /// Returns when the first certificate of a chain expires, in Unix seconds.
-pub fn expires_s(chain: &[CertificateDer<'_>]) -> Option<u64> {
+pub(crate) fn expires_s(chain: &[CertificateDer<'_>]) -> Option<u64> {
     let times = chain.iter().filter_map(|certificate| {
         let certificate = Certificate::from_der(certificate).ok()?;
         Some(certificate.tbs_certificate.validity.not_after.to_unix_duration().as_secs())
@@ -66,6 +66,6 @@ pub fn expires_s(chain: &[CertificateDer<'_>]) -> Option<u64> {
     times.min()
 }
 
-pub fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {
     fs::read(path).map_err(|error| CertificateError::Read { path: path.to_owned(), error })
 }

@@ -59,6 +59,6 @@ impl ClientTls {
 }
 
 /// The cryptography of all TLS connections.
-pub fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
 }

@@ -10,16 +10,16 @@ use std::sync::Arc;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
-pub struct TlsIdentity {
-    pub chain: Vec<CertificateDer<'static>>,
+pub(crate) struct TlsIdentity {
+    pub(crate) chain: Vec<CertificateDer<'static>>,
     /// What rustls presents in handshakes.
-    pub presented: Arc<SingleCertAndKey>,
+    pub(crate) presented: Arc<SingleCertAndKey>,
 }
 
 impl TlsIdentity {
     /// Reads the files, and checks that they belong together. rustls would check that too, but it
     /// refuses certificates of version 1, which `openssl x509 -req` writes by default.
-    pub fn read(
+    pub(crate) fn read(
         certificate: &Path,
         key: &Path,
         password: &[u8],

@@ -1,4 +1,5 @@
 //! Sockets: where the server listens, and what it reads from and writes to, with TLS or without.
+#![warn(unreachable_pub)]
 
 mod authorities;
 mod certificates;
@@ -13,7 +14,6 @@ pub mod tcp;
 mod tls;
 mod verifier;
 
-pub use certificates::CertificateError;
 pub use client_tls::ClientTls;
 pub use failure::failure_text;
 pub use stream::{Socket, Stream};

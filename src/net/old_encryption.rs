@@ -19,7 +19,11 @@ const MAX_ITERATIONS: i32 = 10_000_000;
 
 /// Decrypts the body of a section with the header `Proc-Type: 4,ENCRYPTED`. `encryption` is its
 /// `DEK-Info`, such as `AES-128-CBC,BB9299E9186F117FC9D467C615F64D1D`.
-pub fn decrypt_traditional(encryption: &str, body: &[u8], password: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn decrypt_traditional(
+    encryption: &str,
+    body: &[u8],
+    password: &[u8],
+) -> Option<Vec<u8>> {
     let (cipher, digits) = encryption.split_once(',')?;
     let digits: Vec<u8> = digits
         .bytes()
@@ -56,7 +60,7 @@ fn derive_traditional(password: &[u8], salt: &[u8], length: usize) -> Option<Vec
 }
 
 /// Decrypts PKCS#8 by the methods of PKCS#12, such as that of `openssl pkcs8 -v1 PBE-SHA1-3DES`.
-pub fn decrypt_pkcs12(der: &[u8], password: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn decrypt_pkcs12(der: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     let mut reader = SliceReader::new(der).ok()?;
     let parts = reader.sequence(|parts| {
         Ok((AlgorithmIdentifierRef::decode(parts)?, OctetStringRef::decode(parts)?))

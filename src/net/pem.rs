@@ -4,18 +4,18 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
 /// One section of a PEM file.
-pub struct PemSection<'t> {
+pub(crate) struct PemSection<'t> {
     /// The kind of contents, such as `RSA PRIVATE KEY`.
-    pub label: &'t str,
+    pub(crate) label: &'t str,
     /// The cipher and its initial vector, if the section is encrypted in OpenSSL's traditional way.
-    pub encryption: Option<&'t str>,
+    pub(crate) encryption: Option<&'t str>,
     base64: String,
 }
 
 impl<'t> PemSection<'t> {
     /// Returns all sections. Text between them is skipped, as are a byte order mark and the line
     /// ends of Windows.
-    pub fn all(text: &'t str) -> impl Iterator<Item = PemSection<'t>> {
+    pub(crate) fn all(text: &'t str) -> impl Iterator<Item = PemSection<'t>> {
         let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
         std::iter::from_fn(move || {
             let label = |line: &'t str| line.strip_prefix("-----BEGIN ")?.strip_suffix("-----");
@@ -32,7 +32,7 @@ impl<'t> PemSection<'t> {
         })
     }
 
-    pub fn decode(&self) -> Option<Vec<u8>> {
+    pub(crate) fn decode(&self) -> Option<Vec<u8>> {
         BASE64_STANDARD.decode(&self.base64).ok()
     }
 }

@@ -14,7 +14,10 @@ const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 
 /// Reads the first private key of a file, and decrypts it if that is necessary. What surrounds the
 /// key is skipped, such as certificates and the parameters of its curve.
-pub fn read_key(path: &Path, password: &[u8]) -> Result<PrivateKeyDer<'static>, CertificateError> {
+pub(crate) fn read_key(
+    path: &Path,
+    password: &[u8],
+) -> Result<PrivateKeyDer<'static>, CertificateError> {
     let bytes = read(path)?;
     let text = String::from_utf8_lossy(&bytes);
     let Some(section) = PemSection::all(&text).find(|section| section.label.ends_with(KEY)) else {

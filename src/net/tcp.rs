@@ -10,8 +10,8 @@ use tokio::net::TcpListener;
 #[derive(Debug, thiserror::Error)]
 #[error("Could not create server TCP listening socket {address}: {error}{}", advice(error))]
 pub struct BindError {
-    pub address: String,
-    pub error: io::Error,
+    pub(crate) address: String,
+    pub(crate) error: io::Error,
 }
 
 /// Advice for the user, appended to the error message.

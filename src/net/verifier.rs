@@ -26,7 +26,7 @@ const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 
 /// Verifies servers, for the subcommands and for connections to peers.
 #[derive(Debug)]
-pub struct ServerVerifier {
+pub(crate) struct ServerVerifier {
     /// `None` if any certificate is accepted.
     trust: Option<Trust>,
     algorithms: WebPkiSupportedAlgorithms,
@@ -41,7 +41,7 @@ struct Trust {
 }
 
 impl ServerVerifier {
-    pub fn new(
+    pub(crate) fn new(
         authorities: Arc<Authorities>,
         checks_name: bool,
         provider: &Arc<CryptoProvider>,
@@ -54,7 +54,7 @@ impl ServerVerifier {
     }
 
     /// Accepts any certificate.
-    pub fn insecure(provider: &CryptoProvider) -> ServerVerifier {
+    pub(crate) fn insecure(provider: &CryptoProvider) -> ServerVerifier {
         ServerVerifier { trust: None, algorithms: provider.signature_verification_algorithms }
     }
 }
@@ -120,7 +120,7 @@ impl ServerCertVerifier for ServerVerifier {
 
 /// Verifies clients, and peers that have connected themselves.
 #[derive(Debug)]
-pub struct ClientVerifier {
+pub(crate) struct ClientVerifier {
     authorities: Arc<Authorities>,
     chains: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
@@ -128,7 +128,7 @@ pub struct ClientVerifier {
 
 impl ClientVerifier {
     /// `may_lack` says whether clients without a certificate are accepted.
-    pub fn new(
+    pub(crate) fn new(
         authorities: Arc<Authorities>,
         may_lack: bool,
         provider: &Arc<CryptoProvider>,

@@ -9,50 +9,58 @@
 //! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
 //! | `health` | the problems of the node and its cluster |
 //! | `lifecycle` | the current configuration, its changes, and the shutdown |
+#![warn(unreachable_pub)]
 
 pub mod clients;
 pub mod clock;
-pub mod cluster;
+mod cluster;
 mod disk;
 pub mod health;
 mod lifecycle;
-pub mod pubsub;
+mod pubsub;
 pub mod scripts;
 pub mod stats;
 pub mod system;
-pub mod tracking;
+mod tracking;
 
 pub use clients::access::{Access, Account};
 pub use clients::flag as client_flag;
 pub use clients::internal::{InternalClient, InternalConnector, Origin};
-pub use clients::log_limit::{LogLimit, LogLimits};
-pub use clients::monitors::Monitors;
-pub use clients::pause::{Pause, PauseMode};
-pub use clients::tokens::TokenCount;
+pub(crate) use clients::log_limit::LogLimits;
+pub(crate) use clients::monitors::Monitors;
+pub(crate) use clients::pause::Pause;
+pub use clients::pause::PauseMode;
+pub(crate) use clients::tokens::TokenCount;
 pub use clients::{ClientHandle, Clients, NewClient, Unblock};
 pub use cluster::Cluster;
 pub use cluster::confirmed::Confirmation;
 pub use cluster::consensus::{
     Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations,
 };
-pub use cluster::cross_slot::CrossSlotCommands;
-pub use cluster::directory::{Listing, Listings, PeerDirectory, Presence};
+pub use cluster::directory::{Listing, Listings, Presence};
 pub use cluster::meetings::Met;
-pub use disk::snapshots::{SnapshotState, Snapshots};
-pub use disk::{Disk, DiskStats};
-pub use lifecycle::config_cell::{CachedConfig, ConfigCell};
+pub use disk::Disk;
+pub(crate) use disk::DiskStats;
+pub use disk::snapshots::Snapshots;
+pub use lifecycle::config_cell::CachedConfig;
+pub(crate) use lifecycle::config_cell::ConfigCell;
 pub use lifecycle::reconfigure::{CannotListen, Reconfigure};
-pub use lifecycle::shutdown::{Shutdown, ShutdownRequest};
-pub use pubsub::{PubSub, Space, Subscriptions};
-pub use scripts::{Kind as ScriptKind, NotKilled, Scripts};
-pub use stats::hot_keys::{Cost, HotKeys, HotKeysOptions, HotKeysReport};
-pub use stats::latency::LatencyMonitor;
+pub(crate) use lifecycle::shutdown::Shutdown;
+pub use lifecycle::shutdown::ShutdownRequest;
+pub use pubsub::Space;
+pub(crate) use pubsub::{PubSub, Subscriptions};
+pub(crate) use scripts::Kind as ScriptKind;
+pub use scripts::{NotKilled, Scripts};
+pub use stats::Recorder;
+pub(crate) use stats::Stats;
+pub(crate) use stats::hot_keys::HotKeys;
+pub use stats::hot_keys::{Cost, HotKeysOptions, HotKeysReport};
+pub(crate) use stats::latency::LatencyMonitor;
 pub use stats::memory::MemoryStats;
-pub use stats::rates::Rates;
-pub use stats::slowlog::SlowLog;
-pub use stats::timers::{TimerStats, TimerTotals};
-pub use stats::{Recorder, Stats};
-pub use tracking::{Overlap, Remember, Tracking, TrackingOptions};
+pub(crate) use stats::slowlog::SlowLog;
+pub(crate) use stats::timers::TimerStats;
+pub(crate) use tracking::Tracking;
+pub use tracking::{Overlap, Remember, TrackingOptions};
 
 use headcount_config::Config;
 use headcount_net::Tls;
@@ -133,7 +141,7 @@ pub struct Node {
     /// Whether timers neither remove keys nor close clients (DEBUG PAUSE-CRON).
     pub are_timers_paused: AtomicBool,
     /// When the server started, on the monotonic clock.
-    pub started: Instant,
+    pub(crate) started: Instant,
     /// When the server started, in Unix milliseconds.
     pub started_ms: u64,
     /// Allocated bytes before the first client connected.

@@ -3,7 +3,7 @@
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of hexadecimal digits of a [`digest`].
-pub const DIGEST_DIGITS: usize = 16;
+pub(crate) const DIGEST_DIGITS: usize = 16;
 
 /// Returns the digest of a value as DIGEST replies with it: its XXH3 hash, as in Redis 8.4.
 pub fn digest(value: &[u8]) -> String {

@@ -7,7 +7,7 @@ use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Maximum number of voters. Every voter takes part in every round, so more of them cost speed.
-pub const VOTERS_MAX: usize = 16;
+pub(crate) const VOTERS_MAX: usize = 16;
 
 /// A set of voters with the sizes of its read and write quorums.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -104,19 +104,19 @@ impl VoterSet {
 /// A set of voters of which too few are reachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingQuorum {
-    pub reachable: usize,
-    pub voters: usize,
-    pub needed: usize,
+    pub(crate) reachable: usize,
+    pub(crate) voters: usize,
+    pub(crate) needed: usize,
 }
 
 /// A voter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct VoterInfo {
     /// Address at which the node was reached when it became a voter; empty if unknown.
-    pub address: Name,
+    pub(crate) address: Name,
     /// Number of the configuration since which the node votes. What it stored before does not
     /// count.
-    pub since: u64,
+    pub(crate) since: u64,
 }
 
 /// The voters in force. A change leads from one set to the next through a joint configuration,
@@ -173,7 +173,7 @@ impl Configuration {
 
     /// Whether the nodes for which `votes` returns true form a read quorum, which prepares a ballot
     /// or answers a read.
-    pub fn can_read(&self, votes: impl Fn(NodeId) -> bool) -> bool {
+    pub(crate) fn can_read(&self, votes: impl Fn(NodeId) -> bool) -> bool {
         #[cfg(debug_assertions)]
         if headcount_base::planted::is(headcount_base::planted::Bug::DisjointQuorums) {
             return self.sets().all(|set| set.has(set.voters.len() - set.write, &votes));
@@ -196,13 +196,13 @@ impl Configuration {
 
     /// Whether the nodes for which `votes` returns true intersect every read quorum, so that no
     /// ballot can be prepared without one of them.
-    pub fn can_lease(&self, votes: impl Fn(NodeId) -> bool) -> bool {
+    pub(crate) fn can_lease(&self, votes: impl Fn(NodeId) -> bool) -> bool {
         self.sets().all(|set| set.has(set.lease(), &votes))
     }
 
     /// Whether the nodes for which `votes` returns true form a write quorum, which makes a state
     /// chosen.
-    pub fn can_write(&self, votes: impl Fn(NodeId) -> bool) -> bool {
+    pub(crate) fn can_write(&self, votes: impl Fn(NodeId) -> bool) -> bool {
         self.sets().all(|set| set.has(set.write, &votes))
     }
 }

@@ -187,7 +187,7 @@ impl Engine {
 
     /// Stops voting until the next start. The driver calls this after a failed write or fsync, when
     /// the contents of the disk are uncertain.
-    pub fn stop_voting(&mut self) {
+    pub(crate) fn stop_voting(&mut self) {
         self.votes = false;
     }
 
@@ -242,7 +242,7 @@ impl Engine {
     }
 
     /// Whether no work depends on the passing of time.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.shared.pending == 0
             && self.shared.configuration.is_stable()
             && self.ready.is_empty()

@@ -49,7 +49,7 @@ pub struct Hello {
 
 impl Hello {
     /// Returns the configuration that the sender has adopted. A bootstrap promise does not count.
-    pub fn adopted_configuration(&self) -> Option<&Configuration> {
+    pub(crate) fn adopted_configuration(&self) -> Option<&Configuration> {
         self.configuration.as_ref().filter(|configuration| configuration.number > 0)
     }
 }

@@ -5,6 +5,7 @@
 //! The module is pure: messages, the time and random seeds come in as arguments, and instructions
 //! to the driver go out as data. docs/design/paxos.md states the numbered rules that comments cite
 //! and maps them to files.
+#![warn(unreachable_pub)]
 
 mod acceptor;
 mod apply;

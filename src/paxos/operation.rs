@@ -206,7 +206,7 @@ pub enum OperationError {
 
 impl Operation {
     /// Whether a successful operation always changes the state.
-    pub fn writes(&self) -> bool {
+    pub(crate) fn writes(&self) -> bool {
         matches!(self, Operation::Add { .. } | Operation::Append { .. })
     }
 
@@ -219,7 +219,7 @@ impl Operation {
 impl Request {
     /// Whether a chosen state is enough to answer the request. With a token it is not, because the
     /// token must be stored.
-    pub fn is_read(&self) -> bool {
+    pub(crate) fn is_read(&self) -> bool {
         self.operation.is_read() && self.token.is_none()
     }
 }

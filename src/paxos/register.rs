@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// Maximum length of a value. It is limited because some messages and records contain the whole
 /// state.
-pub const VALUE_BYTES_MAX: usize = 1 << 20;
+pub(crate) const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of earlier ballots in a [`Lineage`].
 pub const LINEAGE_MAX: usize = 16;
@@ -50,7 +50,7 @@ impl State {
     /// Whether the value has expired without a tombstone having been written. `now_ms` may be lower
     /// than in an earlier call, which is harmless: no client is told about the expiry before a
     /// tombstone is chosen.
-    pub fn is_overdue(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_overdue(&self, now_ms: u64) -> bool {
         #[cfg(debug_assertions)]
         let now_ms = if headcount_base::planted::is(headcount_base::planted::Bug::ClockNotChecked) {
             now_ms.max(self.stamp_ms)
@@ -94,12 +94,12 @@ impl Lineage {
     }
 
     /// The lineage of an absent key, where versions up to `floor` may have been collected.
-    pub fn after(floor: Version) -> Lineage {
+    pub(crate) fn after(floor: Version) -> Lineage {
         Lineage { versions: VecDeque::new(), cut_at: floor }
     }
 
     /// Whether the key's current incarnation is known to have begun before `attempt`.
-    pub fn began_before(&self, head: Version, attempt: Version) -> bool {
+    pub(crate) fn began_before(&self, head: Version, attempt: Version) -> bool {
         let first = self.versions.front().copied().unwrap_or(head);
         first != Version::NONE && first < attempt
     }

@@ -10,9 +10,9 @@ const NS_PER_MS: i128 = 1_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ThrottleRequest {
     /// Units that the full bucket has.
-    pub burst: i64,
+    pub(crate) burst: i64,
     /// Nanoseconds in which the bucket gets another unit.
-    pub interval_ns: i64,
+    pub(crate) interval_ns: i64,
     /// Negative to give units back.
     pub quantity: i64,
 }

@@ -54,7 +54,7 @@ impl Engine {
     }
 
     /// Adopts the configuration of another node if it is later than the own one.
-    pub fn learn(&mut self, configuration: Configuration, now: Now) {
+    pub(crate) fn learn(&mut self, configuration: Configuration, now: Now) {
         let own = &self.shared.configuration;
         if configuration.cluster == own.cluster && configuration.number > own.number {
             self.shared.outbox.record(VoterRecord::Configuration(configuration.clone()));

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 /// The address that other nodes dial: `cluster-announce`, or else the first `bind` address. If that
 /// is a wildcard, it is the address that this machine has on its route to the first peer, or by
 /// default.
-pub fn address(config: &Config) -> String {
+pub(crate) fn address(config: &Config) -> String {
     if let Some(address) = &config.cluster_announce.address {
         return address.clone();
     }
@@ -19,7 +19,7 @@ pub fn address(config: &Config) -> String {
 }
 
 /// The address at which clients reach this node. `address` is the one that other nodes dial.
-pub fn for_clients(config: &Config, address: &str) -> ClientAddress {
+pub(crate) fn for_clients(config: &Config, address: &str) -> ClientAddress {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     let Announce { host: announced, port, tls_port, .. } = &config.cluster_announce;

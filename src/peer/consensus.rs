@@ -9,7 +9,7 @@ use headcount_replication::message::KIND_ENVELOPES;
 use std::future::pending;
 
 /// Completes when envelopes wait to be sent. Never completes on a node without linearizable keys.
-pub async fn waiting(consensus: Option<&Consensus>) {
+pub(crate) async fn waiting(consensus: Option<&Consensus>) {
     match consensus {
         Some(consensus) => consensus.queued.notified().await,
         None => pending().await,
@@ -18,7 +18,7 @@ pub async fn waiting(consensus: Option<&Consensus>) {
 
 /// Passes waiting envelopes to the peers' connections. Envelopes for peers without a connection are
 /// dropped; the protocol tolerates lost messages.
-pub fn send(shared: &PeerContext) {
+pub(crate) fn send(shared: &PeerContext) {
     let Some(consensus) = &shared.node.consensus else { return };
     let waiting = consensus.take_outgoing();
     let links = shared.engine(|engine, _| engine.links_to());
@@ -32,7 +32,7 @@ pub fn send(shared: &PeerContext) {
 }
 
 /// Handles a frame of envelopes from a peer.
-pub fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
+pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     link.shared.engine(|engine, now| engine.heard(link.id, now))?;
     if let Some(consensus) = &link.shared.node.consensus {
         consensus.receive(PeerId(link.peer), payload.to_vec());

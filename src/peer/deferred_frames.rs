@@ -12,26 +12,26 @@ use std::time::Duration;
 /// Size of the waiting frames at which nothing more is read from the peer until the script ends.
 const BYTES_MAX: usize = 16 << 20;
 /// Poll interval while waiting for a running script to end.
-pub const LOOK: Duration = Duration::from_millis(10);
+pub(crate) const LOOK: Duration = Duration::from_millis(10);
 
 /// Frames that wait for the end of a script.
 #[derive(Default)]
-pub struct DeferredFrames {
+pub(crate) struct DeferredFrames {
     frames: VecDeque<PeerFrame>,
     bytes: usize,
 }
 
 impl DeferredFrames {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.frames.is_empty()
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.bytes >= BYTES_MAX
     }
 
     /// Handles a frame now, or keeps it until no script runs.
-    pub fn take_in(&mut self, link: &PeerLink, frame: PeerFrame) -> Result<(), LinkError> {
+    pub(crate) fn take_in(&mut self, link: &PeerLink, frame: PeerFrame) -> Result<(), LinkError> {
         if self.is_empty()
             && let Some(beside) = link.shared.block_scripts()
         {
@@ -48,7 +48,7 @@ impl DeferredFrames {
     }
 
     /// Handles the waiting frames, if no script runs any more.
-    pub fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
+    pub(crate) fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
         let Some(beside) = link.shared.block_scripts() else {
             // This node is stalled, not the peer, so the peer does not count as silent.
             return Ok(link.shared.engine(|engine, now| engine.heard(link.id, now))?);

@@ -46,7 +46,7 @@ impl Drop for Dialling<'_> {
 }
 
 /// Dials an address, and sends to the peer until the connection ends.
-pub async fn dial(shared: Rc<PeerContext>, address: String) {
+pub(crate) async fn dial(shared: Rc<PeerContext>, address: String) {
     let Some(dialling) = Dialling::begin(&shared, &address) else { return };
     let reached = reach(&shared, &address).await;
     drop(dialling);
@@ -169,7 +169,7 @@ async fn try_one(
 }
 
 /// Connects to a peer, from the address `source` if it is of the peer's IP version.
-pub async fn connect(socket: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
+pub(crate) async fn connect(socket: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
     let dialled = match socket {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
@@ -183,7 +183,7 @@ pub async fn connect(socket: SocketAddr, source: Option<IpAddr>) -> io::Result<T
 /// Sets the options of a connection to or from a peer. TCP closes the connection if the peer has
 /// not acknowledged anything for `cluster-node-timeout`. After half of that time without data, TCP
 /// probes the peer every second. (By default, it waits more than a minute between two probes.)
-pub fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()> {
+pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let silence = Duration::from_millis(config.cluster_node_timeout_ms.into());
     let idle = (silence / 2).max(Duration::from_secs(1));

@@ -61,7 +61,7 @@ async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkE
 }
 
 /// Has this node's server execute what another node forwards.
-pub async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
+pub(crate) async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
     let served = match stream {
         Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
             // The state of TLS cannot leave this thread, which therefore copies what is sent.

@@ -9,11 +9,11 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// One half. Each borrows the socket only while it is polled.
-pub struct Half<'s>(pub &'s RefCell<Stream>);
+pub(crate) struct Half<'s>(pub &'s RefCell<Stream>);
 
 impl Half<'_> {
     /// Waits until the socket takes more bytes.
-    pub async fn writable(&self) -> io::Result<()> {
+    pub(crate) async fn writable(&self) -> io::Result<()> {
         poll_fn(|context| self.0.borrow_mut().poll_writable(context)).await
     }
 }

@@ -12,13 +12,13 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// A node's id and its incarnation. A node that has lost its state gets a later incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StoredIdentity {
-    pub node: u32,
-    pub incarnation: u64,
+pub(crate) struct StoredIdentity {
+    pub(crate) node: u32,
+    pub(crate) incarnation: u64,
 }
 
 impl StoredIdentity {
-    pub fn of(settings: &ReplicationSettings) -> StoredIdentity {
+    pub(crate) fn of(settings: &ReplicationSettings) -> StoredIdentity {
         StoredIdentity { node: settings.node, incarnation: settings.incarnation }
     }
 }
@@ -39,12 +39,12 @@ pub enum IdentityError {
 /// The file that keeps a node's identity. Its name contains the port, because several nodes may use
 /// one directory.
 #[derive(Clone, Debug)]
-pub struct IdentityFile {
+pub(crate) struct IdentityFile {
     path: PathBuf,
 }
 
 impl IdentityFile {
-    pub fn of(config: &Config) -> IdentityFile {
+    pub(crate) fn of(config: &Config) -> IdentityFile {
         IdentityFile { path: config.dir.join(format!("node-{}.id", config.cluster_port)) }
     }
 
@@ -53,7 +53,7 @@ impl IdentityFile {
     ///
     /// # Errors
     /// The file cannot be read or, for an id that is not configured, written.
-    pub fn begin(
+    pub(crate) fn begin(
         &self,
         configured: Option<u32>,
         drawn: u32,
@@ -80,7 +80,7 @@ impl IdentityFile {
     ///
     /// # Errors
     /// The system reports an I/O error.
-    pub fn keep(&self, identity: StoredIdentity) -> io::Result<()> {
+    pub(crate) fn keep(&self, identity: StoredIdentity) -> io::Result<()> {
         let StoredIdentity { node, incarnation } = identity;
         let unfinished = self.path.with_extension("id.new");
         let mut file = File::create(&unfinished)?;
@@ -95,7 +95,7 @@ impl IdentityFile {
     ///
     /// # Errors
     /// The file cannot be read, or is malformed.
-    pub fn read(&self) -> Result<Option<StoredIdentity>, IdentityError> {
+    pub(crate) fn read(&self) -> Result<Option<StoredIdentity>, IdentityError> {
         let text = match fs::read_to_string(&self.path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -113,7 +113,7 @@ impl IdentityFile {
 }
 
 /// The identity file of a running node, whose identity can change.
-pub struct IdentitySaver {
+pub(crate) struct IdentitySaver {
     file: IdentityFile,
     /// The identity that the file contains.
     kept: StoredIdentity,
@@ -122,17 +122,17 @@ pub struct IdentitySaver {
 }
 
 impl IdentitySaver {
-    pub fn new(file: IdentityFile, kept: StoredIdentity) -> IdentitySaver {
+    pub(crate) fn new(file: IdentityFile, kept: StoredIdentity) -> IdentitySaver {
         IdentitySaver { file, kept, retry: None }
     }
 
     /// The identity that the file contains.
-    pub fn kept(&self) -> StoredIdentity {
+    pub(crate) fn kept(&self) -> StoredIdentity {
         self.kept
     }
 
     /// Writes the identity if it has changed. If that fails, a later call tries again.
-    pub fn keep(&mut self, identity: StoredIdentity, now: Instant) {
+    pub(crate) fn keep(&mut self, identity: StoredIdentity, now: Instant) {
         if identity == self.kept || self.retry.is_some_and(|at| now < at) {
             return;
         }

@@ -26,7 +26,7 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 const STAMP_PAUSE: Duration = Duration::from_secs(1);
 
 /// Serves a connection from its handshake to its end.
-pub async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
+pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
     let PendingPeer { stream, from, permit } = pending;
     if let Err(error) = set_options(&stream, &shared.node.config()) {
         tracing::debug!("Cannot set up the connection from {from}: {error}");
@@ -171,7 +171,11 @@ async fn receive_some(
 
 impl PeerLink {
     /// Handles a frame that concerns keys.
-    pub fn receive(&self, beside: &ScriptsBlocked<'_>, frame: &PeerFrame) -> Result<(), LinkError> {
+    pub(crate) fn receive(
+        &self,
+        beside: &ScriptsBlocked<'_>,
+        frame: &PeerFrame,
+    ) -> Result<(), LinkError> {
         let shared = &self.shared;
         shared.engine_with_keys(beside, |engine, keyspace, now| {
             engine.receive(keyspace, self.id, frame.kind, &frame.payload, now)

@@ -4,6 +4,7 @@
 //! the ticks of the replication engine. (The disk thread calls the engine too: see
 //! `replication::engine`.) Each pair of nodes has two connections, one dialled by each node. The
 //! node that has dialled sends (`outgoing`), the node that has accepted receives (`incoming`).
+#![warn(unreachable_pub)]
 
 mod announce;
 mod consensus;
@@ -27,6 +28,5 @@ mod ticker;
 mod wire;
 
 pub use forwarding::{open_link, open_session};
-pub use identity::IdentityError;
 pub use settings::{make_cluster, make_standalone_cluster};
 pub use thread::{PeerError, PeerThread};

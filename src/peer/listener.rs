@@ -18,14 +18,14 @@ use tokio::time::{Instant, sleep_until};
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 
 /// An accepted connection whose peer has not proven the secret yet.
-pub struct PendingPeer {
-    pub stream: TcpStream,
-    pub from: SocketAddr,
-    pub permit: HandshakePermit,
+pub(crate) struct PendingPeer {
+    pub(crate) stream: TcpStream,
+    pub(crate) from: SocketAddr,
+    pub(crate) permit: HandshakePermit,
 }
 
 /// The listeners, and the connections that are still in their handshake.
-pub struct PeerListener {
+pub(crate) struct PeerListener {
     listeners: Vec<TcpListener>,
     pending: Rc<PendingPeers>,
     paused_until: Instant,
@@ -36,7 +36,7 @@ impl PeerListener {
     ///
     /// # Errors
     /// An address cannot be listened on.
-    pub fn open(config: &Config) -> Result<PeerListener, BindError> {
+    pub(crate) fn open(config: &Config) -> Result<PeerListener, BindError> {
         let addresses = tcp::resolve(&config.bind, config.cluster_port)?;
         let listeners = tcp::listen_on_all(&addresses, config.tcp.backlog)?;
         let shown = listeners.iter().filter_map(|listener| listener.local_addr().ok());
@@ -47,13 +47,13 @@ impl PeerListener {
     }
 
     /// Waits for the next connection.
-    pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+    pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         sleep_until(self.paused_until).await;
         poll_fn(|context| self.poll_accept(context)).await
     }
 
     /// Gives a connection a permit for its handshake. If there are too many, the oldest is closed.
-    pub fn admit(
+    pub(crate) fn admit(
         &self,
         (stream, from): (TcpStream, SocketAddr),
         shared: &PeerContext,
@@ -75,7 +75,7 @@ impl PeerListener {
 
     /// Handles an error of [`PeerListener::accept`]: logs it, and pauses if no file descriptor is
     /// left.
-    pub fn trouble(&mut self, error: &io::Error, shared: &PeerContext) {
+    pub(crate) fn trouble(&mut self, error: &io::Error, shared: &PeerContext) {
         if shared.repeated_errors.borrow_mut().is_new("the listener", &error.to_string()) {
             tracing::warn!("Error accepting a peer's connection: {error}");
         }
@@ -84,13 +84,13 @@ impl PeerListener {
         }
     }
 
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.listeners.clear();
     }
 }
 
 /// Logs a warning if the secret is missing, or too short to keep others out.
-pub fn warn_of_secret(secret: &str) {
+pub(crate) fn warn_of_secret(secret: &str) {
     if secret.is_empty() {
         tracing::warn!("No cluster-secret: anyone who can connect to the cluster-port can join");
     } else if is_short(secret) {
@@ -103,7 +103,7 @@ pub fn warn_of_secret(secret: &str) {
 }
 
 /// Whether protected mode refuses connections from this address. A refusal is logged.
-pub fn is_denied(from: SocketAddr, config: &Config, shared: &PeerContext) -> bool {
+pub(crate) fn is_denied(from: SocketAddr, config: &Config, shared: &PeerContext) -> bool {
     let is_open = !config.protected_mode || !config.cluster_secret.is_empty();
     if is_open || from.ip().to_canonical().is_loopback() {
         return false;

@@ -7,7 +7,7 @@ use std::io::IoSlice;
 
 /// Frames that are written together, with as few system calls as the socket allows.
 #[derive(Debug, Default)]
-pub struct WriteBuffer {
+pub(crate) struct WriteBuffer {
     /// The headers and payloads of the frames. None of these is empty.
     pieces: VecDeque<Bytes>,
     remaining: usize,
@@ -16,7 +16,7 @@ pub struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    pub fn push(&mut self, frame: &EncodedFrame) {
+    pub(crate) fn push(&mut self, frame: &EncodedFrame) {
         let header = Bytes::copy_from_slice(&frame.header(self.number));
         self.number = self.number.wrapping_add(1);
         for piece in [header, frame.payload().clone()] {

@@ -18,7 +18,7 @@ const TURN_BYTES: usize = 16 << 10;
 const BATCH_FRAMES: usize = 32;
 
 /// Sends until the connection ends, and returns the reason for its end.
-pub async fn send_until_closed(link: &PeerLink, wire: FramedSocket) -> LinkError {
+pub(crate) async fn send_until_closed(link: &PeerLink, wire: FramedSocket) -> LinkError {
     let (stream, outbox) = wire.into_parts();
     let stream = RefCell::new(stream);
     let (reader, writer) = (Half(&stream), Half(&stream));

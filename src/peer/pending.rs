@@ -18,7 +18,7 @@ const ALL_MAX: usize = 256;
 
 /// The connections that are in their handshake, the oldest first.
 #[derive(Default)]
-pub struct PendingPeers {
+pub(crate) struct PendingPeers {
     waiting: RefCell<VecDeque<PendingConnection>>,
     last_id: Cell<u64>,
 }
@@ -30,7 +30,7 @@ struct PendingConnection {
 }
 
 /// Allows a connection to stay in its handshake, until this value is dropped.
-pub struct HandshakePermit {
+pub(crate) struct HandshakePermit {
     pending: Rc<PendingPeers>,
     id: u64,
     ousted: Rc<Notify>,
@@ -39,7 +39,7 @@ pub struct HandshakePermit {
 impl PendingPeers {
     /// Gives a new connection a permit. Also returns whether an older connection has lost its
     /// permit for it.
-    pub fn admit(self: &Rc<PendingPeers>, from: IpAddr) -> (HandshakePermit, bool) {
+    pub(crate) fn admit(self: &Rc<PendingPeers>, from: IpAddr) -> (HandshakePermit, bool) {
         let network = network_of(from);
         let ousted = self.oust_for(network);
         self.last_id.set(self.last_id.get() + 1);
@@ -73,7 +73,7 @@ impl PendingPeers {
 
 impl HandshakePermit {
     /// Returns when the connection has to make way for another one.
-    pub async fn lost(&self) {
+    pub(crate) async fn lost(&self) {
         self.ousted.notified().await;
     }
 }

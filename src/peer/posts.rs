@@ -10,7 +10,7 @@ use headcount_replication::{EncodedFrame, InputFault, Post};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.
-pub fn send(shared: &PeerContext) {
+pub(crate) fn send(shared: &PeerContext) {
     let posts = &shared.cluster.posts;
     let waiting = posts.take();
     let (links, peers) = shared.engine(|engine, _| (engine.links_to(), engine.peer_count()));
@@ -25,7 +25,7 @@ pub fn send(shared: &PeerContext) {
 }
 
 /// Delivers the messages in a peer's frame to this node's subscribers.
-pub fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
+pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     let shared = &link.shared;
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
     shared.engine(|engine, now| engine.heard(link.id, now))?;

@@ -7,13 +7,13 @@ const REMEMBERED: usize = 256;
 
 /// The last error of each source, and how often it has occurred in a row.
 #[derive(Debug, Default)]
-pub struct RepeatedErrors {
+pub(crate) struct RepeatedErrors {
     last: BTreeMap<String, (String, u32)>,
 }
 
 impl RepeatedErrors {
     /// Records an error of `source`. Returns how many times in a row this error has occurred.
-    pub fn note(&mut self, source: &str, what: &str) -> u32 {
+    pub(crate) fn note(&mut self, source: &str, what: &str) -> u32 {
         if let Some((last, times)) = self.last.get_mut(source)
             && last == what
         {
@@ -28,23 +28,23 @@ impl RepeatedErrors {
     }
 
     /// Records an error that was logged elsewhere, so that it is not logged again.
-    pub fn note_told(&mut self, source: &str, what: &str) {
+    pub(crate) fn note_told(&mut self, source: &str, what: &str) {
         self.note(source, what);
         self.last.entry(source.to_owned()).and_modify(|(_, times)| *times = u32::MAX);
     }
 
     /// Records an error of `source`. Returns true if the previous one was different.
-    pub fn is_new(&mut self, source: &str, what: &str) -> bool {
+    pub(crate) fn is_new(&mut self, source: &str, what: &str) -> bool {
         self.note(source, what) == 1
     }
 
     /// How often the last error of `source` has occurred in a row.
-    pub fn times(&self, source: &str) -> u32 {
+    pub(crate) fn times(&self, source: &str) -> u32 {
         self.last.get(source).map_or(0, |(_, times)| *times)
     }
 
     /// Clears the last error of `source`, because all is well now.
-    pub fn clear(&mut self, source: &str) {
+    pub(crate) fn clear(&mut self, source: &str) {
         self.last.remove(source);
     }
 }

@@ -16,7 +16,11 @@ fn contexts(node: &Node, mode: TlsCluster) -> Option<Arc<Contexts>> {
 }
 
 /// Runs the dialler's side of the TLS handshake, unless TLS is off.
-pub async fn dial(node: &Node, mode: TlsCluster, stream: TcpStream) -> Result<Stream, LinkError> {
+pub(crate) async fn dial(
+    node: &Node,
+    mode: TlsCluster,
+    stream: TcpStream,
+) -> Result<Stream, LinkError> {
     match contexts(node, mode).as_deref() {
         Some(Contexts { peers: Some(PeerContexts { dial, .. }), .. }) => {
             Stream::start_tls(stream, dial.clone()).await.map_err(LinkError::Tls)
@@ -26,7 +30,7 @@ pub async fn dial(node: &Node, mode: TlsCluster, stream: TcpStream) -> Result<St
 }
 
 /// Runs the acceptor's side of the TLS handshake if the peer begins one.
-pub async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, LinkError> {
+pub(crate) async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, LinkError> {
     let mode = node.config().tls.cluster;
     if mode == TlsCluster::No {
         return Ok(Stream::Tcp(stream));

@@ -85,25 +85,25 @@ fn identity(
 
 /// The settings of the replication engine that identify the node. They do not follow from the
 /// configuration alone.
-pub struct NodeIdentity {
-    pub node: u32,
-    pub epoch: u32,
-    pub incarnation: u64,
-    pub address: String,
+pub(crate) struct NodeIdentity {
+    pub(crate) node: u32,
+    pub(crate) epoch: u32,
+    pub(crate) incarnation: u64,
+    pub(crate) address: String,
     /// Whether the node keeps its data on disk.
-    pub survives: bool,
+    pub(crate) survives: bool,
 }
 
 impl NodeIdentity {
     /// Returns the identity that `settings` contains.
-    pub fn of(settings: &ReplicationSettings) -> NodeIdentity {
+    pub(crate) fn of(settings: &ReplicationSettings) -> NodeIdentity {
         let ReplicationSettings { node, epoch, incarnation, ref address, survives, .. } = *settings;
         NodeIdentity { node, epoch, incarnation, address: address.clone(), survives }
     }
 }
 
 /// Returns the settings of the replication engine for a configuration and the node's identity.
-pub fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
+pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
     let NodeIdentity { node, epoch, incarnation, address, survives } = id;
     ReplicationSettings {
         node,

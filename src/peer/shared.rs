@@ -27,22 +27,22 @@ const SCRIPT_AGAIN: Duration = Duration::from_millis(1);
 const JOURNAL_BYTES: usize = 8 << 20;
 
 /// What the tasks of the peer thread share.
-pub struct PeerContext {
-    pub node: Arc<Node>,
+pub(crate) struct PeerContext {
+    pub(crate) node: Arc<Node>,
     /// Hands the connections of nodes that forward commands over to this node's server.
-    pub connector: InternalConnector,
-    pub cluster: Arc<Cluster>,
+    pub(crate) connector: InternalConnector,
+    pub(crate) cluster: Arc<Cluster>,
     /// The connections that the engine knows.
     links: RefCell<BTreeMap<LinkId, Rc<LinkSignals>>>,
     last_link: Cell<LinkId>,
     /// Addresses that are being dialled at this moment.
-    pub dialling: RefCell<BTreeSet<String>>,
+    pub(crate) dialling: RefCell<BTreeSet<String>>,
     /// The latest addresses of each name that has several. The engine dials each of them.
-    pub latest_addresses: RefCell<BTreeMap<String, Vec<SocketAddr>>>,
+    pub(crate) latest_addresses: RefCell<BTreeMap<String, Vec<SocketAddr>>>,
     /// Set when the node leaves. A connection then ends once everything is written.
-    pub leaving: Cell<bool>,
+    pub(crate) leaving: Cell<bool>,
     /// Errors of the addresses that this node dials, and of its peers.
-    pub repeated_errors: RefCell<RepeatedErrors>,
+    pub(crate) repeated_errors: RefCell<RepeatedErrors>,
     /// Errors of connections whose peer has not been admitted, by address. They are kept apart, as
     /// many unauthenticated clients would push out the errors of its peers.
     unauthenticated: RefCell<RepeatedErrors>,
@@ -52,11 +52,11 @@ pub struct PeerContext {
 
 /// What the task of a connection waits for.
 #[derive(Default)]
-pub struct LinkSignals {
+pub(crate) struct LinkSignals {
     /// Whether this node has dialled the connection, and so sends on it.
     sends: bool,
     /// Notified when the engine may have something to send.
-    pub wake: Notify,
+    pub(crate) wake: Notify,
     close: Notify,
     /// Frames that bypass the engine (pub/sub and consensus messages) and wait to be sent.
     posts: RefCell<VecDeque<EncodedFrame>>,
@@ -67,7 +67,7 @@ pub struct LinkSignals {
 
 impl LinkSignals {
     /// The next frame to send of those that bypass the engine.
-    pub fn next_post(&self) -> Option<EncodedFrame> {
+    pub(crate) fn next_post(&self) -> Option<EncodedFrame> {
         let frame = self.posts.borrow_mut().pop_front()?;
         self.posts_bytes.set(self.posts_bytes.get().saturating_sub(frame.len()));
         Some(frame)
@@ -86,14 +86,14 @@ impl LinkSignals {
     }
 
     /// Returns when the connection has to be closed, with the reason.
-    pub async fn closing(&self) -> String {
+    pub(crate) async fn closing(&self) -> String {
         self.close.notified().await;
         self.reason.borrow_mut().take().unwrap_or_default()
     }
 }
 
 impl PeerContext {
-    pub fn new(
+    pub(crate) fn new(
         node: Arc<Node>,
         cluster: Arc<Cluster>,
         connector: InternalConnector,
@@ -115,7 +115,7 @@ impl PeerContext {
 
     /// Whether to log an error of a connection whose peer has not been admitted: it differs from
     /// the last one from that address, and unauthenticated clients have not caused too many lines.
-    pub fn should_log_unauthenticated(
+    pub(crate) fn should_log_unauthenticated(
         &self,
         from: SocketAddr,
         kind: &'static str,
@@ -135,18 +135,18 @@ impl PeerContext {
     }
 
     /// Records that a peer at this address was admitted.
-    pub fn clear_unauthenticated(&self, from: SocketAddr) {
+    pub(crate) fn clear_unauthenticated(&self, from: SocketAddr) {
         self.unauthenticated.borrow_mut().clear(&from.ip().to_string());
     }
 
     /// Calls the engine for something that does not concern keys.
-    pub fn engine<R>(&self, ask: impl FnOnce(&mut ReplicationEngine, Now) -> R) -> R {
+    pub(crate) fn engine<R>(&self, ask: impl FnOnce(&mut ReplicationEngine, Now) -> R) -> R {
         ask(&mut self.cluster.engine.lock(), self.cluster.now())
     }
 
     /// Calls the engine for something that concerns keys. Meanwhile the caller [blocks
     /// scripts](PeerContext::block_scripts).
-    pub fn engine_with_keys<R>(
+    pub(crate) fn engine_with_keys<R>(
         &self,
         _beside_scripts: &ScriptsBlocked<'_>,
         ask: impl FnOnce(&mut ReplicationEngine, &Keyspace, Now) -> R,
@@ -159,7 +159,7 @@ impl PeerContext {
     /// Keeps scripts from running, so that the engine can work on keys. Returns `None` if a script
     /// runs for too long. Peers are still sent heartbeats then, and everything that concerns keys
     /// waits.
-    pub fn block_scripts(&self) -> Option<ScriptsBlocked<'_>> {
+    pub(crate) fn block_scripts(&self) -> Option<ScriptsBlocked<'_>> {
         let wait = if self.meets_script.get() { SCRIPT_AGAIN } else { SCRIPT };
         let beside_scripts = self.node.keyspace.locks.block_scripts_for(wait);
         self.meets_script.set(beside_scripts.is_none());
@@ -167,7 +167,7 @@ impl PeerContext {
     }
 
     /// Has the engine do what is due, as far as that is possible while a script runs.
-    pub fn tick(&self) {
+    pub(crate) fn tick(&self) {
         let keyspace = &self.node.keyspace;
         match self.block_scripts() {
             Some(beside) => self.engine_with_keys(&beside, |engine, keyspace, now| {
@@ -185,7 +185,7 @@ impl PeerContext {
     }
 
     /// Has the disk thread write its records if peers wait for them, or before too many accumulate.
-    pub fn write_if_awaited(&self) {
+    pub(crate) fn write_if_awaited(&self) {
         let Some(disk) = self.node.disk() else { return };
         let is_awaited = {
             let engine = self.cluster.engine.lock();
@@ -198,40 +198,40 @@ impl PeerContext {
 
     /// Waits while the node is under back-pressure, because received data has yet to be written to
     /// disk.
-    pub async fn room(&self) {
+    pub(crate) async fn room(&self) {
         if let Some(disk) = self.node.disk() {
             disk.room().await;
         }
     }
 
     /// A number for a new connection, which is later than all before.
-    pub fn next_link(&self) -> LinkId {
+    pub(crate) fn next_link(&self) -> LinkId {
         self.last_link.set(self.last_link.get() + 1);
         self.last_link.get()
     }
 
-    pub fn has_links(&self) -> bool {
+    pub(crate) fn has_links(&self) -> bool {
         !self.links.borrow().is_empty()
     }
 
     /// Whether this node still sends to any peer.
-    pub fn sends(&self) -> bool {
+    pub(crate) fn sends(&self) -> bool {
         self.links.borrow().values().any(|signals| signals.sends)
     }
 
     /// Has every connection check whether there is something to send.
-    pub fn wake_all(&self) {
+    pub(crate) fn wake_all(&self) {
         self.links.borrow().values().for_each(|signals| signals.wake.notify_one());
     }
 
     /// Queues a frame that bypasses the engine on a connection. Returns false if too many are
     /// waiting, or the connection is gone.
-    pub fn post(&self, link: LinkId, frame: &EncodedFrame) -> bool {
+    pub(crate) fn post(&self, link: LinkId, frame: &EncodedFrame) -> bool {
         self.links.borrow().get(&link).is_some_and(|signals| signals.post(frame))
     }
 
     /// Has the task of a connection close it.
-    pub fn close(&self, link: LinkId, reason: String) {
+    pub(crate) fn close(&self, link: LinkId, reason: String) {
         if let Some(signals) = self.links.borrow().get(&link) {
             signals.reason.replace(Some(reason));
             signals.close.notify_one();
@@ -239,14 +239,14 @@ impl PeerContext {
     }
 
     /// Has the tasks of all connections close them.
-    pub fn close_all(&self, reason: &str) {
+    pub(crate) fn close_all(&self, reason: &str) {
         let links: Vec<LinkId> = self.links.borrow().keys().copied().collect();
         links.into_iter().for_each(|link| self.close(link, reason.to_owned()));
     }
 }
 
 /// Why a connection is closed whose peer has proven a secret that is no longer valid.
-pub const SECRET_CHANGED: &str = "cluster-secret has changed";
+pub(crate) const SECRET_CHANGED: &str = "cluster-secret has changed";
 
 /// A connection that has lasted this long counts as healthy, whatever has ended it.
 const STEADY: Duration = Duration::from_secs(10);
@@ -254,21 +254,21 @@ const STEADY: Duration = Duration::from_secs(10);
 const REPEATS: u32 = 3;
 
 /// A connection that the engine knows, for as long as this value lives.
-pub struct PeerLink {
+pub(crate) struct PeerLink {
     /// What the log messages about the connection begin with.
-    pub title: String,
+    pub(crate) title: String,
     begun: Instant,
-    pub shared: Rc<PeerContext>,
-    pub id: LinkId,
+    pub(crate) shared: Rc<PeerContext>,
+    pub(crate) id: LinkId,
     /// The peer's node id.
-    pub peer: u32,
-    pub signals: Rc<LinkSignals>,
+    pub(crate) peer: u32,
+    pub(crate) signals: Rc<LinkSignals>,
 }
 
 impl PeerLink {
     /// Registers a connection that the engine has just admitted. `sends` means that this node has
     /// dialled it. `config` is the configuration whose secret the peer has proven.
-    pub fn new(
+    pub(crate) fn new(
         shared: Rc<PeerContext>,
         (id, peer): (LinkId, u32),
         sends: bool,
@@ -284,7 +284,7 @@ impl PeerLink {
     }
 
     /// Logs that the connection is open.
-    pub fn log_connected(&self, more: &str) {
+    pub(crate) fn log_connected(&self, more: &str) {
         if self.shared.repeated_errors.borrow().times(&self.title) >= REPEATS {
             tracing::debug!("{}: connected again{more}", self.title);
         } else {
@@ -294,7 +294,7 @@ impl PeerLink {
 
     /// Logs why the connection has ended. If it ends again and again for the same reason, only the
     /// first few times are logged.
-    pub fn log_disconnected(&self, reason: &LinkError) {
+    pub(crate) fn log_disconnected(&self, reason: &LinkError) {
         let mut repeated_errors = self.shared.repeated_errors.borrow_mut();
         if self.begun.elapsed() >= STEADY {
             repeated_errors.clear(&self.title);

@@ -20,19 +20,19 @@ const TICK_MIN: Duration = Duration::from_millis(1);
 const TICK_MAX: Duration = Duration::from_secs(1);
 
 /// Calls the replication engine when something is due, and carries out what it decides.
-pub struct Ticker {
+pub(crate) struct Ticker {
     shared: Rc<PeerContext>,
     last: Instant,
     /// Whether something cannot wait for the next regular tick.
     is_woken: Cell<bool>,
     config: CachedConfig,
     /// The configuration that the engine uses.
-    pub applied: Arc<Config>,
+    pub(crate) applied: Arc<Config>,
     identity: IdentitySaver,
 }
 
 impl Ticker {
-    pub fn new(shared: Rc<PeerContext>) -> Ticker {
+    pub(crate) fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
         let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
         Ticker {
@@ -47,7 +47,7 @@ impl Ticker {
 
     /// Returns when the engine has something to do. The future may be dropped, and the method
     /// called again.
-    pub async fn due(&self) {
+    pub(crate) async fn due(&self) {
         let earliest = self.last + TICK_MIN;
         if !self.is_woken.get() {
             tokio::select! {
@@ -71,7 +71,7 @@ impl Ticker {
     }
 
     /// Runs a tick, and returns the addresses to dial.
-    pub fn tick(&mut self) -> Vec<Dial> {
+    pub(crate) fn tick(&mut self) -> Vec<Dial> {
         self.last = Instant::now();
         self.is_woken.set(false);
         self.follow_configuration();

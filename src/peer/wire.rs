@@ -17,7 +17,7 @@ const READ_BYTES: usize = 64 << 10;
 
 /// Why a connection has ended.
 #[derive(Debug, thiserror::Error)]
-pub enum LinkError {
+pub(crate) enum LinkError {
     #[error("{}", failure_text(.0))]
     Io(#[from] io::Error),
     #[error("the TLS handshake failed: {}", failure_text(.0))]
@@ -55,17 +55,17 @@ pub enum LinkError {
 impl LinkError {
     /// Whether the error is harmless: an operator may list this node itself, or another node by two
     /// addresses.
-    pub fn is_harmless(&self) -> bool {
+    pub(crate) fn is_harmless(&self) -> bool {
         matches!(self.refusal(), Some(PeerRefusal::Myself | PeerRefusal::Superseded))
     }
 
     /// Whether two running nodes have the same id.
-    pub fn is_duplicate_id(&self) -> bool {
+    pub(crate) fn is_duplicate_id(&self) -> bool {
         matches!(self.refusal(), Some(PeerRefusal::SameId))
     }
 
     /// Whether something has to be changed before the next attempt can succeed.
-    pub fn needs_change(&self) -> bool {
+    pub(crate) fn needs_change(&self) -> bool {
         !self.is_harmless()
             && !matches!(self, LinkError::Io(_) | LinkError::Slow | LinkError::ClosedByPeer)
             && !matches!(self.refusal(), Some(PeerRefusal::NotReady))
@@ -82,7 +82,7 @@ impl LinkError {
 }
 
 /// Who has dialled a connection.
-pub enum DialledBy {
+pub(crate) enum DialledBy {
     /// A peer that wants to send its batches.
     Peer(Box<Proven>),
     /// A node that forwards the commands of its clients.
@@ -90,7 +90,7 @@ pub enum DialledBy {
 }
 
 /// A peer's socket, as a sequence of frames.
-pub struct FramedSocket {
+pub(crate) struct FramedSocket {
     stream: Stream,
     reader: FrameReader,
     outbox: WriteBuffer,
@@ -98,30 +98,30 @@ pub struct FramedSocket {
 
 impl FramedSocket {
     /// Creates a wire for the handshake, in which frames have to be short.
-    pub fn new(stream: Stream) -> FramedSocket {
+    pub(crate) fn new(stream: Stream) -> FramedSocket {
         let reader = FrameReader::new(HANDSHAKE_LIMIT_BYTES);
         FramedSocket { stream, reader, outbox: WriteBuffer::default() }
     }
 
     /// Sets the maximum size of the payloads that are read from now on.
-    pub fn set_limit(&mut self, limit_bytes: usize) {
+    pub(crate) fn set_limit(&mut self, limit_bytes: usize) {
         self.reader.set_limit(limit_bytes);
     }
 
     /// Returns the socket, and the outbox that numbers the frames, for a caller that only writes
     /// from now on.
-    pub fn into_parts(self) -> (Stream, WriteBuffer) {
+    pub(crate) fn into_parts(self) -> (Stream, WriteBuffer) {
         (self.stream, self.outbox)
     }
 
-    pub async fn send(&mut self, frame: &EncodedFrame) -> Result<(), LinkError> {
+    pub(crate) async fn send(&mut self, frame: &EncodedFrame) -> Result<(), LinkError> {
         self.outbox.push(frame);
         self.stream.write_all_buf(&mut self.outbox).await?;
         Ok(self.stream.flush().await?)
     }
 
     /// Waits for the next frame.
-    pub async fn receive(&mut self) -> Result<PeerFrame, LinkError> {
+    pub(crate) async fn receive(&mut self) -> Result<PeerFrame, LinkError> {
         loop {
             if let Some(frame) = self.read_frame()? {
                 return Ok(frame);
@@ -131,12 +131,12 @@ impl FramedSocket {
     }
 
     /// The next frame, if it has arrived completely.
-    pub fn read_frame(&mut self) -> Result<Option<PeerFrame>, FrameError> {
+    pub(crate) fn read_frame(&mut self) -> Result<Option<PeerFrame>, FrameError> {
         self.reader.next_frame()
     }
 
     /// Waits for more data, and returns the number of bytes that have arrived.
-    pub async fn fill(&mut self) -> Result<usize, LinkError> {
+    pub(crate) async fn fill(&mut self) -> Result<usize, LinkError> {
         let buffer = self.reader.buffer();
         buffer.reserve(READ_BYTES);
         match self.stream.read_buf(buffer).await? {
@@ -147,7 +147,7 @@ impl FramedSocket {
 
     /// Runs the dialler's side of the handshake. Returns the greeting of the peer that has admitted
     /// this node, and the position from which this node's batch log continues.
-    pub async fn handshake(
+    pub(crate) async fn handshake(
         &mut self,
         dialler: HandshakeClient,
     ) -> Result<(Greeting, Resume), LinkError> {
@@ -156,7 +156,7 @@ impl FramedSocket {
     }
 
     /// Runs the dialler's side of the handshake of a node that forwards commands.
-    pub async fn begin_forwarding(
+    pub(crate) async fn begin_forwarding(
         &mut self,
         dialler: HandshakeClient<Forwarder>,
     ) -> Result<(), LinkError> {
@@ -176,7 +176,10 @@ impl FramedSocket {
 
     /// Runs the acceptor's side of the handshake, up to the point where the caller has proven the
     /// secret.
-    pub async fn examine(&mut self, acceptor: HandshakeServer) -> Result<DialledBy, LinkError> {
+    pub(crate) async fn examine(
+        &mut self,
+        acceptor: HandshakeServer,
+    ) -> Result<DialledBy, LinkError> {
         let greeted = acceptor.greeted(&self.receive().await?);
         let (greeted, challenge) = self.unless_rejected(greeted).await?;
         self.send(&challenge).await?;

@@ -7,7 +7,7 @@ use super::writer::{sign, write_string};
 
 /// RDB version of Redis 7.0, the first release with functions.
 const VERSION: u16 = 10;
-pub const FUNCTION2: u8 = 245;
+pub(crate) const FUNCTION2: u8 = 245;
 const FUNCTION_PRE_GA: u8 = 246;
 
 /// Encodes libraries, given by their source code, as a payload.

@@ -7,7 +7,7 @@ use crc::{CRC_64_REDIS, Crc, Digest, Table};
 
 use super::error::{Damage, Problem, ReadError};
 
-pub static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
+pub(crate) static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -46,10 +46,10 @@ impl ByteSource for &[u8] {
     }
 }
 
-pub type Result<T, S> = result::Result<T, ReadError<<S as ByteSource>::Error>>;
+pub(crate) type Result<T, S> = result::Result<T, ReadError<<S as ByteSource>::Error>>;
 
 /// Buffered input from a [`ByteSource`] that is read once, from beginning to end.
-pub struct RdbInput<S> {
+pub(crate) struct RdbInput<S> {
     source: S,
     buffer: Box<[u8]>,
     /// Range of the buffer that has not been consumed yet.
@@ -65,7 +65,7 @@ pub struct RdbInput<S> {
 }
 
 impl<S: ByteSource> RdbInput<S> {
-    pub fn new(source: S) -> RdbInput<S> {
+    pub(crate) fn new(source: S) -> RdbInput<S> {
         RdbInput {
             buffer: vec![0; source.buffer_bytes()].into_boxed_slice(),
             source,
@@ -79,26 +79,26 @@ impl<S: ByteSource> RdbInput<S> {
     }
 
     /// Returns the number of bytes consumed so far.
-    pub fn offset(&self) -> u64 {
+    pub(crate) fn offset(&self) -> u64 {
         self.before + self.start as u64
     }
 
     /// Returns the CRC-64 of all bytes consumed so far.
-    pub fn checksum(&mut self) -> u64 {
+    pub(crate) fn checksum(&mut self) -> u64 {
         self.hash();
         self.digest.clone().finalize()
     }
 
-    pub fn damage<T>(&self, problem: Problem) -> Result<T, S> {
+    pub(crate) fn damage<T>(&self, problem: Problem) -> Result<T, S> {
         Err(Damage { offset: self.offset(), problem }.into())
     }
 
-    pub fn byte(&mut self) -> Result<u8, S> {
+    pub(crate) fn byte(&mut self) -> Result<u8, S> {
         let [byte] = self.array()?;
         Ok(byte)
     }
 
-    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], S> {
+    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], S> {
         if let Some(bytes) = self.ready().first_chunk() {
             let bytes = *bytes;
             self.start += N;
@@ -115,11 +115,11 @@ impl<S: ByteSource> RdbInput<S> {
 
     /// Appends the next `len` bytes to `into`. Memory is allocated only as data arrives, so a
     /// damaged length cannot exhaust it.
-    pub fn append(&mut self, len: u64, into: &mut Vec<u8>) -> Result<(), S> {
+    pub(crate) fn append(&mut self, len: u64, into: &mut Vec<u8>) -> Result<(), S> {
         self.each_part(len, |part| into.extend_from_slice(part))
     }
 
-    pub fn skip(&mut self, len: u64) -> Result<(), S> {
+    pub(crate) fn skip(&mut self, len: u64) -> Result<(), S> {
         self.each_part(len, |_| ())
     }
 
@@ -136,7 +136,7 @@ impl<S: ByteSource> RdbInput<S> {
     }
 
     /// Returns the next byte without consuming it, or `None` at the end.
-    pub fn peek(&mut self) -> Result<Option<u8>, S> {
+    pub(crate) fn peek(&mut self) -> Result<Option<u8>, S> {
         self.fill()?;
         Ok(self.ready().first().copied())
     }
@@ -144,7 +144,7 @@ impl<S: ByteSource> RdbInput<S> {
     /// Returns whether the input continues with `bytes`, without consuming them. Only buffered data
     /// is compared, so the answer can be a false negative if the source returned fewer bytes than
     /// that.
-    pub fn begins_with(&mut self, bytes: &[u8]) -> Result<bool, S> {
+    pub(crate) fn begins_with(&mut self, bytes: &[u8]) -> Result<bool, S> {
         self.fill()?;
         Ok(self.ready().starts_with(bytes))
     }

@@ -58,7 +58,7 @@ impl ModuleName {
 
     /// Decodes the name from a module id, which consists of nine characters of six bits and a
     /// version of ten bits.
-    pub fn of(id: u64) -> ModuleName {
+    pub(crate) fn of(id: u64) -> ModuleName {
         let letter = |at: usize| {
             let six_bits = (id >> (58 - 6 * at)) & 0x3f;
             Self::LETTERS.get(six_bits as usize).copied().unwrap_or_default()

@@ -8,6 +8,7 @@
 //!
 //! Values of types that Headcount does not support are skipped and reported. See docs/design/rdb.md
 //! for the layouts.
+#![warn(unreachable_pub)]
 
 mod error;
 mod functions;
@@ -32,13 +33,12 @@ mod writer;
 pub use error::{Damage, Problem, ReadError};
 pub use functions::{read_functions, write_functions};
 pub use input::ByteSource;
-pub use kind::{Kind, ModuleName};
+pub use kind::Kind;
 pub use log::{CommandReader, DataFile};
 pub use lzf::decompress;
 pub use payload::{read_payload, state_in, value_and_state};
 pub use reader::{Entry, Key, Reader};
 pub use stream::StreamElement;
-pub use text::TEXT_BYTES_MAX;
 pub use types::Dialect;
 pub use value::Element;
 pub use writer::{write_length, write_payload, write_value};

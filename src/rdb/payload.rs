@@ -8,13 +8,13 @@ use super::types::Dialect;
 use super::writer::STATE_FIELD;
 
 /// Redis's error message for a payload that it does not accept.
-pub const WRONG: &str = "DUMP payload version or checksum are wrong";
+pub(crate) const WRONG: &str = "DUMP payload version or checksum are wrong";
 /// Length of the version and the checksum at the end of a payload.
 const FOOTER_BYTES: usize = 2 + 8;
 
 /// Verifies a payload and returns its entries. Returns `None` if the checksum is wrong or the
 /// version is not supported.
-pub fn body(payload: &[u8]) -> Option<(Dialect, &[u8])> {
+pub(crate) fn body(payload: &[u8]) -> Option<(Dialect, &[u8])> {
     let (body, footer) = payload.split_last_chunk::<FOOTER_BYTES>()?;
     let [low, high, checksum @ ..] = *footer;
     let checked = payload.strip_suffix(&checksum[..])?;

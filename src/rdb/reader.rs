@@ -10,9 +10,9 @@ use super::value::{Element, Encoding, ValueReader};
 use headcount_base::number::{parse_i64, parse_u64};
 
 /// RDB versions of Redis 1.0 to 8.12.
-pub const REDIS_VERSIONS: std::ops::RangeInclusive<u32> = 1..=17;
+pub(crate) const REDIS_VERSIONS: std::ops::RangeInclusive<u32> = 1..=17;
 /// RDB versions of Valkey 9.0 to 10.0.
-pub const VALKEY_VERSIONS: std::ops::RangeInclusive<u32> = 80..=82;
+pub(crate) const VALKEY_VERSIONS: std::ops::RangeInclusive<u32> = 80..=82;
 /// First RDB version with a checksum.
 const CHECKED_VERSION: u32 = 5;
 /// Opcode of an information field (AUX in Redis): a name and a value that describe the file.
@@ -316,7 +316,7 @@ impl Dialect {
 
     /// Determines the dialect of a payload, which states only a version. The versions of Redis and
     /// Valkey do not overlap.
-    pub fn of_payload(version: u16) -> Option<Dialect> {
+    pub(crate) fn of_payload(version: u16) -> Option<Dialect> {
         let version = u32::from(version);
         [Dialect::Redis(version), Dialect::Valkey(version)].into_iter().find(|it| it.is_read())
     }

@@ -8,7 +8,7 @@ const TIME_BYTES: u64 = 8;
 
 /// Layout of a value that is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SkippedValue {
+pub(crate) enum SkippedValue {
     Module,
     /// A sparse array (Redis 8.8).
     Array,
@@ -21,7 +21,7 @@ pub enum SkippedValue {
 }
 
 impl<S: ByteSource> RdbInput<S> {
-    pub fn skip_value(&mut self, skipped: SkippedValue) -> Result<(), S> {
+    pub(crate) fn skip_value(&mut self, skipped: SkippedValue) -> Result<(), S> {
         match skipped {
             SkippedValue::Module => self.skip_module(),
             SkippedValue::Array => self.skip_array(),
@@ -44,7 +44,7 @@ impl<S: ByteSource> RdbInput<S> {
     }
 
     /// Skips module data, a sequence of parts that each begin with their type.
-    pub fn skip_module(&mut self) -> Result<(), S> {
+    pub(crate) fn skip_module(&mut self) -> Result<(), S> {
         loop {
             let offset = self.offset();
             match self.length()? {
@@ -79,12 +79,12 @@ impl<S: ByteSource> RdbInput<S> {
         Ok(())
     }
 
-    pub fn skip_two_texts(&mut self) -> Result<(), S> {
+    pub(crate) fn skip_two_texts(&mut self) -> Result<(), S> {
         self.skip_text()?;
         self.skip_text()
     }
 
-    pub fn skip_lengths(&mut self, count: usize) -> Result<(), S> {
+    pub(crate) fn skip_lengths(&mut self, count: usize) -> Result<(), S> {
         for _ in 0..count {
             self.length()?;
         }
@@ -92,7 +92,10 @@ impl<S: ByteSource> RdbInput<S> {
     }
 
     /// Reads a count and calls `skip` that many times.
-    pub fn skip_each(&mut self, mut skip: impl FnMut(&mut Self) -> Result<(), S>) -> Result<(), S> {
+    pub(crate) fn skip_each(
+        &mut self,
+        mut skip: impl FnMut(&mut Self) -> Result<(), S>,
+    ) -> Result<(), S> {
         for _ in 0..self.length()? {
             skip(self)?;
         }

@@ -5,7 +5,7 @@ use headcount_base::EntryId;
 
 /// Layouts of streams. Each version extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StreamForm {
+pub(crate) enum StreamForm {
     V1,
     V2,
     V3,

@@ -22,7 +22,7 @@ const WRONG: Problem = Problem::Packed("stream");
 
 /// A node that is being read.
 #[derive(Debug)]
-pub struct StreamNode {
+pub(crate) struct StreamNode {
     first: EntryId,
     items: Items,
     /// The field names with which the node begins, encoded like the fields of an entry.
@@ -32,7 +32,7 @@ pub struct StreamNode {
 }
 
 impl StreamNode {
-    pub fn open(first: EntryId, bytes: Vec<u8>) -> Result<StreamNode, Problem> {
+    pub(crate) fn open(first: EntryId, bytes: Vec<u8>) -> Result<StreamNode, Problem> {
         let repeatable = bytes.len().saturating_mul(REPETITIONS_MAX);
         let mut items =
             Items { packed: PackedValue::open(PackedFormat::Listpack, bytes)?, item: Vec::new() };
@@ -49,13 +49,13 @@ impl StreamNode {
     }
 
     /// Returns the buffer for reuse.
-    pub fn into_bytes(self) -> Vec<u8> {
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
         self.items.packed.into_bytes()
     }
 
     /// Reads the fields of the next entry into `fields`. Returns its id, or `None` after the last
     /// entry.
-    pub fn next(&mut self, fields: &mut Vec<u8>) -> Result<Option<EntryId>, Problem> {
+    pub(crate) fn next(&mut self, fields: &mut Vec<u8>) -> Result<Option<EntryId>, Problem> {
         let items = &mut self.items;
         while items.packed.next(&mut items.item)? {
             let flags = parse_i64(&items.item).ok_or(WRONG)?;
@@ -110,11 +110,11 @@ impl Items {
 }
 
 /// An entry that is written: its id and its fields.
-pub type Entry<'a> = (EntryId, &'a [u8]);
+pub(crate) type Entry<'a> = (EntryId, &'a [u8]);
 
 /// Encodes the first entries as a node, and removes them from `entries`. Returns the id to which
 /// the others refer, and the listpack; `None` if there are no entries.
-pub fn write_node(entries: &mut &[Entry<'_>]) -> Option<(EntryId, Vec<u8>)> {
+pub(crate) fn write_node(entries: &mut &[Entry<'_>]) -> Option<(EntryId, Vec<u8>)> {
     let (first, fields) = *entries.first()?;
     let (names, mut body) = (names(fields), ListpackWriter::default());
     let mut count = 0;

@@ -13,7 +13,7 @@ type Delivery = (u64, u64);
 
 /// Reads a stream. The numbers of things that were not read yet say where it is.
 #[derive(Debug)]
-pub struct StreamReader {
+pub(crate) struct StreamReader {
     form: StreamForm,
     nodes: u64,
     node: Option<(StreamNode, u64)>,
@@ -59,7 +59,7 @@ enum BufferedElement {
 
 impl StreamReader {
     /// Begins to read a stream at the input's position.
-    pub fn open<S: ByteSource>(
+    pub(crate) fn open<S: ByteSource>(
         form: StreamForm,
         input: &mut RdbInput<S>,
     ) -> Result<StreamReader, S> {
@@ -89,7 +89,7 @@ impl StreamReader {
     }
 
     /// Reads the next element. Returns `None` after the last one.
-    pub fn next<S: ByteSource>(
+    pub(crate) fn next<S: ByteSource>(
         &mut self,
         input: &mut RdbInput<S>,
     ) -> Result<Option<StreamElement<'_>>, S> {

@@ -19,7 +19,7 @@ struct ConsumerGroup<'a> {
 }
 
 /// Writes a stream in the layout of Redis 7.0, which has no tokens.
-pub fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut Vec<u8>) {
+pub(crate) fn write_stream<'v>(elements: impl Iterator<Item = Element<'v>>, out: &mut Vec<u8>) {
     let (mut entries, mut groups) = (Vec::new(), BTreeMap::<&[u8], ConsumerGroup<'_>>::new());
     let mut totals = (EntryId::MIN, EntryId::MIN, 0);
     for element in elements {

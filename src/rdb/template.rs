@@ -13,11 +13,11 @@ type Names = Arc<[Vec<u8>]>;
 
 /// The templates of a file by their numbers.
 #[derive(Debug, Default)]
-pub struct Templates(HashMap<u64, Names>);
+pub(crate) struct Templates(HashMap<u64, Names>);
 
 /// A hash that is being read.
 #[derive(Debug)]
-pub struct Templated {
+pub(crate) struct Templated {
     names: Names,
     /// Number of values read so far.
     read: usize,
@@ -28,14 +28,14 @@ pub struct Templated {
 
 impl Templates {
     /// Reads a template and stores it under its number.
-    pub fn add<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<(), S> {
+    pub(crate) fn add<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<(), S> {
         let (number, names) = (input.length()?, names(input)?);
         self.0.insert(number, names);
         Ok(())
     }
 
     /// Begins to read a hash.
-    pub fn open<S: ByteSource>(
+    pub(crate) fn open<S: ByteSource>(
         &self,
         form: TemplateForm,
         input: &mut RdbInput<S>,
@@ -61,7 +61,7 @@ impl Templates {
 impl Templated {
     /// Reads the next value into `value` and returns the name of its field. Returns `None` after
     /// the last value.
-    pub fn next<S: ByteSource>(
+    pub(crate) fn next<S: ByteSource>(
         &mut self,
         value: &mut Vec<u8>,
         input: &mut RdbInput<S>,

@@ -6,7 +6,7 @@ use super::lzf;
 
 /// Maximum length of a string in bytes, which is the default of `proto-max-bulk-len` in Redis and
 /// Headcount.
-pub const TEXT_BYTES_MAX: u64 = 512 << 20;
+pub(crate) const TEXT_BYTES_MAX: u64 = 512 << 20;
 
 /// What precedes a string: its length, or the number of a special encoding.
 enum LengthPrefix {
@@ -22,7 +22,7 @@ enum StringHeader {
 }
 
 impl<S: ByteSource> RdbInput<S> {
-    pub fn length(&mut self) -> Result<u64, S> {
+    pub(crate) fn length(&mut self) -> Result<u64, S> {
         let offset = self.offset();
         match self.prefix()? {
             LengthPrefix::Length(length) => Ok(length),
@@ -31,7 +31,7 @@ impl<S: ByteSource> RdbInput<S> {
     }
 
     /// Reads a string into `into`, whose previous content is replaced.
-    pub fn text(&mut self, into: &mut Vec<u8>) -> Result<(), S> {
+    pub(crate) fn text(&mut self, into: &mut Vec<u8>) -> Result<(), S> {
         let offset = self.offset();
         let damage = |problem| Damage { offset, problem };
         into.clear();
@@ -56,7 +56,7 @@ impl<S: ByteSource> RdbInput<S> {
         Ok(())
     }
 
-    pub fn skip_text(&mut self) -> Result<(), S> {
+    pub(crate) fn skip_text(&mut self) -> Result<(), S> {
         match self.head()? {
             StringHeader::Plain(len) => self.skip(len),
             StringHeader::Integer(_) => Ok(()),

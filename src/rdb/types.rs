@@ -25,14 +25,14 @@ pub enum Dialect {
 
 /// Meaning of a type byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Type {
+pub(crate) enum Type {
     Value(Kind, Encoding),
     /// A module's value. The name of the module's type follows the key.
     Module,
 }
 
 /// Looks up a type byte. Returns `None` for opcodes and for types that the dialect does not define.
-pub fn type_of(dialect: Dialect, code: u8) -> Option<Type> {
+pub(crate) fn type_of(dialect: Dialect, code: u8) -> Option<Type> {
     let (kind, encoding) = match (code, dialect) {
         (7, _) => return Some(Type::Module),
         (0..=21, _) => common(code)?,

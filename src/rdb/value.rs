@@ -60,7 +60,7 @@ impl<'a> Element<'a> {
 
 /// Which items of a packed value form one element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PackedShape {
+pub(crate) enum PackedShape {
     Member,
     /// A member and its deadline, where 0 means none.
     TimedMember,
@@ -72,7 +72,7 @@ pub enum PackedShape {
 
 /// Which items form one element of a value that is not packed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Item {
+pub(crate) enum Item {
     Member(DeadlinePosition),
     Field(DeadlinePosition),
     Scored(ScoreForm),
@@ -80,7 +80,7 @@ pub enum Item {
 
 /// Where the deadline of an element is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeadlinePosition {
+pub(crate) enum DeadlinePosition {
     Never,
     /// Before the element, as a length. 0 means none.
     Before,
@@ -90,14 +90,14 @@ pub enum DeadlinePosition {
 
 /// Encoding of scores in values that are not packed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ScoreForm {
+pub(crate) enum ScoreForm {
     Decimal,
     Binary,
 }
 
 /// Encoding of the nodes of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ListNodes {
+pub(crate) enum ListNodes {
     Ziplists,
     /// Each node states whether it is a listpack or a single large element.
     Marked,
@@ -105,16 +105,16 @@ pub enum ListNodes {
 
 /// Encoding of a hash that shares its field names with other hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TemplateForm {
+pub(crate) struct TemplateForm {
     /// Whether the names are stored with the hash, rather than in a template of the file.
-    pub is_inline: bool,
+    pub(crate) is_inline: bool,
     /// Whether the values are a listpack, which begins with the number of the template.
-    pub is_packed: bool,
+    pub(crate) is_packed: bool,
 }
 
 /// Encoding of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
+pub(crate) enum Encoding {
     Text,
     /// A count, followed by the elements. With `has_earliest`, the earliest deadline precedes them,
     /// and each element's deadline is stored relative to one millisecond before the earliest.
@@ -163,7 +163,7 @@ enum Unread {
 
 /// Reads the value of one key after another. Its buffers are reused.
 #[derive(Debug)]
-pub struct ValueReader {
+pub(crate) struct ValueReader {
     unread: Unread,
     /// The parts of the current element, such as the name, value and deadline of a field.
     first: Vec<u8>,
@@ -171,11 +171,11 @@ pub struct ValueReader {
     third: Vec<u8>,
     /// Reusable buffer for packed values.
     blob: Vec<u8>,
-    pub templates: Templates,
+    pub(crate) templates: Templates,
 }
 
 impl ValueReader {
-    pub fn new() -> ValueReader {
+    pub(crate) fn new() -> ValueReader {
         ValueReader {
             unread: Unread::Nothing,
             first: Vec::new(),
@@ -187,13 +187,13 @@ impl ValueReader {
     }
 
     /// Prepares for reading a value with this encoding, which begins at the input's position.
-    pub fn begin(&mut self, encoding: Encoding) {
+    pub(crate) fn begin(&mut self, encoding: Encoding) {
         self.unread = Unread::Whole(encoding);
     }
 
     /// Reads the next element. Returns `None` after the last one, and for values of unsupported
     /// types.
-    pub fn next<S: ByteSource>(
+    pub(crate) fn next<S: ByteSource>(
         &mut self,
         input: &mut RdbInput<S>,
     ) -> Result<Option<Element<'_>>, S> {
@@ -396,7 +396,7 @@ impl ValueReader {
 
 /// Reads a packed value and returns it with its position in the file. `blob` is a buffer that is
 /// reused.
-pub fn packed<S: ByteSource>(
+pub(crate) fn packed<S: ByteSource>(
     blob: &mut Vec<u8>,
     format: PackedFormat,
     input: &mut RdbInput<S>,

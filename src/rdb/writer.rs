@@ -7,7 +7,7 @@ use super::stream_writer::write_stream;
 use super::value::Element;
 
 /// Name of the information field that contains Headcount's own state.
-pub const STATE_FIELD: &[u8] = b"headcount-state";
+pub(crate) const STATE_FIELD: &[u8] = b"headcount-state";
 
 /// Appends the type and the elements of a value, and returns the lowest RDB version that has the
 /// type. Only [`Kind::TimedHash`] keeps the deadlines of its elements. Types that Headcount lacks

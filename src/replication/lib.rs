@@ -6,6 +6,7 @@
 //! dials every other node, and on that connection sends its batches, its acknowledgements, and its
 //! answers to the peer's questions, in order. The node that has accepted a connection sends only
 //! its part of the handshake on it. docs/design/replication.md explains the algorithms.
+#![warn(unreachable_pub)]
 
 mod anti_entropy;
 mod caller;
@@ -30,12 +31,11 @@ pub use caller::{Dial, InputFault, LinkId, Now};
 pub use engine::ReplicationEngine;
 pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{
-    HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotRange, SlotTable,
+    HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotTable,
 };
-pub use identity::Epochs;
 pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
-pub use journal::{CannotResume, JournalRecord, RecordGroup, ReplicaState, without_states};
+pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
 pub use peers::{ClockOffset, KnownTypes};
 pub use progress::DrainProgress;
 pub use service::Readiness;
@@ -43,8 +43,8 @@ pub use settings::ReplicationSettings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
     BootId, ClientAddress, EncodedFrame, FrameError, FrameReader, Greeting, HEADER_BYTES,
-    HealthReport, KeyCounts, KnownBatchLog, MemberState, MovingKeys, NodeStatistics, Payload,
-    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume,
-    Service, VersionVector, ViewEntry, WorstProblem,
+    HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload, PayloadError,
+    PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, Service,
+    WorstProblem,
 };
 pub use wire::{batch, handshake, message};

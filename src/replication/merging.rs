@@ -18,7 +18,7 @@ const BUFFER_KEPT: usize = 16_384;
 
 /// Merges received states, and counts type conflicts.
 #[derive(Debug, Default)]
-pub struct Merger {
+pub(crate) struct Merger {
     /// Reused buffer for the states of a frame; empty in between.
     buffer: Vec<ReceivedState>,
     /// Number of merges that found a key to have two types at once.
@@ -30,34 +30,34 @@ pub struct Merger {
 
 /// The keys of a merged frame that need further work.
 #[derive(Debug, Default)]
-pub struct MergedFrame {
+pub(crate) struct MergedFrame {
     /// The keys whose deltas had a causal gap.
-    pub gap_keys: Vec<(u16, Vec<u8>)>,
+    pub(crate) gap_keys: Vec<(u16, Vec<u8>)>,
     /// The keys that had expired and are live again.
-    pub revived: Vec<(u16, Name)>,
+    pub(crate) revived: Vec<(u16, Name)>,
 }
 
 impl Merger {
     /// Lends the buffer for received states. Reusing it saves a large allocation for each batch.
     #[must_use]
-    pub fn take_buffer(&mut self) -> Vec<ReceivedState> {
+    pub(crate) fn take_buffer(&mut self) -> Vec<ReceivedState> {
         std::mem::take(&mut self.buffer)
     }
 
-    pub fn return_buffer(&mut self, mut states: Vec<ReceivedState>) {
+    pub(crate) fn return_buffer(&mut self, mut states: Vec<ReceivedState>) {
         states.clear();
         states.shrink_to(BUFFER_KEPT);
         self.buffer = states;
     }
 
     /// Number of merges that found a key to have two types at once.
-    pub fn type_conflicts(&self) -> u64 {
+    pub(crate) fn type_conflicts(&self) -> u64 {
         self.type_conflicts
     }
 
     /// Merges the states of one frame. One command may have written several of these keys, so
     /// multi-key commands see all of the frame or nothing.
-    pub fn merge(
+    pub(crate) fn merge(
         &mut self,
         keyspace: &Keyspace,
         slots: &SlotTable,
@@ -90,7 +90,7 @@ impl Merger {
     /// Planted defect: a batch, or all but its first state, is acknowledged now and merged at the
     /// next tick.
     #[cfg(debug_assertions)]
-    pub fn delay_if_planted(&mut self, deltas: &mut Vec<ReceivedState>) {
+    pub(crate) fn delay_if_planted(&mut self, deltas: &mut Vec<ReceivedState>) {
         let merged_now = match () {
             () if planted::is(Bug::AckBeforeMerge) => 0,
             () if planted::is(Bug::BatchMergedInParts) => deltas.len().min(1),
@@ -100,7 +100,7 @@ impl Merger {
     }
 
     #[cfg(debug_assertions)]
-    pub fn take_delayed(&mut self) -> Vec<ReceivedState> {
+    pub(crate) fn take_delayed(&mut self) -> Vec<ReceivedState> {
         std::mem::take(&mut self.delayed)
     }
 }

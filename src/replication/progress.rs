@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The last drain that a peer `has` completely, and the last one that it `keeps` after a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Confirmed {
-    pub node: u32,
+    pub(crate) node: u32,
     /// Nodes of other groups get batches without the keys, and so do not count for WAIT.
-    pub is_in_my_group: bool,
-    pub has: u64,
-    pub keeps: u64,
+    pub(crate) is_in_my_group: bool,
+    pub(crate) has: u64,
+    pub(crate) keeps: u64,
 }
 
 /// The progress of this node's drains, which are numbered from 1.

@@ -44,7 +44,7 @@ pub struct ReplicationSettings {
 
 impl ReplicationSettings {
     /// Whether the node has no address for peers, so that it can never meet one.
-    pub fn is_alone(&self) -> bool {
+    pub(crate) fn is_alone(&self) -> bool {
         self.address.is_empty()
     }
 
@@ -56,7 +56,7 @@ impl ReplicationSettings {
 
     /// Usual settings of a node with peers.
     #[cfg(test)]
-    pub fn for_tests(node: u32) -> ReplicationSettings {
+    pub(crate) fn for_tests(node: u32) -> ReplicationSettings {
         ReplicationSettings {
             node,
             epoch: 1,

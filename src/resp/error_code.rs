@@ -19,7 +19,7 @@ macro_rules! error_codes {
             const ALL: &[ErrorCode] = &[$(ErrorCode::$name),*];
 
             /// Returns the code as replies spell it.
-            pub const fn word(self) -> &'static str {
+            pub(crate) const fn word(self) -> &'static str {
                 match self {
                     $(ErrorCode::$name => $word,)*
                 }

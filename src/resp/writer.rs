@@ -76,12 +76,6 @@ impl<'a> ReplyWriter<'a> {
         self.out.is_empty()
     }
 
-    /// Shortens the output to `len` bytes, so that a command that fails halfway can reply with only
-    /// an error.
-    pub fn truncate(&mut self, len: usize) {
-        self.out.truncate(len);
-    }
-
     /// Writes `OK`.
     pub fn ok(&mut self) {
         self.out.extend_from_slice(b"+OK\r\n");
@@ -404,18 +398,5 @@ mod tests {
         };
         assert_eq!(resp2, map("*4\r\n", "*12\r\n"));
         assert_eq!(resp3, map("%2\r\n", "~12\r\n"));
-    }
-
-    #[test]
-    fn a_failed_command_takes_its_reply_back() {
-        let text = written(Protocol::Resp2, |reply| {
-            reply.ok();
-            let before = reply.len();
-            reply.array(2);
-            reply.integer(1);
-            reply.truncate(before);
-            reply.error("ERR no");
-        });
-        assert_eq!(text, "+OK\r\n-ERR no\r\n");
     }
 }

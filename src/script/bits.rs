@@ -8,7 +8,7 @@ use mlua::{Lua, MultiValue, Result, Table, Value};
 const ROUNDING: f64 = 6_755_399_441_055_744.0;
 
 /// Creates the library's table of functions.
-pub fn library(lua: &Lua) -> Result<Table> {
+pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let bit = lua.create_table()?;
     unary(lua, &bit, "tobit", |value| value)?;
     unary(lua, &bit, "bnot", |value| !value)?;

@@ -161,11 +161,6 @@ impl Engine {
         Ok(function)
     }
 
-    /// Clears the cache of compiled scripts (SCRIPT FLUSH).
-    pub fn flush(&mut self) {
-        self.compiled.clear();
-    }
-
     /// Runs a script or function and appends the reply to `out`, encoded in the client's
     /// `protocol`. If the reply is an error, it is also returned.
     ///

@@ -1,7 +1,7 @@
 //! Formats numbers like C's `printf`, which Lua and its libraries use.
 
 /// Formats a number like `%.{precision}g`.
-pub fn general(value: f64, precision: usize) -> String {
+pub(crate) fn general(value: f64, precision: usize) -> String {
     let sign = if value.is_sign_negative() { "-" } else { "" };
     if value.is_nan() {
         return format!("{sign}nan");

@@ -4,7 +4,7 @@ use headcount_resp::ReplyToken;
 use mlua::{IntoLua, Lua, Result, Table, Value};
 
 /// Reads a sequence of encoded replies.
-pub struct Replies<'a> {
+pub(crate) struct Replies<'a> {
     lua: &'a Lua,
     rest: &'a [u8],
 }
@@ -12,12 +12,12 @@ pub struct Replies<'a> {
 impl<'a> Replies<'a> {
     /// Creates a reader. `bytes` must contain complete replies of this server's commands, which
     /// nest only a few levels deep.
-    pub fn new(lua: &'a Lua, bytes: &'a [u8]) -> Replies<'a> {
+    pub(crate) fn new(lua: &'a Lua, bytes: &'a [u8]) -> Replies<'a> {
         Replies { lua, rest: bytes }
     }
 
     /// Converts the next reply. Anything that cannot be converted becomes nil.
-    pub fn next(&mut self) -> Result<Value> {
+    pub(crate) fn next(&mut self) -> Result<Value> {
         let Ok((token, rest)) = ReplyToken::split(self.rest) else { return Ok(Value::Nil) };
         self.rest = rest;
         match token {

@@ -28,7 +28,7 @@ scoped_thread_local! {
 
 /// The calls that the scripts of a Lua state make.
 #[derive(Default)]
-pub struct HostCalls {
+pub(crate) struct HostCalls {
     /// The protocol that the running script selected by `redis.setresp`.
     protocol: Cell<Protocol>,
     /// Reused by all calls, to avoid allocations.
@@ -98,7 +98,7 @@ impl HostCalls {
     ///
     /// # Errors
     /// Lua has not enough memory.
-    pub fn new(lua: &Lua, server: &Table) -> Result<Rc<HostCalls>> {
+    pub(crate) fn new(lua: &Lua, server: &Table) -> Result<Rc<HostCalls>> {
         let made = Rc::new(HostCalls::default());
         let calls = made.clone();
         let call = move |lua: &Lua, args| calls.call(lua, args)?.map_err(|error| raise(lua, error));
@@ -117,13 +117,13 @@ impl HostCalls {
     }
 
     /// Runs `work`, during which the calls of scripts go to `host`.
-    pub fn with_host<R>(&self, host: &mut dyn Host, work: impl FnOnce() -> R) -> R {
+    pub(crate) fn with_host<R>(&self, host: &mut dyn Host, work: impl FnOnce() -> R) -> R {
         self.protocol.set(Protocol::Resp2);
         HOST.set(host, work)
     }
 
     /// The protocol that the last script selected.
-    pub fn protocol(&self) -> Protocol {
+    pub(crate) fn protocol(&self) -> Protocol {
         self.protocol.get()
     }
 

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-pub const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
+pub(crate) const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 /// Number of values that are processed between two checks.
 const STEPS: u32 = 4096;
 /// Size of a string whose processing is worth a check of its own.
@@ -18,7 +18,7 @@ const TOO_LONG: &str =
 
 /// The interrupt of a Lua state, which every loop over values of a script must check.
 #[derive(Clone)]
-pub struct Interrupt {
+pub(crate) struct Interrupt {
     must_end: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Whether a script was killed since [`Interrupt::take_killed`] was last called.
     is_killed: Rc<Cell<bool>>,
@@ -26,18 +26,18 @@ pub struct Interrupt {
 }
 
 impl Interrupt {
-    pub fn new(must_end: Arc<dyn Fn() -> bool + Send + Sync>) -> Interrupt {
+    pub(crate) fn new(must_end: Arc<dyn Fn() -> bool + Send + Sync>) -> Interrupt {
         Interrupt { must_end, is_killed: Rc::default(), steps: Rc::default() }
     }
 
     /// Returns the interrupt of a Lua state.
-    pub fn of(lua: &Lua) -> Result<Interrupt> {
+    pub(crate) fn of(lua: &Lua) -> Result<Interrupt> {
         let interrupt = lua.app_data_ref::<Interrupt>();
         interrupt.map(|it| it.clone()).ok_or_else(|| Error::runtime("no interrupt"))
     }
 
     /// Returns whether the script must end. If so, the script is recorded as killed.
-    pub fn must_stop(&self) -> bool {
+    pub(crate) fn must_stop(&self) -> bool {
         let must_stop = (self.must_end)();
         if must_stop {
             self.is_killed.set(true);
@@ -46,7 +46,7 @@ impl Interrupt {
     }
 
     /// Returns whether a script was killed since the last call of this function.
-    pub fn take_killed(&self) -> bool {
+    pub(crate) fn take_killed(&self) -> bool {
         self.is_killed.replace(false)
     }
 
@@ -55,7 +55,7 @@ impl Interrupt {
     ///
     /// # Errors
     /// The script must end.
-    pub fn read(lua: &Lua, input_bytes: usize) -> Result<()> {
+    pub(crate) fn read(lua: &Lua, input_bytes: usize) -> Result<()> {
         match input_bytes >= LONG_BYTES && Interrupt::of(lua)?.must_stop() {
             true => Err(Error::runtime(KILLED)),
             false => Ok(()),
@@ -66,7 +66,7 @@ impl Interrupt {
     ///
     /// # Errors
     /// The script must end, or its output is too long.
-    pub fn step(&self, written_bytes: usize) -> Result<()> {
+    pub(crate) fn step(&self, written_bytes: usize) -> Result<()> {
         if written_bytes > OUTPUT_MAX_BYTES {
             return Err(Error::MemoryError(TOO_LONG.to_owned()));
         }

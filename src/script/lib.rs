@@ -13,6 +13,7 @@
 //! - `json`, `msgpack`, `packing` (`struct`), `bits`, `strings`, `pattern`, `unpack`: libraries.
 //! - `interpreter`: the build script, which compiles Lua itself.
 //! - `format`: formats numbers like C.
+#![warn(unreachable_pub)]
 
 mod bits;
 mod engine;
@@ -37,7 +38,7 @@ mod unpack;
 
 pub use engine::{Code, Engine, Settings};
 pub use libraries::{Libraries, LoadedLibrary};
-pub use library::{FunctionFlags, Library, Registered};
+pub use library::{Library, Registered};
 pub use text::{Digest, Script, ScriptFlags, digest_of};
 
 use headcount_resp::{Protocol, Span};

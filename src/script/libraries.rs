@@ -15,7 +15,7 @@ pub struct LoadedLibrary {
 
 impl LoadedLibrary {
     /// Returns the approximate memory use in bytes.
-    pub fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         let of_function = |function: &Registered| {
             let described = function.description.as_ref().map_or(0, |text| text.len());
             size_of::<Registered>() + function.name.len() + described
@@ -104,7 +104,7 @@ impl Libraries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::FunctionFlags;
+    use crate::library::FunctionFlags;
 
     fn loaded(name: &str, functions: &[&str]) -> Arc<LoadedLibrary> {
         let library = Library::new(format!("#!lua name={name}\n").as_bytes()).expect("a library");

@@ -13,7 +13,7 @@ pub struct Library {
     /// The whole source, including the first line.
     pub text: Box<[u8]>,
     /// The digest of the source.
-    pub digest: Digest,
+    pub(crate) digest: Digest,
     /// Start of the Lua code. It includes the end of the first line, so that errors report the
     /// right line numbers.
     code_at: usize,
@@ -54,7 +54,7 @@ impl Library {
         Ok(Library { name, text: text.into(), digest: digest_of(text), code_at: end + 2 })
     }
 
-    pub fn code(&self) -> &[u8] {
+    pub(crate) fn code(&self) -> &[u8] {
         self.text.get(self.code_at..).unwrap_or_default()
     }
 }
@@ -63,7 +63,7 @@ impl Library {
 ///
 /// # Errors
 /// The name is empty or contains an invalid character.
-pub fn read_name(name: &[u8]) -> Result<Box<str>, String> {
+pub(crate) fn read_name(name: &[u8]) -> Result<Box<str>, String> {
     let is_of_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     match std::str::from_utf8(name) {
         Ok(text) if !name.is_empty() && name.iter().all(is_of_name) => Ok(text.into()),
@@ -89,7 +89,7 @@ impl FunctionFlags {
         ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
     /// Adds a flag. Returns false if there is no flag with this name.
-    pub fn add(&mut self, name: &[u8]) -> bool {
+    pub(crate) fn add(&mut self, name: &[u8]) -> bool {
         let is_it = |known: &&str| name.eq_ignore_ascii_case(known.as_bytes());
         let bit = FunctionFlags::NAMES.iter().position(is_it);
         self.0 |= bit.map_or(0, |bit| 1 << bit);

@@ -10,10 +10,10 @@ use mlua::{Function, Result, Table, Value};
 const TIMEOUT: &str = "ERR FUNCTION LOAD timeout";
 
 /// The libraries that a Lua state has loaded, by name.
-pub type Loaded = HashMap<Box<str>, Functions, foldhash::fast::FixedState>;
+pub(crate) type Loaded = HashMap<Box<str>, Functions, foldhash::fast::FixedState>;
 
 /// A library in a Lua state.
-pub struct Functions {
+pub(crate) struct Functions {
     digest: Digest,
     /// The functions with the names under which they were registered.
     functions: Vec<(Box<str>, Function)>,

@@ -9,7 +9,7 @@ use mlua::Lua;
 const SMALL_BYTES: usize = 64 * 1024;
 
 /// Suspends the memory limit until it is dropped. No Lua code may run meanwhile.
-pub struct Unlimited<'l> {
+pub(crate) struct Unlimited<'l> {
     lua: &'l Lua,
     limit: usize,
 }
@@ -17,7 +17,7 @@ pub struct Unlimited<'l> {
 impl Unlimited<'_> {
     /// Suspends the limit if all values that will be created have at most `bytes` together, and
     /// this is little.
-    pub fn new(lua: &Lua, bytes: usize) -> Option<Unlimited<'_>> {
+    pub(crate) fn new(lua: &Lua, bytes: usize) -> Option<Unlimited<'_>> {
         let limit = (bytes <= SMALL_BYTES).then(|| lua.set_memory_limit(0).ok()).flatten();
         limit.map(|limit| Unlimited { lua, limit })
     }

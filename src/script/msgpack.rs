@@ -15,7 +15,7 @@ const MISSING: &str = "Missing bytes in input.";
 const BAD: &str = "Bad data format in input.";
 
 /// Creates the library's table of functions.
-pub fn library(lua: &Lua) -> Result<Table> {
+pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let cmsgpack = lua.create_table()?;
     cmsgpack.raw_set("pack", function(lua, pack)?)?;
     cmsgpack.raw_set("unpack", function(lua, |lua, args| unpack(lua, &args, "unpack", 0, 0))?)?;

@@ -5,24 +5,24 @@ use std::cell::RefCell;
 
 /// Maximum number of results of one call. Lua's stack has room for slightly more
 /// (`LUAI_MAXCSTACK`).
-pub const RESULTS_MAX: usize = 7990;
+pub(crate) const RESULTS_MAX: usize = 7990;
 
 /// The results of a function, or the text of an error.
-pub type Outcome = std::result::Result<MultiValue, String>;
+pub(crate) type Outcome = std::result::Result<MultiValue, String>;
 
 /// The value that was raised last. Lua sees an error from Rust as an opaque object, so the prelude
 /// asks for its value here.
 #[derive(Default)]
-pub struct Raised(RefCell<Option<Value>>);
+pub(crate) struct Raised(RefCell<Option<Value>>);
 
 impl Raised {
-    pub fn take(lua: &Lua) -> Option<Value> {
+    pub(crate) fn take(lua: &Lua) -> Option<Value> {
         lua.app_data_ref::<Raised>().and_then(|raised| raised.0.take())
     }
 }
 
 /// Creates an error with this value.
-pub fn raise(lua: &Lua, value: Value) -> mlua::Error {
+pub(crate) fn raise(lua: &Lua, value: Value) -> mlua::Error {
     if let Some(raised) = lua.app_data_ref::<Raised>() {
         raised.0.replace(Some(value));
     }
@@ -31,7 +31,7 @@ pub fn raise(lua: &Lua, value: Value) -> mlua::Error {
 
 /// Creates an error with this text, preceded by the position from which the running function was
 /// called.
-pub fn raise_text(lua: &Lua, text: &str) -> mlua::Error {
+pub(crate) fn raise_text(lua: &Lua, text: &str) -> mlua::Error {
     let position = lua.inspect_stack(1, |frame| {
         let line = frame.current_line()?;
         Some(format!("{}:{line}: ", frame.source().short_src.unwrap_or_default()))
@@ -44,12 +44,12 @@ pub fn raise_text(lua: &Lua, text: &str) -> mlua::Error {
 }
 
 /// Returns a single result.
-pub fn one(value: Value) -> MultiValue {
+pub(crate) fn one(value: Value) -> MultiValue {
     std::iter::once(value).collect()
 }
 
 /// Creates a Lua function that raises the error texts of `f` as Lua errors.
-pub fn function<A: FromLuaMulti>(
+pub(crate) fn function<A: FromLuaMulti>(
     lua: &Lua,
     f: impl Fn(&Lua, A) -> Result<Outcome> + 'static,
 ) -> Result<mlua::Function> {
@@ -57,7 +57,7 @@ pub fn function<A: FromLuaMulti>(
 }
 
 /// Converts a number, or a string that contains one, like `luaL_checknumber`.
-pub fn number(lua: &Lua, value: &Value) -> Option<f64> {
+pub(crate) fn number(lua: &Lua, value: &Value) -> Option<f64> {
     match value {
         Value::Integer(value) => Some(*value as f64),
         Value::Number(value) => Some(*value),
@@ -67,7 +67,7 @@ pub fn number(lua: &Lua, value: &Value) -> Option<f64> {
 }
 
 /// Converts a string or number to a string, like `luaL_checklstring`.
-pub fn text(lua: &Lua, value: &Value) -> Option<mlua::LuaString> {
+pub(crate) fn text(lua: &Lua, value: &Value) -> Option<mlua::LuaString> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Integer(_) | Value::Number(_) => lua.coerce_string(value.clone()).ok().flatten(),
@@ -76,13 +76,13 @@ pub fn text(lua: &Lua, value: &Value) -> Option<mlua::LuaString> {
 }
 
 /// Formats an error such as `bad argument #1 to 'band' (number expected, got nil)`.
-pub fn bad_argument(at: usize, name: &str, wanted: &str, got: Option<&Value>) -> String {
+pub(crate) fn bad_argument(at: usize, name: &str, wanted: &str, got: Option<&Value>) -> String {
     let got = got.map_or("no value", type_name);
     format!("bad argument #{at} to '{name}' ({wanted} expected, got {got})")
 }
 
 /// Returns Lua's name for the type of a value.
-pub fn type_name(value: &Value) -> &'static str {
+pub(crate) fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Nil => "nil",
         Value::Boolean(_) => "boolean",

@@ -13,7 +13,7 @@ const TOO_SHORT: &str = "data string too short";
 const TOO_MANY: &str = "stack overflow (too many results)";
 
 /// Creates the library's table of functions.
-pub fn library(lua: &Lua) -> Result<Table> {
+pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let library = lua.create_table()?;
     library.raw_set("pack", function(lua, |lua, args| Ok(pack(lua, &args)))?)?;
     library.raw_set("unpack", function(lua, |lua, args| unpack(lua, &args))?)?;

@@ -6,12 +6,12 @@
 use super::interrupt::Interrupt;
 use mlua::Error;
 
-pub const CAPTURES_MAX: usize = 32;
+pub(crate) const CAPTURES_MAX: usize = 32;
 /// Maximum recursion depth. Lua's matcher has no limit and can overflow the stack.
 const DEPTH_MAX: usize = 10_000;
 
 /// The reason why matching was given up.
-pub enum Stop {
+pub(crate) enum Stop {
     /// The pattern is invalid.
     Malformed(&'static str),
     /// The script must end.
@@ -28,7 +28,7 @@ type Matched<T> = Result<T, Stop>;
 
 /// A part of the subject that the pattern captures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Capture {
+pub(crate) enum Capture {
     /// The capture has started but not ended.
     Open {
         from: usize,
@@ -45,7 +45,7 @@ pub enum Capture {
 
 /// The state of matching a pattern against a subject. Both consist of bytes, and positions are
 /// counted from 0.
-pub struct Matcher<'a> {
+pub(crate) struct Matcher<'a> {
     subject: &'a [u8],
     pattern: &'a [u8],
     interrupt: Interrupt,
@@ -55,27 +55,27 @@ pub struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     /// Creates a matcher. As in C, a zero byte ends the pattern.
-    pub fn new(subject: &'a [u8], pattern: &'a [u8], interrupt: Interrupt) -> Matcher<'a> {
+    pub(crate) fn new(subject: &'a [u8], pattern: &'a [u8], interrupt: Interrupt) -> Matcher<'a> {
         let end = memchr::memchr(0, pattern).unwrap_or(pattern.len());
         Matcher { subject, pattern: &pattern[..end], interrupt, captures: Vec::new(), depth: 0 }
     }
 
     /// Removes a leading `^` from the pattern, and returns whether there was one.
-    pub fn take_anchor(&mut self) -> bool {
+    pub(crate) fn take_anchor(&mut self) -> bool {
         let rest = self.pattern.strip_prefix(b"^");
         self.pattern = rest.unwrap_or(self.pattern);
         rest.is_some()
     }
 
     /// Returns the end of a match that starts at `at`, or `None` if there is none.
-    pub fn match_at(&mut self, at: usize) -> Matched<Option<usize>> {
+    pub(crate) fn match_at(&mut self, at: usize) -> Matched<Option<usize>> {
         self.captures.clear();
         self.depth = 0;
         self.run(at, 0)
     }
 
     /// Returns the captures of the last match.
-    pub fn captures(&self) -> &[Capture] {
+    pub(crate) fn captures(&self) -> &[Capture] {
         &self.captures
     }
 

@@ -17,21 +17,21 @@ const MAX: u64 = i32::MAX as u64;
 
 /// The generator's 48-bit state.
 #[derive(Debug)]
-pub struct Random(Cell<u64>);
+pub(crate) struct Random(Cell<u64>);
 
 impl Random {
-    pub fn new(seed: u64) -> Random {
+    pub(crate) fn new(seed: u64) -> Random {
         Random(Cell::new(seed & MASK))
     }
 
     /// Seeds the generator like `srand48`.
-    pub fn seed(&self, seed: f64) {
+    pub(crate) fn seed(&self, seed: f64) {
         let seed = seed as i64 as u32;
         self.0.set(u64::from(seed) << 16 | LOW_OF_SEED);
     }
 
     /// Returns a number from 0 to less than 1.
-    pub fn next(&self) -> f64 {
+    pub(crate) fn next(&self) -> f64 {
         let state = self.0.get().wrapping_mul(MULTIPLIER).wrapping_add(INCREMENT) & MASK;
         self.0.set(state);
         ((state >> 17) % MAX) as f64 / MAX as f64
@@ -40,7 +40,7 @@ impl Random {
 
 impl Random {
     /// Implements `math.random([low,] high)`.
-    pub fn between(&self, lua: &Lua, args: &MultiValue) -> Outcome {
+    pub(crate) fn between(&self, lua: &Lua, args: &MultiValue) -> Outcome {
         let r = self.next();
         let bound = |at: usize| {
             let wrong = || bad_argument(at + 1, "random", "number", args.get(at));
@@ -62,7 +62,7 @@ impl Random {
     }
 
     /// Implements `math.randomseed(seed)`.
-    pub fn set_seed(&self, lua: &Lua, args: &MultiValue) -> Outcome {
+    pub(crate) fn set_seed(&self, lua: &Lua, args: &MultiValue) -> Outcome {
         let wrong = || bad_argument(1, "randomseed", "number", args.front());
         self.seed(args.front().and_then(|seed| number(lua, seed)).ok_or_else(wrong)?);
         Ok(MultiValue::new())

@@ -10,7 +10,7 @@ use std::cell::Cell;
 const SPECIALS: &[u8] = b"^$*+?.([%-";
 
 /// Creates the table of these functions.
-pub fn library(lua: &Lua) -> Result<Table> {
+pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let library = lua.create_table()?;
     library.raw_set("find", function(lua, |lua, args| search(lua, &args, "find"))?)?;
     library.raw_set("match", function(lua, |lua, args| search(lua, &args, "match"))?)?;

@@ -22,7 +22,7 @@ pub struct Script {
     pub flags: ScriptFlags,
     /// Start of the Lua code. It includes the end of the shebang line, so that errors report the
     /// right line numbers.
-    pub code_at: usize,
+    pub(crate) code_at: usize,
     /// Whether the script runs from top to bottom, without loops or functions, so that it takes no
     /// longer than its commands.
     pub is_brief: bool,
@@ -39,7 +39,7 @@ impl Script {
         Ok(Script { digest: digest_of(body), body: body.into(), flags, code_at, is_brief })
     }
 
-    pub fn code(&self) -> &[u8] {
+    pub(crate) fn code(&self) -> &[u8] {
         self.body.get(self.code_at..).unwrap_or_default()
     }
 

@@ -10,13 +10,13 @@ const DEPTH_MAX: usize = 256;
 const TOO_DEEP: &str = "ERR reached lua stack limit";
 
 /// Writes the reply of a script.
-pub struct ToReply<'a> {
+pub(crate) struct ToReply<'a> {
     /// The client's protocol.
-    pub protocol: Protocol,
+    pub(crate) protocol: Protocol,
     /// The protocol that the script selected, which determines how booleans are converted.
-    pub script: Protocol,
-    pub out: &'a mut Vec<u8>,
-    pub interrupt: &'a Interrupt,
+    pub(crate) script: Protocol,
+    pub(crate) out: &'a mut Vec<u8>,
+    pub(crate) interrupt: &'a Interrupt,
 }
 
 impl ToReply<'_> {
@@ -25,7 +25,7 @@ impl ToReply<'_> {
     }
 
     /// Writes the reply. If it is an error, the error is also returned.
-    pub fn write(&mut self, value: &Value) -> Result<Option<Failure>> {
+    pub(crate) fn write(&mut self, value: &Value) -> Result<Option<Failure>> {
         let Value::Table(table) = value else { return self.any(value, 0).map(|()| None) };
         self.table(table, 0)
     }
@@ -134,7 +134,7 @@ impl ToReply<'_> {
 }
 
 /// Returns the error that a table represents, if any.
-pub fn failure_of(table: &Table) -> Result<Option<Failure>> {
+pub(crate) fn failure_of(table: &Table) -> Result<Option<Failure>> {
     let Value::String(text) = table.raw_get::<Value>("err")? else { return Ok(None) };
     let is_counted =
         matches!(table.raw_get::<Value>("ignore_error_stats_update")?, Value::Boolean(true));

@@ -5,7 +5,7 @@ use super::outcome::{Outcome, RESULTS_MAX, bad_argument, number};
 use mlua::{Lua, MultiValue, Result, Value};
 
 /// Implements `unpack(table [, first [, last]])`.
-pub fn unpack(lua: &Lua, args: MultiValue) -> Result<Outcome> {
+pub(crate) fn unpack(lua: &Lua, args: MultiValue) -> Result<Outcome> {
     let Some(Value::Table(table)) = args.front() else {
         return Ok(Err(bad_argument(1, "unpack", "table", args.front())));
     };

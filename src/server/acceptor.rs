@@ -27,9 +27,9 @@ const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 
 /// Accepts clients until it is dropped.
-pub struct Acceptor {
-    pub node: Arc<Node>,
-    pub workers: Workers,
+pub(crate) struct Acceptor {
+    pub(crate) node: Arc<Node>,
+    pub(crate) workers: Workers,
     listening: Arc<Listening>,
     internal: mpsc::Receiver<InternalClient>,
     recorder: Recorder,
@@ -37,7 +37,7 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    pub fn new(
+    pub(crate) fn new(
         node: Arc<Node>,
         listening: Arc<Listening>,
         internal: mpsc::Receiver<InternalClient>,
@@ -48,7 +48,7 @@ impl Acceptor {
     }
 
     /// Accepts one client.
-    pub async fn accept_next(&mut self) {
+    pub(crate) async fn accept_next(&mut self) {
         let accepted = tokio::select! {
             Some(client) = self.internal.recv() => return self.accept_internal(client).await,
             accepted = self.listening.accept() => accepted,

@@ -96,7 +96,7 @@ struct Connection<'c> {
 }
 
 /// Serves a client until its connection ends.
-pub async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Arc<ClientHandle>) {
+pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
     session.execution.hands_over = true;
     let mut connection = Connection {

@@ -5,7 +5,7 @@ use std::task::{Context, Poll, Waker};
 
 /// Wakes a connection when its client is killed, when its inbox has messages, or when the server
 /// stops.
-pub struct ConnectionEvents<'c> {
+pub(crate) struct ConnectionEvents<'c> {
     node: &'c Node,
     client: &'c ClientHandle,
     /// The waker that is registered with the client.
@@ -13,23 +13,23 @@ pub struct ConnectionEvents<'c> {
 }
 
 impl<'c> ConnectionEvents<'c> {
-    pub fn new(node: &'c Node, client: &'c ClientHandle) -> ConnectionEvents<'c> {
+    pub(crate) fn new(node: &'c Node, client: &'c ClientHandle) -> ConnectionEvents<'c> {
         ConnectionEvents { node, client, registered: None }
     }
 
     /// Ready when the connection was woken for any reason.
     #[inline]
-    pub fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         self.client.wake.poll(context, &mut self.registered)
     }
 
     /// Whether the connection has to end, because the client was killed or the server stops.
-    pub fn must_end(&self) -> bool {
+    pub(crate) fn must_end(&self) -> bool {
         self.client.killed() || self.node.shutdown.requested().is_some()
     }
 
     /// Ready when the connection has to end.
-    pub fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.poll(context).is_ready() {
             if self.must_end() {
                 return Poll::Ready(());

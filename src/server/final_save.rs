@@ -10,14 +10,14 @@ use tokio::task::JoinSet;
 
 /// Saves the data if necessary, and then stops the server.
 #[derive(Default)]
-pub struct FinalSave {
+pub(crate) struct FinalSave {
     saving: JoinSet<()>,
 }
 
 impl FinalSave {
     /// Handles a signal like SHUTDOWN with the modifiers of `shutdown-on-sigint` or
     /// `shutdown-on-sigterm`. A second SIGINT stops the server without the snapshot.
-    pub fn handle_signal(&mut self, node: &Arc<Node>, signal: &str) {
+    pub(crate) fn handle_signal(&mut self, node: &Arc<Node>, signal: &str) {
         let (on, is_interrupt) = (node.config().shutdown_on, signal == "SIGINT");
         let OnSignal { save, nosave, now, force, .. } =
             if is_interrupt { on.sigint } else { on.sigterm };
@@ -38,7 +38,7 @@ impl FinalSave {
     }
 
     /// Begins to save the data. The server then stops; if saving has failed, only with `force`.
-    pub fn begin(&mut self, node: &Arc<Node>, request: ShutdownRequest) {
+    pub(crate) fn begin(&mut self, node: &Arc<Node>, request: ShutdownRequest) {
         if self.is_saving() {
             return;
         }

@@ -8,9 +8,9 @@ use super::requests::Requests;
 use headcount_command::Plan;
 
 /// Maximum number of bytes in one read.
-pub const READ_BYTES: usize = 64 * 1024;
+pub(crate) const READ_BYTES: usize = 64 * 1024;
 /// Size of the replies at which a batch ends and they are written.
-pub const WRITE_BYTES: usize = 64 * 1024;
+pub(crate) const WRITE_BYTES: usize = 64 * 1024;
 /// Capacity for replies that is kept between batches.
 const KEPT_REPLY_BYTES: usize = 4 * WRITE_BYTES;
 /// Size above which replies are sent at once instead of being held back.
@@ -24,22 +24,22 @@ const SPARES: usize = 64;
 
 /// The buffers of one thread. One connection at a time uses them, from the moment a read has filled
 /// `input` until the replies are written or moved to the connection's own buffer.
-pub struct IoBuffers {
+pub(crate) struct IoBuffers {
     /// Input that was just read from a socket.
-    pub input: Box<[u8]>,
+    pub(crate) input: Box<[u8]>,
     /// The requests that were parsed from the input buffer.
-    pub requests: Requests,
+    pub(crate) requests: Requests,
     /// The replies to the parsed requests.
-    pub replies: Replies,
+    pub(crate) replies: Replies,
 }
 
 /// The replies of the current batch.
 #[derive(Default)]
-pub struct Replies {
+pub(crate) struct Replies {
     /// The encoded replies.
-    pub bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
     /// The execution plan of the batch, here so that its memory is reused.
-    pub plan: Plan,
+    pub(crate) plan: Plan,
     /// Empty buffers that replace `bytes` while replies are held back.
     spares: Vec<Vec<u8>>,
 }
@@ -57,7 +57,7 @@ impl Default for IoBuffers {
 impl Replies {
     /// Takes the replies out, to be sent a moment later. Returns `None` if there are none, or so
     /// many that they should be sent at once.
-    pub fn hold_back(&mut self) -> Option<Vec<u8>> {
+    pub(crate) fn hold_back(&mut self) -> Option<Vec<u8>> {
         if self.bytes.is_empty() || self.bytes.len() > HELD_BYTES {
             return None;
         }
@@ -65,12 +65,12 @@ impl Replies {
     }
 
     /// Returns an empty buffer for replies, which [`Replies::put_back`] takes back.
-    pub fn spare(&mut self) -> Vec<u8> {
+    pub(crate) fn spare(&mut self) -> Vec<u8> {
         self.spares.pop().unwrap_or_default()
     }
 
     /// Puts back replies that were taken out. There must be no others.
-    pub fn put_back(&mut self, held: Vec<u8>) {
+    pub(crate) fn put_back(&mut self, held: Vec<u8>) {
         let spare = std::mem::replace(&mut self.bytes, held);
         if self.spares.len() < SPARES && spare.capacity() <= KEPT_REPLY_BYTES {
             self.spares.push(spare);
@@ -78,7 +78,7 @@ impl Replies {
     }
 
     /// Clears the replies after they were written, and frees excess capacity.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.bytes.clear();
         self.bytes.shrink_to(KEPT_REPLY_BYTES);
     }
@@ -88,7 +88,7 @@ impl Replies {
 /// buffer gets room for the `missing_bytes` that the client has announced, within limits, so that
 /// `maxmemory-clients` counts a large argument when it begins, as in Redis. Otherwise the buffer
 /// grows by at most a quarter more than needed.
-pub fn append_input(input: &mut Vec<u8>, bytes: &[u8], missing_bytes: usize) {
+pub(crate) fn append_input(input: &mut Vec<u8>, bytes: &[u8], missing_bytes: usize) {
     if bytes.len() > input.capacity() - input.len() {
         let len = input.len() + bytes.len();
         let step = (1 << len.checked_ilog2().unwrap_or(0)) / 4;

@@ -2,6 +2,7 @@
 //!
 //! The calling thread accepts clients, handles signals and runs timers; see `acceptor`, `signals`
 //! and `timers`. Serving threads own the connections; see `workers` and `connection`.
+#![warn(unreachable_pub)]
 
 mod acceptor;
 mod connection;
@@ -30,7 +31,7 @@ mod unix_socket;
 mod workers;
 
 pub use consensus::make_consensus;
-pub use listeners::ListenError;
+pub(crate) use listeners::ListenError;
 pub use supervisor::Supervisor;
 
 use acceptor::Acceptor;

@@ -32,21 +32,21 @@ pub enum ListenError {
 }
 
 /// A client that has just connected, with the addresses of both ends.
-pub struct Arrival {
+pub(crate) struct Arrival {
     /// The connected socket.
-    pub stream: Stream,
+    pub(crate) stream: Stream,
     /// The client's TCP address; `None` on the Unix socket.
-    pub peer: Option<SocketAddr>,
+    pub(crate) peer: Option<SocketAddr>,
     /// The client's address as CLIENT LIST shows it.
-    pub addr: String,
+    pub(crate) addr: String,
     /// The server's address to which the client has connected, as CLIENT LIST shows it.
-    pub laddr: String,
+    pub(crate) laddr: String,
     /// Whether the client has connected to `tls-port`.
-    pub uses_tls: bool,
+    pub(crate) uses_tls: bool,
 }
 
 /// The TCP addresses of both ports.
-pub struct Addresses {
+pub(crate) struct Addresses {
     plain: Vec<Address>,
     tls: Vec<Address>,
 }
@@ -68,7 +68,7 @@ impl TcpPort {
 }
 
 /// All sockets that the configuration asks for.
-pub struct Listeners {
+pub(crate) struct Listeners {
     tcp: Vec<TcpPort>,
     unix: Option<UnixSocket>,
     /// Index of the listener that is polled first; the Unix socket comes after the TCP listeners.
@@ -82,7 +82,7 @@ impl Listeners {
     /// # Errors
     /// Fails if an address cannot be bound, or if there is none at all. An optional address that
     /// the machine lacks is only logged.
-    pub fn bind(config: &Config) -> Result<Listeners, ListenError> {
+    pub(crate) fn bind(config: &Config) -> Result<Listeners, ListenError> {
         let unix = config.unix_socket.path.as_ref().map(|path| UnixSocket::listen(path, config));
         let unix = unix.transpose()?;
         let tcp = listen(&Listeners::resolve(config)?, config.tcp.backlog)?;
@@ -96,7 +96,7 @@ impl Listeners {
     ///
     /// # Errors
     /// Fails if a host name cannot be resolved.
-    pub fn resolve(config: &Config) -> Result<Addresses, ListenError> {
+    pub(crate) fn resolve(config: &Config) -> Result<Addresses, ListenError> {
         // Port 0 turns TCP off.
         let resolve = |port| match port {
             0 => Ok(Vec::new()),
@@ -107,7 +107,7 @@ impl Listeners {
 
     /// Listens on these TCP addresses instead of the previous ones, in the current tokio runtime.
     /// If that fails, the previous ones are bound again.
-    pub fn rebind_tcp(
+    pub(crate) fn rebind_tcp(
         &mut self,
         addresses: &Addresses,
         config: &Config,
@@ -126,14 +126,14 @@ impl Listeners {
     }
 
     /// The addresses that the server listens on, for the log.
-    pub fn addresses(&self) -> Vec<String> {
+    pub(crate) fn addresses(&self) -> Vec<String> {
         let tcp = self.tcp.iter().filter_map(|port| port.listener.local_addr().ok());
         let unix = self.unix.iter().map(|unix| unix.path().display().to_string());
         tcp.map(|address| address.to_string()).chain(unix).collect()
     }
 
     /// Ready when a client has connected.
-    pub fn poll_accept(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Arrival>> {
+    pub(crate) fn poll_accept(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Arrival>> {
         let count = self.tcp.len() + usize::from(self.unix.is_some());
         for offset in 0..count {
             let at = (self.next + offset) % count;
@@ -158,7 +158,7 @@ impl Listeners {
     }
 
     /// Stops listening, and removes the file of the Unix socket.
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.tcp.clear();
         self.unix = None;
     }

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 /// Listeners that can be replaced while the acceptor waits for clients.
-pub struct Listening {
+pub(crate) struct Listening {
     listeners: Mutex<Listeners>,
     /// Wakes the acceptor after the sockets were replaced.
     replaced: Notify,
@@ -23,13 +23,13 @@ pub struct Listening {
 
 impl Listening {
     /// Must be called in the acceptor's runtime.
-    pub fn new(listeners: Listeners) -> Listening {
+    pub(crate) fn new(listeners: Listeners) -> Listening {
         let (listeners, replaced) = (Mutex::new(listeners), Notify::new());
         Listening { listeners, replaced, runtime: Handle::current() }
     }
 
     /// Waits for the next client.
-    pub async fn accept(&self) -> io::Result<Arrival> {
+    pub(crate) async fn accept(&self) -> io::Result<Arrival> {
         loop {
             let mut replaced = pin!(self.replaced.notified());
             let arrival = poll_fn(|context| self.poll_accept(context, replaced.as_mut())).await;
@@ -53,7 +53,7 @@ impl Listening {
 
     /// Listens on the TCP addresses of `config` instead of the previous ones. If that fails, the
     /// previous ones are bound again.
-    pub fn rebind_tcp(&self, config: &Config) -> Result<(), ListenError> {
+    pub(crate) fn rebind_tcp(&self, config: &Config) -> Result<(), ListenError> {
         let addresses = Listeners::resolve(config)?;
         let _inside = self.runtime.enter();
         let mut listeners = self.listeners.lock();
@@ -63,12 +63,12 @@ impl Listening {
     }
 
     /// The addresses that the server listens on, for the log.
-    pub fn addresses(&self) -> Vec<String> {
+    pub(crate) fn addresses(&self) -> Vec<String> {
         self.listeners.lock().addresses()
     }
 
     /// Stops listening.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.listeners.lock().close();
     }
 }

@@ -25,7 +25,7 @@ impl LogFile {
     ///
     /// # Errors
     /// Fails if the file cannot be written, or if its directory is missing.
-    pub fn open(path: &Path) -> io::Result<LogFile> {
+    pub(crate) fn open(path: &Path) -> io::Result<LogFile> {
         // Later changes of the working directory must not affect the path.
         let path = std::path::absolute(path)?;
         let opened = Mutex::new(Opened::open(&path)?);

@@ -49,7 +49,7 @@ pub fn limit() -> u64 {
 }
 
 /// The highest `maxclients` that a limit of open files allows.
-pub fn max_possible_clients(config: &Config, limit: u64) -> u32 {
+pub(crate) fn max_possible_clients(config: &Config, limit: u64) -> u32 {
     u32::try_from(limit.saturating_sub(reserved(config))).unwrap_or(u32::MAX)
 }
 

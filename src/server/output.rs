@@ -11,7 +11,7 @@ use tokio::time::{Sleep, sleep};
 
 /// Unsent output of a client.
 #[derive(Default)]
-pub struct OutputBuffer {
+pub(crate) struct OutputBuffer {
     bytes: Vec<u8>,
     sent: usize,
     /// Timer of the soft limit; it runs while the unsent output exceeds that limit.
@@ -20,7 +20,7 @@ pub struct OutputBuffer {
 
 /// Why a client has to be closed.
 #[derive(Debug)]
-pub enum Stuck {
+pub(crate) enum Stuck {
     /// The unsent output exceeds `client-output-buffer-limit`.
     OverLimit,
     Io(io::Error),
@@ -28,12 +28,12 @@ pub enum Stuck {
 
 impl OutputBuffer {
     /// Stores `bytes`, of which the first `sent` were sent already. The buffer must be empty.
-    pub fn begin(&mut self, bytes: Vec<u8>, sent: usize) {
+    pub(crate) fn begin(&mut self, bytes: Vec<u8>, sent: usize) {
         (self.bytes, self.sent) = (bytes, sent);
     }
 
     /// Appends `bytes` to the unsent output, and leaves `bytes` empty.
-    pub fn append(&mut self, bytes: &mut Vec<u8>) {
+    pub(crate) fn append(&mut self, bytes: &mut Vec<u8>) {
         // The unsent part is moved only when it is smaller than the sent part. So each byte is
         // moved once on average.
         if self.sent > self.len() {
@@ -44,16 +44,16 @@ impl OutputBuffer {
     }
 
     /// Number of unsent bytes.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.bytes.len() - self.sent
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Memory that the buffer takes, in bytes.
-    pub fn capacity(&self) -> usize {
+    pub(crate) fn capacity(&self) -> usize {
         self.bytes.capacity()
     }
 
@@ -62,7 +62,7 @@ impl OutputBuffer {
     ///
     /// # Errors
     /// Returns why the client has to be closed; see [`Stuck`].
-    pub fn poll_send(
+    pub(crate) fn poll_send(
         &mut self,
         context: &mut Context<'_>,
         stream: &mut (dyn AsyncWrite + Unpin),

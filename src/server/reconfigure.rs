@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 
 /// The parts of the running server that CONFIG SET can change.
-pub struct Server<F> {
+pub(crate) struct Server<F> {
     listening: Arc<Listening>,
     change_log: F,
     /// Weak, because the node owns this server.
@@ -19,10 +19,10 @@ pub struct Server<F> {
 }
 
 /// The disk thread, which may also start while the server runs.
-pub type SharedDiskThread = Arc<Mutex<Option<DiskThread>>>;
+pub(crate) type SharedDiskThread = Arc<Mutex<Option<DiskThread>>>;
 
 impl<F> Server<F> {
-    pub fn new(
+    pub(crate) fn new(
         listening: Arc<Listening>,
         change_log: F,
         node: &Arc<Node>,

@@ -11,7 +11,7 @@ const KEPT_SPANS: usize = 16 * 1024;
 /// way: the caller removes its first [`Requests::done_bytes`] bytes and then calls
 /// [`Requests::remove_done`].
 #[derive(Default)]
-pub struct Requests {
+pub(crate) struct Requests {
     /// The arguments of all requests, one after the other.
     spans: Vec<Span>,
     bounds: Vec<Bounds>,
@@ -32,7 +32,7 @@ struct Bounds {
 
 impl Requests {
     /// Parses the complete requests that follow in `buffer`, until `max` requests are held.
-    pub fn parse(
+    pub(crate) fn parse(
         &mut self,
         parser: &mut RequestParser,
         buffer: &mut [u8],
@@ -54,31 +54,31 @@ impl Requests {
     }
 
     /// Number of requests that were not taken.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.bounds.len() - self.next
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// The protocol error after the last request, if any.
-    pub fn error(&self) -> Option<ProtocolError> {
+    pub(crate) fn error(&self) -> Option<ProtocolError> {
         self.error
     }
 
     /// Returns the next request without taking it; see [`Requests::take`].
-    pub fn peek<'a>(&'a self, buffer: &'a [u8]) -> Option<Args<'a>> {
+    pub(crate) fn peek<'a>(&'a self, buffer: &'a [u8]) -> Option<Args<'a>> {
         (!self.is_empty()).then(|| self.args(buffer, self.next))
     }
 
     /// Takes the next `count` requests, after they were executed.
-    pub fn take(&mut self, count: usize) {
+    pub(crate) fn take(&mut self, count: usize) {
         self.next = (self.next + count).min(self.bounds.len());
     }
 
     /// All requests that were not taken.
-    pub fn iter<'a>(&'a self, buffer: &'a [u8]) -> impl ExactSizeIterator<Item = Args<'a>> {
+    pub(crate) fn iter<'a>(&'a self, buffer: &'a [u8]) -> impl ExactSizeIterator<Item = Args<'a>> {
         let mut start = self.first_span(self.next);
         self.bounds[self.next..].iter().map(move |bounds| {
             let spans = std::mem::replace(&mut start, bounds.spans)..bounds.spans;
@@ -87,7 +87,7 @@ impl Requests {
     }
 
     /// Length of the part of the buffer that is no longer needed.
-    pub fn done_bytes(&self) -> usize {
+    pub(crate) fn done_bytes(&self) -> usize {
         if self.is_empty() {
             self.parsed_bytes
         } else {
@@ -97,7 +97,7 @@ impl Requests {
 
     /// Removes the requests that were taken. Before this call, the caller removes their
     /// [`Requests::done_bytes`] bytes from the start of the buffer.
-    pub fn remove_done(&mut self) {
+    pub(crate) fn remove_done(&mut self) {
         if self.is_empty() {
             self.spans.clear();
             self.spans.shrink_to(KEPT_SPANS);
@@ -121,7 +121,7 @@ impl Requests {
 
     /// Puts an encoded request before all others in `buffer`. The caller has called
     /// [`Requests::remove_done`] since it last took a request.
-    pub fn prepend(&mut self, buffer: &mut Vec<u8>, mut request: Vec<u8>) {
+    pub(crate) fn prepend(&mut self, buffer: &mut Vec<u8>, mut request: Vec<u8>) {
         let limits = Limits { max_bulk_len: usize::MAX, authenticated: true, ..Limits::default() };
         let mut all = Requests { error: self.error, ..Requests::default() };
         all.parse(&mut RequestParser::default(), &mut request, &limits, 1);

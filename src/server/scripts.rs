@@ -29,7 +29,7 @@ const STACK_BYTES: usize = 64 << 20;
 
 /// A handle for running scripts on the thread.
 #[derive(Clone)]
-pub struct ScriptRunner {
+pub(crate) struct ScriptRunner {
     inbox: mpsc::Sender<Job>,
 }
 
@@ -58,14 +58,14 @@ impl Turn {
 }
 
 /// The thread that runs scripts.
-pub struct ScriptThread(JoinHandle<()>);
+pub(crate) struct ScriptThread(JoinHandle<()>);
 
 impl ScriptThread {
     /// Starts the thread. It ends when the last [`ScriptRunner`] is dropped.
     ///
     /// # Errors
     /// Fails if the system refuses a thread.
-    pub fn start(node: &Arc<Node>) -> io::Result<(ScriptThread, ScriptRunner)> {
+    pub(crate) fn start(node: &Arc<Node>) -> io::Result<(ScriptThread, ScriptRunner)> {
         let (inbox, jobs) = mpsc::channel(WAITING);
         let node = node.clone();
         let builder = std::thread::Builder::new().name("scripts".to_owned());
@@ -76,7 +76,7 @@ impl ScriptThread {
     /// Kills the running script unless it has written, and waits for the thread to end. A
     /// script that does not end in time is abandoned with its keys locked, so that nobody sees
     /// half of its changes.
-    pub fn stop(self, node: &Node) {
+    pub(crate) fn stop(self, node: &Node) {
         let running = &node.scripts.running;
         // This fails if no script runs, or if it has written and goes on.
         let _ = running.kill();
@@ -99,7 +99,7 @@ impl ScriptThread {
 impl ScriptRunner {
     /// Runs a script on the thread, and waits for its result. Replies with BUSY if another script
     /// exceeds `busy-reply-threshold` before this one begins.
-    pub async fn run(&self, request: ScriptRequest, node: &Node) -> ScriptDone {
+    pub(crate) async fn run(&self, request: ScriptRequest, node: &Node) -> ScriptDone {
         let protocol = request.protocol();
         let (done, mut answer) = oneshot::channel();
         let turn = Arc::new(Turn::default());

@@ -32,13 +32,13 @@ const IGNORED: [Signal; 6] =
 
 /// The name of a received signal, and whether the server shuts down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Received {
+pub(crate) enum Received {
     Shutdown(&'static str),
     Logged(&'static str),
 }
 
 /// Receives the signals of this process.
-pub struct Signals(Vec<(unix::Signal, Received)>);
+pub(crate) struct Signals(Vec<(unix::Signal, Received)>);
 
 impl Signals {
     /// Installs the signal handlers in the current tokio runtime. From now on none of these signals
@@ -46,7 +46,7 @@ impl Signals {
     ///
     /// # Errors
     /// Fails if the system refuses a handler.
-    pub fn install() -> io::Result<Signals> {
+    pub(crate) fn install() -> io::Result<Signals> {
         for ignored in IGNORED {
             // Tokio keeps the handler installed after its receiver is dropped.
             drop(signal(SignalKind::from_raw(ignored.as_raw()))?);
@@ -60,7 +60,7 @@ impl Signals {
     }
 
     /// Waits for the next signal that is not ignored.
-    pub async fn next(&mut self) -> Received {
+    pub(crate) async fn next(&mut self) -> Received {
         std::future::poll_fn(|context| self.poll_next(context)).await
     }
 

@@ -34,7 +34,7 @@ impl Supervisor {
     }
 
     /// Waits until the data is loaded, and then reports that the server is ready.
-    pub async fn notify_when_ready(self, node: Arc<Node>) {
+    pub(crate) async fn notify_when_ready(self, node: Arc<Node>) {
         while node.is_loading() {
             if self == Supervisor::Systemd {
                 notify(&[
@@ -60,7 +60,7 @@ impl Supervisor {
     }
 
     /// Reports that the server stops.
-    pub fn notify_stopping(self) {
+    pub(crate) fn notify_stopping(self) {
         if self == Supervisor::Systemd {
             notify(&[NotifyState::Stopping]);
         }

@@ -16,7 +16,7 @@ const SOCKET: &str = "/dev/log";
 ///
 /// # Errors
 /// Fails if the system refuses a socket.
-pub fn layer<S>(config: &Config) -> io::Result<Option<impl Layer<S> + use<S>>>
+pub(crate) fn layer<S>(config: &Config) -> io::Result<Option<impl Layer<S> + use<S>>>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {

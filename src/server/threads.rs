@@ -26,16 +26,16 @@ const PATIENCE: Duration = Duration::from_secs(4);
 const PATIENCE_WITH_LOG: Duration = Duration::from_secs(2);
 
 /// The threads that run when the server has to stop.
-pub struct Threads {
-    pub http: Option<HttpThread>,
-    pub workers: Workers,
-    pub script_thread: ScriptThread,
+pub(crate) struct Threads {
+    pub(crate) http: Option<HttpThread>,
+    pub(crate) workers: Workers,
+    pub(crate) script_thread: ScriptThread,
     /// The thread that decides on linearizable keys.
-    pub consensus: Option<ConsensusThread>,
-    pub peers: Option<PeerThread>,
-    pub disk_thread: SharedDiskThread,
+    pub(crate) consensus: Option<ConsensusThread>,
+    pub(crate) peers: Option<PeerThread>,
+    pub(crate) disk_thread: SharedDiskThread,
     /// The pid file, which is removed after everything is written.
-    pub pidfile: Option<PidFile>,
+    pub(crate) pidfile: Option<PidFile>,
 }
 
 impl Threads {
@@ -43,7 +43,7 @@ impl Threads {
     ///
     /// # Errors
     /// The server ended because its data could not be loaded, or some writes are not on disk.
-    pub fn end(self, node: &Arc<Node>) -> Result<(), ServeError> {
+    pub(crate) fn end(self, node: &Arc<Node>) -> Result<(), ServeError> {
         let Threads {
             http,
             workers,

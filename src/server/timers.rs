@@ -35,7 +35,7 @@ const HEALTH_CHECK: Duration = Duration::from_secs(1);
 const CERTIFICATE_CHECK: Duration = Duration::from_secs(86_400);
 
 /// Starts all timers in the current `LocalSet`. None of them ends by itself.
-pub fn start(node: &Arc<Node>) -> JoinSet<()> {
+pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
     let mut timers = JoinSet::new();
     timers.spawn_local(expire(node.clone()));
     timers.spawn_local(free_garbage(node.clone()));

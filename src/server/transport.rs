@@ -8,14 +8,14 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A client's socket, or the channel on which another node forwards a client's requests.
-pub enum Transport {
+pub(crate) enum Transport {
     Socket(Stream),
     Channel(ServedChannel),
 }
 
 impl Transport {
     #[inline]
-    pub fn channel(&self) -> Option<&ServedChannel> {
+    pub(crate) fn channel(&self) -> Option<&ServedChannel> {
         match self {
             Transport::Socket(_) => None,
             Transport::Channel(channel) => Some(channel),
@@ -24,7 +24,7 @@ impl Transport {
 
     /// See [`Stream::try_write`].
     #[inline]
-    pub fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+    pub(crate) fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Transport::Socket(stream) => stream.try_write(bytes),
             Transport::Channel(channel) => channel.try_write(bytes),
@@ -33,19 +33,19 @@ impl Transport {
 
     /// See [`Stream::is_unflushed`].
     #[inline]
-    pub fn is_unflushed(&self) -> bool {
+    pub(crate) fn is_unflushed(&self) -> bool {
         matches!(self, Transport::Socket(stream) if stream.is_unflushed())
     }
 
     /// See [`Stream::send_close_notify`].
-    pub fn send_close_notify(&mut self) {
+    pub(crate) fn send_close_notify(&mut self) {
         if let Transport::Socket(stream) = self {
             stream.send_close_notify();
         }
     }
 
     #[inline]
-    pub fn poll_read(
+    pub(crate) fn poll_read(
         &mut self,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
@@ -56,7 +56,7 @@ impl Transport {
         }
     }
 
-    pub fn writer(&mut self) -> &mut (dyn AsyncWrite + Unpin) {
+    pub(crate) fn writer(&mut self) -> &mut (dyn AsyncWrite + Unpin) {
         match self {
             Transport::Socket(stream) => stream,
             Transport::Channel(channel) => channel,

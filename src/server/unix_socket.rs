@@ -13,13 +13,13 @@ use std::task::{Context, Poll};
 use tokio::net::{UnixListener, UnixStream};
 
 /// A listening Unix socket, whose file is removed when this is dropped.
-pub struct UnixSocket {
+pub(crate) struct UnixSocket {
     listener: UnixListener,
     path: PathBuf,
     /// Device and inode of the socket's file.
     id: Option<(u64, u64)>,
     /// The address that CLIENT LIST shows for clients of this socket: `path:0`.
-    pub client_address: String,
+    pub(crate) client_address: String,
 }
 
 impl UnixSocket {
@@ -29,7 +29,7 @@ impl UnixSocket {
     /// # Errors
     /// Fails if `path` is another kind of file, if another server listens there, or if the system
     /// refuses the socket.
-    pub fn listen(path: &Path, config: &Config) -> Result<UnixSocket, ListenError> {
+    pub(crate) fn listen(path: &Path, config: &Config) -> Result<UnixSocket, ListenError> {
         let trouble = |error| ListenError::Unix { path: path.to_owned(), error };
         let address = SockAddr::unix(path).map_err(trouble)?;
         remove_stale(path, &address)?;
@@ -41,11 +41,11 @@ impl UnixSocket {
     }
 
     /// Ready when a client has connected.
-    pub fn poll_accept(&self, context: &mut Context<'_>) -> Poll<io::Result<UnixStream>> {
+    pub(crate) fn poll_accept(&self, context: &mut Context<'_>) -> Poll<io::Result<UnixStream>> {
         self.listener.poll_accept(context).map_ok(|(stream, _)| stream)
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 }

@@ -39,13 +39,13 @@ const SURPLUS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 
 /// An accepted client on its way to the thread that will serve it.
-pub struct AcceptedClient {
-    pub socket: Socket,
-    pub caller: ConnectionKind,
+pub(crate) struct AcceptedClient {
+    pub(crate) socket: Socket,
+    pub(crate) caller: ConnectionKind,
 }
 
 /// Who has opened a connection.
-pub enum ConnectionKind {
+pub(crate) enum ConnectionKind {
     Client {
         registration: ClientRegistration,
         /// Present if the connection begins with a TLS handshake.
@@ -57,9 +57,9 @@ pub enum ConnectionKind {
 
 /// The registration of a client with its node: in the list of clients, and for pub/sub, MONITOR and
 /// tracking. Dropping the value removes the client from all of them, however the connection ends.
-pub struct ClientRegistration {
-    pub node: Arc<Node>,
-    pub client: Arc<ClientHandle>,
+pub(crate) struct ClientRegistration {
+    pub(crate) node: Arc<Node>,
+    pub(crate) client: Arc<ClientHandle>,
 }
 
 impl Drop for ClientRegistration {
@@ -88,7 +88,7 @@ impl Drop for LoadGuard {
 }
 
 /// All serving threads.
-pub struct Workers {
+pub(crate) struct Workers {
     workers: Vec<Worker>,
 }
 
@@ -101,13 +101,13 @@ struct Worker {
 
 /// State that the connections of one thread share. They run one at a time, and none holds a
 /// `RefCell` borrow across an `await`.
-pub struct WorkerState {
-    pub node: Arc<Node>,
-    pub recorder: Recorder,
-    pub config: RefCell<CachedConfig>,
-    pub io_buffers: RefCell<IoBuffers>,
-    pub scripts: ScriptRunner,
-    pub links: Links,
+pub(crate) struct WorkerState {
+    pub(crate) node: Arc<Node>,
+    pub(crate) recorder: Recorder,
+    pub(crate) config: RefCell<CachedConfig>,
+    pub(crate) io_buffers: RefCell<IoBuffers>,
+    pub(crate) scripts: ScriptRunner,
+    pub(crate) links: Links,
 }
 
 impl WorkerState {
@@ -121,7 +121,7 @@ impl WorkerState {
     }
 
     /// Calls `read` with the current configuration, from the thread's cached copy.
-    pub fn with_config<R>(&self, read: impl FnOnce(&Config) -> R) -> R {
+    pub(crate) fn with_config<R>(&self, read: impl FnOnce(&Config) -> R) -> R {
         read(self.config.borrow_mut().get(&self.node.config))
     }
 }
@@ -144,7 +144,7 @@ impl Workers {
     ///
     /// # Errors
     /// Fails if the system refuses a thread or its runtime.
-    pub fn start(node: &Arc<Node>, scripts: &ScriptRunner) -> io::Result<Workers> {
+    pub(crate) fn start(node: &Arc<Node>, scripts: &ScriptRunner) -> io::Result<Workers> {
         let count = thread_count(&node.config());
         let start = |number| Worker::start(number, node.clone(), scripts.clone());
         let workers = (0..count).map(start);
@@ -152,12 +152,12 @@ impl Workers {
     }
 
     /// Number of serving threads.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.workers.len()
     }
 
     /// Passes a client to the thread with the fewest connections.
-    pub async fn hand_over(&self, accepted: AcceptedClient) {
+    pub(crate) async fn hand_over(&self, accepted: AcceptedClient) {
         let load = |worker: &&Worker| worker.load.load(Ordering::Relaxed);
         // A thread that has panicked, which is logged, has no connections and so has the lowest
         // load.
@@ -170,7 +170,7 @@ impl Workers {
     }
 
     /// Waits until all connections have ended. The caller must have requested the node's shutdown.
-    pub fn join(self) {
+    pub(crate) fn join(self) {
         let threads: Vec<_> = self.workers.into_iter().map(|worker| worker.thread).collect();
         for thread in threads {
             if thread.join().is_err() {
@@ -184,7 +184,7 @@ impl Workers {
 /// kernel's network work, the timers and local clients need one too. On two cores, a second
 /// thread cost 13 % more CPU per request without a pipeline, because threads slept and woke
 /// twice as often.
-pub fn thread_count(config: &Config) -> usize {
+pub(crate) fn thread_count(config: &Config) -> usize {
     match config.io_threads {
         0 => std::thread::available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1)),
         count => count as usize,

@@ -1,4 +1,5 @@
 //! The sharded in-memory store. ARCHITECTURE.md draws how its folders build on one another.
+#![warn(unreachable_pub)]
 
 mod access;
 pub mod allocator;
@@ -13,27 +14,22 @@ mod watchers;
 pub use access::{
     AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
     ExternalWriter, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView,
-    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, ScanPage, SetEdit, SetView,
-    SortedEdit, SortedView, StreamBuilder, StreamEdit, StreamView, StringWriters, Value,
-    once_tokens, stream_elements,
+    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, SetEdit, SetView,
+    SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, Value, once_tokens,
 };
 pub use changes::{
     Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
-    MergeOutcome, MultiKeyBlocked, NotMerged, Readers, Undrained,
+    NotMerged, Readers, Undrained,
 };
-#[cfg(feature = "model")]
 pub use forms::AtomicCounter;
-pub use forms::{AccessClock, AccessError, StringEncoding, StringValue};
+pub use forms::{AccessError, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
-pub use locks::{LockManager, Overrun, ScriptsBlocked};
+pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
-pub use table::{
-    ChangeHistory, DatabaseStats, DeferredFrees, EvictionState, ExpirySweep, Keyspace,
-    KeyspaceStats, LargeReplies, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, Removals, SlotSet,
-};
+pub use table::{ChangeHistory, Keyspace, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, SlotSet};
 pub use watchers::{
-    BlockedConsumer, BlockedOperation, BlockedRead, Observed, Observer, Requester, ScoreEnd,
-    Served, WaitState, Waiter, Wakeups, Watch, WatchedKey,
+    BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,
+    WaitState, Waiter, Watch, WatchedKey,
 };
 
 pub use headcount_config::EventClasses;

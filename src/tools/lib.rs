@@ -1,4 +1,5 @@
 //! The command line, and the subcommands that work on a running server or on its files.
+#![warn(unreachable_pub)]
 
 pub mod backup;
 pub mod cli;

@@ -1,10 +1,10 @@
 //! Shows that a type from the list of `src/crdt/types.rs` can be used by commands at once.
 
 use headcount_base::{Replica, Stamp};
+use headcount_crdt::MemberDeadline;
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Highest, MemberDeadline};
 use headcount_store::{
-    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadedState, Missing, Mode,
+    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadedState, Mode,
 };
 
 const NOW_MS: u64 = 1_700_000_000_000;
@@ -17,17 +17,13 @@ fn keyspace(node: u32, history: ChangeHistory) -> Keyspace {
 fn report(keyspace: &Keyspace, name: &[u8], number: u64, deadline: MemberDeadline) {
     let key = KeyRef::new(0, NAME);
     let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
-    let edited = keys.edit_members::<Highest, _>(key, Missing::Create, |members| {
-        members.change(name, deadline, |all| all.0 = all.0.max(number))
-    });
-    edited.expect("no other type");
+    keys.report(key, name, number, deadline).expect("no other type");
 }
 
 fn highest(keyspace: &Keyspace, name: &[u8], member: &[u8], now_ms: u64) -> Option<u64> {
     let key = KeyRef::new(0, name);
     let keys = keyspace.open(key, Mode::Exclusive, now_ms);
-    let members = keys.members::<Highest>(key).expect("no other type")?;
-    members.all().get(member).map(|all| all.0)
+    keys.highest(key, member).expect("no other type")
 }
 
 #[test]

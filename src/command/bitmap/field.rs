@@ -49,7 +49,7 @@ pub(super) fn bitfield_ro(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Returns how a BITFIELD request accesses its key: GET only reads.
-pub fn access(request: Args<'_>) -> KeyAccess {
+pub(crate) fn access(request: Args<'_>) -> KeyAccess {
     let mut operations = request.from(2);
     while let Some(word) = operations.get(0) {
         let words = match word.to_ascii_lowercase().as_slice() {

@@ -10,8 +10,8 @@ const BAD_TYPE: CommandError = CommandError::fixed(
 /// An integer type such as `i5` or `u63`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FieldType {
-    pub bits: u32,
-    pub is_signed: bool,
+    pub(crate) bits: u32,
+    pub(crate) is_signed: bool,
 }
 
 /// The overflow behaviour that BITFIELD's OVERFLOW selects.
@@ -23,7 +23,7 @@ pub(super) enum Overflow {
 }
 
 impl FieldType {
-    pub fn parse(text: &[u8]) -> Result<FieldType, CommandError> {
+    pub(crate) fn parse(text: &[u8]) -> Result<FieldType, CommandError> {
         let (sign, width) = text.split_first().ok_or(BAD_TYPE)?;
         let (is_signed, max) = match sign {
             b'i' => (true, 64),
@@ -36,7 +36,7 @@ impl FieldType {
     }
 
     /// Interprets the low bits of `raw` as an integer of this type.
-    pub fn value(self, raw: u64) -> i64 {
+    pub(crate) fn value(self, raw: u64) -> i64 {
         let unused = 64 - self.bits;
         match self.is_signed {
             true => (raw << unused) as i64 >> unused,
@@ -48,14 +48,14 @@ impl FieldType {
     /// an unsigned field, a negative number counts as a very large one. The same happens for a
     /// signed field if the number is far below its minimum, because Redis computes the distance in
     /// 64 bits, which overflows.
-    pub fn taken(self, value: i64) -> i128 {
+    pub(crate) fn taken(self, value: i64) -> i128 {
         let max = i64::MAX >> (64 - self.bits);
         let is_too_far = self.bits < 64 && max.checked_sub(value).is_none();
         if !self.is_signed || is_too_far { i128::from(value as u64) } else { i128::from(value) }
     }
 
     /// Fits an integer into this type. Returns `None` if it does not fit and must not be written.
-    pub fn fit(self, value: i128, overflow: Overflow) -> Option<i64> {
+    pub(crate) fn fit(self, value: i128, overflow: Overflow) -> Option<i64> {
         let (min, max) = match self.is_signed {
             true => (-1 << (self.bits - 1), (1 << (self.bits - 1)) - 1),
             false => (0, (1_i128 << self.bits) - 1),

@@ -27,7 +27,7 @@ const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
 
 const BASE: Command = Command { group: CommandGroup::Bitmap, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "bitcount",
         arity: -2,

@@ -9,7 +9,7 @@ use headcount_replication::CounterReport;
 use headcount_resp::ReplyWriter;
 use headcount_store::{AccessError, KeyRef, Kind, LimitReport, Mode};
 
-pub const COUNTER_INFO: Command = Command {
+pub(crate) const COUNTER_INFO: Command = Command {
     name: "counter.info",
     arity: -2,
     flags: Flags::READONLY,

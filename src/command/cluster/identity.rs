@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 use headcount_base::FIRST_GROUP;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub const MYID: Command = Command {
+pub(crate) const MYID: Command = Command {
     name: "myid",
     arity: 2,
     flags: ALWAYS,
@@ -15,7 +15,7 @@ pub const MYID: Command = Command {
     ..BASE
 };
 
-pub const MYSHARDID: Command = Command {
+pub(crate) const MYSHARDID: Command = Command {
     name: "myshardid",
     since: "7.2.0",
     summary: "Replies with the ID of this node's shard.",

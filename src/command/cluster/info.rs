@@ -7,7 +7,7 @@ use crate::{Call, CommandError};
 use headcount_base::KEY_SLOTS;
 use headcount_replication::{GroupStatus, Status};
 
-pub const INFO: Command = Command {
+pub(crate) const INFO: Command = Command {
     name: "info",
     arity: 2,
     flags: ALWAYS,

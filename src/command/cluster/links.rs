@@ -6,7 +6,7 @@ use super::{ADMINISTRATION, BASE, gets_tls_ports, long_id, status};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 
-pub const LINKS: Command = Command {
+pub(crate) const LINKS: Command = Command {
     name: "links",
     arity: 2,
     flags: Flags::STALE,
@@ -18,7 +18,7 @@ pub const LINKS: Command = Command {
     ..BASE
 };
 
-pub const COUNT_FAILURE_REPORTS: Command = Command {
+pub(crate) const COUNT_FAILURE_REPORTS: Command = Command {
     name: "count-failure-reports",
     arity: 3,
     flags: ADMINISTRATION,
@@ -30,7 +30,7 @@ pub const COUNT_FAILURE_REPORTS: Command = Command {
     ..BASE
 };
 
-pub const REPLICAS: Command = Command {
+pub(crate) const REPLICAS: Command = Command {
     name: "replicas",
     arity: 3,
     flags: ADMINISTRATION,
@@ -43,7 +43,7 @@ pub const REPLICAS: Command = Command {
     ..BASE
 };
 
-pub const SLAVES: Command = Command {
+pub(crate) const SLAVES: Command = Command {
     name: "slaves",
     since: "3.0.0",
     summary: "Lists the nodes that clients are shown as replicas of a node.",

@@ -6,7 +6,7 @@ use crate::shared::cluster_members::{ClusterMember, ClusterShard, MemberState, s
 use crate::table::Command;
 use crate::{Call, CommandError};
 
-pub const SLOTS: Command = Command {
+pub(crate) const SLOTS: Command = Command {
     name: "slots",
     arity: 2,
     flags: ALWAYS,
@@ -17,7 +17,7 @@ pub const SLOTS: Command = Command {
     ..BASE
 };
 
-pub const SHARDS: Command = Command {
+pub(crate) const SHARDS: Command = Command {
     name: "shards",
     since: "7.0.0",
     summary: "Lists the shards, each with its slots and nodes.",

@@ -9,7 +9,7 @@ use headcount_config::peer_address;
 /// Length of a node id in Redis. Headcount pads its 32-bit ids with zeros to this length.
 const MAX_ID_DIGITS: usize = 40;
 
-pub const MEET: Command = Command {
+pub(crate) const MEET: Command = Command {
     name: "meet",
     arity: -4,
     flags: ADMINISTRATION.or(Flags::NO_ASYNC_LOADING),
@@ -19,7 +19,7 @@ pub const MEET: Command = Command {
     ..BASE
 };
 
-pub const FORGET: Command = Command {
+pub(crate) const FORGET: Command = Command {
     name: "forget",
     arity: 3,
     flags: ADMINISTRATION.or(Flags::NO_ASYNC_LOADING),
@@ -29,7 +29,7 @@ pub const FORGET: Command = Command {
     ..BASE
 };
 
-pub const RESET: Command = Command {
+pub(crate) const RESET: Command = Command {
     name: "reset",
     arity: -2,
     flags: ADMINISTRATION.or(Flags::NOSCRIPT),
@@ -96,7 +96,7 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Parses a node id, either in the 40 digits of CLUSTER NODES or in the 8 of INFO.
-pub fn node_id(word: &[u8]) -> Option<u32> {
+pub(crate) fn node_id(word: &[u8]) -> Option<u32> {
     let digits = std::str::from_utf8(word).ok()?;
     let fits = digits.len() <= MAX_ID_DIGITS && digits.bytes().all(|it| it.is_ascii_hexdigit());
     u32::from_str_radix(digits, 16).ok().filter(|_| fits)

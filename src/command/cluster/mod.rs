@@ -18,7 +18,7 @@ use super::{Call, CommandError};
 use headcount_node::Cluster;
 use headcount_replication::Status;
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     redirection::ASKING,
     CLUSTER,
     counter_info::COUNTER_INFO,

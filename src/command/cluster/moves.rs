@@ -12,7 +12,7 @@ use headcount_replication::{SlotAssignment, SlotPhase, Status};
 use headcount_store::SlotSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub const MIGRATESLOTS: Command = Command {
+pub(crate) const MIGRATESLOTS: Command = Command {
     name: "migrateslots",
     arity: -4,
     flags: ADMINISTRATION,
@@ -25,7 +25,7 @@ pub const MIGRATESLOTS: Command = Command {
     ..BASE
 };
 
-pub const GETSLOTMIGRATIONS: Command = Command {
+pub(crate) const GETSLOTMIGRATIONS: Command = Command {
     name: "getslotmigrations",
     arity: 2,
     summary: "Returns the latest moves of slots.",
@@ -35,14 +35,14 @@ pub const GETSLOTMIGRATIONS: Command = Command {
     ..MIGRATESLOTS
 };
 
-pub const CANCELSLOTMIGRATIONS: Command = Command {
+pub(crate) const CANCELSLOTMIGRATIONS: Command = Command {
     name: "cancelslotmigrations",
     summary: "Leaves the slots that are being copied where they are.",
     run: cancel_all,
     ..GETSLOTMIGRATIONS
 };
 
-pub const MIGRATION: Command = Command {
+pub(crate) const MIGRATION: Command = Command {
     name: "migration",
     arity: -3,
     since: "8.4.0",

@@ -6,7 +6,7 @@ use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_replication::{ClientAddress, Health, PeerStatus, Service, Status};
 
-pub const NODES: Command = Command {
+pub(crate) const NODES: Command = Command {
     name: "nodes",
     arity: 2,
     flags: ALWAYS,
@@ -26,16 +26,16 @@ fn nodes(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// The line of CLUSTER NODES that describes one node.
-pub struct NodeLine {
+pub(crate) struct NodeLine {
     /// The primary of the node's group.
-    pub primary: u32,
-    pub is_replica: bool,
-    pub text: String,
+    pub(crate) primary: u32,
+    pub(crate) is_replica: bool,
+    pub(crate) text: String,
 }
 
 /// Returns the lines of all members, starting with this node. They have the ports for clients with
 /// TLS or for those without.
-pub fn lines(status: &Status, uses_tls: bool, now_ms: u64) -> Vec<NodeLine> {
+pub(crate) fn lines(status: &Status, uses_tls: bool, now_ms: u64) -> Vec<NodeLine> {
     let shards = shards(status, uses_tls);
     let role = |group: &str| {
         let shard = shards.iter().find(|shard| shard.group == group);

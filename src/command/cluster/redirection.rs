@@ -5,7 +5,7 @@ use super::{BASE, cluster};
 use crate::table::{Command, Flags, Reach};
 use crate::{Call, CommandError};
 
-pub const READONLY: Command = Command {
+pub(crate) const READONLY: Command = Command {
     name: "readonly",
     arity: 1,
     flags: Flags::LOADING.or(Flags::STALE).or(Flags::FAST),
@@ -16,10 +16,10 @@ pub const READONLY: Command = Command {
     ..BASE
 };
 
-pub const READWRITE: Command =
+pub(crate) const READWRITE: Command =
     Command { name: "readwrite", summary: "Undoes READONLY.", ..READONLY };
 
-pub const ASKING: Command = Command {
+pub(crate) const ASKING: Command = Command {
     name: "asking",
     flags: Flags::FAST,
     summary: "Announces that the next command was redirected here by an ASK error.",

@@ -5,7 +5,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_base::{KEY_SLOTS, key_slot};
 
-pub const KEYSLOT: Command = Command {
+pub(crate) const KEYSLOT: Command = Command {
     name: "keyslot",
     arity: 3,
     flags: Flags::STALE,
@@ -16,7 +16,7 @@ pub const KEYSLOT: Command = Command {
     ..BASE
 };
 
-pub const COUNTKEYSINSLOT: Command = Command {
+pub(crate) const COUNTKEYSINSLOT: Command = Command {
     name: "countkeysinslot",
     arity: 3,
     flags: Flags::STALE,
@@ -27,7 +27,7 @@ pub const COUNTKEYSINSLOT: Command = Command {
     ..BASE
 };
 
-pub const GETKEYSINSLOT: Command = Command {
+pub(crate) const GETKEYSINSLOT: Command = Command {
     name: "getkeysinslot",
     arity: 4,
     flags: Flags::STALE,
@@ -70,6 +70,6 @@ fn getkeysinslot(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-pub fn slot(number: i64) -> Option<u16> {
+pub(crate) fn slot(number: i64) -> Option<u16> {
     u16::try_from(number).ok().filter(|slot| usize::from(*slot) < KEY_SLOTS)
 }

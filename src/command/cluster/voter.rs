@@ -11,7 +11,7 @@ use headcount_resp::KnownError;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-pub const VOTER: Command = Command {
+pub(crate) const VOTER: Command = Command {
     name: "voter",
     arity: -3,
     flags: ADMINISTRATION.or(Flags::NOSCRIPT).or(Flags::NO_MULTI),

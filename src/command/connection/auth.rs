@@ -8,7 +8,7 @@ use crate::{Call, CommandError};
 use headcount_acl::DEFAULT_USER;
 use headcount_resp::KnownError;
 
-pub const AUTH: Command = Command {
+pub(crate) const AUTH: Command = Command {
     name: "auth",
     arity: -2,
     flags: HANDSHAKE_FLAGS,
@@ -41,7 +41,7 @@ fn auth(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 ///
 /// # Errors
 /// Returns WRONGPASS, which does not reveal whether the user exists.
-pub fn authenticate(
+pub(crate) fn authenticate(
     call: &mut Call<'_, '_>,
     user: &[u8],
     password: &[u8],

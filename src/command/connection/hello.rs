@@ -10,7 +10,7 @@ use headcount_base::number::parse_i64;
 use headcount_node::REDIS_VERSION;
 use headcount_resp::Protocol;
 
-pub const HELLO: Command = Command {
+pub(crate) const HELLO: Command = Command {
     name: "hello",
     arity: -1,
     flags: HANDSHAKE_FLAGS,

@@ -8,7 +8,8 @@ use super::table::{Command, CommandGroup, Flags, Route};
 use super::{After, Call, CommandError};
 use headcount_resp::Protocol;
 
-pub const ROWS: &[Command] = &[auth::AUTH, client::CLIENT, ECHO, hello::HELLO, PING, QUIT, RESET];
+pub(crate) const ROWS: &[Command] =
+    &[auth::AUTH, client::CLIENT, ECHO, hello::HELLO, PING, QUIT, RESET];
 
 /// Defaults for the rows of this family.
 const BASE: Command =

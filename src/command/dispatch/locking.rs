@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 /// Returns the mode in which a command's keys are locked first. If the command returns
 /// `NeedsExclusive`, it runs again with [`Mode::Exclusive`].
-pub fn first_mode(command: &Command) -> Mode {
+pub(crate) fn first_mode(command: &Command) -> Mode {
     let writes = command.flags.has(Flags::WRITE);
     if writes && !command.flags.has(Flags::SHARED_FIRST) { Mode::Exclusive } else { Mode::Shared }
 }
@@ -16,7 +16,7 @@ pub fn first_mode(command: &Command) -> Mode {
 /// Locks everything that a command may access, until the result is dropped. `db` is the
 /// connection's database. If `is_once` is set, this tries like
 /// [`Keyspace::try_open_once`], otherwise like [`Keyspace::try_open`].
-pub fn open<'k>(
+pub(crate) fn open<'k>(
     keyspace: &'k Keyspace,
     request: &ResolvedRequest<'_>,
     db: u16,
@@ -37,7 +37,12 @@ pub fn open<'k>(
 
 /// Locks what a command of a script may access, in addition to the script's scope `held`. These
 /// locks are kept until the script ends.
-pub fn lock(held: &mut Keys<'_>, keyspace: &Keyspace, request: &ResolvedRequest<'_>, db: u16) {
+pub(crate) fn lock(
+    held: &mut Keys<'_>,
+    keyspace: &Keyspace,
+    request: &ResolvedRequest<'_>,
+    db: u16,
+) {
     match request.entry.command.reach {
         Reach::Engine => return held.unlock_all(),
         Reach::Script => return,
@@ -50,7 +55,7 @@ pub fn lock(held: &mut Keys<'_>, keyspace: &Keyspace, request: &ResolvedRequest<
 }
 
 /// Whether a request accesses more of the keyspace than the keys that its arguments name.
-pub fn is_wide(request: &ResolvedRequest<'_>) -> bool {
+pub(crate) fn is_wide(request: &ResolvedRequest<'_>) -> bool {
     match request.entry.command.reach {
         Reach::Patterns => sort_options::has_patterns(request.args),
         reach => reach.is_wide(),
@@ -58,7 +63,7 @@ pub fn is_wide(request: &ResolvedRequest<'_>) -> bool {
 }
 
 /// Returns the keys that a request names, in each database that the command may access.
-pub fn keys<'a>(
+pub(crate) fn keys<'a>(
     keyspace: &Keyspace,
     request: &ResolvedRequest<'a>,
     db: u16,
@@ -77,7 +82,7 @@ pub fn keys<'a>(
 /// Returns the databases that a request may access: the connection's own, and every number among
 /// its arguments. Locking too many is harmless, so the syntax of COPY, MOVE and SWAPDB is not
 /// parsed here.
-pub fn databases_of(keyspace: &Keyspace, db: u16, args: Args<'_>) -> SmallVec<[u16; 4]> {
+pub(crate) fn databases_of(keyspace: &Keyspace, db: u16, args: Args<'_>) -> SmallVec<[u16; 4]> {
     let named = args.iter().skip(1).filter_map(parse_i64);
     let known = named.filter_map(|number| u16::try_from(number).ok());
     let known = known.filter(|number| *number < keyspace.databases());

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Formats a request like `+1339518083.107412 [0 127.0.0.1:60866] "keys" "*"`, including the line's
 /// end. `since_epoch` is the time of the request and `words` are its arguments. `client` is `None`
 /// for a command that a script calls.
-pub fn line(
+pub(crate) fn line(
     since_epoch: Duration,
     db: u16,
     client: Option<&ClientHandle>,

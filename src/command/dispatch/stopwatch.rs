@@ -20,7 +20,7 @@ const PRECISE_THRESHOLD_US: i64 = 1000;
 /// is measured as a whole, and its time is divided equally, since none of them is slow enough for
 /// the slow log. If `slowlog-log-slower-than` is below a millisecond or the latency monitor is on,
 /// every command is measured individually.
-pub struct Stopwatch {
+pub(crate) struct Stopwatch {
     /// The end of the last command whose time has been recorded.
     boundary: Instant,
     run: Option<Run>,
@@ -38,19 +38,19 @@ struct Run {
 }
 
 impl Stopwatch {
-    pub fn start() -> Stopwatch {
+    pub(crate) fn start() -> Stopwatch {
         Stopwatch { boundary: Instant::now(), run: None, extra: Duration::ZERO }
     }
 
     /// Must be called before each command. Records the current run if this command cannot join it.
-    pub fn before(&mut self, entry: &CommandEntry, alone: bool, recorder: &Recorder) {
+    pub(crate) fn before(&mut self, entry: &CommandEntry, alone: bool, recorder: &Recorder) {
         if self.run.is_some_and(|run| alone || run.index != entry.index) {
             self.settle(recorder);
         }
     }
 
     /// Must be called after each command. Returns its duration if it was measured individually.
-    pub fn after(
+    pub(crate) fn after(
         &mut self,
         entry: &CommandEntry,
         alone: bool,
@@ -66,12 +66,12 @@ impl Stopwatch {
 
     /// Counts a delay that follows the current command (DEBUG SLEEP) as part of its time. The
     /// command must be measured individually.
-    pub fn add(&mut self, extra: Duration) {
+    pub(crate) fn add(&mut self, extra: Duration) {
         self.extra = extra;
     }
 
     /// Records the commands since the last clock reading, and returns how long they took.
-    pub fn settle(&mut self, recorder: &Recorder) -> Duration {
+    pub(crate) fn settle(&mut self, recorder: &Recorder) -> Duration {
         let Some(run) = self.run.take() else { return Duration::ZERO };
         let now = Instant::now();
         let extra = std::mem::take(&mut self.extra);
@@ -84,13 +84,13 @@ impl Stopwatch {
 }
 
 /// Whether this request must be measured individually; see [`Stopwatch`].
-pub fn alone(entry: &CommandEntry, args: Args<'_>, config: &Config) -> bool {
+pub(crate) fn alone(entry: &CommandEntry, args: Args<'_>, config: &Config) -> bool {
     let short = entry.command.flags.has(Flags::FAST) && args.len() <= SHORT_MAX_ARGUMENTS;
     !short || is_precise(config)
 }
 
 /// Whether every command must be measured individually.
-pub fn is_precise(config: &Config) -> bool {
+pub(crate) fn is_precise(config: &Config) -> bool {
     (0..PRECISE_THRESHOLD_US).contains(&config.slowlog.slower_than_us)
         || config.latency.monitor_threshold_ms != 0
 }

@@ -13,7 +13,7 @@ const NO_FIELD: CommandError =
 const NO_FIELDS: CommandError = CommandError::fixed("ERR missing FIELDS argument");
 const MANY_CONDITIONS: CommandError = CommandError::fixed("ERR Multiple condition flags specified");
 
-pub const HEXPIRE: Command = Command {
+pub(crate) const HEXPIRE: Command = Command {
     name: "hexpire",
     summary: "Makes hash fields expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
@@ -21,7 +21,7 @@ pub const HEXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const HPEXPIRE: Command = Command {
+pub(crate) const HPEXPIRE: Command = Command {
     name: "hpexpire",
     summary: "Makes hash fields expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
@@ -29,7 +29,7 @@ pub const HPEXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const HEXPIREAT: Command = Command {
+pub(crate) const HEXPIREAT: Command = Command {
     name: "hexpireat",
     summary: "Makes hash fields expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
@@ -37,7 +37,7 @@ pub const HEXPIREAT: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const HPEXPIREAT: Command = Command {
+pub(crate) const HPEXPIREAT: Command = Command {
     name: "hpexpireat",
     summary: "Makes hash fields expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
@@ -55,7 +55,7 @@ const SETS_DEADLINE: Command = Command {
     ..READ
 };
 
-pub const HTTL: Command = Command {
+pub(crate) const HTTL: Command = Command {
     name: "httl",
     summary: "Replies with the seconds that hash fields have left to live.",
     tips: &["nondeterministic_output"],
@@ -63,7 +63,7 @@ pub const HTTL: Command = Command {
     ..ASKS
 };
 
-pub const HPTTL: Command = Command {
+pub(crate) const HPTTL: Command = Command {
     name: "hpttl",
     summary: "Replies with the milliseconds that hash fields have left to live.",
     tips: &["nondeterministic_output"],
@@ -71,21 +71,21 @@ pub const HPTTL: Command = Command {
     ..ASKS
 };
 
-pub const HEXPIRETIME: Command = Command {
+pub(crate) const HEXPIRETIME: Command = Command {
     name: "hexpiretime",
     summary: "Replies with the Unix times in seconds at which hash fields expire.",
     run: |call| times(call, TimeOption::EXAT),
     ..ASKS
 };
 
-pub const HPEXPIRETIME: Command = Command {
+pub(crate) const HPEXPIRETIME: Command = Command {
     name: "hpexpiretime",
     summary: "Replies with the Unix times in milliseconds at which hash fields expire.",
     run: |call| times(call, TimeOption::PXAT),
     ..ASKS
 };
 
-pub const HPERSIST: Command = Command {
+pub(crate) const HPERSIST: Command = Command {
     name: "hpersist",
     flags: Flags::WRITE.or(Flags::FAST),
     keys: UPDATES,

@@ -7,7 +7,7 @@ use crate::table::{Command, Flags, KeySpec};
 use crate::{Args, Call, CommandError};
 use headcount_store::{HashEdit, KeyRef, MemberDeadline, Missing};
 
-pub const HSETEX: Command = Command {
+pub(crate) const HSETEX: Command = Command {
     name: "hsetex",
     arity: -6,
     keys: INSERTS,
@@ -20,7 +20,7 @@ pub const HSETEX: Command = Command {
     ..GROW
 };
 
-pub const HGETEX: Command = Command {
+pub(crate) const HGETEX: Command = Command {
     name: "hgetex",
     arity: -5,
     flags: Flags::WRITE.or(Flags::FAST),
@@ -34,7 +34,7 @@ pub const HGETEX: Command = Command {
     ..READ
 };
 
-pub const HGETDEL: Command = Command {
+pub(crate) const HGETDEL: Command = Command {
     name: "hgetdel",
     arity: -5,
     flags: Flags::WRITE.or(Flags::FAST),

@@ -40,7 +40,7 @@ const GROW: Command =
 
 const SHRINK: Command = Command { flags: Flags::WRITE.or(Flags::FAST), keys: REMOVES, ..READ };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "hset",
         arity: -4,

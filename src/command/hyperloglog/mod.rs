@@ -26,7 +26,7 @@ const LOOKED_AT: &[KeySpec] = &[KeySpec {
 
 const BASE: Command = Command { group: CommandGroup::HyperLogLog, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "pfadd",
         arity: -2,

@@ -5,7 +5,7 @@ use crate::table::{Command, CommandGroup, Flags, Reach, Route};
 use crate::{Call, CommandError};
 use headcount_base::glob;
 
-pub const KEYS: Command = Command {
+pub(crate) const KEYS: Command = Command {
     name: "keys",
     arity: 2,
     flags: Flags::READONLY.or(Flags::DANGEROUS),
@@ -19,7 +19,7 @@ pub const KEYS: Command = Command {
     ..Command::routed(Route::Local)
 };
 
-pub const SCAN: Command = Command {
+pub(crate) const SCAN: Command = Command {
     name: "scan",
     arity: -2,
     flags: Flags::READONLY,
@@ -33,7 +33,7 @@ pub const SCAN: Command = Command {
     ..Command::routed(Route::Local)
 };
 
-pub const RANDOMKEY: Command = Command {
+pub(crate) const RANDOMKEY: Command = Command {
     name: "randomkey",
     arity: 1,
     flags: Flags::READONLY,
@@ -45,7 +45,7 @@ pub const RANDOMKEY: Command = Command {
     ..Command::routed(Route::Local)
 };
 
-pub const DBSIZE: Command = Command {
+pub(crate) const DBSIZE: Command = Command {
     name: "dbsize",
     arity: 1,
     flags: Flags::READONLY.or(Flags::FAST),

@@ -9,7 +9,7 @@ use headcount_store::{EventClasses, KeyRef};
 const SAME_OBJECT: CommandError =
     CommandError::fixed("ERR source and destination objects are the same");
 
-pub const COPY: Command = Command {
+pub(crate) const COPY: Command = Command {
     name: "copy",
     arity: -3,
     flags: Flags::WRITE.or(Flags::DENYOOM),
@@ -26,7 +26,7 @@ pub const COPY: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-pub const MOVE: Command = Command {
+pub(crate) const MOVE: Command = Command {
     name: "move",
     arity: 3,
     flags: Flags::WRITE.or(Flags::FAST),

@@ -4,7 +4,7 @@ use super::index::{database, database_count, every_database, existing, number};
 use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{After, Args, Call, CommandError};
 
-pub const SELECT: Command = Command {
+pub(crate) const SELECT: Command = Command {
     name: "select",
     arity: 2,
     flags: Flags::LOADING.or(Flags::STALE).or(Flags::FAST).or(Flags::SELECTS),
@@ -16,7 +16,7 @@ pub const SELECT: Command = Command {
     ..Command::routed(Route::Local)
 };
 
-pub const SWAPDB: Command = Command {
+pub(crate) const SWAPDB: Command = Command {
     name: "swapdb",
     arity: 3,
     flags: Flags::WRITE.or(Flags::FAST).or(Flags::DANGEROUS),
@@ -30,7 +30,7 @@ pub const SWAPDB: Command = Command {
     ..Command::routed(Route::Refused("the groups cannot swap their databases at the same moment"))
 };
 
-pub const FLUSHDB: Command = Command {
+pub(crate) const FLUSHDB: Command = Command {
     name: "flushdb",
     arity: -1,
     flags: Flags::WRITE.or(Flags::DANGEROUS),
@@ -45,7 +45,7 @@ pub const FLUSHDB: Command = Command {
     ..Command::routed(Route::AllGroups(Needs::All))
 };
 
-pub const FLUSHALL: Command = Command {
+pub(crate) const FLUSHALL: Command = Command {
     name: "flushall",
     arity: -1,
     flags: Flags::WRITE.or(Flags::DANGEROUS),

@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 use headcount_replication::Payload;
 use headcount_store::{EventClasses, Mode, Value};
 
-pub const DUMP: Command = Command {
+pub(crate) const DUMP: Command = Command {
     name: "dump",
     arity: 2,
     flags: Flags::READONLY,

@@ -7,7 +7,7 @@ use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 
-pub const EXPIRE: Command = Command {
+pub(crate) const EXPIRE: Command = Command {
     name: "expire",
     linearizable: Some(linearizable::expire),
     since: "1.0.0",
@@ -17,7 +17,7 @@ pub const EXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const PEXPIRE: Command = Command {
+pub(crate) const PEXPIRE: Command = Command {
     name: "pexpire",
     linearizable: Some(linearizable::pexpire),
     since: "2.6.0",
@@ -27,7 +27,7 @@ pub const PEXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const EXPIREAT: Command = Command {
+pub(crate) const EXPIREAT: Command = Command {
     name: "expireat",
     since: "1.2.0",
     summary: "Makes a key expire at a Unix time in seconds.",
@@ -36,7 +36,7 @@ pub const EXPIREAT: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const PEXPIREAT: Command = Command {
+pub(crate) const PEXPIREAT: Command = Command {
     name: "pexpireat",
     since: "2.6.0",
     summary: "Makes a key expire at a Unix time in milliseconds.",

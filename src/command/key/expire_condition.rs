@@ -6,7 +6,7 @@ use headcount_paxos::operation::ExpireIf;
 /// The conditions under which EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT replace a deadline. If
 /// several are given, all must hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ExpireCondition {
+pub(crate) struct ExpireCondition {
     /// Only if the key has no deadline.
     nx: bool,
     /// Only if the key has a deadline.
@@ -23,7 +23,7 @@ impl ExpireCondition {
     ///
     /// # Errors
     /// An option is unknown, or two options exclude each other.
-    pub fn parse(options: Args<'_>) -> Result<ExpireCondition, CommandError> {
+    pub(crate) fn parse(options: Args<'_>) -> Result<ExpireCondition, CommandError> {
         let mut condition = ExpireCondition::default();
         for option in options.iter() {
             *condition.flag(option).ok_or_else(|| unsupported(option))? = true;
@@ -40,7 +40,7 @@ impl ExpireCondition {
 
     /// Converts the condition for an operation on a linearizable key. Returns `None` for XX with
     /// LT, which such keys do not support.
-    pub fn to_operation(self) -> Option<ExpireIf> {
+    pub(crate) fn to_operation(self) -> Option<ExpireIf> {
         match self {
             ExpireCondition { xx: true, lt: true, .. } => None,
             ExpireCondition { nx: true, .. } => Some(ExpireIf::None),
@@ -62,7 +62,7 @@ impl ExpireCondition {
     }
 
     /// Whether the deadline `at_ms` may replace `current_ms`.
-    pub fn allows(self, current_ms: Option<u64>, at_ms: i64) -> bool {
+    pub(crate) fn allows(self, current_ms: Option<u64>, at_ms: i64) -> bool {
         let at_ms = i128::from(at_ms);
         match current_ms.map(i128::from) {
             None => !self.xx && !self.gt,

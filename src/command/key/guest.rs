@@ -15,7 +15,7 @@ use headcount_store::{
     End, EventClasses, ExternalChange, ExternalWriter, KeyRef, Kind, StringWriters,
 };
 
-pub const GUEST: Command = Command {
+pub(crate) const GUEST: Command = Command {
     name: "guest",
     arity: -6,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::DANGEROUS),

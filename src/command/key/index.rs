@@ -4,17 +4,18 @@ use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_resp::KnownError;
 
-pub const OUT_OF_RANGE: CommandError = CommandError::fixed(KnownError::NoSuchDatabase.text());
+pub(crate) const OUT_OF_RANGE: CommandError =
+    CommandError::fixed(KnownError::NoSuchDatabase.text());
 const NOT_32_BITS: CommandError =
     CommandError::fixed("ERR value is out of range, value must between -2147483648 and 2147483647");
 
 /// Returns the number of databases.
-pub fn database_count(call: &Call<'_, '_>) -> u32 {
+pub(crate) fn database_count(call: &Call<'_, '_>) -> u32 {
     call.node.config().databases
 }
 
 /// Returns the numbers of all databases.
-pub fn every_database(call: &Call<'_, '_>) -> impl Iterator<Item = u16> + use<> {
+pub(crate) fn every_database(call: &Call<'_, '_>) -> impl Iterator<Item = u16> + use<> {
     (0..=u16::MAX).take(database_count(call) as usize)
 }
 
@@ -22,18 +23,18 @@ pub fn every_database(call: &Call<'_, '_>) -> impl Iterator<Item = u16> + use<> 
 ///
 /// # Errors
 /// `text` is not a number, or there is no such database.
-pub fn database(text: &[u8], databases: u32) -> Result<u16, CommandError> {
+pub(crate) fn database(text: &[u8], databases: u32) -> Result<u16, CommandError> {
     existing(number(text)?, databases)
 }
 
 /// Parses a number that fits a C `int`, as Redis does.
-pub fn number(text: &[u8]) -> Result<i32, CommandError> {
+pub(crate) fn number(text: &[u8]) -> Result<i32, CommandError> {
     let number = parse_i64(text).ok_or(CommandError::NOT_INTEGER)?;
     i32::try_from(number).map_err(|_| NOT_32_BITS)
 }
 
 /// Returns `number` if there is a database with this number.
-pub fn existing(number: i32, databases: u32) -> Result<u16, CommandError> {
+pub(crate) fn existing(number: i32, databases: u32) -> Result<u16, CommandError> {
     u16::try_from(number).ok().filter(|&index| u32::from(index) < databases).ok_or(OUT_OF_RANGE)
 }
 

@@ -10,35 +10,35 @@ use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
 use headcount_base::number::parse_i64;
 use headcount_paxos::operation::Operation;
 
-pub fn exists(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn exists(request: &LinearizableRequest<'_>) -> Translated {
     Ok(LinearizableCommand::each(request.args, &Operation::Exists, ReplyShape::Sum))
 }
 
-pub fn del(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn del(request: &LinearizableRequest<'_>) -> Translated {
     Ok(LinearizableCommand::each(request.args, &Operation::Del, ReplyShape::Sum))
 }
 
-pub fn kind(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn kind(request: &LinearizableRequest<'_>) -> Translated {
     without_member(request, Operation::Exists, ReplyShape::Type)
 }
 
-pub fn ttl(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn ttl(request: &LinearizableRequest<'_>) -> Translated {
     without_member(request, Operation::Ttl, ReplyShape::Time(TimeUnit::Seconds))
 }
 
-pub fn pttl(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn pttl(request: &LinearizableRequest<'_>) -> Translated {
     without_member(request, Operation::Ttl, ReplyShape::Time(TimeUnit::Milliseconds))
 }
 
-pub fn persist(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn persist(request: &LinearizableRequest<'_>) -> Translated {
     without_member(request, Operation::Persist, ReplyShape::Plain)
 }
 
-pub fn expire(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn expire(request: &LinearizableRequest<'_>) -> Translated {
     set_deadline(request, EXPIRE.name, TimeUnit::Seconds)
 }
 
-pub fn pexpire(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn pexpire(request: &LinearizableRequest<'_>) -> Translated {
     set_deadline(request, PEXPIRE.name, TimeUnit::Milliseconds)
 }
 

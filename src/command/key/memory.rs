@@ -7,7 +7,7 @@ use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError};
 
-pub const MEMORY: Command = Command {
+pub(crate) const MEMORY: Command = Command {
     name: "memory",
     arity: -2,
     summary: "Commands that report on memory.",

@@ -30,7 +30,7 @@ const CLIENTS: &str = " * Big client buffers: clients use more than 200 kB each 
     shows which.\n\n";
 
 /// Returns the report for a server with this number of `clients`.
-pub fn diagnosis(memory: &MemoryStats, clients: usize) -> String {
+pub(crate) fn diagnosis(memory: &MemoryStats, clients: usize) -> String {
     if memory.used_bytes < SMALL_BYTES {
         return EMPTY.to_owned();
     }

@@ -4,7 +4,7 @@ use headcount_node::MemoryStats;
 
 /// The value of a statistic, in one of the types of the reply.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Value {
+pub(crate) enum Value {
     Count(u64),
     Difference(i64),
     Ratio(f64),
@@ -15,7 +15,7 @@ pub enum Value {
 ///
 /// Statistics that do not apply to this server, such as a replication backlog, are 0. Allocator
 /// statistics are derived from the memory of the whole process, as in a Redis without jemalloc.
-pub fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Value)> {
+pub(crate) fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Value)> {
     use Value::{Count, Difference, Ratio};
     let overhead_bytes = memory.startup_bytes.saturating_add(memory.clients_bytes);
     let dataset_bytes = memory.used_bytes.saturating_sub(overhead_bytes);
@@ -58,12 +58,12 @@ pub fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Value)> {
 }
 
 /// Returns `part / whole`, or 0 if `whole` is 0.
-pub fn ratio(part: u64, whole: u64) -> f64 {
+pub(crate) fn ratio(part: u64, whole: u64) -> f64 {
     if whole == 0 { 0.0 } else { part as f64 / whole as f64 }
 }
 
 /// Returns `left - right`, clamped to the range of `i64`.
-pub fn difference(left: u64, right: u64) -> i64 {
+pub(crate) fn difference(left: u64, right: u64) -> i64 {
     let difference = i128::from(left) - i128::from(right);
     difference.clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }

@@ -13,7 +13,7 @@ mod memory;
 mod memory_doctor;
 mod memory_report;
 mod object;
-pub mod once;
+pub(crate) mod once;
 mod presence;
 mod redis_payload;
 mod rename;
@@ -24,7 +24,7 @@ mod wait;
 
 use super::table::{Command, KeyPositions};
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     presence::DEL,
     presence::UNLINK,
     presence::EXISTS,

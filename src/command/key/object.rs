@@ -9,7 +9,7 @@ use headcount_base::number::parse_i64;
 use headcount_config::{Config, MaxmemoryPolicy};
 use headcount_store::{AccessError, KeyRef, Keys, Kind};
 
-pub const OBJECT: Command = Command {
+pub(crate) const OBJECT: Command = Command {
     name: "object",
     arity: -2,
     since: "2.2.3",

@@ -9,7 +9,7 @@ const REMOVES_EVERY: &[KeySpec] = &[KeySpec { place: EVERY, access: &["RM", "del
 const LOOKS_AT_EVERY: &[KeySpec] = &[KeySpec { place: EVERY, access: &["RO"] }];
 const LOOKS_AT_FIRST: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RO"] }];
 
-pub const DEL: Command = Command {
+pub(crate) const DEL: Command = Command {
     name: "del",
     arity: -2,
     flags: Flags::WRITE,
@@ -24,7 +24,7 @@ pub const DEL: Command = Command {
     ..Command::routed(Route::Split(Split::Sum))
 };
 
-pub const UNLINK: Command = Command {
+pub(crate) const UNLINK: Command = Command {
     name: "unlink",
     arity: -2,
     flags: Flags::WRITE.or(Flags::FAST),
@@ -38,7 +38,7 @@ pub const UNLINK: Command = Command {
     ..Command::routed(Route::Split(Split::Sum))
 };
 
-pub const EXISTS: Command = Command {
+pub(crate) const EXISTS: Command = Command {
     name: "exists",
     arity: -2,
     flags: Flags::READONLY.or(Flags::FAST),
@@ -53,7 +53,7 @@ pub const EXISTS: Command = Command {
     ..Command::routed(Route::Split(Split::Sum))
 };
 
-pub const TOUCH: Command = Command {
+pub(crate) const TOUCH: Command = Command {
     name: "touch",
     arity: -2,
     flags: Flags::READONLY.or(Flags::FAST),
@@ -67,7 +67,7 @@ pub const TOUCH: Command = Command {
     ..Command::routed(Route::Split(Split::Sum))
 };
 
-pub const TYPE: Command = Command {
+pub(crate) const TYPE: Command = Command {
     name: "type",
     arity: 2,
     flags: Flags::READONLY.or(Flags::FAST),

@@ -11,7 +11,7 @@ use headcount_store::Value;
 ///
 /// # Errors
 /// The payload is damaged, or its type does not exist in Headcount.
-pub fn read(payload: &[u8]) -> Result<Option<Value>, CommandError> {
+pub(crate) fn read(payload: &[u8]) -> Result<Option<Value>, CommandError> {
     let Some((kind, mut reader)) = read_payload(payload) else { return Ok(None) };
     let Some(value) = Value::empty(kind) else {
         return Err(CommandError::text(format!(
@@ -49,7 +49,7 @@ fn is_valid(value: &Value) -> bool {
 ///
 /// # Errors
 /// The bytes are damaged, or contain no state that this version can read.
-pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
+pub(crate) fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
     let opened = match state_in(payload) {
         Some(state) => Payload::decode(&state)?,
         None => Payload::decode(payload)?,
@@ -62,7 +62,7 @@ pub fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
 
 /// Encodes a value for DUMP. Redis and Valkey restore it without the deadlines of its members;
 /// Headcount restores `state`, which makes up the whole payload if Redis has no such type.
-pub fn write(value: &Value, state: &[u8]) -> Vec<u8> {
+pub(crate) fn write(value: &Value, state: &[u8]) -> Vec<u8> {
     match value.rdb_kind() {
         Some(kind) => write_payload(kind, value.rdb_elements(), Some(state)),
         None => state.to_vec(),

@@ -5,7 +5,7 @@ use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_store::{EventClasses, KeyRef};
 
-pub const RENAME: Command = Command {
+pub(crate) const RENAME: Command = Command {
     name: "rename",
     arity: 3,
     flags: Flags::WRITE,
@@ -20,7 +20,7 @@ pub const RENAME: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-pub const RENAMENX: Command = Command {
+pub(crate) const RENAMENX: Command = Command {
     name: "renamenx",
     arity: 3,
     flags: Flags::WRITE.or(Flags::FAST),

@@ -10,7 +10,7 @@ use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
 use headcount_store::{EventClasses, KeyRef, Kind, NotMerged, Value};
 
-pub const RESTORE: Command = Command {
+pub(crate) const RESTORE: Command = Command {
     name: "restore",
     arity: -4,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::DANGEROUS),
@@ -25,7 +25,7 @@ pub const RESTORE: Command = Command {
 
 /// The form of RESTORE that a Redis Cluster sends while it moves slots. Here it is the same as
 /// RESTORE.
-pub const RESTORE_ASKING: Command = Command {
+pub(crate) const RESTORE_ASKING: Command = Command {
     name: "restore-asking",
     flags: RESTORE.flags.or(Flags::INTERNAL),
     since: "3.0.0",

@@ -10,7 +10,7 @@ use crate::{Call, CommandError, shared::member_deadline};
 const NO_KEY: i64 = -2;
 const NO_DEADLINE: i64 = -1;
 
-pub const TTL: Command = Command {
+pub(crate) const TTL: Command = Command {
     name: "ttl",
     arity: -2,
     linearizable: Some(linearizable::ttl),
@@ -22,7 +22,7 @@ pub const TTL: Command = Command {
     ..READS_DEADLINE
 };
 
-pub const PTTL: Command = Command {
+pub(crate) const PTTL: Command = Command {
     name: "pttl",
     arity: -2,
     linearizable: Some(linearizable::pttl),
@@ -34,7 +34,7 @@ pub const PTTL: Command = Command {
     ..READS_DEADLINE
 };
 
-pub const EXPIRETIME: Command = Command {
+pub(crate) const EXPIRETIME: Command = Command {
     name: "expiretime",
     since: "7.0.0",
     summary: "Replies with the Unix time in seconds at which a key expires.",
@@ -42,7 +42,7 @@ pub const EXPIRETIME: Command = Command {
     ..READS_DEADLINE
 };
 
-pub const PEXPIRETIME: Command = Command {
+pub(crate) const PEXPIRETIME: Command = Command {
     name: "pexpiretime",
     since: "7.0.0",
     summary: "Replies with the Unix time in milliseconds at which a key expires.",
@@ -50,7 +50,7 @@ pub const PEXPIRETIME: Command = Command {
     ..READS_DEADLINE
 };
 
-pub const PERSIST: Command = Command {
+pub(crate) const PERSIST: Command = Command {
     name: "persist",
     arity: -2,
     flags: Flags::WRITE.or(Flags::FAST),

@@ -8,7 +8,7 @@ use headcount_node::{Confirmation, Node};
 use headcount_resp::ReplyWriter;
 use std::time::Duration;
 
-pub const WAIT: Command = Command {
+pub(crate) const WAIT: Command = Command {
     name: "wait",
     arity: 3,
     flags: Flags::BLOCKING,
@@ -22,7 +22,7 @@ pub const WAIT: Command = Command {
     ..Command::routed(Route::Local)
 };
 
-pub const WAITAOF: Command = Command {
+pub(crate) const WAITAOF: Command = Command {
     name: "waitaof",
     arity: 4,
     since: "7.2.0",

@@ -13,7 +13,7 @@ const WRITE: Flags = Flags::WRITE;
 const BASE: Command =
     Command { group: CommandGroup::Limit, since: "headcount 0.1", ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "limit",
         arity: -4,

@@ -17,19 +17,19 @@ const TWICE: CommandError = CommandError::fixed("ERR each limit needs a key of i
 const STEP: usize = 4;
 
 /// The requests of MLIMIT, each with the position of its key among the arguments.
-pub type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
+pub(crate) type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
 
 /// The options that apply to all limits of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Options<'a> {
-    pub name: Option<&'a [u8]>,
-    pub is_forced: bool,
+pub(crate) struct Options<'a> {
+    pub(crate) name: Option<&'a [u8]>,
+    pub(crate) is_forced: bool,
     amount: Option<u64>,
 }
 
 impl<'a> Options<'a> {
     /// Parses the options after the limits, in any order. MLIMIT names the amounts before them.
-    pub fn parse(args: Args<'a>, has_amount: bool) -> Result<Options<'a>, CommandError> {
+    pub(crate) fn parse(args: Args<'a>, has_amount: bool) -> Result<Options<'a>, CommandError> {
         let mut options = Options::default();
         let mut words = args.iter();
         while let Some(word) = words.next() {
@@ -53,7 +53,7 @@ impl<'a> Options<'a> {
     }
 
     /// The request to a limit whose maximum and seconds are arguments `at` and `at + 1`.
-    pub fn request(
+    pub(crate) fn request(
         &self,
         args: Args<'_>,
         at: usize,
@@ -69,7 +69,7 @@ impl<'a> Options<'a> {
 }
 
 /// Parses the arguments of MLIMIT.
-pub fn parse_limits(args: Args<'_>) -> Result<(Options<'_>, LimitRequests), CommandError> {
+pub(crate) fn parse_limits(args: Args<'_>) -> Result<(Options<'_>, LimitRequests), CommandError> {
     let count = usize::try_from(number(&args[1])?).unwrap_or(usize::MAX);
     if count == 0 {
         return Err(NO_LIMITS);

@@ -15,7 +15,7 @@ use headcount_store::{EventClasses, KeyRef, Kind};
 use smallvec::SmallVec;
 
 /// Implements `LIMIT key maximum seconds [BY amount] [ID name] [FORCE]`.
-pub fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let options = Options::parse(call.args.from(4), true)?;
     let request = options.request(call.args, 2, "limit")?;
     let (key, name) = (call.key(1), options.name);
@@ -35,7 +35,7 @@ pub fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// LIMIT on linearizable keys.
-pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
     let options = Options::parse(request.args.from(4), true)?;
     let operation = Operation::Take {
         request: options.request(request.args, 2, "limit")?,
@@ -45,7 +45,7 @@ pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 }
 
 /// Implements `MLIMIT numkeys key maximum seconds amount … [ID name] [FORCE]`.
-pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (options, requests) = parse_limits(call.args)?;
     let mut limits: SmallVec<[(KeyRef<'_>, LimitRequest, LimitUsage); 4]> = SmallVec::new();
     for (at, request) in requests {
@@ -75,7 +75,7 @@ pub fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// MLIMIT on linearizable keys.
-pub fn linearizable_mlimit(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn linearizable_mlimit(request: &LinearizableRequest<'_>) -> Translated {
     let args = request.args;
     let (options, requests) = parse_limits(args)?;
     let name = options.name.map(value);

@@ -15,7 +15,7 @@ use headcount_paxos::throttle::{ThrottleBucket, ThrottleRequest};
 use headcount_store::{Deadline, EventClasses};
 
 /// Implements `CL.THROTTLE key max-burst count period [quantity]`.
-pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let request = parse(call.args)?;
     let known = match call.keys.string(call.key(1))? {
         Some(text) => Some(parse_i64(&text).ok_or(CommandError::NOT_INTEGER)?),
@@ -39,7 +39,7 @@ pub fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// CL.THROTTLE on linearizable keys.
-pub fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
     let operation = Operation::Throttle(parse(request.args)?);
     Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Integers))
 }

@@ -52,7 +52,7 @@ const POPS_COUNTED_SECOND: &[KeySpec] = &[KeySpec {
 
 const BASE: Command = Command { group: CommandGroup::List, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "lpush",
         arity: -3,

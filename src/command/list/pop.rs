@@ -36,15 +36,15 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
 }
 
 /// The arguments of LMPOP.
-pub struct ManyPopped<'a> {
-    pub names: Args<'a>,
-    pub end: End,
-    pub count: usize,
+pub(crate) struct ManyPopped<'a> {
+    pub(crate) names: Args<'a>,
+    pub(crate) end: End,
+    pub(crate) count: usize,
 }
 
 impl<'a> ManyPopped<'a> {
     /// Parses `numkeys key… LEFT|RIGHT [COUNT count]`.
-    pub fn parse(args: Args<'a>) -> Result<ManyPopped<'a>, CommandError> {
+    pub(crate) fn parse(args: Args<'a>) -> Result<ManyPopped<'a>, CommandError> {
         let numkeys = args.get(0).and_then(parse_i64).filter(|count| *count > 0);
         let numkeys = usize::try_from(numkeys.ok_or(BAD_NUMKEYS)?).unwrap_or(usize::MAX);
         let rest = args.from(numkeys.saturating_add(1));

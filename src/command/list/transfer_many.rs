@@ -7,7 +7,7 @@ use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_store::{End, EventClasses, ListEdit, Missing};
 
-pub const LMOVEM: Command = Command {
+pub(crate) const LMOVEM: Command = Command {
     name: "lmovem",
     arity: -5,
     flags: GROW,

@@ -6,7 +6,7 @@ mod subscribe;
 
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     subscribe::PSUBSCRIBE,
     publish::PUBLISH,
     report::PUBSUB,

@@ -5,7 +5,7 @@ use crate::table::{ChannelSpec, Command, Flags, KeyPositions};
 use crate::{Call, CommandError};
 use headcount_node::Space;
 
-pub const PUBLISH: Command = Command {
+pub(crate) const PUBLISH: Command = Command {
     name: "publish",
     arity: 3,
     flags: ALWAYS.or(Flags::FAST).or(Flags::MAY_WRITE),
@@ -17,7 +17,7 @@ pub const PUBLISH: Command = Command {
     ..BASE
 };
 
-pub const SPUBLISH: Command = Command {
+pub(crate) const SPUBLISH: Command = Command {
     name: "spublish",
     arity: 3,
     flags: ALWAYS.or(Flags::FAST).or(Flags::MAY_WRITE),

@@ -7,7 +7,7 @@ use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::glob;
 use headcount_node::Space;
 
-pub const PUBSUB: Command = Command {
+pub(crate) const PUBSUB: Command = Command {
     name: "pubsub",
     arity: -2,
     flags: Flags::NONE,

@@ -11,7 +11,7 @@ use headcount_node::Space;
 const OF_N: &str = "O(N) for N given channels";
 const FLAGS: Flags = ALWAYS.or(Flags::NOSCRIPT).or(Flags::PUSHES);
 
-pub const SUBSCRIBE: Command = Command {
+pub(crate) const SUBSCRIBE: Command = Command {
     name: "subscribe",
     arity: -2,
     flags: FLAGS,
@@ -23,7 +23,7 @@ pub const SUBSCRIBE: Command = Command {
     ..BASE
 };
 
-pub const PSUBSCRIBE: Command = Command {
+pub(crate) const PSUBSCRIBE: Command = Command {
     name: "psubscribe",
     summary: "Makes this connection receive the messages of all channels whose names fit glob \
               patterns.",
@@ -34,7 +34,7 @@ pub const PSUBSCRIBE: Command = Command {
     ..SUBSCRIBE
 };
 
-pub const SSUBSCRIBE: Command = Command {
+pub(crate) const SSUBSCRIBE: Command = Command {
     name: "ssubscribe",
     keys: &[SHARD_CHANNELS],
     since: "7.0.0",
@@ -45,7 +45,7 @@ pub const SSUBSCRIBE: Command = Command {
     ..SUBSCRIBE
 };
 
-pub const UNSUBSCRIBE: Command = Command {
+pub(crate) const UNSUBSCRIBE: Command = Command {
     name: "unsubscribe",
     arity: -1,
     flags: FLAGS,
@@ -56,7 +56,7 @@ pub const UNSUBSCRIBE: Command = Command {
     ..BASE
 };
 
-pub const PUNSUBSCRIBE: Command = Command {
+pub(crate) const PUNSUBSCRIBE: Command = Command {
     name: "punsubscribe",
     summary: "Ends subscriptions to the given patterns, or to all.",
     complexity: "O(N) for N patterns",
@@ -65,7 +65,7 @@ pub const PUNSUBSCRIBE: Command = Command {
     ..UNSUBSCRIBE
 };
 
-pub const SUNSUBSCRIBE: Command = Command {
+pub(crate) const SUNSUBSCRIBE: Command = Command {
     name: "sunsubscribe",
     keys: &[SHARD_CHANNELS],
     since: "7.0.0",

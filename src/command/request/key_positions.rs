@@ -51,7 +51,7 @@ pub fn find_keys(entry: &'static CommandEntry, args: Args<'_>) -> KeyArguments {
 }
 
 /// Returns the key arguments of a command if they are at the same positions in all its requests.
-pub fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
+pub(crate) fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
     let fixed = |spec: &'static KeySpec| match spec.place {
         KeyPositions::Range { first, last, .. } if first == last => {
             Some(KeyArgument { at: usize::try_from(first).ok()?, spec })
@@ -62,12 +62,12 @@ pub fn fixed_keys(command: &'static Command) -> Option<Box<[KeyArgument]>> {
 }
 
 /// Returns the command that a request of ONCE runs, or `None` for any other command.
-pub fn nested_command(row: &Command, args: Args<'_>) -> Option<&'static CommandEntry> {
+pub(crate) fn nested_command(row: &Command, args: Args<'_>) -> Option<&'static CommandEntry> {
     resolve(nested_request(row, args)?, None).ok()
 }
 
 /// Returns the request within a request of ONCE, or `None` for any other command.
-pub fn nested_request<'a>(row: &Command, args: Args<'a>) -> Option<Args<'a>> {
+pub(crate) fn nested_request<'a>(row: &Command, args: Args<'a>) -> Option<Args<'a>> {
     row.keys.iter().find_map(|spec| match spec.place {
         KeyPositions::Nested { at } => Some(args.from(usize::from(at.unsigned_abs()))),
         _ => None,
@@ -75,7 +75,7 @@ pub fn nested_request<'a>(row: &Command, args: Args<'a>) -> Option<Args<'a>> {
 }
 
 /// Returns the indexes of the arguments at `place`.
-pub fn positions(
+pub(crate) fn positions(
     place: KeyPositions,
     args: Args<'_>,
 ) -> impl Iterator<Item = usize> + Clone + use<> {

@@ -36,7 +36,7 @@ enum PendingReply {
 
 impl PendingRequests {
     /// Adds a complete reply between those that are still awaited.
-    pub fn say(&mut self, reply: Vec<u8>) {
+    pub(crate) fn say(&mut self, reply: Vec<u8>) {
         if !reply.is_empty() {
             self.replies.push(PendingReply::Said(reply));
         }
@@ -44,7 +44,7 @@ impl PendingRequests {
 
     /// Whether a further command can join. After MLIMIT none can, as it would come between the two
     /// rounds.
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.reservations.is_none()
     }
 
@@ -129,13 +129,16 @@ fn is_allowed(outcomes: &[Outcome], refusal_at: usize) -> Option<bool> {
 }
 
 /// Returns the linearizable prefix of the first key that has one.
-pub fn prefix<'e>(consensus: &'e Consensus, request: &ResolvedRequest<'_>) -> Option<&'e [u8]> {
+pub(crate) fn prefix<'e>(
+    consensus: &'e Consensus,
+    request: &ResolvedRequest<'_>,
+) -> Option<&'e [u8]> {
     request.keys().find_map(|name| consensus.prefix_of(name))
 }
 
 /// Returns the error for a command that is not allowed on linearizable keys, or `None` if it is
 /// allowed.
-pub fn refusal(
+pub(crate) fn refusal(
     consensus: &Consensus,
     session: &Session,
     request: &ResolvedRequest<'_>,
@@ -167,7 +170,7 @@ pub fn refusal(
 
 /// Adds a command to the session's pending requests. `now_ms` is the time to which relative
 /// deadlines are added. `silent` is set if CLIENT REPLY has turned the reply off.
-pub fn ask(
+pub(crate) fn ask(
     session: &mut Session,
     entry: &CommandEntry,
     args: Args<'_>,

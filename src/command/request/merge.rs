@@ -76,7 +76,7 @@ pub fn error_text(reply: &[u8]) -> String {
 }
 
 /// Decodes a reply that is an integer.
-pub fn integer(reply: &[u8]) -> Option<i64> {
+pub(crate) fn integer(reply: &[u8]) -> Option<i64> {
     match ReplyToken::split(reply) {
         Ok((ReplyToken::Integer(number), _)) => Some(number),
         _ => None,

@@ -1,14 +1,14 @@
 //! What is known of a request before it runs, and the queues in which it may have to wait.
 
-pub mod key_positions;
+pub(crate) mod key_positions;
 pub mod linearizable;
 pub mod merge;
 pub mod permission;
-pub mod queue;
-pub mod redaction;
-pub mod refusal;
+pub(crate) mod queue;
+pub(crate) mod redaction;
+pub(crate) mod refusal;
 mod reservations;
-pub mod resolved;
+pub(crate) mod resolved;
 pub mod round;
-pub mod script_request;
+pub(crate) mod script_request;
 pub mod users;

@@ -29,8 +29,8 @@ pub fn catalog() -> &'static Catalog {
 /// The client that sends a request, and its user.
 #[derive(Clone, Copy)]
 pub struct Caller<'a> {
-    pub client: &'a ClientHandle,
-    pub account: &'a Account,
+    pub(crate) client: &'a ClientHandle,
+    pub(crate) account: &'a Account,
 }
 
 /// Checks whether the user may run the command. For an unrestricted user this takes a single
@@ -49,7 +49,7 @@ pub fn check(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Den
 ///
 /// # Errors
 /// Returns the text of the error reply.
-pub fn permit(
+pub(crate) fn permit(
     node: &Node,
     caller: Caller<'_>,
     request: &ResolvedRequest<'_>,
@@ -102,7 +102,7 @@ fn channels_of<'a>(row: &Command, args: Args<'a>) -> impl Iterator<Item = Channe
 
 /// Formats the reason for a denial, for error replies and ACL DRYRUN. The denied key or channel is
 /// included only if `names_object` is set.
-pub fn text(
+pub(crate) fn text(
     denied: Denied,
     user: &[u8],
     ResolvedRequest { entry, args, .. }: &ResolvedRequest<'_>,
@@ -126,7 +126,7 @@ pub fn text(
 }
 
 /// Returns the error for a command that was allowed when it was queued, but no longer is at EXEC.
-pub fn text_in_exec(denied: Denied) -> String {
+pub(crate) fn text_in_exec(denied: Denied) -> String {
     let reason = match denied {
         Denied::Command => "no permission to execute the command or subcommand",
         Denied::Key(_) => "no permission to touch the specified keys",
@@ -139,12 +139,12 @@ pub fn text_in_exec(denied: Denied) -> String {
 }
 
 /// Returns the context in which the client's commands run, for ACL LOG.
-pub fn context(session: &Session) -> DenialContext {
+pub(crate) fn context(session: &Session) -> DenialContext {
     if session.is_in_transaction() { DenialContext::Multi } else { DenialContext::TopLevel }
 }
 
 /// Records a refused request in ACL LOG.
-pub fn note(
+pub(crate) fn note(
     node: &Node,
     caller: Caller<'_>,
     denied: Denied,
@@ -161,7 +161,13 @@ pub fn note(
 }
 
 /// Records a failed login as `user` in ACL LOG. `name` is the command that attempted it.
-pub fn note_failed_auth(node: &Node, session: &Session, user: &[u8], name: &[u8], now_ms: u64) {
+pub(crate) fn note_failed_auth(
+    node: &Node,
+    session: &Session,
+    user: &[u8],
+    name: &[u8],
+    now_ms: u64,
+) {
     note_denial(node, &session.client, Reason::Auth, context(session), name, user, now_ms);
 }
 

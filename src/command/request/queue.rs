@@ -28,10 +28,10 @@ pub struct Queue {
 
 /// A queued request.
 #[derive(Clone, Copy)]
-pub struct Queued {
-    pub entry: &'static CommandEntry,
+pub(crate) struct Queued {
+    pub(crate) entry: &'static CommandEntry,
     /// The hash of the request's only key.
-    pub hash: Option<u64>,
+    pub(crate) hash: Option<u64>,
     /// The number of entries of `databases` in which the request may run.
     databases: u16,
     first_span: u32,
@@ -40,20 +40,20 @@ pub struct Queued {
 
 impl Queued {
     /// Whether the command locks the replication engine, so that it may hold no key.
-    pub fn asks_engine(&self) -> bool {
+    pub(crate) fn asks_engine(&self) -> bool {
         self.entry.command.reach == Reach::Engine
     }
 
     /// Whether the client's node has to run the command even if another group has the
     /// transaction's keys.
-    pub fn stays_local(&self) -> bool {
+    pub(crate) fn stays_local(&self) -> bool {
         // FCALL depends on FUNCTION, whose libraries reach all nodes from wherever it runs.
         !self.entry.command.route.follows_keys() && self.entry.command.reach != Reach::Script
     }
 
     /// Whether the node that has the transaction's keys has to run the command. Both nodes run
     /// those on which later commands depend: SELECT, and changes of the script cache.
-    pub fn goes_with_keys(&self) -> bool {
+    pub(crate) fn goes_with_keys(&self) -> bool {
         let command = self.entry.command;
         !self.stays_local()
             || command.route == Route::AllGroups(Needs::Own)
@@ -68,7 +68,7 @@ thread_local! {
 
 impl Queue {
     /// Creates an empty queue for a client whose database is `db`.
-    pub fn begin(db: u16) -> Box<Queue> {
+    pub(crate) fn begin(db: u16) -> Box<Queue> {
         let mut queue = SPARE.take().unwrap_or_else(|| {
             Box::new(Queue {
                 bytes: Vec::new(),
@@ -88,7 +88,7 @@ impl Queue {
     }
 
     /// Returns the buffers to this thread for reuse.
-    pub fn end(mut self: Box<Queue>) {
+    pub(crate) fn end(mut self: Box<Queue>) {
         if self.memory_bytes() <= KEPT_BYTES {
             self.bytes.clear();
             self.spans.clear();
@@ -98,7 +98,7 @@ impl Queue {
     }
 
     /// Appends a request. Returns false if the queue would exceed what 32-bit offsets can address.
-    pub fn push(&mut self, request: &ResolvedRequest<'_>, databases: u16) -> bool {
+    pub(crate) fn push(&mut self, request: &ResolvedRequest<'_>, databases: u16) -> bool {
         let ResolvedRequest { entry, args, hash, .. } = *request;
         let flags = entry.command.flags;
         (self.some, self.all) = (self.some.or(flags), self.all.and(flags));
@@ -125,29 +125,29 @@ impl Queue {
 
     /// Marks the transaction as failed, so that EXEC refuses it. This happens when a request was
     /// answered with an error instead of QUEUED.
-    pub fn doom(&mut self) {
+    pub(crate) fn doom(&mut self) {
         self.is_doomed = true;
     }
 
-    pub fn is_doomed(&self) -> bool {
+    pub(crate) fn is_doomed(&self) -> bool {
         self.is_doomed
     }
 
-    pub fn requests(&self) -> &[Queued] {
+    pub(crate) fn requests(&self) -> &[Queued] {
         &self.requests
     }
 
     /// Whether `is_such` holds for any request.
-    pub fn any(&self, is_such: impl Fn(&Queued, Args<'_>) -> bool) -> bool {
+    pub(crate) fn any(&self, is_such: impl Fn(&Queued, Args<'_>) -> bool) -> bool {
         self.requests.iter().any(|request| is_such(request, self.args(request)))
     }
 
     /// Returns the databases in which a request may run.
-    pub fn databases_of(&self, request: &Queued) -> &[u16] {
+    pub(crate) fn databases_of(&self, request: &Queued) -> &[u16] {
         self.databases.get(..usize::from(request.databases)).unwrap_or_default()
     }
 
-    pub fn args(&self, request: &Queued) -> Args<'_> {
+    pub(crate) fn args(&self, request: &Queued) -> Args<'_> {
         let first = request.first_span as usize;
         let spans = self.spans.get(first..first + request.spans as usize);
         Args::new(&self.bytes, spans.unwrap_or_default())
@@ -155,7 +155,7 @@ impl Queue {
 
     /// Returns the flags that apply to a request after MULTI. EXEC combines the flags of its
     /// commands. Every queued command counts as using memory, because it is stored.
-    pub fn flags_of(&self, entry: &CommandEntry) -> Flags {
+    pub(crate) fn flags_of(&self, entry: &CommandEntry) -> Flags {
         let flags = entry.command.flags;
         if !entry.is_exec() {
             let ends = flags.has(Flags::ENDS_TRANSACTION);
@@ -166,7 +166,7 @@ impl Queue {
     }
 
     /// Returns the size of the stored requests in bytes.
-    pub fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&self.spans[..]) + size_of_val(&self.requests[..])
     }
 }

@@ -6,7 +6,7 @@ use crate::registry::CommandEntry;
 const REDACTED: &[u8] = b"(redacted)";
 
 /// Returns the words of a request as they may be shown, with `(redacted)` in place of passwords.
-pub fn shown<'a>(entry: &CommandEntry, args: Args<'a>) -> Vec<&'a [u8]> {
+pub(crate) fn shown<'a>(entry: &CommandEntry, args: Args<'a>) -> Vec<&'a [u8]> {
     let mut shown: Vec<&[u8]> = args.iter().collect();
     if let Some(redact) = entry.command.redact {
         redact(&mut shown);
@@ -15,7 +15,7 @@ pub fn shown<'a>(entry: &CommandEntry, args: Args<'a>) -> Vec<&'a [u8]> {
 }
 
 /// Hides up to `count` words from index `first` on.
-pub fn hide(shown: &mut [&[u8]], first: usize, count: usize) {
+pub(crate) fn hide(shown: &mut [&[u8]], first: usize, count: usize) {
     shown.iter_mut().skip(first).take(count).for_each(|word| *word = REDACTED);
 }
 

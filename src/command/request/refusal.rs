@@ -9,7 +9,7 @@ use headcount_resp::KnownError;
 /// Maximum number of bytes that Redis quotes from a request.
 const QUOTED_MAX_BYTES: usize = 128;
 
-pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
+pub(crate) const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
 /// Redis's text, including its advice.
 const SNAPSHOT_FAILED: &str = "MISCONF Redis is configured to save RDB snapshots, but it's currently \
     unable to persist to disk. Commands that may modify the data set are disabled, because this \
@@ -17,7 +17,7 @@ const SNAPSHOT_FAILED: &str = "MISCONF Redis is configured to save RDB snapshots
     (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.";
 
 /// The reply to a request that runs no command.
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// The error's text, beginning with its code and without line ends.
     Error(Vec<u8>),
     /// The first line of an HTTP request: a browser may have been tricked into connecting
@@ -30,7 +30,7 @@ pub enum Refusal {
 ///
 /// # Errors
 /// Returns the refusal, and the command if it exists.
-pub fn resolve(
+pub(crate) fn resolve(
     args: Args<'_>,
     last: Option<&'static CommandEntry>,
 ) -> Result<&'static CommandEntry, (Option<&'static CommandEntry>, Refusal)> {
@@ -58,7 +58,7 @@ pub fn write_refusal(node: &Node) -> Option<String> {
 }
 
 /// Returns the MISCONF error if disk failures currently forbid writes.
-pub fn misconf(disk: &Disk, config: &Config) -> Option<String> {
+pub(crate) fn misconf(disk: &Disk, config: &Config) -> Option<String> {
     if config.stop_writes_on_bgsave_error
         && !config.save_points().is_empty()
         && disk.snapshots.has_failed()
@@ -91,7 +91,7 @@ fn find(
 }
 
 /// Whether a request with `given` words satisfies a command's arity.
-pub fn fits(arity: i16, given: usize) -> bool {
+pub(crate) fn fits(arity: i16, given: usize) -> bool {
     let wanted = usize::from(arity.unsigned_abs());
     if arity < 0 { given >= wanted } else { given == wanted }
 }

@@ -13,11 +13,11 @@ use headcount_paxos::operation::{Operation, Reply, Request};
 
 /// The requests of the first round.
 #[derive(Debug)]
-pub struct Reservations(pub Vec<(Name, Operation)>);
+pub(crate) struct Reservations(pub Vec<(Name, Operation)>);
 
 impl Reservations {
     /// The requests of the second round, given the outcomes of the first.
-    pub fn second_round(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
+    pub(crate) fn second_round(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
         let have_passed = first.iter().all(|outcome| reserved_until_ms(outcome).is_some());
         let next = |((key, reserve), outcome): (&(Name, Operation), &Outcome)| {
             let Operation::Reserve { request, name } = reserve.clone() else { return None };
@@ -34,7 +34,7 @@ impl Reservations {
 }
 
 /// Turns the outcomes of the first round into those of the command.
-pub fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
+pub(crate) fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
     let reserved = first.iter_mut().filter(|outcome| reserved_until_ms(outcome).is_some());
     for (outcome, next) in reserved.zip(second) {
         match next {

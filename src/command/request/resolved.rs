@@ -8,11 +8,11 @@ use headcount_store::KeyRef;
 
 /// A request and its command.
 pub struct ResolvedRequest<'a> {
-    pub entry: &'static CommandEntry,
-    pub args: Args<'a>,
-    pub key_arguments: KeyArguments,
+    pub(crate) entry: &'static CommandEntry,
+    pub(crate) args: Args<'a>,
+    pub(crate) key_arguments: KeyArguments,
     /// The hash of the request's only key, if it is known.
-    pub hash: Option<u64>,
+    pub(crate) hash: Option<u64>,
 }
 
 impl<'a> ResolvedRequest<'a> {
@@ -22,7 +22,7 @@ impl<'a> ResolvedRequest<'a> {
     }
 
     /// Like [`ResolvedRequest::new`], with the hash of the only key, if there is one.
-    pub fn with_hash(
+    pub(crate) fn with_hash(
         entry: &'static CommandEntry,
         args: Args<'a>,
         hash: Option<u64>,
@@ -31,13 +31,13 @@ impl<'a> ResolvedRequest<'a> {
     }
 
     /// Returns the keys in the order of the arguments, including duplicates.
-    pub fn keys(&self) -> impl Iterator<Item = &'a [u8]> + Clone {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &'a [u8]> + Clone {
         let args = self.args;
         self.key_arguments.iter().filter_map(move |key| args.get(key.at))
     }
 
     /// Returns the request's only key and its argument index, if its hash is known.
-    pub fn only_key(&self, db: u16) -> Option<(usize, KeyRef<'a>)> {
+    pub(crate) fn only_key(&self, db: u16) -> Option<(usize, KeyRef<'a>)> {
         let (at, hash) = (self.entry.only_key?, self.hash?);
         Some((at, KeyRef { db, name: self.args.get(at)?, hash }))
     }

@@ -44,12 +44,12 @@ pub struct Forwarding {
 
 impl Forwarding {
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
-    pub fn is_own_part(&self) -> bool {
+    pub(crate) fn is_own_part(&self) -> bool {
         self.hops > 0 && self.origin.is_none()
     }
 
     /// Returns the present round, or begins one.
-    pub fn round(&mut self, table: &SlotTable) -> &mut Round {
+    pub(crate) fn round(&mut self, table: &SlotTable) -> &mut Round {
         self.round.get_or_insert_with(|| Box::new(Round::new(table.owners())))
     }
 }
@@ -57,9 +57,9 @@ impl Forwarding {
 /// Watched keys of another group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoteWatch {
-    pub slot: u16,
+    pub(crate) slot: u16,
     /// A second slot, if keys of several are watched. EXEC is refused then.
-    pub other_slot: Option<u16>,
+    pub(crate) other_slot: Option<u16>,
     pub holder: Holder,
 }
 
@@ -137,7 +137,7 @@ pub struct Part {
 #[derive(Clone, Copy)]
 pub struct Piece {
     /// The end of the piece in [`Part::bytes`].
-    pub end: usize,
+    pub(crate) end: usize,
     /// Number of commands, and so of replies. Only a transaction has more than one.
     pub commands: usize,
     /// Whether the piece may change data.
@@ -152,12 +152,12 @@ impl Round {
     }
 
     /// Whether this node may execute a request for a slot before the round has been answered.
-    pub fn may_overtake(&self, slot: u16, sender: Sender) -> bool {
+    pub(crate) fn may_overtake(&self, slot: u16, sender: Sender) -> bool {
         !self.has_own_part && self.owners.of(slot, sender) == Owner::ThisNode
     }
 
     /// Returns the part of a group with its index, and adds it if there is none.
-    pub fn part_for(&mut self, group: usize) -> (usize, &mut Part) {
+    pub(crate) fn part_for(&mut self, group: usize) -> (usize, &mut Part) {
         self.has_own_part |= group == Owners::OWN_GROUP;
         let known = self.parts.iter().position(|part| part.group == group);
         let index = known.unwrap_or_else(|| {
@@ -181,7 +181,7 @@ impl Part {
     }
 
     /// Adds the commands of a transaction that are executed where its keys are, as one piece.
-    pub fn push_transaction(&mut self, queue: &Queue, exec: &CommandEntry) {
+    pub(crate) fn push_transaction(&mut self, queue: &Queue, exec: &CommandEntry) {
         let (mut commands, mut writes) = (2, false);
         self.write([MULTI.as_bytes()].into_iter());
         for request in queue.requests().iter().filter(|request| request.goes_with_keys()) {

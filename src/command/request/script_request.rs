@@ -7,14 +7,14 @@ use headcount_resp::{Protocol, Words};
 
 /// An EVAL or similar request that is detached from its connection.
 pub struct ScriptRequest {
-    pub entry: &'static CommandEntry,
+    pub(crate) entry: &'static CommandEntry,
     /// A copy of the connection's session.
-    pub session: Session,
+    pub(crate) session: Session,
     words: Words,
 }
 
 impl ScriptRequest {
-    pub fn new(
+    pub(crate) fn new(
         node: &Node,
         entry: &'static CommandEntry,
         session: &Session,
@@ -29,7 +29,7 @@ impl ScriptRequest {
     }
 
     /// Returns the session and the arguments.
-    pub fn parts(&mut self) -> (&mut Session, Args<'_>) {
+    pub(crate) fn parts(&mut self) -> (&mut Session, Args<'_>) {
         (&mut self.session, Args::of(&self.words))
     }
 }

@@ -15,7 +15,7 @@ const TWO_PLACES: &str = "Configuring Redis with users defined in redis.conf and
     holes, please define either an ACL file or declare users directly in your redis.conf, but not both.";
 
 /// Returns the context for parsing the rules of ACL SETUSER.
-pub fn rules(node: &Node) -> RuleContext<'static> {
+pub(crate) fn rules(node: &Node) -> RuleContext<'static> {
     let all_channels = node.config().users.channels == PubsubDefault::AllChannels;
     RuleContext { catalog: catalog(), all_channels, keeps_unknown: false }
 }
@@ -40,7 +40,7 @@ fn warn_of_unknown_rules(name: &[u8], user: &User) {
 ///
 /// # Errors
 /// Returns all errors of the file, worded as in Redis.
-pub fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
+pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
     let shown = path.display().to_string();
     let text = fs::read(path).map_err(|error| {
         format!("Error loading ACLs, opening file '{shown}': {}", system::error_text(&error))
@@ -103,7 +103,7 @@ fn user_of(node: &Node, line: &UserLine) -> Result<User, String> {
 
 /// Returns the current users as lines for the configuration file. The result is empty if there is
 /// only the default user, and only `requirepass` affects it.
-pub fn user_lines(node: &Node) -> Vec<UserLine> {
+pub(crate) fn user_lines(node: &Node) -> Vec<UserLine> {
     let accounts = node.access.all();
     let default = User::default_user(node.config().requirepass.as_deref());
     if accounts.len() == 1 && *node.access.default_account().user() == default {

@@ -10,9 +10,13 @@ use smallvec::SmallVec;
 use std::sync::Arc;
 
 /// Finds the script of a request.
-pub type Find = fn(&Call<'_, '_>) -> Result<Arc<Script>, CommandError>;
+pub(crate) type Find = fn(&Call<'_, '_>) -> Result<Arc<Script>, CommandError>;
 
-pub fn run(call: &mut Call<'_, '_>, is_read_only: bool, find: Find) -> Result<(), CommandError> {
+pub(crate) fn run(
+    call: &mut Call<'_, '_>,
+    is_read_only: bool,
+    find: Find,
+) -> Result<(), CommandError> {
     let count = parse_i64(&call.args[2]).ok_or(CommandError::NOT_INTEGER)?;
     let keys = keys_given(call.args, count)?;
     let script = find(call)?;
@@ -22,7 +26,7 @@ pub fn run(call: &mut Call<'_, '_>, is_read_only: bool, find: Find) -> Result<()
 }
 
 /// Returns the number of keys, after checking that the request has as many arguments.
-pub fn keys_given(args: Args<'_>, count: i64) -> Result<usize, CommandError> {
+pub(crate) fn keys_given(args: Args<'_>, count: i64) -> Result<usize, CommandError> {
     match usize::try_from(count) {
         Ok(count) if count <= args.len() - 3 => Ok(count),
         Ok(_) => {
@@ -32,16 +36,16 @@ pub fn keys_given(args: Args<'_>, count: i64) -> Result<usize, CommandError> {
     }
 }
 
-pub fn by_digest(call: &Call<'_, '_>) -> Result<Arc<Script>, CommandError> {
+pub(crate) fn by_digest(call: &Call<'_, '_>) -> Result<Arc<Script>, CommandError> {
     known(call, &call.args[1])
 }
 
 /// Returns the cached script with this digest.
-pub fn known(call: &Call<'_, '_>, digest_word: &[u8]) -> Result<Arc<Script>, CommandError> {
+pub(crate) fn known(call: &Call<'_, '_>, digest_word: &[u8]) -> Result<Arc<Script>, CommandError> {
     find_by_digest(&call.node.scripts, digest_word).ok_or(NO_SCRIPT)
 }
 
-pub fn by_body(call: &Call<'_, '_>) -> Result<Arc<Script>, CommandError> {
+pub(crate) fn by_body(call: &Call<'_, '_>) -> Result<Arc<Script>, CommandError> {
     let body = &call.args[1];
     match find_by_body(&call.node.scripts, body) {
         Some(script) => Ok(script),

@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 const NOT_FOUND: CommandError = CommandError::fixed("ERR Function not found");
 const NOT_A_COUNT: CommandError = CommandError::fixed("ERR Bad number of keys provided");
 
-pub fn run(call: &mut Call<'_, '_>, is_read_only: bool) -> Result<(), CommandError> {
+pub(crate) fn run(call: &mut Call<'_, '_>, is_read_only: bool) -> Result<(), CommandError> {
     let libraries = libraries(call.node, call.keys)?;
     let (loaded, function) = libraries.find(&call.args[1]).ok_or(NOT_FOUND)?;
     let count = parse_i64(&call.args[2]).ok_or(NOT_A_COUNT)?;

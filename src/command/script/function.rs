@@ -28,7 +28,7 @@ const ROW: Command = Command {
 
 const WRITES: Flags = Flags::NOSCRIPT.or(Flags::WRITE);
 
-pub const FUNCTION: Command = Command {
+pub(crate) const FUNCTION: Command = Command {
     name: "function",
     arity: -2,
     flags: Flags::NONE,

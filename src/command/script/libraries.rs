@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 /// Returns the current libraries, loading those that have changed. `keys` must be the scope of a
 /// script.
-pub fn libraries(node: &Node, keys: &mut Keys<'_>) -> Result<Arc<Libraries>, CommandError> {
+pub(crate) fn libraries(node: &Node, keys: &mut Keys<'_>) -> Result<Arc<Libraries>, CommandError> {
     let version = Some(node.keyspace.functions_version());
     let known = node.scripts.libraries();
     if known.version == version {
@@ -61,7 +61,7 @@ fn unload_others(node: &Node, libraries: &Libraries) {
 }
 
 /// Locks the whole database of libraries and returns their names in order.
-pub fn names(node: &Node, keys: &mut Keys<'_>) -> Vec<Vec<u8>> {
+pub(crate) fn names(node: &Node, keys: &mut Keys<'_>) -> Vec<Vec<u8>> {
     if !node.keyspace.is_in_use(FUNCTIONS) {
         return Vec::new();
     }
@@ -76,7 +76,7 @@ pub fn names(node: &Node, keys: &mut Keys<'_>) -> Vec<Vec<u8>> {
 ///
 /// # Errors
 /// Returns why the library is invalid.
-pub fn read(node: &Node, text: &[u8]) -> Result<Arc<LoadedLibrary>, String> {
+pub(crate) fn read(node: &Node, text: &[u8]) -> Result<Arc<LoadedLibrary>, String> {
     load(node, Library::new(text)?)
 }
 
@@ -84,7 +84,7 @@ pub fn read(node: &Node, text: &[u8]) -> Result<Arc<LoadedLibrary>, String> {
 ///
 /// # Errors
 /// Returns why the library is invalid.
-pub fn load(node: &Node, library: Library) -> Result<Arc<LoadedLibrary>, String> {
+pub(crate) fn load(node: &Node, library: Library) -> Result<Arc<LoadedLibrary>, String> {
     let run = node.scripts.running.begin_load();
     let loaded = with_engine(node, |engine| Ok(engine.load(&library, &mut log)));
     drop(run);
@@ -94,7 +94,7 @@ pub fn load(node: &Node, library: Library) -> Result<Arc<LoadedLibrary>, String>
 }
 
 /// Replaces the libraries `before` by `after`, writing only the keys that differ.
-pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
+pub(crate) fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
     let gone = before.iter().filter(|loaded| after.get(&loaded.library.name).is_none());
     for loaded in gone {
         delete(call, loaded.library.name.as_bytes());
@@ -114,7 +114,7 @@ pub fn replace(call: &mut Call<'_, '_>, before: &Libraries, after: Libraries) {
 }
 
 /// Deletes a library and returns whether it existed.
-pub fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
+pub(crate) fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
     let key = KeyRef::new(FUNCTIONS, name);
     call.keys.lock(key);
     let existed = call.keys.delete(key);

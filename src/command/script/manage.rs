@@ -20,7 +20,7 @@ const ROW: Command = Command {
     ..BASE
 };
 
-pub const SCRIPT: Command = Command {
+pub(crate) const SCRIPT: Command = Command {
     name: "script",
     arity: -2,
     flags: Flags::NONE,
@@ -123,7 +123,7 @@ fn exists(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Whether a word is an option of FLUSH. Both modes do the same here.
-pub fn is_mode(word: &[u8]) -> bool {
+pub(crate) fn is_mode(word: &[u8]) -> bool {
     word.eq_ignore_ascii_case(b"async") || word.eq_ignore_ascii_case(b"sync")
 }
 
@@ -141,7 +141,7 @@ fn flush(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Implements SCRIPT KILL and FUNCTION KILL.
-pub fn kill_one(call: &mut Call<'_, '_>, kind: Kind) -> Result<(), CommandError> {
+pub(crate) fn kill_one(call: &mut Call<'_, '_>, kind: Kind) -> Result<(), CommandError> {
     match call.node.scripts.running.kill_one(kind) {
         Ok(()) => {
             call.reply.ok();

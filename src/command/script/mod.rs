@@ -11,7 +11,7 @@ use function::FUNCTION;
 pub use libraries::look_at_functions;
 use manage::SCRIPT;
 
-pub const ROWS: &[Command] =
+pub(crate) const ROWS: &[Command] =
     &[EVAL, EVAL_RO, EVALSHA, EVALSHA_RO, FCALL, FCALL_RO, FUNCTION, SCRIPT];
 
 const FLAGS: Flags = Flags::NOSCRIPT

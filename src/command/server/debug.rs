@@ -16,7 +16,7 @@ use headcount_store::{Deadline, KeyRef};
 use std::fmt::Write;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-pub const DEBUG: Command = Command {
+pub(crate) const DEBUG: Command = Command {
     name: "debug",
     flags: ADMINISTRATION.or(Flags::INTERNAL),
     // DIGEST needs the whole keyspace. The others hold these locks only briefly, since the

@@ -7,7 +7,7 @@ use headcount_node::{HotKeysOptions, HotKeysReport};
 use headcount_resp::KnownError;
 use std::ops::RangeInclusive;
 
-pub const HOTKEYS: Command = Command {
+pub(crate) const HOTKEYS: Command = Command {
     name: "hotkeys",
     since: "8.6.0",
     summary: "Commands that find the busiest keys.",

@@ -5,7 +5,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_node::REDIS_VERSION;
 
-pub const LOLWUT: Command = Command {
+pub(crate) const LOLWUT: Command = Command {
     name: "lolwut",
     arity: -1,
     flags: Flags::READONLY.or(Flags::FAST),

@@ -1,6 +1,6 @@
 //! Commands that inspect and administer the server.
 
-pub mod acl;
+pub(crate) mod acl;
 pub mod command;
 mod config;
 mod debug;
@@ -22,7 +22,7 @@ use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
 use headcount_node::clock;
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     acl::ACL,
     save::BGREWRITEAOF,
     save::BGSAVE,

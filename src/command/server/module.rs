@@ -4,7 +4,7 @@ use super::{BASE, HELP};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 
-pub const MODULE: Command = Command {
+pub(crate) const MODULE: Command = Command {
     name: "module",
     since: "4.0.0",
     summary: "Commands about modules, which Headcount does not load.",

@@ -5,7 +5,7 @@ use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_node::clients::flag;
 
-pub const MONITOR: Command = Command {
+pub(crate) const MONITOR: Command = Command {
     name: "monitor",
     arity: 1,
     flags: ADMINISTRATION,

@@ -8,7 +8,7 @@ use std::path::Path;
 
 /// Replaces a file atomically, so that there is a complete file even after a crash. The new one has
 /// the old one's permissions, because it may contain passwords.
-pub fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
+pub(crate) fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
     let mut temporary = OsString::from(path);
     // Another client may replace the file at the same time.
     temporary.push(format!(".rewrite-{:016x}", rand::random::<u64>()));
@@ -37,7 +37,7 @@ fn folder_of(path: &Path) -> &Path {
 }
 
 /// Describes why a file was not replaced, and what its administrator can do.
-pub fn failure(path: &Path, error: &io::Error) -> String {
+pub(crate) fn failure(path: &Path, error: &io::Error) -> String {
     let (reason, folder) = (system::error_text(error), folder_of(path).display());
     match error.kind() {
         io::ErrorKind::PermissionDenied => format!(

@@ -5,7 +5,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
 
-pub const REPLICAOF: Command = Command {
+pub(crate) const REPLICAOF: Command = Command {
     name: "replicaof",
     arity: 3,
     flags: Flags::ADMIN.or(Flags::NOSCRIPT).or(Flags::STALE).or(Flags::NO_ASYNC_LOADING),
@@ -16,7 +16,7 @@ pub const REPLICAOF: Command = Command {
     ..BASE
 };
 
-pub const SLAVEOF: Command =
+pub(crate) const SLAVEOF: Command =
     Command { name: "slaveof", since: "1.0.0", summary: "The old name of REPLICAOF.", ..REPLICAOF };
 
 const NO_REPLICAS: CommandError = CommandError::fixed(

@@ -7,7 +7,7 @@ use headcount_node::Snapshots;
 
 const SAVING: Flags = Flags::ADMIN.or(Flags::NOSCRIPT).or(Flags::NO_ASYNC_LOADING);
 
-pub const BGSAVE: Command = Command {
+pub(crate) const BGSAVE: Command = Command {
     name: "bgsave",
     arity: -1,
     flags: SAVING,
@@ -18,7 +18,7 @@ pub const BGSAVE: Command = Command {
     ..BASE
 };
 
-pub const BGREWRITEAOF: Command = Command {
+pub(crate) const BGREWRITEAOF: Command = Command {
     name: "bgrewriteaof",
     arity: 1,
     flags: SAVING,
@@ -28,7 +28,7 @@ pub const BGREWRITEAOF: Command = Command {
     ..BASE
 };
 
-pub const SAVE: Command = Command {
+pub(crate) const SAVE: Command = Command {
     name: "save",
     arity: 1,
     flags: SAVING.or(Flags::NO_MULTI),
@@ -39,7 +39,7 @@ pub const SAVE: Command = Command {
     ..BASE
 };
 
-pub const LASTSAVE: Command = Command {
+pub(crate) const LASTSAVE: Command = Command {
     name: "lastsave",
     arity: 1,
     flags: ALWAYS.or(Flags::FAST),

@@ -5,7 +5,7 @@ use crate::table::{Command, Flags};
 use crate::{After, Args, Call, CommandError, busy};
 use headcount_node::ShutdownRequest;
 
-pub const SHUTDOWN: Command = Command {
+pub(crate) const SHUTDOWN: Command = Command {
     name: "shutdown",
     arity: -1,
     flags: ADMINISTRATION.or(Flags::NO_MULTI).or(Flags::ALLOW_BUSY),

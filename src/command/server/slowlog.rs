@@ -5,7 +5,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
 
-pub const SLOWLOG: Command = Command {
+pub(crate) const SLOWLOG: Command = Command {
     name: "slowlog",
     since: "2.2.12",
     summary: "Commands that report on slow requests.",

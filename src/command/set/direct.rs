@@ -4,7 +4,7 @@ use crate::shared::direct::{DirectCall, DirectEffect};
 use headcount_store::AccessError;
 
 /// Adds members that the set has already.
-pub fn sadd(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn sadd(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     if !call.key.has_members(call.args.from(2).iter())? {
         return Err(AccessError::NeedsExclusive);
     }
@@ -12,7 +12,7 @@ pub fn sadd(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> 
     Ok(DirectEffect::Unchanged)
 }
 
-pub fn sismember(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn sismember(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     let set = call.key.set()?;
     let member = call.args.get(2).unwrap_or_default();
     let is_found = set.as_ref().is_some_and(|set| set.contains(member));

@@ -7,7 +7,7 @@ use crate::shared::time_unit::TimeOption;
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
 
-pub const SEXPIRE: Command = Command {
+pub(crate) const SEXPIRE: Command = Command {
     name: "sexpire",
     summary: "Makes set members expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
@@ -15,7 +15,7 @@ pub const SEXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const SPEXPIRE: Command = Command {
+pub(crate) const SPEXPIRE: Command = Command {
     name: "spexpire",
     summary: "Makes set members expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
@@ -23,7 +23,7 @@ pub const SPEXPIRE: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const SEXPIREAT: Command = Command {
+pub(crate) const SEXPIREAT: Command = Command {
     name: "sexpireat",
     summary: "Makes set members expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
@@ -31,7 +31,7 @@ pub const SEXPIREAT: Command = Command {
     ..SETS_DEADLINE
 };
 
-pub const SPEXPIREAT: Command = Command {
+pub(crate) const SPEXPIREAT: Command = Command {
     name: "spexpireat",
     summary: "Makes set members expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
@@ -49,7 +49,7 @@ const SETS_DEADLINE: Command = Command {
     ..BASE
 };
 
-pub const STTL: Command = Command {
+pub(crate) const STTL: Command = Command {
     name: "sttl",
     summary: "Replies with the seconds that set members have left to live.",
     tips: &["nondeterministic_output"],
@@ -57,7 +57,7 @@ pub const STTL: Command = Command {
     ..ASKS
 };
 
-pub const SPTTL: Command = Command {
+pub(crate) const SPTTL: Command = Command {
     name: "spttl",
     summary: "Replies with the milliseconds that set members have left to live.",
     tips: &["nondeterministic_output"],
@@ -65,21 +65,21 @@ pub const SPTTL: Command = Command {
     ..ASKS
 };
 
-pub const SEXPIRETIME: Command = Command {
+pub(crate) const SEXPIRETIME: Command = Command {
     name: "sexpiretime",
     summary: "Replies with the Unix times in seconds at which set members expire.",
     run: |call| times(call, TimeOption::EXAT),
     ..ASKS
 };
 
-pub const SPEXPIRETIME: Command = Command {
+pub(crate) const SPEXPIRETIME: Command = Command {
     name: "spexpiretime",
     summary: "Replies with the Unix times in milliseconds at which set members expire.",
     run: |call| times(call, TimeOption::PXAT),
     ..ASKS
 };
 
-pub const SPERSIST: Command = Command {
+pub(crate) const SPERSIST: Command = Command {
     name: "spersist",
     flags: WRITE_FAST,
     keys: UPDATES,

@@ -6,7 +6,7 @@ use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
 use crate::table::Command;
 use crate::{Call, CommandError, shared::member_deadline};
 
-pub const FIELDTTL: Command = Command {
+pub(crate) const FIELDTTL: Command = Command {
     name: "fieldttl",
     arity: 3,
     flags: READ_FAST,
@@ -18,7 +18,7 @@ pub const FIELDTTL: Command = Command {
     ..OF_MEMBER
 };
 
-pub const FIELDEXPIRE: Command = Command {
+pub(crate) const FIELDEXPIRE: Command = Command {
     name: "fieldexpire",
     arity: -4,
     flags: GROW_FAST,
@@ -29,7 +29,7 @@ pub const FIELDEXPIRE: Command = Command {
     ..OF_MEMBER
 };
 
-pub const EXPIREMEMBER: Command = Command {
+pub(crate) const EXPIREMEMBER: Command = Command {
     name: "expiremember",
     arity: -4,
     summary: "Makes a member of a set, hash or sorted set expire after a number of seconds or \
@@ -39,7 +39,7 @@ pub const EXPIREMEMBER: Command = Command {
     ..OF_MEMBER
 };
 
-pub const EXPIREMEMBERAT: Command = Command {
+pub(crate) const EXPIREMEMBERAT: Command = Command {
     name: "expirememberat",
     summary: "Makes a member of a set, hash or sorted set expire at a Unix time in seconds.",
     syntax: "key member unix-time-seconds",
@@ -47,7 +47,7 @@ pub const EXPIREMEMBERAT: Command = Command {
     ..OF_MEMBER
 };
 
-pub const PEXPIREMEMBERAT: Command = Command {
+pub(crate) const PEXPIREMEMBERAT: Command = Command {
     name: "pexpirememberat",
     summary: "Makes a member of a set, hash or sorted set expire at a Unix time in milliseconds.",
     syntax: "key member unix-time-milliseconds",

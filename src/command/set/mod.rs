@@ -51,7 +51,7 @@ const STORES_RW: &[KeySpec] = &[
 
 const BASE: Command = Command { group: CommandGroup::Set, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "sadd",
         arity: -3,

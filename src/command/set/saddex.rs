@@ -10,7 +10,7 @@ use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
 use headcount_store::{EventClasses, MemberDeadline, Missing, SetEdit};
 
-pub const SADDEX: Command = Command {
+pub(crate) const SADDEX: Command = Command {
     name: "saddex",
     arity: -4,
     flags: GROW_FAST,

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The classes of clients by which CLIENT LIST and CLIENT KILL filter. No client is ever a replica
 /// or a master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
+pub(crate) enum Class {
     Normal,
     Replica,
     Pubsub,
@@ -16,11 +16,11 @@ pub enum Class {
 }
 
 impl Class {
-    pub fn of(client: &ClientHandle) -> Class {
+    pub(crate) fn of(client: &ClientHandle) -> Class {
         if client.has(flag::PUBSUB) { Class::Pubsub } else { Class::Normal }
     }
 
-    pub fn from_name(name: &[u8]) -> Option<Class> {
+    pub(crate) fn from_name(name: &[u8]) -> Option<Class> {
         let class = match name.to_ascii_lowercase().as_slice() {
             b"normal" => Class::Normal,
             b"slave" | b"replica" => Class::Replica,
@@ -34,7 +34,7 @@ impl Class {
 
 /// Formats a client as CLIENT LIST and CLIENT INFO do, without the line break. File descriptors are
 /// not exposed, so `fd` is always -1.
-pub fn line(client: &ClientHandle, now_ms: u64) -> String {
+pub(crate) fn line(client: &ClientHandle, now_ms: u64) -> String {
     let activity = &client.activity;
     let names = client.names();
     let seconds = |since_ms: u64| now_ms.saturating_sub(since_ms) / 1000;

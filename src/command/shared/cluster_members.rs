@@ -16,15 +16,15 @@ use headcount_replication::{ClientAddress, PeerStatus, Service, Status};
 
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
-pub struct ClusterMember<'s> {
-    pub node: u32,
-    pub clients: &'s ClientAddress,
-    pub state: MemberState,
+pub(crate) struct ClusterMember<'s> {
+    pub(crate) node: u32,
+    pub(crate) clients: &'s ClientAddress,
+    pub(crate) state: MemberState,
 }
 
 /// Whether clients are sent to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberState {
+pub(crate) enum MemberState {
     /// The node has served clients since this time, as in [`Service::Since`].
     Online(u64),
     Loading,
@@ -32,23 +32,23 @@ pub enum MemberState {
 }
 
 impl ClusterMember<'_> {
-    pub fn is_online(&self) -> bool {
+    pub(crate) fn is_online(&self) -> bool {
         matches!(self.state, MemberState::Online(_))
     }
 }
 
 /// A group of nodes, and the keys that it has.
 #[derive(Debug, PartialEq, Eq)]
-pub struct ClusterShard<'s> {
-    pub group: &'s str,
+pub(crate) struct ClusterShard<'s> {
+    pub(crate) group: &'s str,
     /// The primary, then its replicas.
-    pub members: Vec<ClusterMember<'s>>,
+    pub(crate) members: Vec<ClusterMember<'s>>,
     /// The first and the last slot of each range.
-    pub slots: Vec<(u16, u16)>,
+    pub(crate) slots: Vec<(u16, u16)>,
 }
 
 /// Returns all groups, as [`Status::groups`] orders them.
-pub fn shards(status: &Status, uses_tls: bool) -> Vec<ClusterShard<'_>> {
+pub(crate) fn shards(status: &Status, uses_tls: bool) -> Vec<ClusterShard<'_>> {
     status
         .groups()
         .into_iter()
@@ -63,7 +63,11 @@ pub fn shards(status: &Status, uses_tls: bool) -> Vec<ClusterShard<'_>> {
 /// Returns the nodes of a group that have a port for clients with TLS, or for those without: the
 /// primary, then its replicas ordered by id. If no node of this node's group is online, this one is
 /// shown as the primary, because client libraries treat a cluster without a primary as an error.
-pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<ClusterMember<'s>> {
+pub(crate) fn members<'s>(
+    status: &'s Status,
+    uses_tls: bool,
+    group: &str,
+) -> Vec<ClusterMember<'s>> {
     let myself =
         ClusterMember { node: status.node, clients: &status.clients, state: state(status.service) };
     let is_shown = |peer: &&PeerStatus| peer.group == group && peer.clients.port_for(uses_tls) != 0;
@@ -80,20 +84,20 @@ pub fn members<'s>(status: &'s Status, uses_tls: bool, group: &str) -> Vec<Clust
 }
 
 /// Formats ranges of slots, as in `0-10 20-20`.
-pub fn ranges_text(ranges: &[(u16, u16)]) -> String {
+pub(crate) fn ranges_text(ranges: &[(u16, u16)]) -> String {
     let ranges = ranges.iter().map(|(first, last)| format!("{first}-{last}"));
     ranges.collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a client is given the ports for TLS. As in Redis, it gets those by which it has
 /// connected itself. On a Unix socket, it gets the ports that there are.
-pub fn has_tls_ports(node: &Node, session: &Session) -> bool {
+pub(crate) fn has_tls_ports(node: &Node, session: &Session) -> bool {
     session.client.has(flag::TLS) || node.config().port == 0
 }
 
 /// Where a client reaches the keys of a group, for MOVED: the port for clients of its primary.
 /// `None` if that does not answer.
-pub fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<String> {
+pub(crate) fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<String> {
     let status = node.cluster.as_ref()?.status_without_keys();
     let uses_tls = has_tls_ports(node, session);
     let primary = members(&status, uses_tls, group).into_iter().next()?;
@@ -103,7 +107,7 @@ pub fn client_address_of(node: &Node, session: &Session, group: &str) -> Option<
 }
 
 /// The `cluster-port` of a group's primary, or of this node for its own group.
-pub fn address_of(status: &Status, group: &str) -> Option<String> {
+pub(crate) fn address_of(status: &Status, group: &str) -> Option<String> {
     if group == status.group {
         return Some(status.address.clone());
     }
@@ -115,7 +119,7 @@ pub fn address_of(status: &Status, group: &str) -> Option<String> {
     online.min().map(|(.., address)| address.clone())
 }
 
-pub fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
+pub(crate) fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
     ClusterMember {
         node: peer.node,
         clients: &peer.clients,
@@ -132,12 +136,12 @@ fn state(service: Service) -> MemberState {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use headcount_replication::Health;
 
     /// A healthy peer.
-    pub fn peer(node: u32) -> PeerStatus {
+    pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
             node,
             group: "main".to_owned(),

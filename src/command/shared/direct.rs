@@ -10,16 +10,16 @@ use headcount_resp::ReplyWriter;
 use headcount_store::{AccessError, DirectKey};
 
 /// One request being run directly.
-pub struct DirectCall<'c, 'k> {
+pub(crate) struct DirectCall<'c, 'k> {
     /// The command's only key.
-    pub key: &'c DirectKey<'k>,
-    pub args: Args<'c>,
-    pub reply: ReplyWriter<'c>,
+    pub(crate) key: &'c DirectKey<'k>,
+    pub(crate) args: Args<'c>,
+    pub(crate) reply: ReplyWriter<'c>,
 }
 
 /// What a direct command did, for the statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DirectEffect {
+pub(crate) enum DirectEffect {
     /// A write has changed the key.
     Changed,
     /// A write has changed nothing.
@@ -31,11 +31,11 @@ pub enum DirectEffect {
 }
 
 /// The direct function of a command.
-pub type RunDirectly = fn(&mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError>;
+pub(crate) type RunDirectly = fn(&mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError>;
 
 impl DirectEffect {
     /// The effect of a command that reads its key.
-    pub fn of_read(is_found: bool) -> DirectEffect {
+    pub(crate) fn of_read(is_found: bool) -> DirectEffect {
         if is_found { DirectEffect::Hit } else { DirectEffect::Miss }
     }
 }

@@ -13,7 +13,7 @@ const EMBSTR_MAX_BYTES: usize = 44;
 ///
 /// # Errors
 /// Shared access is not enough to read the value.
-pub fn encoding(
+pub(crate) fn encoding(
     keys: &Keys<'_>,
     key: KeyRef<'_>,
     config: &Config,
@@ -41,7 +41,7 @@ pub fn encoding(
 }
 
 /// Whether Redis would store a sorted set as a listpack (`zset-max-…`).
-pub fn is_packed(set: &SortedView<'_>, config: &Config) -> bool {
+pub(crate) fn is_packed(set: &SortedView<'_>, config: &Config) -> bool {
     let limits = &config.encodings;
     let size = |limit| usize::try_from(limit).unwrap_or(usize::MAX);
     let value_bytes = size(limits.zset_max_listpack_value);

@@ -18,12 +18,12 @@ impl From<HllError> for CommandError {
 }
 
 /// Returns the maximum size of the sparse representation (`hll-sparse-max-bytes`).
-pub fn sparse_max_bytes(call: &Call<'_, '_>) -> usize {
+pub(crate) fn sparse_max_bytes(call: &Call<'_, '_>) -> usize {
     usize::try_from(call.node.config().encodings.hll_sparse_max_bytes).unwrap_or(usize::MAX)
 }
 
 /// Raises registers, as PFADD does. Returns whether the key is new or a register changed.
-pub fn raise(
+pub(crate) fn raise(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
     raised: Vec<(u16, u8)>,
@@ -88,7 +88,7 @@ fn raise_cells(
 }
 
 /// Raises the registers of a key to at least these.
-pub fn merge(
+pub(crate) fn merge(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
     all: &Ranks,
@@ -110,7 +110,7 @@ pub fn merge(
 }
 
 /// Returns the registers of a key and its representation, or `None` if there is no such key.
-pub fn ranks(
+pub(crate) fn ranks(
     call: &Call<'_, '_>,
     key: KeyRef<'_>,
 ) -> Result<Option<(Box<Ranks>, HllEncoding)>, CommandError> {

@@ -4,7 +4,7 @@ use headcount_store::{EventClasses, KeyRef, Keys};
 
 /// Sets the deadline of a key, or removes it if `at_ms` is `None`. A deadline that has passed
 /// deletes the key. Returns whether the key existed.
-pub fn end_at(keys: &mut Keys<'_>, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
+pub(crate) fn end_at(keys: &mut Keys<'_>, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
     let was_there = keys.set_deadline(key, at_ms);
     if was_there {
         let event = match at_ms {

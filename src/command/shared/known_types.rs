@@ -6,7 +6,7 @@ use headcount_store::Kind;
 
 /// Refuses to create a key of a type while a member of the cluster runs a release that lacks the
 /// type: it would close the connection.
-pub fn check_type(node: &Node, kind: Kind) -> Result<(), CommandError> {
+pub(crate) fn check_type(node: &Node, kind: Kind) -> Result<(), CommandError> {
     let cluster = node.cluster.as_ref();
     match cluster.and_then(|cluster| cluster.known_types.lacking(kind)) {
         None => Ok(()),

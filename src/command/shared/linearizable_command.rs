@@ -19,34 +19,34 @@ const UNKNOWN: &str =
 const NO_QUORUM: &str = "NOQUORUM not enough voters can be reached; nothing was done";
 
 /// Number of integers in the reply of LIMIT.
-pub const LIMIT_NUMBERS: usize = 4;
+pub(crate) const LIMIT_NUMBERS: usize = 4;
 
 /// A request on linearizable keys.
 #[derive(Clone, Copy)]
-pub struct LinearizableRequest<'a> {
-    pub args: Args<'a>,
+pub(crate) struct LinearizableRequest<'a> {
+    pub(crate) args: Args<'a>,
     /// The time to which relative deadlines are added, in Unix milliseconds.
-    pub now_ms: u64,
+    pub(crate) now_ms: u64,
     /// The client's user. ONCE checks the user's permission for the command that it runs.
-    pub account: &'a Account,
+    pub(crate) account: &'a Account,
 }
 
 /// The function that translates a command's requests on linearizable keys.
-pub type Translate = fn(&LinearizableRequest<'_>) -> Translated;
+pub(crate) type Translate = fn(&LinearizableRequest<'_>) -> Translated;
 
-pub type Translated = Result<LinearizableCommand, CommandError>;
+pub(crate) type Translated = Result<LinearizableCommand, CommandError>;
 
 /// The operations of a command, one per key, and how to combine their replies.
-pub struct LinearizableCommand {
-    pub operations: Vec<(Name, Operation)>,
-    pub shape: ReplyShape,
+pub(crate) struct LinearizableCommand {
+    pub(crate) operations: Vec<(Name, Operation)>,
+    pub(crate) shape: ReplyShape,
     /// The idempotency token, if ONCE runs the command.
-    pub token: Option<Token>,
+    pub(crate) token: Option<Token>,
 }
 
 /// How a command's reply is derived from those of its operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReplyShape {
+pub(crate) enum ReplyShape {
     /// The reply of the only operation, unchanged.
     Plain,
     /// 1 for `OK` and 0 for nil, as SETNX replies.
@@ -72,13 +72,21 @@ pub enum ReplyShape {
 
 impl LinearizableCommand {
     /// A command with a single key.
-    pub fn one(args: Args<'_>, operation: Operation, shape: ReplyShape) -> LinearizableCommand {
+    pub(crate) fn one(
+        args: Args<'_>,
+        operation: Operation,
+        shape: ReplyShape,
+    ) -> LinearizableCommand {
         let operations = vec![(Name::from_slice(&args[1]), operation)];
         LinearizableCommand { operations, shape, token: None }
     }
 
     /// A command whose arguments are all keys, with the same operation on each.
-    pub fn each(args: Args<'_>, operation: &Operation, shape: ReplyShape) -> LinearizableCommand {
+    pub(crate) fn each(
+        args: Args<'_>,
+        operation: &Operation,
+        shape: ReplyShape,
+    ) -> LinearizableCommand {
         let keys = args.iter().skip(1);
         let operations = keys.map(|key| (Name::from_slice(key), operation.clone())).collect();
         LinearizableCommand { operations, shape, token: None }
@@ -87,7 +95,7 @@ impl LinearizableCommand {
 
 impl ReplyShape {
     /// Writes the reply. If it is an error, returns its text.
-    pub fn write(self, outcomes: &[Outcome], reply: &mut ReplyWriter<'_>) -> Option<String> {
+    pub(crate) fn write(self, outcomes: &[Outcome], reply: &mut ReplyWriter<'_>) -> Option<String> {
         let error = outcomes.iter().find_map(error_of);
         if let Some(text) = error {
             reply.error(&text);
@@ -137,7 +145,7 @@ impl ReplyShape {
 }
 
 /// The numbers in a reply that lists integers in a string.
-pub fn integers(done: &Reply) -> impl Iterator<Item = i64> + Clone {
+pub(crate) fn integers(done: &Reply) -> impl Iterator<Item = i64> + Clone {
     let text = if let Reply::Text(text) = done { &**text } else { &[] };
     text.split(|byte| *byte == b' ').filter_map(parse_i64)
 }
@@ -199,7 +207,7 @@ fn error_of(outcome: &Outcome) -> Option<String> {
 }
 
 /// Converts the deadline of an ordinary write to that of a register operation.
-pub fn deadline(deadline: headcount_store::Deadline) -> DeadlineChange {
+pub(crate) fn deadline(deadline: headcount_store::Deadline) -> DeadlineChange {
     match deadline {
         headcount_store::Deadline::Keep => DeadlineChange::Keep,
         headcount_store::Deadline::Clear => DeadlineChange::Clear,
@@ -208,6 +216,6 @@ pub fn deadline(deadline: headcount_store::Deadline) -> DeadlineChange {
 }
 
 /// Converts an argument to a register value.
-pub fn value(argument: &[u8]) -> Arc<[u8]> {
+pub(crate) fn value(argument: &[u8]) -> Arc<[u8]> {
     Arc::from(argument)
 }

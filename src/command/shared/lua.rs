@@ -35,7 +35,7 @@ thread_local! {
 ///
 /// # Errors
 /// There is not enough memory for a Lua state, or `work` fails.
-pub fn with_engine<R>(
+pub(crate) fn with_engine<R>(
     node: &Node,
     work: impl FnOnce(&mut Engine) -> Result<R, Failure>,
 ) -> Result<R, Failure> {
@@ -68,7 +68,7 @@ fn new_state(node: &Node) -> Result<Box<ThreadState>, Failure> {
 /// Whether a request's script is known to be brief, so that the serving thread may run it.
 /// Functions are never brief, because their libraries keep state in Lua variables, which exist only
 /// on the script thread.
-pub fn is_brief(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
+pub(crate) fn is_brief(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
     let is_long = || args.get(1).is_some_and(|word| word.len() > BRIEF_MAX_BYTES);
     if entry.command.script == Some(ScriptName::Text) && is_long() {
         return false;
@@ -77,7 +77,7 @@ pub fn is_brief(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool
 }
 
 /// Whether a request may write, so that CLIENT PAUSE WRITE blocks it.
-pub fn may_write(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
+pub(crate) fn may_write(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
     let flags = entry.command.flags;
     if entry.command.script.is_none() || !flags.has(Flags::MAY_WRITE) {
         return flags.has(Flags::WRITE) || flags.has(Flags::MAY_WRITE);
@@ -95,7 +95,7 @@ pub fn may_write(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> boo
 ///
 /// # Errors
 /// The script is invalid.
-pub fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError> {
+pub(crate) fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError> {
     let script = Script::new(body).map_err(|why| CommandError::text(format!("ERR {why}")))?;
     let script = Arc::new(script);
     with_engine(node, |engine| engine.compile(&script)).map_err(CommandError::Script)?;
@@ -105,7 +105,7 @@ pub fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError> {
 
 /// Returns the script that another node needs for a request whose first argument is `word`. The
 /// script of EVAL is cached here too, as if this node ran it.
-pub fn script_to_forward(node: &Node, name: ScriptName, word: &[u8]) -> Option<Arc<Script>> {
+pub(crate) fn script_to_forward(node: &Node, name: ScriptName, word: &[u8]) -> Option<Arc<Script>> {
     if name == ScriptName::Text && find_by_body(&node.scripts, word).is_none() {
         // The other node reports an invalid script.
         let _ = load(node, word);
@@ -126,7 +126,7 @@ fn script_of(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> Option<
 }
 
 /// Implements `redis.log`.
-pub fn log(level: i64, message: &str) {
+pub(crate) fn log(level: i64, message: &str) {
     match level {
         0 | 1 => tracing::debug!("{message}"),
         2 => tracing::info!("{message}"),
@@ -135,7 +135,7 @@ pub fn log(level: i64, message: &str) {
 }
 
 /// Parses the hexadecimal digest of a script, in any letter case.
-pub fn digest(word: &[u8]) -> Option<Digest> {
+pub(crate) fn digest(word: &[u8]) -> Option<Digest> {
     let mut digest = Digest::try_from(word).ok()?;
     digest.make_ascii_lowercase();
     Some(digest)

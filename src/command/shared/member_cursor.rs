@@ -15,7 +15,7 @@ const MARK_BITS: u32 = 53 - CURSOR_BITS;
 
 /// Returns the next cursor and a page of about `count` members. `scan` does the same with the
 /// cursors of the collection.
-pub fn page<T>(
+pub(crate) fn page<T>(
     node: &Node,
     cursor: u64,
     count: usize,

@@ -29,7 +29,7 @@ const DELETED: i64 = 2;
 
 /// The condition under which a member's deadline is replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberCondition {
+pub(crate) enum MemberCondition {
     Always,
     /// NX: only if the member has no deadline.
     None,
@@ -43,7 +43,7 @@ pub enum MemberCondition {
 
 impl MemberCondition {
     /// Parses a condition. Returns `None` for any other word.
-    pub fn parse(word: &[u8]) -> Option<MemberCondition> {
+    pub(crate) fn parse(word: &[u8]) -> Option<MemberCondition> {
         match word.to_ascii_lowercase().as_slice() {
             b"nx" => Some(MemberCondition::None),
             b"xx" => Some(MemberCondition::Some),
@@ -69,7 +69,7 @@ impl MemberCondition {
 ///
 /// # Errors
 /// The word is missing, or the number is not that of the members.
-pub fn counted<'a>(
+pub(crate) fn counted<'a>(
     args: Args<'a>,
     at: usize,
     noun: &str,
@@ -96,7 +96,7 @@ pub fn counted<'a>(
 ///
 /// # Errors
 /// `number` is not an integer or negative, or the time is later than Redis accepts.
-pub fn deadline_of(
+pub(crate) fn deadline_of(
     time: TimeOption,
     number: &[u8],
     command: &str,
@@ -115,7 +115,7 @@ pub fn deadline_of(
 ///
 /// # Errors
 /// Like [`ttl`].
-pub fn set_if(
+pub(crate) fn set_if(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
     at_ms: u64,
@@ -163,7 +163,7 @@ fn set_deadline(
 ///
 /// # Errors
 /// Like [`ttl`].
-pub fn persist_each(call: &mut Call<'_, '_>, names: Args<'_>) -> Result<(), CommandError> {
+pub(crate) fn persist_each(call: &mut Call<'_, '_>, names: Args<'_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let edited = call.keys.edit_deadlines(key, |members| {
         let mut persist = |name: &[u8]| match members.end(name) {
@@ -193,7 +193,7 @@ fn reply_each(reply: &mut ReplyWriter<'_>, names: Args<'_>, edited: Option<(Kind
 
 /// Replies with the deadline of each member: the time left, as HTTL does, or the Unix time, as
 /// HEXPIRETIME does.
-pub fn reply_times(
+pub(crate) fn reply_times(
     reply: &mut ReplyWriter<'_>,
     names: Args<'_>,
     time: TimeOption,
@@ -225,7 +225,7 @@ fn time_of(end: MemberExpiry, unit: TimeUnit, base_ms: u64) -> i64 {
 ///
 /// # Errors
 /// The key has a type whose members cannot expire.
-pub fn ttl(call: &mut Call<'_, '_>, unit: TimeUnit) -> Result<(), CommandError> {
+pub(crate) fn ttl(call: &mut Call<'_, '_>, unit: TimeUnit) -> Result<(), CommandError> {
     reply_ttl(call, unit, NO_KEY)
 }
 
@@ -234,7 +234,7 @@ pub fn ttl(call: &mut Call<'_, '_>, unit: TimeUnit) -> Result<(), CommandError> 
 ///
 /// # Errors
 /// Like [`ttl`].
-pub fn reply_ttl(
+pub(crate) fn reply_ttl(
     call: &mut Call<'_, '_>,
     unit: TimeUnit,
     if_no_member: i64,
@@ -253,7 +253,7 @@ pub fn reply_ttl(
 ///
 /// # Errors
 /// Like [`ttl`].
-pub fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, name) = (call.key(1), &call.args[2]);
     let persisted = call.keys.edit_deadlines(key, |members| {
         matches!(members.end(name), MemberExpiry::At(_)) && members.set_deadline(name, None)
@@ -272,7 +272,7 @@ pub fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 ///
 /// # Errors
 /// Like [`ttl`].
-pub fn set(
+pub(crate) fn set(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
     at_ms: u64,
@@ -306,7 +306,7 @@ fn events(kind: Kind) -> (EventClasses, [&'static str; 3]) {
 ///
 /// # Errors
 /// The key cannot be accessed.
-pub fn removed(
+pub(crate) fn removed(
     keys: &Keys<'_>,
     class: EventClasses,
     event: &'static str,

@@ -5,7 +5,7 @@ use headcount_resp::ReplyWriter;
 use headcount_store::{End, EventClasses, KeyRef, Keys, Missing};
 
 /// Pops up to `count` elements from an end of a list, if the list exists.
-pub fn take(
+pub(crate) fn take(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     end: End,
@@ -22,7 +22,7 @@ pub fn take(
 }
 
 /// Publishes that elements were removed, and the list's deletion if none is left.
-pub fn notify_removed(
+pub(crate) fn notify_removed(
     keys: &Keys<'_>,
     event: &'static str,
     key: KeyRef<'_>,
@@ -36,7 +36,7 @@ pub fn notify_removed(
 }
 
 /// Returns the keyspace event of a push.
-pub fn pushed(end: End) -> &'static str {
+pub(crate) fn pushed(end: End) -> &'static str {
     match end {
         End::Left => "lpush",
         End::Right => "rpush",
@@ -44,7 +44,7 @@ pub fn pushed(end: End) -> &'static str {
 }
 
 /// Returns the keyspace event of a pop.
-pub fn popped(end: End) -> &'static str {
+pub(crate) fn popped(end: End) -> &'static str {
     match end {
         End::Left => "lpop",
         End::Right => "rpop",
@@ -53,14 +53,19 @@ pub fn popped(end: End) -> &'static str {
 
 /// The format in which popped elements are replied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Popped {
+pub(crate) enum Popped {
     /// The key and a single element, as BLPOP replies.
     One,
     /// The key and an array of elements, as LMPOP replies.
     Many,
 }
 
-pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], elements: &[Vec<u8>], how: Popped) {
+pub(crate) fn reply_popped(
+    reply: &mut ReplyWriter<'_>,
+    name: &[u8],
+    elements: &[Vec<u8>],
+    how: Popped,
+) {
     reply.array(2);
     reply.bulk(name);
     if how == Popped::Many {
@@ -71,7 +76,7 @@ pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], elements: &[Vec<u8
 
 /// Moves an element from the end `from` of one list to the end `to` of another, which may be the
 /// same list. Returns `None` if the source does not exist.
-pub fn move_element(
+pub(crate) fn move_element(
     keys: &mut Keys<'_>,
     source: KeyRef<'_>,
     from: End,

@@ -26,15 +26,15 @@ const SHORTEST_BULK_BYTES: usize = 6;
 /// The number of members to draw at random. A positive count draws distinct members, and a negative
 /// one may repeat them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DrawCount {
+pub(crate) enum DrawCount {
     Distinct(usize),
     Repeated(Repeats),
 }
 
 /// How many members to draw that may repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Repeats {
-    pub count: usize,
+pub(crate) struct Repeats {
+    pub(crate) count: usize,
     /// The client's output limit, if it is the lower one. A longer reply closes the connection.
     client_max_bytes: Option<usize>,
 }
@@ -53,7 +53,7 @@ impl Repeats {
 ///
 /// # Errors
 /// Returns Redis's error for an invalid count or option.
-pub fn parse(
+pub(crate) fn parse(
     call: &Call<'_, '_>,
     pairs_option: Option<&[u8]>,
 ) -> Result<(DrawCount, bool), CommandError> {
@@ -82,7 +82,7 @@ pub fn parse(
 }
 
 /// A random member; `None` if there are none.
-pub fn draw<'v, V: Value<Series = ()>>(members: &'v MembersView<'_, V>) -> Option<&'v [u8]> {
+pub(crate) fn draw<'v, V: Value<Series = ()>>(members: &'v MembersView<'_, V>) -> Option<&'v [u8]> {
     let numbers = (!members.is_empty()).then(|| members.numbers())?;
     let mut random = rand::rng();
     // The member numbers have gaps, so a draw may have to be repeated.
@@ -90,7 +90,7 @@ pub fn draw<'v, V: Value<Series = ()>>(members: &'v MembersView<'_, V>) -> Optio
 }
 
 /// Up to `count` distinct random members. Every selection is equally likely.
-pub fn draw_distinct<'v, V: Value<Series = ()>>(
+pub(crate) fn draw_distinct<'v, V: Value<Series = ()>>(
     members: &'v MembersView<'_, V>,
     count: usize,
 ) -> Vec<&'v [u8]> {
@@ -112,7 +112,7 @@ pub fn draw_distinct<'v, V: Value<Series = ()>>(
 ///
 /// # Errors
 /// The reply would be too long.
-pub fn write_repeated(
+pub(crate) fn write_repeated(
     reply: &mut ReplyWriter<'_>,
     session: &mut Session,
     repeats: Repeats,

@@ -16,13 +16,13 @@ const DEFAULT_COUNT: usize = 10;
 /// The options `[MATCH pattern] [COUNT count]`, and others that depend on the command. If one is
 /// repeated, the last value counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ScanOptions<'a> {
+pub(crate) struct ScanOptions<'a> {
     /// Approximate number of elements to visit in one call; at least 1, without an upper limit.
-    pub count: usize,
+    pub(crate) count: usize,
     pattern: Option<&'a [u8]>,
     kind: WantedKind,
     /// Whether to return names only (NOVALUES of HSCAN, NOSCORES of ZSCAN).
-    pub names_only: bool,
+    pub(crate) names_only: bool,
 }
 
 /// The option that a command accepts besides MATCH and COUNT.
@@ -47,7 +47,7 @@ impl<'a> ScanOptions<'a> {
     ///
     /// # Errors
     /// An option is invalid, or the value of COUNT is not an integer.
-    pub fn of_keys(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
+    pub(crate) fn of_keys(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::Type)
     }
 
@@ -55,7 +55,10 @@ impl<'a> ScanOptions<'a> {
     ///
     /// # Errors
     /// Like [`ScanOptions::of_keys`].
-    pub fn of_members(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
+    pub(crate) fn of_members(
+        args: Args<'a>,
+        first: usize,
+    ) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::Nothing)
     }
 
@@ -63,7 +66,7 @@ impl<'a> ScanOptions<'a> {
     ///
     /// # Errors
     /// Like [`ScanOptions::of_keys`].
-    pub fn of_fields(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
+    pub(crate) fn of_fields(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::NoValues)
     }
 
@@ -71,7 +74,7 @@ impl<'a> ScanOptions<'a> {
     ///
     /// # Errors
     /// Like [`ScanOptions::of_keys`].
-    pub fn of_scores(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
+    pub(crate) fn of_scores(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::NoScores)
     }
 
@@ -115,12 +118,12 @@ impl<'a> ScanOptions<'a> {
     }
 
     /// Whether a key or member matches the MATCH pattern.
-    pub fn wants_name(&self, name: &[u8]) -> bool {
+    pub(crate) fn wants_name(&self, name: &[u8]) -> bool {
         self.pattern.is_none_or(|pattern| pattern == b"*" || glob::matches(pattern, name, false))
     }
 
     /// Whether a key matches the MATCH pattern and the TYPE.
-    pub fn wants_key(&self, name: &[u8], kind: Kind) -> bool {
+    pub(crate) fn wants_key(&self, name: &[u8], kind: Kind) -> bool {
         let kind_fits = match self.kind {
             WantedKind::Any => true,
             WantedKind::Only(wanted) => wanted == kind,
@@ -149,7 +152,7 @@ type WriteValue<'w> = &'w dyn Fn(&mut ReplyWriter<'_>, &[u8]);
 
 /// Replies with a page of a scan: the next cursor, and the names. If `value` is given, it writes
 /// what follows each name.
-pub fn reply_page<N: AsRef<[u8]>>(
+pub(crate) fn reply_page<N: AsRef<[u8]>>(
     reply: &mut ReplyWriter<'_>,
     next: u64,
     names: &[N],
@@ -171,7 +174,7 @@ pub fn reply_page<N: AsRef<[u8]>>(
 ///
 /// # Errors
 /// Returns `ERR invalid cursor`.
-pub fn parse_cursor(text: &[u8]) -> Result<u64, CommandError> {
+pub(crate) fn parse_cursor(text: &[u8]) -> Result<u64, CommandError> {
     let (negative, digits) = match text {
         [] => return Ok(0),
         [b'-', digits @ ..] => (true, digits),

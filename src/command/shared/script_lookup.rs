@@ -31,7 +31,7 @@ pub fn find_by_digest(scripts: &Scripts, word: &[u8]) -> Option<Arc<Script>> {
 }
 
 /// Returns the cached script with this text.
-pub fn find_by_body(scripts: &Scripts, body: &[u8]) -> Option<Arc<Script>> {
+pub(crate) fn find_by_body(scripts: &Scripts, body: &[u8]) -> Option<Arc<Script>> {
     find(scripts, body, |script| *script.body == *body, || scripts.find(&digest_of(body)))
 }
 

@@ -8,13 +8,14 @@ use headcount_node::Node;
 use headcount_node::scripts::Kind;
 use headcount_script::ScriptFlags;
 
-pub const UNKNOWN: &str = "ERR Unknown Redis command called from script";
-pub const ARITY: &str = "ERR Wrong number of args calling Redis command from script";
-pub const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
-pub const NOT_LOCAL: &str = "ERR Script attempted to access a non local key in a cluster node";
-pub const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
+pub(crate) const UNKNOWN: &str = "ERR Unknown Redis command called from script";
+pub(crate) const ARITY: &str = "ERR Wrong number of args calling Redis command from script";
+pub(crate) const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
+pub(crate) const NOT_LOCAL: &str =
+    "ERR Script attempted to access a non local key in a cluster node";
+pub(crate) const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
-pub const NO_SCRIPT: CommandError =
+pub(crate) const NO_SCRIPT: CommandError =
     CommandError::fixed("NOSCRIPT No matching script. Please use EVAL.");
 
 const SNAPSHOT_FAILED: &str = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to \
@@ -33,7 +34,7 @@ const BUSY_FUNCTION: &str =
     "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
 
 /// Returns the error for other clients while a script or function has been running for too long.
-pub const fn busy_with(kind: Kind) -> &'static str {
+pub(crate) const fn busy_with(kind: Kind) -> &'static str {
     match kind {
         Kind::Script => BUSY_SCRIPT,
         Kind::Function => BUSY_FUNCTION,
@@ -46,7 +47,7 @@ pub fn busy(node: &Node) -> &'static str {
 }
 
 /// Returns the error for a script's command that the user may not run.
-pub fn denied(denied: Denied) -> &'static str {
+pub(crate) fn denied(denied: Denied) -> &'static str {
     match denied {
         Denied::Command => "ERR The user executing the script can't run this command or subcommand",
         Denied::Key(_) => {
@@ -63,7 +64,7 @@ pub fn denied(denied: Denied) -> &'static str {
 ///
 /// # Errors
 /// Returns why the script may not run.
-pub fn before(
+pub(crate) fn before(
     node: &Node,
     config: &Config,
     flags: ScriptFlags,

@@ -15,17 +15,17 @@ pub enum By<'a> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options<'a> {
-    pub by: By<'a>,
-    pub alpha: bool,
-    pub descending: bool,
-    pub offset: i64,
+    pub(crate) by: By<'a>,
+    pub(crate) alpha: bool,
+    pub(crate) descending: bool,
+    pub(crate) offset: i64,
     /// Maximum number of elements; negative means all.
-    pub count: i64,
-    pub gets: Vec<&'a [u8]>,
-    pub store: Option<&'a [u8]>,
+    pub(crate) count: i64,
+    pub(crate) gets: Vec<&'a [u8]>,
+    pub(crate) store: Option<&'a [u8]>,
 }
 
-pub fn parse(args: Args<'_>, may_store: bool) -> Result<Options<'_>, CommandError> {
+pub(crate) fn parse(args: Args<'_>, may_store: bool) -> Result<Options<'_>, CommandError> {
     let mut options = Options {
         by: By::Element,
         alpha: false,
@@ -76,7 +76,7 @@ pub fn has_patterns(args: Args<'_>) -> bool {
 }
 
 /// Returns the argument index of the key after STORE.
-pub fn destination(args: Args<'_>) -> Option<usize> {
+pub(crate) fn destination(args: Args<'_>) -> Option<usize> {
     let store = parse(args, true).ok()?.store?;
     // If STORE is repeated, the last one counts.
     (2..args.len()).rev().find(|at| args.get(*at).is_some_and(|arg| std::ptr::eq(arg, store)))

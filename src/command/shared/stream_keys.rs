@@ -4,13 +4,13 @@ use crate::Args;
 use std::ops::Range;
 
 /// Returns the indexes of the keys: those after STREAMS, of which the second half are ids.
-pub fn positions(args: Args<'_>) -> Range<usize> {
+pub(crate) fn positions(args: Args<'_>) -> Range<usize> {
     let streams = options(args).find(|at| args[*at].eq_ignore_ascii_case(b"streams"));
     streams.map_or(0..0, |at| at + 1..at + 1 + (args.len() - at - 1) / 2)
 }
 
 /// Returns the indexes of the arguments that follow the option BLOCK. The last one counts.
-pub fn timeouts(args: Args<'_>) -> impl Iterator<Item = usize> {
+pub(crate) fn timeouts(args: Args<'_>) -> impl Iterator<Item = usize> {
     options(args).filter(move |at| args[*at].eq_ignore_ascii_case(b"block")).map(|at| at + 1)
 }
 

@@ -4,7 +4,7 @@ use crate::CommandError;
 
 /// The unit in which a command accepts or returns a time. The store uses milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TimeUnit {
+pub(crate) enum TimeUnit {
     Seconds,
     Milliseconds,
 }
@@ -13,7 +13,7 @@ impl TimeUnit {
     /// Returns the time that is `amount` units after `base_ms`, in Unix milliseconds. With a base
     /// of 0, `amount` is a Unix time. The result is negative for times before 1970, and `None` if
     /// it does not fit into 64 bits.
-    pub fn deadline_ms(self, amount: i64, base_ms: u64) -> Option<i64> {
+    pub(crate) fn deadline_ms(self, amount: i64, base_ms: u64) -> Option<i64> {
         let amount_ms = match self {
             TimeUnit::Seconds => amount.checked_mul(1000)?,
             TimeUnit::Milliseconds => amount,
@@ -26,13 +26,13 @@ impl TimeUnit {
     ///
     /// # Errors
     /// `amount` is less than 1, or too large.
-    pub fn deadline_from_now(self, amount: i64, now_ms: u64) -> Result<u64, CommandError> {
+    pub(crate) fn deadline_from_now(self, amount: i64, now_ms: u64) -> Result<u64, CommandError> {
         let at_ms = self.deadline_ms(amount, now_ms).filter(|_| amount >= 1);
         at_ms.and_then(|at_ms| u64::try_from(at_ms).ok()).ok_or(CommandError::NOT_INTEGER)
     }
 
     /// Converts milliseconds to this unit, rounding half up as TTL and EXPIRETIME do.
-    pub fn of_ms(self, ms: u64) -> i64 {
+    pub(crate) fn of_ms(self, ms: u64) -> i64 {
         let amount = match self {
             TimeUnit::Seconds => ms / 1000 + u64::from(ms % 1000 >= 500),
             TimeUnit::Milliseconds => ms,
@@ -43,20 +43,21 @@ impl TimeUnit {
 
 /// How a number specifies a time: like that of the option EX, PX, EXAT or PXAT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimeOption {
-    pub unit: TimeUnit,
+pub(crate) struct TimeOption {
+    pub(crate) unit: TimeUnit,
     /// Whether the time is relative to now instead of 1970.
     from_now: bool,
 }
 
 impl TimeOption {
-    pub const EX: TimeOption = TimeOption { unit: TimeUnit::Seconds, from_now: true };
-    pub const PX: TimeOption = TimeOption { unit: TimeUnit::Milliseconds, from_now: true };
-    pub const EXAT: TimeOption = TimeOption { unit: TimeUnit::Seconds, from_now: false };
-    pub const PXAT: TimeOption = TimeOption { unit: TimeUnit::Milliseconds, from_now: false };
+    pub(crate) const EX: TimeOption = TimeOption { unit: TimeUnit::Seconds, from_now: true };
+    pub(crate) const PX: TimeOption = TimeOption { unit: TimeUnit::Milliseconds, from_now: true };
+    pub(crate) const EXAT: TimeOption = TimeOption { unit: TimeUnit::Seconds, from_now: false };
+    pub(crate) const PXAT: TimeOption =
+        TimeOption { unit: TimeUnit::Milliseconds, from_now: false };
 
     /// Parses the name of the option. Returns `None` for any other word.
-    pub fn parse(word: &[u8]) -> Option<TimeOption> {
+    pub(crate) fn parse(word: &[u8]) -> Option<TimeOption> {
         match word.to_ascii_lowercase().as_slice() {
             b"ex" => Some(TimeOption::EX),
             b"px" => Some(TimeOption::PX),
@@ -67,13 +68,13 @@ impl TimeOption {
     }
 
     /// Returns the Unix time in milliseconds from which the number counts.
-    pub fn base_ms(self, now_ms: u64) -> u64 {
+    pub(crate) fn base_ms(self, now_ms: u64) -> u64 {
         if self.from_now { now_ms } else { 0 }
     }
 }
 
 /// Returns Redis's error for a deadline that does not fit into 64 bits.
-pub fn invalid_expire_time(command: &str) -> CommandError {
+pub(crate) fn invalid_expire_time(command: &str) -> CommandError {
     CommandError::text(format!("ERR invalid expire time in '{command}' command"))
 }
 

@@ -16,11 +16,11 @@ const NOT_A_NUMBER: CommandError = CommandError::fixed("ERR resulting score is n
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Options {
-    pub only_new: bool,
-    pub only_known: bool,
+    pub(crate) only_new: bool,
+    pub(crate) only_known: bool,
     greater: bool,
     less: bool,
-    pub count_changed: bool,
+    pub(crate) count_changed: bool,
     increment: bool,
 }
 

@@ -4,10 +4,10 @@ mod add;
 mod algebra;
 mod blocking;
 mod events;
-pub mod geo;
-pub mod pop;
+pub(crate) mod geo;
+pub(crate) mod pop;
 mod random;
-pub mod range;
+pub(crate) mod range;
 mod read;
 mod remove;
 mod reply;
@@ -56,7 +56,7 @@ const STORES_COUNTED: &[KeySpec] = &[
 
 const BASE: Command = Command { group: CommandGroup::SortedSet, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "zadd",
         arity: -4,

@@ -10,7 +10,7 @@ use headcount_store::{AccessError, EventClasses, KeyRef, Keys, Missing, ScoreEnd
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");
 
-pub type Popped = Vec<(Vec<u8>, f64)>;
+pub(crate) type Popped = Vec<(Vec<u8>, f64)>;
 
 pub(super) fn pop_from_one(call: &mut Call<'_, '_>, edge: ScoreEnd) -> Result<(), CommandError> {
     if call.args.len() > 3 {
@@ -68,7 +68,7 @@ pub(super) fn pop_first(
 }
 
 /// Replies with a key and the members popped from it, in the format of ZMPOP.
-pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Popped) {
+pub(crate) fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Popped) {
     reply.array(2);
     reply.bulk(name);
     reply.array(popped.len());
@@ -80,7 +80,7 @@ pub fn reply_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Popped) {
 }
 
 /// Replies with a key and the single member popped from it, in the format of BZPOPMIN.
-pub fn reply_one_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Popped) {
+pub(crate) fn reply_one_popped(reply: &mut ReplyWriter<'_>, name: &[u8], popped: &Popped) {
     reply.array(1 + 2 * popped.len());
     reply.bulk(name);
     for (member, score) in popped {
@@ -113,7 +113,7 @@ pub(super) fn parse_zmpop(args: Args<'_>) -> Result<(Args<'_>, ScoreEnd, usize),
 }
 
 /// Pops up to `count` members. Returns `None` if the set does not exist.
-pub fn pop(
+pub(crate) fn pop(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     edge: ScoreEnd,

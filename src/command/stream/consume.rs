@@ -26,8 +26,8 @@ pub(super) enum Wanted {
 
 /// The entries that were delivered to a consumer.
 pub(super) struct Consumed {
-    pub entries: usize,
-    pub is_new_consumer: bool,
+    pub(crate) entries: usize,
+    pub(crate) is_new_consumer: bool,
 }
 
 /// Delivers entries to a consumer, and writes them into `reply`, which stays empty without any.

@@ -22,7 +22,7 @@ pub(super) enum NewId {
 }
 
 impl NewId {
-    pub fn parse(text: &[u8]) -> Result<NewId, CommandError> {
+    pub(crate) fn parse(text: &[u8]) -> Result<NewId, CommandError> {
         if text == b"*" {
             return Ok(NewId::Auto);
         }

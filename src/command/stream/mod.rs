@@ -17,7 +17,8 @@ mod tokens;
 mod trim;
 mod xread;
 
-pub use xread::{has_new_entries, serve};
+pub(crate) use xread::has_new_entries;
+pub(crate) use xread::serve;
 
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, help};
 use super::{Call, CommandError};
@@ -57,7 +58,7 @@ fn notify(call: &mut Call<'_, '_>, event: &'static str, key: KeyRef<'_>) {
     call.keys.notify(EventClasses::STREAM, event, key);
 }
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "xadd",
         arity: -5,

@@ -18,7 +18,7 @@ pub(super) struct NodeLimits {
 }
 
 impl NodeLimits {
-    pub fn of(config: &Config) -> NodeLimits {
+    pub(crate) fn of(config: &Config) -> NodeLimits {
         let limit = |max: u64| usize::try_from(max).ok().filter(|max| *max > 0);
         NodeLimits {
             entries: limit(config.encodings.stream_node_max_entries).unwrap_or(usize::MAX),
@@ -27,7 +27,7 @@ impl NodeLimits {
     }
 
     /// The most entries that a command without LIMIT removes. The numbers are those of Redis.
-    pub fn default_limit(self) -> usize {
+    pub(crate) fn default_limit(self) -> usize {
         match self.entries {
             usize::MAX => 10_000,
             entries => entries.saturating_mul(100).min(1_000_000),
@@ -36,7 +36,7 @@ impl NodeLimits {
 
     /// The number of entries in each node, from the oldest on. Counting a node stops once it has
     /// more than `enough`.
-    pub fn lengths(self, stream: &Stream, enough: usize) -> impl Iterator<Item = usize> {
+    pub(crate) fn lengths(self, stream: &Stream, enough: usize) -> impl Iterator<Item = usize> {
         // Entries fill one node after the other, and the first one may have lost some.
         let mut gone = (stream.ledger().deleted % self.entries as u64) as usize;
         let mut chunks = stream.series().chunk_sizes().peekable();

@@ -37,7 +37,7 @@ pub(super) struct Token<'a> {
 impl<'a> Token<'a> {
     /// Parses the option at the start of `args`. Returns the token and the number of words, or
     /// `None` if it is another option.
-    pub fn parse(args: Args<'a>) -> Result<Option<(Token<'a>, usize)>, CommandError> {
+    pub(crate) fn parse(args: Args<'a>) -> Result<Option<(Token<'a>, usize)>, CommandError> {
         let is = |name: &[u8]| args.get(0).is_some_and(|word| word.eq_ignore_ascii_case(name));
         let words = match args.len() {
             2.. if is(b"idmpauto") => 2,
@@ -56,7 +56,7 @@ impl<'a> Token<'a> {
 
     /// Returns the id of the entry that was added with the token, if it is still known. `body` has
     /// the fields of the new one.
-    pub fn find(&self, stream: &mut StreamEdit<'_>, body: &[u8]) -> Option<EntryId> {
+    pub(crate) fn find(&self, stream: &mut StreamEdit<'_>, body: &[u8]) -> Option<EntryId> {
         let token = self.text(body);
         let part = PartName::Token { producer: self.producer, token: &token };
         let id = EntryId::of_bytes(stream.view().all().find_part(part)?.body());
@@ -65,7 +65,13 @@ impl<'a> Token<'a> {
     }
 
     /// Remembers the id of a new entry.
-    pub fn remember(&self, stream: &mut StreamEdit<'_>, body: &[u8], id: EntryId, now_ms: u64) {
+    pub(crate) fn remember(
+        &self,
+        stream: &mut StreamEdit<'_>,
+        body: &[u8],
+        id: EntryId,
+        now_ms: u64,
+    ) {
         let settings = edit_settings(stream, |it| it.added = it.added.saturating_add(1));
         let token = self.text(body);
         let part = PartName::Token { producer: self.producer, token: &token };

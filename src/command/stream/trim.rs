@@ -36,7 +36,7 @@ pub(super) enum References {
 }
 
 impl References {
-    pub fn parse(word: &[u8]) -> Option<References> {
+    pub(crate) fn parse(word: &[u8]) -> Option<References> {
         let names: [(&[u8], _); 3] = [
             (b"keepref", References::Keep),
             (b"delref", References::Delete),
@@ -71,13 +71,13 @@ pub(super) struct TrimOptions {
     threshold: Option<Threshold>,
     is_approximate: bool,
     limit: Option<usize>,
-    pub references: Option<References>,
+    pub(crate) references: Option<References>,
 }
 
 impl TrimOptions {
     /// Parses the option at the start of `args`. Returns the number of its words, or `None` if it
     /// is another one.
-    pub fn take(&mut self, args: Args<'_>) -> Result<Option<usize>, CommandError> {
+    pub(crate) fn take(&mut self, args: Args<'_>) -> Result<Option<usize>, CommandError> {
         let word = args.get(0).unwrap_or_default();
         if let (Some(references), None) = (References::parse(word), self.references) {
             self.references = Some(references);
@@ -106,7 +106,7 @@ impl TrimOptions {
     }
 
     /// Returns how to trim, if that was asked for.
-    pub fn finish(&self, config: &Config) -> Result<Option<Trim>, CommandError> {
+    pub(crate) fn finish(&self, config: &Config) -> Result<Option<Trim>, CommandError> {
         match (self.threshold, self.limit) {
             (None, Some(limit)) if limit > 0 => Err(NO_THRESHOLD),
             (None, _) => Ok(None),
@@ -146,7 +146,7 @@ pub(super) fn xtrim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 impl Trim {
     /// Removes entries, and returns their number.
-    pub fn run(&self, stream: &mut StreamEdit<'_>, references: References) -> usize {
+    pub(crate) fn run(&self, stream: &mut StreamEdit<'_>, references: References) -> usize {
         if let Threshold::Length(max) = self.threshold
             && stream.view().length() <= max
         {

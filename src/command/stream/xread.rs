@@ -158,7 +158,7 @@ fn read(
 }
 
 /// Whether a blocked client can be served from a key, if only with an error.
-pub fn has_new_entries(
+pub(crate) fn has_new_entries(
     keys: &Keys<'_>,
     key: KeyRef<'_>,
     read: &BlockedRead,
@@ -194,7 +194,7 @@ fn seen_of(read: &BlockedRead, key: KeyRef<'_>) -> EntryId {
 }
 
 /// Serves a client that has waited for a key.
-pub fn serve(
+pub(crate) fn serve(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     blocked: &BlockedRead,

@@ -42,7 +42,7 @@ pub(super) fn delex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Returns how a DELEX request accesses its key, whose value it reads only for a condition.
-pub fn access_of_delex(request: Args<'_>) -> KeyAccess {
+pub(crate) fn access_of_delex(request: Args<'_>) -> KeyAccess {
     if request.len() == 2 { &["RM", "delete"] } else { &["RW", "delete"] }
 }
 

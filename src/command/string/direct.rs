@@ -4,20 +4,20 @@ use crate::shared::direct::{DirectCall, DirectEffect};
 use headcount_base::number::parse_i64;
 use headcount_store::{AccessError, EventClasses};
 
-pub fn decr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn decr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     add(call, -1)
 }
 
-pub fn decrby(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn decrby(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     let by = parameter(call)?.checked_neg().ok_or(AccessError::Overflow)?;
     add(call, by)
 }
 
-pub fn incr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn incr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     add(call, 1)
 }
 
-pub fn incrby(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn incrby(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     let by = parameter(call)?;
     add(call, by)
 }
@@ -33,7 +33,7 @@ fn parameter(call: &DirectCall<'_, '_>) -> Result<i64, AccessError> {
     call.args.get(2).and_then(parse_i64).ok_or(AccessError::NotInteger)
 }
 
-pub fn get(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn get(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     let string = call.key.string()?;
     match &string {
         Some(string) => call.reply.bulk(string),
@@ -43,7 +43,7 @@ pub fn get(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
 }
 
 /// Reads one of the keys of MGET, which shows a key of another type as missing.
-pub fn mget(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+pub(crate) fn mget(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     match get(call) {
         Err(AccessError::WrongType) => {
             call.reply.null();

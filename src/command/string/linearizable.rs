@@ -10,40 +10,40 @@ use headcount_base::Name;
 use headcount_base::number::parse_i64;
 use headcount_paxos::operation::{DeadlineChange, Operation, SetIf};
 
-pub fn get(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn get(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Get)
 }
 
-pub fn strlen(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn strlen(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Strlen)
 }
 
-pub fn getdel(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn getdel(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::GetDel)
 }
 
-pub fn append(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn append(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Append { value: value(&request.args[2]) })
 }
 
-pub fn incr(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn incr(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Add { by: 1 })
 }
 
-pub fn decr(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn decr(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Add { by: -1 })
 }
 
-pub fn incrby(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn incrby(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, Operation::Add { by: amount(request.args)? })
 }
 
-pub fn decrby(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn decrby(request: &LinearizableRequest<'_>) -> Translated {
     let by = amount(request.args)?.checked_neg().ok_or(DECREMENT_OVERFLOW)?;
     plain(request, Operation::Add { by })
 }
 
-pub fn set(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn set(request: &LinearizableRequest<'_>) -> Translated {
     let args = request.args;
     let options = SetOptions::parse(args.from(3))?;
     let operation = Operation::Set {
@@ -55,22 +55,22 @@ pub fn set(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, operation)
 }
 
-pub fn setnx(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn setnx(request: &LinearizableRequest<'_>) -> Translated {
     let operation = write(&request.args[2], SetIf::Missing, false);
     Ok(LinearizableCommand::one(request.args, operation, ReplyShape::Flag))
 }
 
-pub fn getset(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn getset(request: &LinearizableRequest<'_>) -> Translated {
     plain(request, write(&request.args[2], SetIf::Always, true))
 }
 
-pub fn mget(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn mget(request: &LinearizableRequest<'_>) -> Translated {
     Ok(LinearizableCommand::each(request.args, &Operation::Get, ReplyShape::Array))
 }
 
 /// Translates MSET. Each key is written separately, so another client can see some of the keys
 /// changed and others not.
-pub fn mset(request: &LinearizableRequest<'_>) -> Translated {
+pub(crate) fn mset(request: &LinearizableRequest<'_>) -> Translated {
     let pairs = request.args.from(1);
     if !pairs.len().is_multiple_of(2) {
         return Err(CommandError::arity("mset"));

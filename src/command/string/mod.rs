@@ -44,7 +44,7 @@ const SUBSTRING_COST: &str = "O(N) for N bytes in the reply";
 
 const BASE: Command = Command { group: CommandGroup::String, ..Command::routed(Route::ByKey) };
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "append",
         arity: 3,

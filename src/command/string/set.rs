@@ -12,10 +12,10 @@ use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 /// The options after the value.
 #[derive(Debug)]
 pub(super) struct SetOptions<'a> {
-    pub condition: SetCondition<'a>,
+    pub(crate) condition: SetCondition<'a>,
     /// GET: the reply is the old value.
-    pub get: bool,
-    pub expiry: ExpiryOptions<'a>,
+    pub(crate) get: bool,
+    pub(crate) expiry: ExpiryOptions<'a>,
 }
 
 impl<'a> SetOptions<'a> {
@@ -50,7 +50,7 @@ impl<'a> SetOptions<'a> {
 /// Returns how a SET request accesses its key. Only GET shows the old value to the client. IFEQ and
 /// similar options compare it, for which, as in Redis and Valkey, the permission to write is
 /// enough.
-pub fn access(request: Args<'_>) -> KeyAccess {
+pub(crate) fn access(request: Args<'_>) -> KeyAccess {
     let (options, mut compares) = (request.from(3), false);
     let mut words = options.iter();
     while let Some(word) = words.next() {

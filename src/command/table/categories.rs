@@ -4,7 +4,7 @@ use crate::registry::{self, CommandEntry};
 use crate::table::{CommandGroup, Flags, Reach};
 
 /// Every category, in the order in which Redis lists the categories of a command.
-pub const CATEGORIES: &[&str] = &[
+pub(crate) const CATEGORIES: &[&str] = &[
     "keyspace",
     "read",
     "write",

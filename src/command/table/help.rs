@@ -4,7 +4,7 @@ use crate::table::{Command, Flags, Route};
 use crate::{Call, CommandError, registry};
 
 /// The row of HELP, to which a container adds `since` and its group.
-pub const HELP: Command = Command {
+pub(crate) const HELP: Command = Command {
     name: "help",
     arity: 2,
     flags: Flags::LOADING.or(Flags::STALE),
@@ -20,7 +20,7 @@ const TEXTS: &str = include_str!("help.txt");
 ///
 /// # Errors
 /// There is no text for the command.
-pub fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let entry = registry::find(&call.args[0]).ok_or(CommandError::SYNTAX)?;
     let container = entry.command.name.to_ascii_uppercase();
     let mut sections = TEXTS.split("\n# ").filter_map(|section| section.split_once('\n'));
@@ -39,7 +39,7 @@ pub fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Returns Redis's error for a subcommand whose arguments have the wrong number or form.
 /// `container` is in upper case.
-pub fn subcommand_refused(container: &str, word: &[u8]) -> CommandError {
+pub(crate) fn subcommand_refused(container: &str, word: &[u8]) -> CommandError {
     let word = String::from_utf8_lossy(word.get(..128).unwrap_or(word));
     CommandError::text(format!(
         "ERR unknown subcommand or wrong number of arguments for '{word}'. Try {container} HELP."

@@ -2,13 +2,14 @@
 //! it: dispatch, locking, COMMAND, COMMAND DOCS, ACL categories and docs/commands.md.
 
 pub mod categories;
-pub mod help;
+pub(crate) mod help;
 pub mod key_range;
 pub mod reference;
 pub mod registry;
 mod route;
 
-pub use route::{Needs, Route, Split, check_routes};
+pub use route::{Needs, Route};
+pub(crate) use route::{Split, check_routes};
 
 use super::call::CommandFn;
 use super::shared::direct::RunDirectly;
@@ -25,9 +26,9 @@ pub struct Command {
     /// The positions of the keys. They also determine what is locked before `run` is called.
     pub keys: &'static [KeySpec],
     /// How a request accesses its key, if that depends on the request (`variable_flags`).
-    pub access: Option<fn(Args<'_>) -> KeyAccess>,
+    pub(crate) access: Option<fn(Args<'_>) -> KeyAccess>,
     /// The arguments that are channels, for ACL rules. Commands that need no permission have none.
-    pub channels: Option<ChannelSpec>,
+    pub(crate) channels: Option<ChannelSpec>,
     /// The parts of the keyspace that `run` accesses beyond these keys.
     pub reach: Reach,
     /// Where requests are executed if several groups divide the keys.
@@ -35,7 +36,7 @@ pub struct Command {
     /// How requests name the script that they run, if the command runs scripts.
     pub script: Option<ScriptName>,
     /// Translates requests on linearizable keys. `None` if the command does not work on them.
-    pub linearizable: Option<Translate>,
+    pub(crate) linearizable: Option<Translate>,
     pub group: CommandGroup,
     /// The first version of Redis with this command, or of Valkey (`valkey 9.0`) or Headcount
     /// (`headcount 0.1`) if Redis has none.
@@ -43,28 +44,28 @@ pub struct Command {
     pub summary: &'static str,
     pub complexity: &'static str,
     /// The synopsis of the arguments, such as `key [NX | XX] [GET]`.
-    pub syntax: &'static str,
+    pub(crate) syntax: &'static str,
     /// The ACL categories that do not follow from the other fields. Subcommands inherit them.
-    pub categories: &'static [&'static str],
+    pub(crate) categories: &'static [&'static str],
     /// Tells cluster clients how to route requests and how replies vary, in the terms of COMMAND
     /// INFO.
     pub tips: &'static [&'static str],
     /// Hides the passwords in a request that MONITOR or SLOWLOG show; see `request/redaction.rs`.
-    pub redact: Option<fn(&mut [&[u8]])>,
+    pub(crate) redact: Option<fn(&mut [&[u8]])>,
     /// The rows of the subcommands. If there are any, the first argument selects one.
     pub subcommands: &'static [Command],
-    pub run: CommandFn,
+    pub(crate) run: CommandFn,
     /// The function that runs the frequent cases of a frequent command; see `shared/direct.rs`.
-    pub direct: Option<RunDirectly>,
+    pub(crate) direct: Option<RunDirectly>,
     /// The direct function of a command whose arguments are keys, and whose reply is an array with
     /// an element for each. The function is called once for each key.
-    pub direct_each: Option<RunDirectly>,
+    pub(crate) direct_each: Option<RunDirectly>,
 }
 
 impl Command {
     /// The defaults of a row's fields, of which the route has none. A family that changes some of
     /// them has a `BASE` of its own.
-    pub const fn routed(route: Route) -> Command {
+    pub(crate) const fn routed(route: Route) -> Command {
         Command {
             name: "",
             arity: 1,
@@ -92,7 +93,7 @@ impl Command {
     }
 
     /// Returns how a request accesses the keys of `spec`.
-    pub fn access(&self, spec: &KeySpec, request: Args<'_>) -> KeyAccess {
+    pub(crate) fn access(&self, spec: &KeySpec, request: Args<'_>) -> KeyAccess {
         self.access.map_or(spec.access, |access| access(request))
     }
 }
@@ -103,51 +104,51 @@ pub struct Flags(pub u32);
 
 impl Flags {
     pub const NONE: Flags = Flags(0);
-    pub const EVERY: Flags = Flags(u32::MAX);
+    pub(crate) const EVERY: Flags = Flags(u32::MAX);
     pub const WRITE: Flags = Flags(1);
-    pub const READONLY: Flags = Flags(1 << 1);
+    pub(crate) const READONLY: Flags = Flags(1 << 1);
     /// The command is refused if memory is exhausted and nothing can be evicted.
-    pub const DENYOOM: Flags = Flags(1 << 2);
-    pub const ADMIN: Flags = Flags(1 << 3);
-    pub const PUBSUB: Flags = Flags(1 << 4);
+    pub(crate) const DENYOOM: Flags = Flags(1 << 2);
+    pub(crate) const ADMIN: Flags = Flags(1 << 3);
+    pub(crate) const PUBSUB: Flags = Flags(1 << 4);
     pub const NOSCRIPT: Flags = Flags(1 << 5);
-    pub const LOADING: Flags = Flags(1 << 6);
-    pub const STALE: Flags = Flags(1 << 7);
-    pub const SKIP_MONITOR: Flags = Flags(1 << 8);
-    pub const SKIP_SLOWLOG: Flags = Flags(1 << 9);
-    pub const FAST: Flags = Flags(1 << 10);
+    pub(crate) const LOADING: Flags = Flags(1 << 6);
+    pub(crate) const STALE: Flags = Flags(1 << 7);
+    pub(crate) const SKIP_MONITOR: Flags = Flags(1 << 8);
+    pub(crate) const SKIP_SLOWLOG: Flags = Flags(1 << 9);
+    pub(crate) const FAST: Flags = Flags(1 << 10);
     /// The command works before authentication.
-    pub const NO_AUTH: Flags = Flags(1 << 11);
-    pub const MOVABLEKEYS: Flags = Flags(1 << 12);
-    pub const ALLOW_BUSY: Flags = Flags(1 << 13);
+    pub(crate) const NO_AUTH: Flags = Flags(1 << 11);
+    pub(crate) const MOVABLEKEYS: Flags = Flags(1 << 12);
+    pub(crate) const ALLOW_BUSY: Flags = Flags(1 << 13);
     pub const BLOCKING: Flags = Flags(1 << 14);
     /// A write that first runs with shared access to its keys. If it returns `NeedsExclusive`,
     /// which it must do before any change, it runs again with exclusive access.
-    pub const SHARED_FIRST: Flags = Flags(1 << 15);
+    pub(crate) const SHARED_FIRST: Flags = Flags(1 << 15);
     /// The command belongs to the ACL category @dangerous.
-    pub const DANGEROUS: Flags = Flags(1 << 16);
+    pub(crate) const DANGEROUS: Flags = Flags(1 << 16);
     /// The command is refused within a transaction.
     pub const NO_MULTI: Flags = Flags(1 << 17);
-    pub const NO_ASYNC_LOADING: Flags = Flags(1 << 18);
+    pub(crate) const NO_ASYNC_LOADING: Flags = Flags(1 << 18);
     /// The command runs at once even after MULTI, instead of being queued for EXEC.
-    pub const UNQUEUED: Flags = Flags(1 << 19);
+    pub(crate) const UNQUEUED: Flags = Flags(1 << 19);
     /// Other clients may see an effect of the command. So CLIENT PAUSE WRITE blocks it, and
     /// read-only scripts may not call it.
     pub const MAY_WRITE: Flags = Flags(1 << 22);
     /// The command accepts requests without a key.
-    pub const NO_MANDATORY_KEYS: Flags = Flags(1 << 23);
+    pub(crate) const NO_MANDATORY_KEYS: Flags = Flags(1 << 23);
     /// The command replies with push messages, which CLIENT REPLY does not suppress.
-    pub const PUSHES: Flags = Flags(1 << 20);
+    pub(crate) const PUSHES: Flags = Flags(1 << 20);
     /// RESP2 clients may run the command while they are subscribed, as well as those that push.
-    pub const FOR_SUBSCRIBERS: Flags = Flags(1 << 21);
+    pub(crate) const FOR_SUBSCRIBERS: Flags = Flags(1 << 21);
     /// The command fails when writes do because of the disk, so that health checks notice.
-    pub const CHECKS_DISK: Flags = Flags(1 << 24);
+    pub(crate) const CHECKS_DISK: Flags = Flags(1 << 24);
     /// The command ends a transaction, so that it must run even if memory is exhausted.
-    pub const ENDS_TRANSACTION: Flags = Flags(1 << 27);
+    pub(crate) const ENDS_TRANSACTION: Flags = Flags(1 << 27);
     /// The command selects the database of those that follow.
-    pub const SELECTS: Flags = Flags(1 << 25);
+    pub(crate) const SELECTS: Flags = Flags(1 << 25);
     /// The command is meant for developers of the server. COMMAND DOCS reports it as `syscmd`.
-    pub const INTERNAL: Flags = Flags(1 << 26);
+    pub(crate) const INTERNAL: Flags = Flags(1 << 26);
 
     pub const fn or(self, other: Flags) -> Flags {
         Flags(self.0 | other.0)
@@ -157,7 +158,7 @@ impl Flags {
         Flags(self.0 & other.0)
     }
 
-    pub const fn not(self) -> Flags {
+    pub(crate) const fn not(self) -> Flags {
         Flags(!self.0)
     }
 
@@ -180,18 +181,18 @@ pub struct KeySpec {
 /// Describes the arguments of a command that are channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChannelSpec {
-    pub place: KeyPositions,
-    pub are_patterns: bool,
+    pub(crate) place: KeyPositions,
+    pub(crate) are_patterns: bool,
 }
 
 impl KeySpec {
     /// Describes the first argument as a key.
-    pub const fn first(access: KeyAccess) -> KeySpec {
+    pub(crate) const fn first(access: KeyAccess) -> KeySpec {
         KeySpec { place: KeyPositions::FIRST, access }
     }
 
     /// Whether the arguments are keys. Shard channels only look like keys to cluster clients.
-    pub fn are_keys(&self) -> bool {
+    pub(crate) fn are_keys(&self) -> bool {
         !self.access.contains(&"not_key")
     }
 }
@@ -218,7 +219,7 @@ pub enum KeyPositions {
 
 impl KeyPositions {
     /// The first argument only.
-    pub const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
+    pub(crate) const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
 }
 
 /// What the first argument of a command that runs scripts is.
@@ -260,7 +261,7 @@ pub enum Reach {
 
 impl Reach {
     /// Whether the command accesses more of the keyspace than named keys.
-    pub const fn is_wide(self) -> bool {
+    pub(crate) const fn is_wide(self) -> bool {
         matches!(self, Reach::Browse | Reach::Whole)
     }
 }
@@ -289,7 +290,7 @@ pub enum CommandGroup {
 
 impl CommandGroup {
     /// Returns the name of the group in COMMAND DOCS and the documentation.
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             CommandGroup::String => "string",
             CommandGroup::Generic => "generic",

@@ -14,19 +14,19 @@ pub struct CommandEntry {
     pub full_name: String,
     /// The name by which clients call the command, in lower case. It differs from the command's own
     /// name after `rename-command`, and is empty if the command is disabled.
-    pub called: &'static str,
+    pub(crate) called: &'static str,
     /// The index in [`all`], by which statistics and client handles refer to commands.
     pub index: usize,
     /// The index of the key argument if the command has exactly one, at a fixed position and in the
     /// selected database.
-    pub only_key: Option<usize>,
+    pub(crate) only_key: Option<usize>,
     /// The key arguments, if they are at the same positions in all requests.
-    pub fixed_keys: Option<Box<[KeyArgument]>>,
+    pub(crate) fixed_keys: Option<Box<[KeyArgument]>>,
     /// The index of the key argument that is prefetched in a pipeline: the first key. In a script
     /// without keys that is another argument, and prefetching does nothing.
-    pub prefetched_key: Option<usize>,
+    pub(crate) prefetched_key: Option<usize>,
     /// The index of the container, if this is a subcommand.
-    pub parent: Option<usize>,
+    pub(crate) parent: Option<usize>,
     by_subcommand: HashMap<&'static str, usize, foldhash::fast::FixedState>,
 }
 
@@ -205,7 +205,7 @@ pub fn named(request: Args<'_>) -> Option<&'static CommandEntry> {
 impl CommandEntry {
     /// Whether clients can call the command: `rename-command` may have disabled it or its
     /// container.
-    pub fn is_callable(&self) -> bool {
+    pub(crate) fn is_callable(&self) -> bool {
         let container = self.parent.and_then(|parent| all().get(parent));
         !container.unwrap_or(self).called.is_empty()
     }
@@ -216,12 +216,12 @@ impl CommandEntry {
     }
 
     /// Whether the first word of a request is enough to identify the command.
-    pub fn has_own_name(&self) -> bool {
+    pub(crate) fn has_own_name(&self) -> bool {
         self.parent.is_none() && self.command.subcommands.is_empty()
     }
 
     /// Returns the subcommand with this name, in any letter case.
-    pub fn subcommand(&self, name: &[u8]) -> Option<&'static CommandEntry> {
+    pub(crate) fn subcommand(&self, name: &[u8]) -> Option<&'static CommandEntry> {
         find_in(&self.by_subcommand, name)
     }
 

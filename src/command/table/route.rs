@@ -33,7 +33,7 @@ pub enum Split {
 
 impl Split {
     /// Number of arguments for each key, including the key.
-    pub fn step(self) -> usize {
+    pub(crate) fn step(self) -> usize {
         if self == Split::Pairs { 2 } else { 1 }
     }
 }
@@ -51,12 +51,12 @@ pub enum Needs {
 
 impl Route {
     /// Whether the keys of a request decide where it is executed.
-    pub const fn follows_keys(self) -> bool {
+    pub(crate) const fn follows_keys(self) -> bool {
         matches!(self, Route::ByKey | Route::Split(_))
     }
 
     /// Why a transaction or script cannot run the command if there are several groups.
-    pub fn refusal_when_nested(self) -> Option<&'static str> {
+    pub(crate) fn refusal_when_nested(self) -> Option<&'static str> {
         match self {
             Route::Refused(reason) => Some(reason),
             Route::AllGroups(Needs::All) => Some("a transaction or script runs in one group only"),
@@ -69,7 +69,7 @@ impl Route {
 ///
 /// # Panics
 /// A command with keys is not routed by them, or one without keys is.
-pub const fn check_routes(mut rows: &[Command]) {
+pub(crate) const fn check_routes(mut rows: &[Command]) {
     while let [row, rest @ ..] = rows {
         // Shard channels only look like keys to cluster clients.
         let has_keys = !row.keys.is_empty() && !matches!(row.group, CommandGroup::PubSub);

@@ -6,7 +6,7 @@
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Reach, Route};
 use super::{Call, CommandError};
 
-pub const ROWS: &[Command] = &[DISCARD, EXEC, MULTI, UNWATCH, WATCH];
+pub(crate) const ROWS: &[Command] = &[DISCARD, EXEC, MULTI, UNWATCH, WATCH];
 
 /// Defaults for the rows of this family.
 const BASE: Command = Command {

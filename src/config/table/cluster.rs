@@ -7,7 +7,7 @@ use crate::cluster::{
 };
 use crate::number::Unit;
 
-pub const CLUSTER: DirectiveSection = DirectiveSection {
+pub(crate) const CLUSTER: DirectiveSection = DirectiveSection {
     title: "Cluster",
     directives: &[
         Directive::new(

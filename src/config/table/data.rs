@@ -10,7 +10,7 @@ use crate::{AppendFsync, Config};
 /// Range of a 32-bit integer.
 const INT_RANGE: std::ops::RangeInclusive<i128> = i32::MIN as i128..=i32::MAX as i128;
 
-pub const PERSISTENCE: DirectiveSection = DirectiveSection {
+pub(crate) const PERSISTENCE: DirectiveSection = DirectiveSection {
     title: "Persistence",
     directives: &[
         Directive::new(
@@ -124,7 +124,7 @@ fn set_dbfilename(config: &mut Config, value: &[u8]) -> Result<(), &'static str>
     Ok(())
 }
 
-pub const ENCODINGS: DirectiveSection = DirectiveSection {
+pub(crate) const ENCODINGS: DirectiveSection = DirectiveSection {
     title: "Encodings",
     directives: &[
         Directive::new(

@@ -14,7 +14,7 @@ use crate::number::Unit;
 use crate::signals::{ON_SIGINT, ON_SIGTERM};
 use crate::{Config, LogFormat, LogLevel, Supervised};
 
-pub const GENERAL: DirectiveSection = DirectiveSection {
+pub(crate) const GENERAL: DirectiveSection = DirectiveSection {
     title: "General",
     directives: &[
         Directive::new(

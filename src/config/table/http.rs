@@ -8,7 +8,7 @@ use crate::number::Unit;
 use crate::special::{HTTP_ALLOW_ORIGIN, HTTP_BIND};
 use std::path::Path;
 
-pub const HTTP: DirectiveSection = DirectiveSection {
+pub(crate) const HTTP: DirectiveSection = DirectiveSection {
     title: "HTTP",
     directives: &[
         Directive::new(

@@ -26,7 +26,7 @@ const fn list(name: &'static str, default: &'static str) -> Directive {
     Directive::new(name, AtRunTime, ValueKind::Inert { default, is_list: true }, "")
 }
 
-pub const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
+pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
     title: "Without effect",
     directives: &[
         inert("active-defrag-cycle-max", "25"),

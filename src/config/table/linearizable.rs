@@ -5,7 +5,7 @@ use super::{Directive, DirectiveSection, INT_MAX, ValueKind, number};
 use crate::linearizable::{PREFIX, VOTERS};
 use crate::number::Unit;
 
-pub const LINEARIZABLE: DirectiveSection = DirectiveSection {
+pub(crate) const LINEARIZABLE: DirectiveSection = DirectiveSection {
     title: "Linearizable keys",
     directives: &[
         Directive::new(

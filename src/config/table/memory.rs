@@ -7,7 +7,7 @@ use super::{
 use crate::number::Unit;
 use crate::{MaxmemoryPolicy, MemoryAmount};
 
-pub const MEMORY: DirectiveSection = DirectiveSection {
+pub(crate) const MEMORY: DirectiveSection = DirectiveSection {
     title: "Memory",
     directives: &[
         Directive::new(
@@ -85,7 +85,7 @@ times a second, so the limit can be exceeded slightly.",
     ],
 };
 
-pub const BACKGROUND: DirectiveSection = DirectiveSection {
+pub(crate) const BACKGROUND: DirectiveSection = DirectiveSection {
     title: "Background work",
     directives: &[
         Directive::new(

@@ -38,7 +38,7 @@ pub const SECTIONS: &[&DirectiveSection] = &[
     &monitoring::MONITORING,
 ];
 
-pub use inert::WITHOUT_EFFECT;
+pub(crate) use inert::WITHOUT_EFFECT;
 
 /// Returns all directives in the order of the documentation.
 pub fn directives() -> impl Iterator<Item = &'static Directive> {
@@ -52,7 +52,7 @@ pub fn find(name: &[u8]) -> Option<&'static Directive> {
 }
 
 /// Returns the directive name that is most similar to `name`, if any is close enough to suggest.
-pub fn similar(name: &[u8]) -> Option<&'static str> {
+pub(crate) fn similar(name: &[u8]) -> Option<&'static str> {
     let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
     let most = (name.len() / 3).max(1);
     let names = directives().flat_map(Directive::names);

@@ -6,7 +6,7 @@ use crate::latency::PERCENTILES;
 use crate::number::Unit;
 use crate::{Config, EventClasses};
 
-pub const MONITORING: DirectiveSection = DirectiveSection {
+pub(crate) const MONITORING: DirectiveSection = DirectiveSection {
     title: "Monitoring",
     directives: &[
         Directive::new(

@@ -11,7 +11,7 @@ use super::{
 use crate::number::Unit;
 use crate::special::{BIND, CLIENT_OUTPUT_BUFFER_LIMIT, set_source_address, show_source_address};
 
-pub const NETWORK: DirectiveSection = DirectiveSection {
+pub(crate) const NETWORK: DirectiveSection = DirectiveSection {
     title: "Network",
     directives: &[
         Directive::new(
@@ -77,7 +77,7 @@ Subscribers, monitors and blocked clients do not count as idle.",
     ],
 };
 
-pub const CLIENTS: DirectiveSection = DirectiveSection {
+pub(crate) const CLIENTS: DirectiveSection = DirectiveSection {
     title: "Clients",
     directives: &[
         Directive::new(

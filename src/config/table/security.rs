@@ -10,7 +10,7 @@ use crate::renaming::RENAME_COMMAND;
 use crate::{Permission, PubsubDefault, users};
 use std::path::Path;
 
-pub const SECURITY: DirectiveSection = DirectiveSection {
+pub(crate) const SECURITY: DirectiveSection = DirectiveSection {
     title: "Security",
     directives: &[
         Directive::new(

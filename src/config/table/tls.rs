@@ -22,7 +22,7 @@ macro_rules! bytes {
 
 pub(super) use bytes;
 
-pub const TLS: DirectiveSection = DirectiveSection {
+pub(crate) const TLS: DirectiveSection = DirectiveSection {
     title: "TLS",
     directives: &[
         Directive::new(

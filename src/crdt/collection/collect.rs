@@ -17,7 +17,7 @@ impl<V: Value> Collection<V> {
     /// another node changed its deadline, the dot of that change is live, and older releases would
     /// keep the member because of it. And if an earlier dot has a later deadline, it would take
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
-    pub fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
+    pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.is_live(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),

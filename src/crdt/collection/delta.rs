@@ -50,7 +50,7 @@ impl<V: Value> Collection<V> {
     /// Only the last part says up to which stamp the receiver has all changes, so the other parts
     /// are incomplete without it.
     #[must_use]
-    pub fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
+    pub(crate) fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
         let is_small = self.len() <= max;
         let unsent = self.tracking.as_mut()?.unsent();
         if let Some(cursor) = unsent.next_cursor().filter(|cursor| cursor.is_some() || !is_small) {
@@ -118,7 +118,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// The current state of the members that `delta` mentions, without causal context.
-    pub fn part(&self, delta: &Collection<V>) -> Collection<V> {
+    pub(crate) fn part(&self, delta: &Collection<V>) -> Collection<V> {
         self.with_context(
             DeltaTracking::default(),
             delta.known().filter_map(|(name, _)| self.find_entry(name)),
@@ -126,7 +126,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether the collection is a delta that contains no update.
-    pub fn reports_nothing(&self) -> bool {
+    pub(crate) fn reports_nothing(&self) -> bool {
         let is_idle = |tracking: &DeltaTracking| {
             let dot_range =
                 tracking.dot_range.filter(|dot_range| dot_range.since == dot_range.upto);
@@ -139,7 +139,7 @@ impl<V: Value> Collection<V> {
     /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
     /// everything except the live members of the table. Each further part has about `count` of
     /// these.
-    pub fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
+    pub(crate) fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
         let Some(cursor) = cursor else {
             let mut context = DeltaTracking::default();
             context.seen =
@@ -157,13 +157,13 @@ impl<V: Value> Collection<V> {
     }
 
     /// The tombstones and the reset vector, without causal context.
-    pub fn only_tombstones(&self) -> Collection<V> {
+    pub(crate) fn only_tombstones(&self) -> Collection<V> {
         self.tombstones_and(Member::only_tombstones)
     }
 
     /// The tombstones with the live state that a peer must receive together with them: all of a
     /// small collection, and otherwise each live member whose value is partly reset.
-    pub fn tombstones_to_send(&self) -> Collection<V> {
+    pub(crate) fn tombstones_to_send(&self) -> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their causal context, the entries of a stream would appear to follow a causal
             // gap.
@@ -200,7 +200,7 @@ impl<V: Value> Collection<V> {
     ///
     /// An expired member does not count as a tombstone here: its old value would be added to the
     /// increments that the cluster has made since it dropped the member.
-    pub fn undelivered(
+    pub(crate) fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
         theirs: Option<&Collection<V>>,
@@ -231,7 +231,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Whether `other` has increments of the replica `me` that this collection lacks.
-    pub fn is_behind_on(&self, me: Replica, other: &Collection<V>) -> bool {
+    pub(crate) fn is_behind_on(&self, me: Replica, other: &Collection<V>) -> bool {
         other.known().any(|(name, theirs)| {
             theirs.value.exceeds(me, self.find(&name).as_ref().map(|mine| &mine.value))
         })

@@ -20,8 +20,8 @@ use std::ops::{Deref, DerefMut};
 /// `stamp` is the second. No merge depends on more of the pair than that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Dot {
-    pub replica: Replica,
-    pub stamp: Stamp,
+    pub(crate) replica: Replica,
+    pub(crate) stamp: Stamp,
     /// The [`DotState`] in one word: 1 if dead, 2 if live without a deadline, and else the deadline
     /// plus 3.
     state: NonZeroU64,
@@ -38,7 +38,7 @@ const DEAD: NonZeroU64 = NonZeroU64::MIN;
 const LIVE: NonZeroU64 = DEAD.saturating_add(1);
 
 impl Dot {
-    pub fn new(replica: Replica, stamp: Stamp, state: DotState) -> Dot {
+    pub(crate) fn new(replica: Replica, stamp: Stamp, state: DotState) -> Dot {
         let state = match state {
             DotState::Dead => DEAD,
             DotState::Live(None) => LIVE,
@@ -47,7 +47,7 @@ impl Dot {
         Dot { replica, stamp, state }
     }
 
-    pub fn state(&self) -> DotState {
+    pub(crate) fn state(&self) -> DotState {
         match self.state {
             DEAD => DotState::Dead,
             LIVE => DotState::Live(None),
@@ -55,23 +55,23 @@ impl Dot {
         }
     }
 
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.state != DEAD
     }
 
     /// Whether the dot keeps its member alive.
-    pub fn is_addition(&self) -> bool {
+    pub(crate) fn is_addition(&self) -> bool {
         self.is_live() && !self.replica.is_for_deadlines()
     }
 
     /// The dot after a removal that has observed it.
-    pub fn killed(self) -> Dot {
+    pub(crate) fn killed(self) -> Dot {
         Dot { state: DEAD, ..self }
     }
 
     /// Merges another state of the dot. The later stamp wins. At equal stamps the dead dot wins,
     /// because the removal has observed the addition.
-    pub fn merge(&mut self, other: &Dot) {
+    pub(crate) fn merge(&mut self, other: &Dot) {
         if other.stamp > self.stamp || (other.stamp == self.stamp && !other.is_live()) {
             *self = *other;
         }
@@ -93,7 +93,7 @@ impl Default for Dots {
 }
 
 impl Dots {
-    pub fn insert(&mut self, at: usize, dot: Dot) {
+    pub(crate) fn insert(&mut self, at: usize, dot: Dot) {
         if self.is_empty() {
             *self = Dots::One(dot);
             return;
@@ -103,11 +103,11 @@ impl Dots {
         *self = dots.into_iter().collect();
     }
 
-    pub fn push(&mut self, dot: Dot) {
+    pub(crate) fn push(&mut self, dot: Dot) {
         self.insert(self.len(), dot);
     }
 
-    pub fn retain(&mut self, keep: impl Fn(&Dot) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl Fn(&Dot) -> bool) {
         if !self.iter().all(&keep) {
             *self = self.iter().copied().filter(keep).collect();
         }

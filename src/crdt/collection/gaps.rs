@@ -18,11 +18,11 @@ struct DotGap {
 pub(super) struct DotGaps(Vec<DotGap>);
 
 impl DotGaps {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.0.capacity() * size_of::<DotGap>()
     }
 

@@ -10,7 +10,7 @@ use headcount_base::Stamp;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member<V> {
     dots: Dots,
-    pub value: V,
+    pub(crate) value: V,
 }
 
 impl<V: Value> Member<V> {
@@ -24,17 +24,17 @@ impl<V: Value> Member<V> {
     }
 
     /// Whether the member exists, regardless of its deadline.
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.dots.iter().any(Dot::is_addition) && self.value.has_value()
     }
 
     /// Whether the member was removed while another node changed its deadline.
-    pub fn has_only_deadlines(&self) -> bool {
+    pub(crate) fn has_only_deadlines(&self) -> bool {
         self.has_live_dot() && !self.dots.iter().any(Dot::is_addition)
     }
 
     /// Whether an earlier live dot has a later deadline than the latest dot, or none.
-    pub fn hides_longer_dot(&self) -> bool {
+    pub(crate) fn hides_longer_dot(&self) -> bool {
         let Some(at_ms) = self.deadline_ms() else { return false };
         let lasts = |dot: &Dot| match dot.state() {
             DotState::Live(deadline) => deadline.is_none_or(|deadline| deadline > at_ms),
@@ -43,22 +43,22 @@ impl<V: Value> Member<V> {
         self.dots.iter().any(lasts)
     }
 
-    pub fn has_live_dot(&self) -> bool {
+    pub(crate) fn has_live_dot(&self) -> bool {
         self.dots.iter().any(Dot::is_live)
     }
 
     /// Whether the member has no state at all, not even a dead dot.
-    pub fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.dots.is_empty() && self.value.is_blank()
     }
 
     /// The number of dead dots, plus one if a part of the value is reset.
-    pub fn partly_reset(&self) -> usize {
+    pub(crate) fn partly_reset(&self) -> usize {
         let dead = self.dots.iter().filter(|dot| !dot.is_live()).count();
         dead + usize::from(self.value.tombstones_hash() != 0)
     }
 
-    pub fn max_stamp(&self) -> Stamp {
+    pub(crate) fn max_stamp(&self) -> Stamp {
         self.dots.iter().map(|dot| dot.stamp).fold(self.value.max_stamp(), Stamp::max)
     }
 
@@ -76,7 +76,7 @@ impl<V: Value> Member<V> {
     /// The member's deadline. As on a single Redis server, the latest write decides. For types
     /// whose expired members leave no tombstone, the highest deadline of all dots decides instead:
     /// the member has to stay as long as any node could bring back an older state of it.
-    pub fn deadline_ms(&self) -> Option<u64> {
+    pub(crate) fn deadline_ms(&self) -> Option<u64> {
         let deadline = |dot: &Dot| match dot.state() {
             DotState::Live(deadline) => deadline,
             DotState::Dead => None,
@@ -97,14 +97,14 @@ impl<V: Value> Member<V> {
 
     /// Removes the member: kills all observed dots and resets the value. A concurrent addition has
     /// a dot that was not observed, so it survives.
-    pub fn remove(&mut self) {
+    pub(crate) fn remove(&mut self) {
         for dot in &mut *self.dots {
             *dot = dot.killed();
         }
         self.value.reset();
     }
 
-    pub fn merge(&mut self, other: &Member<V>) {
+    pub(crate) fn merge(&mut self, other: &Member<V>) {
         self.value.merge(&other.value);
         for theirs in &*other.dots {
             match self.dots.binary_search_by_key(&theirs.replica, |dot| dot.replica) {
@@ -129,26 +129,26 @@ impl<V: Value> Member<V> {
     }
 
     /// Drops the dead dots and the reset part of the value of a live member.
-    pub fn collect(&mut self) {
+    pub(crate) fn collect(&mut self) {
         self.retain(Dot::is_live);
         self.value.collect();
     }
 
     /// The dead dots and the reset part of the value of a live member.
-    pub fn only_tombstones(&self) -> Member<V> {
+    pub(crate) fn only_tombstones(&self) -> Member<V> {
         let dots = self.dots.iter().filter(|dot| !dot.is_live()).copied().collect();
         Member { dots, value: self.value.only_tombstones() }
     }
 
     /// Like [`Member::only_tombstones`], but returns the whole member if part of its value is
     /// reset. One command may both reset and write, and a peer must not receive only half of that.
-    pub fn tombstones_to_send(&self) -> Member<V> {
+    pub(crate) fn tombstones_to_send(&self) -> Member<V> {
         let part = self.only_tombstones();
         if part.value.is_blank() { part } else { self.clone() }
     }
 
     /// Drops the dots that a reset vector covers.
-    pub fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
+    pub(crate) fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
         if !reset_vector.is_empty() {
             self.retain(|dot| reset_vector.get(dot.replica).is_none_or(|upto| dot.stamp > *upto));
             self.drop_removed_writes();

@@ -43,7 +43,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// Discards the order in which merges have added the members.
-    pub fn clear_arrival_order(&mut self) {
+    pub(crate) fn clear_arrival_order(&mut self) {
         self.index.clear_arrival_order();
     }
 

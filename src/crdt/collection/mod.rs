@@ -24,13 +24,15 @@ mod value;
 mod wire;
 mod write;
 
-pub use chunked::{Chunked, ChunkedValues};
+pub(crate) use chunked::Chunked;
+pub use chunked::ChunkedValues;
 pub use compact::{Compact, MemberRemoval};
 pub use emptied::Emptied;
-pub use member::Member;
-pub use packed::{Packed, PackedValue, Packer, Unpacker};
+pub(crate) use member::Member;
+pub use packed::{Packed, PackedValue};
+pub(crate) use packed::{Packer, Unpacker};
 pub use sequence::{Ordered, Sequence};
-pub use series::Series;
+pub(crate) use series::Series;
 pub use value::{Index, Value};
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
@@ -177,7 +179,7 @@ impl<V: Value> Collection<V> {
     }
 
     /// The value of a live member: an [`Unpacker`] if it is packed, and otherwise the value itself.
-    pub fn unpacker(&self, member: &[u8]) -> Option<Either<Unpacker<'_>, &V>> {
+    pub(crate) fn unpacker(&self, member: &[u8]) -> Option<Either<Unpacker<'_>, &V>> {
         self.members.get(member).map(MemberRef::unpacker)
     }
 
@@ -217,7 +219,7 @@ impl<V: Value> Collection<V> {
 
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet. O(n) at
     /// worst.
-    pub fn has_live_member(&self, now_ms: u64) -> bool {
+    pub(crate) fn has_live_member(&self, now_ms: u64) -> bool {
         let is_live = |at_ms: Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
         !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
     }

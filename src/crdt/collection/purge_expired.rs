@@ -29,7 +29,12 @@ impl<V: Value> Collection<V> {
 
     /// Like [`Collection::purge_expired`], but examines at most `max` members, so expired ones may
     /// remain.
-    pub fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
+    pub(crate) fn purge_some_expired(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        max: usize,
+    ) -> usize {
         let tombstones = after_expiry::<V>(tombstones);
         let mut expired = 0;
         for _ in 0..max {

@@ -140,13 +140,13 @@ impl<V: Value> Collection<V> {
 
 impl<V: Value> Member<V> {
     /// Creates a member with a single live dot and no deadline.
-    pub fn written(tag: Tag, value: V) -> Member<V> {
+    pub(crate) fn written(tag: Tag, value: V) -> Member<V> {
         let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(None));
         Member::new(Dots::One(dot), value)
     }
 
     /// The tag of the member's dot, if it has only one, which is live and has no deadline.
-    pub fn only_tag(&self) -> Option<Tag> {
+    pub(crate) fn only_tag(&self) -> Option<Tag> {
         match self.dots() {
             [dot] if dot.state() == DotState::Live(None) => Some(Tag::new(dot.stamp, dot.replica)),
             _ => None,

@@ -6,14 +6,14 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 impl<V: Value> Collection<V> {
     /// Whether the collection holds tombstones of removed or expired members.
-    pub fn has_member_tombstones(&self) -> bool {
+    pub(crate) fn has_member_tombstones(&self) -> bool {
         !self.tombstones.is_empty()
     }
 
     /// A hash that changes whenever more of the collection is reset, and is 0 if nothing is. It
     /// leaves out the tombstones of members, which [`Collection::has_member_tombstones`] reports.
     /// An empty collection counts as reset, so that it is collected.
-    pub fn tombstones_hash(&self) -> u64 {
+    pub(crate) fn tombstones_hash(&self) -> u64 {
         let partly_reset = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest());
         if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {
             return 0;

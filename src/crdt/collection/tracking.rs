@@ -17,9 +17,9 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// that has not seen all dots up to `since` has a causal gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DotRange {
-    pub replica: Replica,
-    pub since: Stamp,
-    pub upto: Stamp,
+    pub(crate) replica: Replica,
+    pub(crate) since: Stamp,
+    pub(crate) upto: Stamp,
 }
 
 /// Baselines are sorted once there are more than twice this many.
@@ -28,23 +28,23 @@ const BASELINES_MIN: usize = 16;
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeltaTracking {
     /// The range of dots that this state covers, if it is a delta.
-    pub dot_range: Option<DotRange>,
+    pub(crate) dot_range: Option<DotRange>,
     /// The causal context: for each replica, the stamp up to which all dots have been seen here,
     /// whether they are live or removed.
-    pub seen: ReplicaMap<Stamp>,
+    pub(crate) seen: ReplicaMap<Stamp>,
     /// The dots that the latest deltas after a causal gap have covered. They count as seen once the
     /// gap is closed.
     ahead: Option<DotRange>,
     /// The causal gaps, which are recorded only for streams.
-    pub gaps: DotGaps,
+    pub(crate) gaps: DotGaps,
     unsent: UnsentMembers,
     /// The baselines: what this node had contributed to the value of a member before it changed it.
     /// Of several baselines of a member the first one is valid. A delta has only that one.
-    pub baselines: Vec<(Name, LocalContribution)>,
+    pub(crate) baselines: Vec<(Name, LocalContribution)>,
     /// The number of baselines that are already sorted and without duplicates.
     sorted_baselines: usize,
     /// The number of tombstones that were left after the last attempt to replace them by a bound.
-    pub unbounded: usize,
+    pub(crate) unbounded: usize,
     /// The local replica, and the stamp up to which its changes were drained.
     drained: Tag,
     /// The sum of the digests of all live members. It is computed on first use, because only nodes
@@ -58,41 +58,41 @@ pub(super) struct DeltaTracking {
 
 impl DeltaTracking {
     /// The sum of the digests of all live members. The first call computes it with `from_scratch`.
-    pub fn digest(&self, from_scratch: impl FnOnce() -> u64) -> u64 {
+    pub(crate) fn digest(&self, from_scratch: impl FnOnce() -> u64) -> u64 {
         *self.digest.get_or_init(from_scratch)
     }
 
-    pub fn has_reset_parts(&self) -> bool {
+    pub(crate) fn has_reset_parts(&self) -> bool {
         self.partly_reset > 0
     }
 
     /// A hash that changes whenever another dot of a live member dies.
-    pub fn reset_digest(&self) -> u64 {
+    pub(crate) fn reset_digest(&self) -> u64 {
         self.reset_digest
     }
 
     /// Whether no change waits for the next delta.
-    pub fn has_no_changes(&self) -> bool {
+    pub(crate) fn has_no_changes(&self) -> bool {
         self.dot_range.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
     }
 
     /// The local replica, whose changes go to this node's batch log, and the stamp up to which they
     /// were drained.
-    pub fn drained(&self) -> Tag {
+    pub(crate) fn drained(&self) -> Tag {
         self.drained
     }
 
-    pub fn set_drained(&mut self, drained: Tag) {
+    pub(crate) fn set_drained(&mut self, drained: Tag) {
         self.drained = drained;
     }
 
-    pub fn seen(&self, replica: Replica) -> Stamp {
+    pub(crate) fn seen(&self, replica: Replica) -> Stamp {
         self.seen.get(replica).copied().unwrap_or_default()
     }
 
     /// The causal context of the replicas that only change deadlines. Their dots travel in the
     /// deltas of their node's main replica, so they are seen up to the same stamp.
-    pub fn seen_deadlines(&self) -> ReplicaMap<Stamp> {
+    pub(crate) fn seen_deadlines(&self) -> ReplicaMap<Stamp> {
         let mut seen = ReplicaMap::default();
         for (replica, upto) in self.seen.iter() {
             seen.get_or_insert_with(replica.for_deadlines(), || *upto);
@@ -101,17 +101,17 @@ impl DeltaTracking {
     }
 
     /// Whether the replica `me` has yet to change the collection since this process started.
-    pub fn is_first_change_by(&self, me: Replica) -> bool {
+    pub(crate) fn is_first_change_by(&self, me: Replica) -> bool {
         self.drained.replica != me
     }
 
     /// Starts the dot ranges of `me`. Before this boot, the replica has sent dots up to the stamp
     /// `sent`.
-    pub fn begin_dot_range(&mut self, me: Replica, sent: Stamp) {
+    pub(crate) fn begin_dot_range(&mut self, me: Replica, sent: Stamp) {
         self.drained = Tag::new(self.seen(me).max(sent), me);
     }
 
-    pub fn raise_seen(&mut self, replica: Replica, upto: Stamp) {
+    pub(crate) fn raise_seen(&mut self, replica: Replica, upto: Stamp) {
         if upto > Stamp::NEVER {
             let seen = self.seen.get_or_insert_with(replica, || Stamp::NEVER);
             *seen = upto.max(*seen);
@@ -120,7 +120,7 @@ impl DeltaTracking {
 
     /// Merges the seen stamps of another state. Replicas that only change deadlines are left out,
     /// because the stamp of their node's main replica covers them.
-    pub fn merge_seen(&mut self, seen: &ReplicaMap<Stamp>) {
+    pub(crate) fn merge_seen(&mut self, seen: &ReplicaMap<Stamp>) {
         if seen.iter().any(|(replica, _)| replica.is_for_deadlines()) {
             let others = seen.iter().filter(|(replica, _)| !replica.is_for_deadlines());
             return others.for_each(|(replica, upto)| self.raise_seen(replica, *upto));
@@ -130,7 +130,7 @@ impl DeltaTracking {
 
     /// Merges the causal context of another state. Returns false if that state is a delta with a
     /// causal gap, because an earlier delta was missed.
-    pub fn merge_context(&mut self, other: &DeltaTracking) -> bool {
+    pub(crate) fn merge_context(&mut self, other: &DeltaTracking) -> bool {
         self.merge_seen(&other.seen);
         let is_contiguous = other.dot_range.is_none_or(|dot_range| self.add_dot_range(dot_range));
         if let Some(ahead) = self.ahead.take() {
@@ -157,7 +157,7 @@ impl DeltaTracking {
     }
 
     /// Adds a live member to the running sums, after it was added or changed.
-    pub fn add_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
+    pub(crate) fn add_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
         if let Some(digest) = self.digest.get_mut() {
             *digest = digest.wrapping_add(digest_of(name, member));
         }
@@ -169,7 +169,7 @@ impl DeltaTracking {
     }
 
     /// Subtracts a live member from the running sums, before it is changed or removed.
-    pub fn remove_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
+    pub(crate) fn remove_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
         if let Some(digest) = self.digest.get_mut() {
             *digest = digest.wrapping_sub(digest_of(name, member));
         }
@@ -181,7 +181,7 @@ impl DeltaTracking {
     }
 
     /// The heap bytes, including the struct itself, which is boxed.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let baselines = self.baselines.capacity() * size_of::<(Name, LocalContribution)>();
         size_of::<DeltaTracking>()
             + self.seen.heap_bytes()
@@ -191,25 +191,25 @@ impl DeltaTracking {
     }
 
     /// Clears the running sums after all members were removed.
-    pub fn clear_sums(&mut self) {
+    pub(crate) fn clear_sums(&mut self) {
         self.digest = OnceLock::new();
         self.clear_reset_parts();
     }
 
     /// Clears the sums of the dead dots and reset values within live members, after all of these
     /// were dropped.
-    pub fn clear_reset_parts(&mut self) {
+    pub(crate) fn clear_reset_parts(&mut self) {
         self.partly_reset = 0;
         self.reset_digest = 0;
     }
 
     /// Whether the last recorded baseline belongs to this member, which then needs no further one.
-    pub fn is_latest_baseline(&self, name: &[u8]) -> bool {
+    pub(crate) fn is_latest_baseline(&self, name: &[u8]) -> bool {
         self.baselines.last().is_some_and(|(last, _)| **last == *name)
     }
 
     /// Records the baseline of a member that this node is about to change.
-    pub fn note_baseline(&mut self, name: &[u8], own: LocalContribution) {
+    pub(crate) fn note_baseline(&mut self, name: &[u8], own: LocalContribution) {
         self.baselines.push((Name::from_slice(name), own));
         // A member that changes repeatedly gets several baselines. Sorting removes the duplicates.
         if self.baselines.len() > 2 * self.sorted_baselines.max(BASELINES_MIN) {
@@ -225,7 +225,7 @@ impl DeltaTracking {
     }
 
     /// Takes the baselines, one for each member.
-    pub fn take_baselines(&mut self) -> Vec<(Name, LocalContribution)> {
+    pub(crate) fn take_baselines(&mut self) -> Vec<(Name, LocalContribution)> {
         self.sort_baselines();
         self.sorted_baselines = 0;
         std::mem::take(&mut self.baselines)
@@ -233,39 +233,39 @@ impl DeltaTracking {
 
     /// Records that this node changed a member. `known` is the number of members and tombstones in
     /// the collection.
-    pub fn note(&mut self, name: &[u8], known: usize) {
+    pub(crate) fn note(&mut self, name: &[u8], known: usize) {
         self.unsent.add(name, known);
     }
 
     /// Records that no peer has received any of the collection.
-    pub fn note_all(&mut self) {
+    pub(crate) fn note_all(&mut self) {
         self.unsent = UnsentMembers::All;
     }
 
     /// Whether the next delta is the whole collection.
-    pub fn is_all_unsent(&self) -> bool {
+    pub(crate) fn is_all_unsent(&self) -> bool {
         self.unsent.names().is_none()
     }
 
     /// The names of the members that this node has changed; `None` if the next delta is the whole
     /// collection.
-    pub fn names(&self) -> Option<&[Name]> {
+    pub(crate) fn names(&self) -> Option<&[Name]> {
         self.unsent.names()
     }
 
-    pub fn unsent(&mut self) -> &mut UnsentMembers {
+    pub(crate) fn unsent(&mut self) -> &mut UnsentMembers {
         &mut self.unsent
     }
 
     /// The range of dots that the next delta of `me` covers.
-    pub fn next_dot_range(&self, me: Replica) -> DotRange {
+    pub(crate) fn next_dot_range(&self, me: Replica) -> DotRange {
         let since = if self.drained.replica == me { self.drained.stamp } else { Stamp::NEVER };
         // `since` exceeds `seen` if a crash has lost earlier dots but not the latest one.
         DotRange { replica: me, since, upto: self.seen(me).max(since) }
     }
 
     /// Takes the content of the next delta of `me`: the changed members, and the range of dots.
-    pub fn take_changes(&mut self, me: Replica) -> (UnsentMembers, DotRange) {
+    pub(crate) fn take_changes(&mut self, me: Replica) -> (UnsentMembers, DotRange) {
         let dot_range = self.next_dot_range(me);
         self.drained = Tag::new(dot_range.upto, me);
         self.unsent.tidy();
@@ -277,7 +277,7 @@ impl DeltaTracking {
 impl DeltaTracking {
     /// Whether [`DeltaTracking::encode`] loses nothing, provided that the collection has no live
     /// members.
-    pub fn can_be_encoded(&self) -> bool {
+    pub(crate) fn can_be_encoded(&self) -> bool {
         // The pattern names all fields, so that a new field does not compile until it is handled
         // here.
         let DeltaTracking {
@@ -303,7 +303,7 @@ impl DeltaTracking {
             && !matches!(unsent, UnsentMembers::From(..))
     }
 
-    pub fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         out.stamps(&self.seen);
         out.tag(self.drained);
         out.varint(self.unbounded as u64);
@@ -312,7 +312,7 @@ impl DeltaTracking {
         self.names().into_iter().flatten().for_each(|name| out.bytes(name));
     }
 
-    pub fn decode(from: &mut Decoder<'_>) -> Result<DeltaTracking, Malformed> {
+    pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<DeltaTracking, Malformed> {
         let (seen, drained, unbounded) = (from.stamps()?, from.tag()?, from.varint()? as usize);
         let unsent = match from.varint()? {
             0 => UnsentMembers::All,

@@ -21,11 +21,11 @@ impl Default for UnsentMembers {
 }
 
 impl UnsentMembers {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         matches!(self, UnsentMembers::Names(names) if names.is_empty())
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match self {
             UnsentMembers::Names(names) | UnsentMembers::From(_, names) => {
                 names.capacity() * size_of::<Name>()
@@ -35,7 +35,7 @@ impl UnsentMembers {
     }
 
     /// Adds a changed member. `known` is the number of members and tombstones in the collection.
-    pub fn add(&mut self, name: &[u8], known: usize) {
+    pub(crate) fn add(&mut self, name: &[u8], known: usize) {
         let (UnsentMembers::Names(names) | UnsentMembers::From(_, names)) = self else { return };
         if names.last().is_some_and(|last| **last == *name) {
             return;
@@ -49,7 +49,7 @@ impl UnsentMembers {
 
     /// The names of the changed members, or `None` if the next delta includes unchanged members
     /// too.
-    pub fn names(&self) -> Option<&[Name]> {
+    pub(crate) fn names(&self) -> Option<&[Name]> {
         match self {
             UnsentMembers::Names(names) => Some(names),
             UnsentMembers::All | UnsentMembers::From(..) => None,
@@ -57,7 +57,7 @@ impl UnsentMembers {
     }
 
     /// Removes duplicates from the names of changed members.
-    pub fn tidy(&mut self) {
+    pub(crate) fn tidy(&mut self) {
         if let UnsentMembers::Names(names) = self {
             names.sort_unstable();
             names.dedup();
@@ -66,7 +66,7 @@ impl UnsentMembers {
 
     /// Removes and returns the names of `max` changed members. Returns `None` if no more than that
     /// are left.
-    pub fn take_some(&mut self, max: usize) -> Option<Vec<Name>> {
+    pub(crate) fn take_some(&mut self, max: usize) -> Option<Vec<Name>> {
         let UnsentMembers::Names(names) = self else { return None };
         let rest = names.len().checked_sub(max).filter(|rest| *rest > 0)?;
         let mut some = names.split_off(rest);
@@ -77,7 +77,7 @@ impl UnsentMembers {
 
     /// If the whole collection is unsent, returns the cursor of its next part for
     /// [`Collection::part_from`](super::Collection::part_from).
-    pub fn next_cursor(&self) -> Option<Option<u64>> {
+    pub(crate) fn next_cursor(&self) -> Option<Option<u64>> {
         match self {
             UnsentMembers::Names(_) => None,
             UnsentMembers::All => Some(None),
@@ -87,7 +87,7 @@ impl UnsentMembers {
 
     /// Records that the part at [`UnsentMembers::next_cursor`] was sent. `next` is the cursor of
     /// the part after it.
-    pub fn continue_from(&mut self, next: u64) {
+    pub(crate) fn continue_from(&mut self, next: u64) {
         *self = match std::mem::take(self) {
             UnsentMembers::From(_, names) if next == 0 => UnsentMembers::Names(names),
             UnsentMembers::From(_, names) => UnsentMembers::From(next, names),

@@ -31,16 +31,16 @@ const MEMBER_BYTES_MIN: usize = 3;
 /// The fields that precede the members of an encoded collection.
 #[derive(Default)]
 pub(super) struct CollectionHead<'a> {
-    pub created: Stamp,
-    pub reset_vector: Option<&'a ReplicaMap<Stamp>>,
-    pub seen: Option<&'a ReplicaMap<Stamp>>,
-    pub dot_range: Option<DotRange>,
+    pub(crate) created: Stamp,
+    pub(crate) reset_vector: Option<&'a ReplicaMap<Stamp>>,
+    pub(crate) seen: Option<&'a ReplicaMap<Stamp>>,
+    pub(crate) dot_range: Option<DotRange>,
     /// The number of members, live ones and tombstones.
-    pub members: usize,
+    pub(crate) members: usize,
 }
 
 impl CollectionHead<'_> {
-    pub fn encode(&self, out: &mut Encoder) {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
         let reset_vector = self.reset_vector.filter(|reset_vector| !reset_vector.is_empty());
         let seen = self.seen.filter(|seen| !seen.is_empty());
         out.byte(

@@ -54,7 +54,7 @@ impl<V: Value> Collection<V> {
 
     /// Merges `value` into the value of a member. Unlike a client's write, this adds no dot, so it
     /// neither survives a concurrent removal nor overrides a deadline that is still in flight.
-    pub fn correct(&mut self, name: &[u8], value: V, tombstones: Tombstones) {
+    pub(crate) fn correct(&mut self, name: &[u8], value: V, tombstones: Tombstones) {
         self.track(tombstones);
         self.merge_member(name, &Member::new(Dots::default(), value), tombstones.gc_epoch());
         self.note_change(name);

@@ -20,12 +20,12 @@ impl Counter {
     }
 
     /// Whether bits or registers are live.
-    pub fn is_overlaid(&self) -> bool {
+    pub(crate) fn is_overlaid(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_value())
     }
 
     /// Whether a replica of `node` has written live bits or registers.
-    pub fn has_overlay_cells_of(&self, node: u32) -> bool {
+    pub(crate) fn has_overlay_cells_of(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node == node)
     }
 
@@ -39,7 +39,7 @@ impl Counter {
     }
 
     /// Whether the counter has live increments.
-    pub fn is_counted(&self) -> bool {
+    pub(crate) fn is_counted(&self) -> bool {
         self.cells.iter().any(|(_, cell)| !cell.is_reset())
             || self.floats.iter().any(|(_, cell)| !cell.is_reset())
     }
@@ -50,12 +50,12 @@ impl Counter {
     }
 
     /// Whether any overlay cell is unstable, that is, not yet known to be on all nodes.
-    pub fn has_unstable_cells(&self) -> bool {
+    pub(crate) fn has_unstable_cells(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
     /// Whether a bit is 1 in the overlay or, if the overlay lacks that bit, in the base.
-    pub fn shows_bit(&self, position: u32) -> bool {
+    pub(crate) fn shows_bit(&self, position: u32) -> bool {
         let below = || {
             let byte = self.base.get().and_then(|(_, string)| string.get(position as usize / 8));
             byte.is_some_and(|byte| byte & (0x80 >> (position % 8)) != 0)
@@ -64,13 +64,13 @@ impl Counter {
     }
 
     /// Writes one bit over the string.
-    pub fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
+    pub(crate) fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
         self.note_creation(write.stamp());
         self.overlays.get_or_insert_default().bits.put(write, position, u8::from(bit));
     }
 
     /// Raises one register to at least `rank`.
-    pub fn raise_register(&mut self, write: &Write, register: u16, rank: u8) {
+    pub(crate) fn raise_register(&mut self, write: &Write, register: u16, rank: u8) {
         self.note_creation(write.stamp());
         self.overlays.get_or_insert_default().registers.put(write, register.into(), rank);
     }
@@ -115,7 +115,7 @@ impl Counter {
     }
 
     /// Resets everything that this node has seen, including overlays (DEL).
-    pub fn reset_with_overlays(&mut self, tombstones: Tombstones) {
+    pub(crate) fn reset_with_overlays(&mut self, tombstones: Tombstones) {
         self.reset();
         self.reset_overlays(tombstones);
     }
@@ -127,7 +127,7 @@ impl Counter {
     }
 
     /// Merges the state of another replica, including overlays.
-    pub fn merge_with_overlays(&mut self, other: &Counter, tombstones: Tombstones) {
+    pub(crate) fn merge_with_overlays(&mut self, other: &Counter, tombstones: Tombstones) {
         self.merge(other);
         if let Some(theirs) = &other.overlays {
             self.overlays.get_or_insert_default().merge(theirs, tombstones);
@@ -136,7 +136,7 @@ impl Counter {
 
     /// Makes the overlay cells up to the GC epoch `upto` stable. If the `whole` key is causally
     /// stable, also drops everything that is reset.
-    pub fn collect_with_overlays(&mut self, upto: GcEpoch, whole: bool) {
+    pub(crate) fn collect_with_overlays(&mut self, upto: GcEpoch, whole: bool) {
         self.overlays.iter_mut().for_each(|overlays| overlays.collect(upto, whole));
         self.drop_blank_overlays();
         if whole {
@@ -145,7 +145,7 @@ impl Counter {
     }
 
     /// Drops everything that is reset, but leaves the overlay cells unstable.
-    pub fn drop_tombstones(&mut self) {
+    pub(crate) fn drop_tombstones(&mut self) {
         self.overlays.iter_mut().for_each(|overlays| overlays.drop_tombstones());
         self.drop_blank_overlays();
         self.collect();

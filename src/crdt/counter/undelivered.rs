@@ -9,7 +9,7 @@ impl Counter {
     ///
     /// A counter cell that the cluster has deleted comes back with its delivered increments reset.
     /// If it is unknown which increments were delivered, the cell does not come back.
-    pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: &Counter) -> Counter {
+    pub(crate) fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: &Counter) -> Counter {
         let (writer, mut part) = (delivered.writer, Counter::default());
         if self.base.is_live() && delivered.lacks(self.base.tag()) {
             part.base = self.base.clone();

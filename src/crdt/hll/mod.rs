@@ -18,9 +18,9 @@ use std::ops::Range;
 /// Number of registers, 2^14.
 pub const REGISTERS: usize = 1 << 14;
 /// The highest rank that a 64-bit hash can have.
-pub const RANK_MAX: u8 = 51;
+pub(crate) const RANK_MAX: u8 = 51;
 /// The highest rank that a register can hold, in its 6 bits.
-pub const RANK_LIMIT: u8 = 63;
+pub(crate) const RANK_LIMIT: u8 = 63;
 const HEADER: usize = 16;
 const MAGIC: &[u8; 4] = b"HYLL";
 const DENSE: u8 = 0;
@@ -177,7 +177,7 @@ pub fn of_ranks(ranks: &Ranks, sparse_max_bytes: usize) -> Vec<u8> {
 
 /// Copies the unused bytes of another string's header, because SETRANGE can write them and GETRANGE
 /// must return them.
-pub fn keep_unused(text: &mut [u8], from: &[u8]) {
+pub(crate) fn keep_unused(text: &mut [u8], from: &[u8]) {
     if let (Some(place), Some(unused)) = (text.get_mut(UNUSED), from.get(UNUSED)) {
         place.copy_from_slice(unused);
     }

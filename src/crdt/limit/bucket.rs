@@ -6,14 +6,14 @@ use headcount_base::limit::Reservation;
 /// The amount that a holder has reserved until one expiry time, and how much of it DEL has reset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LimitBucket {
-    pub expires_at_ms: u64,
+    pub(crate) expires_at_ms: u64,
     /// The reserved amount. Like all amounts, it is at most `i64::MAX`.
-    pub taken: u64,
-    pub reset: u64,
+    pub(crate) taken: u64,
+    pub(crate) reset: u64,
 }
 
 impl LimitBucket {
-    pub fn of(reservation: Reservation) -> LimitBucket {
+    pub(crate) fn of(reservation: Reservation) -> LimitBucket {
         LimitBucket {
             expires_at_ms: reservation.expires_at_ms,
             taken: reservation.amount,
@@ -21,18 +21,18 @@ impl LimitBucket {
         }
     }
 
-    pub fn reservation(self) -> Reservation {
+    pub(crate) fn reservation(self) -> Reservation {
         let amount = self.taken.saturating_sub(self.reset);
         Reservation { expires_at_ms: self.expires_at_ms, amount }
     }
 
-    pub fn reset(&mut self, amount: u64) {
+    pub(crate) fn reset(&mut self, amount: u64) {
         self.reset = self.reset.max(amount);
         self.taken = self.taken.max(amount);
     }
 
     /// Adds a reserved and a reset amount, such as those of another bucket.
-    pub fn add(&mut self, taken: u64, reset: u64) {
+    pub(crate) fn add(&mut self, taken: u64, reset: u64) {
         let sum = |one: u64, other: u64| one.saturating_add(other).min(i64::MAX as u64);
         (self.taken, self.reset) = (sum(self.taken, taken), sum(self.reset, reset));
     }
@@ -46,7 +46,7 @@ pub(super) struct BucketReader<'p> {
 }
 
 impl<'p> BucketReader<'p> {
-    pub fn new(bytes: &'p [u8]) -> BucketReader<'p> {
+    pub(crate) fn new(bytes: &'p [u8]) -> BucketReader<'p> {
         BucketReader { reader: Reader::new(bytes), last_ms: 0 }
     }
 }
@@ -80,18 +80,18 @@ pub(super) fn put_buckets(buckets: &[LimitBucket]) -> Vec<u8> {
 
 /// Encodes buckets one by one.
 pub(super) struct BucketWriter {
-    pub bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
     /// The expiry time of the last bucket.
-    pub last_ms: u64,
+    pub(crate) last_ms: u64,
 }
 
 impl BucketWriter {
-    pub fn new(bytes: usize) -> BucketWriter {
+    pub(crate) fn new(bytes: usize) -> BucketWriter {
         BucketWriter { bytes: Vec::with_capacity(bytes), last_ms: 0 }
     }
 
     #[inline]
-    pub fn put(&mut self, bucket: LimitBucket) {
+    pub(crate) fn put(&mut self, bucket: LimitBucket) {
         put_varint(&mut self.bytes, bucket.expires_at_ms.saturating_sub(self.last_ms));
         put_varint(&mut self.bytes, bucket.taken << 1 | u64::from(bucket.reset > 0));
         if bucket.reset > 0 {

@@ -19,7 +19,6 @@ mod sum_tree;
 
 pub use held_amounts::HeldAmounts;
 pub use holder::LimitHolder;
-pub use index::LimitIndex;
 
 use super::Collection;
 #[cfg(doc)]

@@ -15,12 +15,12 @@ pub(super) struct SumTree {
 }
 
 impl SumTree {
-    pub fn total(&self) -> u128 {
+    pub(crate) fn total(&self) -> u128 {
         self.sum
     }
 
     /// Adds an amount that is not 0. Returns whether the time is new.
-    pub fn add(&mut self, at_ms: u64, amount: u128) -> bool {
+    pub(crate) fn add(&mut self, at_ms: u64, amount: u128) -> bool {
         let leaf = SumTree { sum: amount, at_ms, children: None };
         if self.sum == 0 {
             *self = leaf;
@@ -41,7 +41,7 @@ impl SumTree {
 
     /// Subtracts an amount that was added at this time. Returns whether the time has no amount
     /// left.
-    pub fn subtract(&mut self, at_ms: u64, amount: u128) -> bool {
+    pub(crate) fn subtract(&mut self, at_ms: u64, amount: u128) -> bool {
         let Some(children) = &mut self.children else {
             let is_here = self.at_ms == at_ms && self.sum > 0;
             self.sum = self.sum.saturating_sub(if is_here { amount } else { 0 });
@@ -57,7 +57,7 @@ impl SumTree {
     }
 
     /// The sum of the amounts at this time and before.
-    pub fn sum_upto(&self, at_ms: u64) -> u128 {
+    pub(crate) fn sum_upto(&self, at_ms: u64) -> u128 {
         match self.children.as_deref() {
             Some([earlier, later]) if at_ms >= self.at_ms => earlier.sum + later.sum_upto(at_ms),
             Some([earlier, _]) => earlier.sum_upto(at_ms),
@@ -68,7 +68,7 @@ impl SumTree {
 
     /// The earliest time up to which the amounts add up to `sum`, which must be above 0 and not
     /// above the total.
-    pub fn time_of_sum(&self, sum: u128) -> u64 {
+    pub(crate) fn time_of_sum(&self, sum: u128) -> u64 {
         match self.children.as_deref() {
             Some([earlier, _]) if sum <= earlier.sum => earlier.time_of_sum(sum),
             Some([earlier, later]) => later.time_of_sum(sum - earlier.sum),
@@ -77,7 +77,7 @@ impl SumTree {
     }
 
     /// Visits the times and their amounts, in order.
-    pub fn for_each(&self, visit: &mut dyn FnMut(u64, u128)) {
+    pub(crate) fn for_each(&self, visit: &mut dyn FnMut(u64, u128)) {
         match self.children.as_deref() {
             Some(both) => both.iter().for_each(|child| child.for_each(visit)),
             None if self.sum > 0 => visit(self.at_ms, self.sum),

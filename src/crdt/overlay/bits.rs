@@ -38,7 +38,7 @@ impl Default for BitChunk {
 
 impl Bitmap {
     /// The bit at `position`, or `None` if the overlay has no bit there.
-    pub fn get(&self, position: u32) -> Option<bool> {
+    pub(crate) fn get(&self, position: u32) -> Option<bool> {
         let chunk = self.chunks.get(&(position / CHUNK_BITS))?;
         let (word, mask) = word_and_mask(position);
         let is_zero = || chunk.zeros.as_ref().is_some_and(|zeros| zeros[word] & mask != 0);
@@ -46,7 +46,7 @@ impl Bitmap {
     }
 
     /// The minimum length in bytes of a string with these bits.
-    pub fn len_bytes(&self) -> usize {
+    pub(crate) fn len_bytes(&self) -> usize {
         let Some((number, chunk)) = self.chunks.last_key_value() else { return 0 };
         let last =
             (0..WORDS).rev().find_map(|at| Some((at, chunk.written(at))).filter(|w| w.1 != 0));
@@ -55,7 +55,7 @@ impl Bitmap {
     }
 
     /// Writes the bits over `bytes`, a section of the string that begins at the byte `offset`.
-    pub fn write_over(&self, offset: usize, bytes: &mut [u8]) {
+    pub(crate) fn write_over(&self, offset: usize, bytes: &mut [u8]) {
         let end = offset + bytes.len();
         let first = u32::try_from(offset / CHUNK_BYTES).unwrap_or(u32::MAX);
         for (number, chunk) in self.chunks.range(first..) {

@@ -30,7 +30,7 @@ impl<K> Default for UnsentChanges<K> {
 impl<K: Ord> UnsentChanges<K> {
     /// Records that this node has written a cell. `unstable` is the number of unstable cells in the
     /// overlay.
-    pub fn note(&mut self, key: K, unstable: usize) {
+    pub(crate) fn note(&mut self, key: K, unstable: usize) {
         let UnsentCells::Some(keys) = &mut self.cells else { return };
         if keys.last() == Some(&key) {
             return;
@@ -42,15 +42,15 @@ impl<K: Ord> UnsentChanges<K> {
         }
     }
 
-    pub fn note_reset(&mut self) {
+    pub(crate) fn note_reset(&mut self) {
         self.has_reset = true;
     }
 
-    pub fn is_all(&self) -> bool {
+    pub(crate) fn is_all(&self) -> bool {
         matches!(self.cells, UnsentCells::All)
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match &self.cells {
             UnsentCells::Some(keys) => keys.capacity() * size_of::<K>(),
             UnsentCells::AllUnstable | UnsentCells::All => 0,
@@ -63,7 +63,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// since the last call, including those of its external writers. Other nodes send their own
     /// cells.
     #[must_use]
-    pub fn take_delta(&mut self, me: Replica) -> Overlay<C> {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Overlay<C> {
         let unsent_changes = std::mem::take(&mut self.unsent_changes);
         let mut part = Overlay::default();
         for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
@@ -102,7 +102,7 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// The current state of the cells in `delta` that are still unstable. All nodes already have
     /// the others.
-    pub fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
+    pub(crate) fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
         let mut part = Overlay::default();
         let known = delta.unstable.keys().filter_map(|key| Some((key, self.unstable.get(key)?)));
         known.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
@@ -110,17 +110,17 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Whether the next delta is the whole overlay.
-    pub fn is_all_unsent(&self) -> bool {
+    pub(crate) fn is_all_unsent(&self) -> bool {
         self.unsent_changes.is_all()
     }
 
     /// Makes the next delta the whole overlay, because no peer has received any of it.
-    pub fn mark_all_unsent(&mut self) {
+    pub(crate) fn mark_all_unsent(&mut self) {
         self.unsent_changes.cells = UnsentCells::All;
     }
 
     /// Returns only the reset parts of the overlay.
-    pub fn only_tombstones(&self) -> Overlay<C> {
+    pub(crate) fn only_tombstones(&self) -> Overlay<C> {
         let (reset_vector, stable_reset) = (self.reset_vector.clone(), self.stable_reset.clone());
         let mut part = Overlay { reset_vector, stable_reset, ..Overlay::default() };
         let dead = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
@@ -129,7 +129,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// The live cells that were not `delivered`, and that the cluster's state `theirs` lacks.
-    pub fn undelivered(
+    pub(crate) fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
         theirs: Option<&Overlay<C>>,

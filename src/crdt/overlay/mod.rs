@@ -14,9 +14,9 @@ mod overlays;
 mod registers;
 mod wire;
 
-pub use bits::Bitmap;
-pub use overlays::Overlays;
-pub use registers::RegisterRanks;
+pub(crate) use bits::Bitmap;
+pub(crate) use overlays::Overlays;
+pub(crate) use registers::RegisterRanks;
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
 use delta::UnsentChanges;
@@ -27,9 +27,9 @@ use std::ops::RangeInclusive;
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// Bits over a string.
-pub type BitOverlay = Overlay<Bitmap>;
+pub(crate) type BitOverlay = Overlay<Bitmap>;
 /// Registers of a HyperLogLog.
-pub type RegisterOverlay = Overlay<RegisterRanks>;
+pub(crate) type RegisterOverlay = Overlay<RegisterRanks>;
 
 /// The visible cells of an overlay, without tags.
 pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
@@ -120,35 +120,35 @@ pub struct Overlay<C: OverlayCells> {
 }
 
 impl<C: OverlayCells> Overlay<C> {
-    pub fn visible(&self) -> &C {
+    pub(crate) fn visible(&self) -> &C {
         &self.visible
     }
 
     /// Whether any cell is visible.
-    pub fn has_value(&self) -> bool {
+    pub(crate) fn has_value(&self) -> bool {
         !self.visible.is_empty()
     }
 
     /// Whether the overlay holds nothing, not even tombstones.
-    pub fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         !self.has_value() && self.unstable.is_empty() && self.reset_vector.is_empty()
     }
 
     /// Whether any cell is unstable.
-    pub fn has_unstable(&self) -> bool {
+    pub(crate) fn has_unstable(&self) -> bool {
         !self.unstable.is_empty()
     }
 
     /// The replicas that have written the visible cells, possibly with duplicates. Stable cells do
     /// not record their writers, so a replica is included even if others have overwritten all its
     /// cells.
-    pub fn writers(&self) -> impl Iterator<Item = Replica> {
+    pub(crate) fn writers(&self) -> impl Iterator<Item = Replica> {
         let all = self.live_stamps().chain(self.stable.iter()).map(|(replica, _)| replica);
         all.filter(|_| self.has_value())
     }
 
     /// Writes a cell. The tag must be later than all tags in the overlay.
-    pub fn put(&mut self, write: &Write, position: u32, value: u8) {
+    pub(crate) fn put(&mut self, write: &Write, position: u32, value: u8) {
         let key = C::key(position, write.replica());
         let gc_epoch = write.tombstones.gc_epoch();
         let kept = if C::REPLACES { None } else { self.living(key) };
@@ -160,7 +160,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Resets everything that this node has seen (DEL, SET).
-    pub fn reset(&mut self, tombstones: Tombstones) {
+    pub(crate) fn reset(&mut self, tombstones: Tombstones) {
         let Tombstones::Keep(gc_epoch) = tombstones else {
             *self = Overlay::default();
             return;
@@ -178,7 +178,7 @@ impl<C: OverlayCells> Overlay<C> {
         self.unsent_changes.note_reset();
     }
 
-    pub fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
+    pub(crate) fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
         let gc_epoch = tombstones.gc_epoch();
         let mut must_rebuild =
             is_stable_reset(&self.stable, &self.reset_vector, &other.reset_vector);
@@ -215,7 +215,7 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Makes the cells up to the GC epoch `upto` stable, which all nodes must have. If the `whole`
     /// key is causally stable, also drops the reset vectors.
-    pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
+    pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
         #[cfg(debug_assertions)]
         let upto = match headcount_base::planted::is(headcount_base::planted::Bug::PlainTooEarly) {
             true => GcEpoch(u32::MAX),
@@ -237,7 +237,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Keeps only the live unstable cells, for a state of which no peer has received anything yet.
-    pub fn drop_tombstones(&mut self) {
+    pub(crate) fn drop_tombstones(&mut self) {
         let unstable = std::mem::take(&mut self.unstable).into_iter();
         let living = unstable.filter(|(_, unstable)| unstable.value.is_some());
         *self = Overlay::default();
@@ -246,7 +246,7 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// A hash that changes whenever more is reset, and is 0 if nothing is. Unstable cells are left
     /// out.
-    pub fn tombstones_hash(&self) -> u64 {
+    pub(crate) fn tombstones_hash(&self) -> u64 {
         if self.reset_vector.is_empty() && self.has_value() {
             return 0;
         }
@@ -264,7 +264,7 @@ impl<C: OverlayCells> Overlay<C> {
         hasher.digest()
     }
 
-    pub fn max_stamp(&self) -> Stamp {
+    pub(crate) fn max_stamp(&self) -> Stamp {
         let maps = [&self.seen, &self.stable, &self.reset_vector];
         let stamps = maps.into_iter().flat_map(|map| map.iter().map(|(_, stamp)| *stamp));
         stamps
@@ -274,13 +274,13 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// The latest tag of all cells that this node has seen.
-    pub fn max_tag(&self) -> Tag {
+    pub(crate) fn max_tag(&self) -> Tag {
         let tags = self.seen.iter().map(|(replica, stamp)| Tag::new(*stamp, replica));
         tags.max().unwrap_or(Tag::NEVER)
     }
 
     /// The heap bytes, including the struct itself.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let maps = [&self.seen, &self.stable, &self.reset_vector, &self.stable_reset];
         size_of::<Overlay<C>>()
             + self.visible.heap_bytes()

@@ -12,48 +12,48 @@ const REGISTERS: u8 = 2;
 
 /// Bits and registers. Most keys that have overlays have only one kind.
 #[derive(Clone, Debug, Default)]
-pub struct Overlays {
-    pub bits: BitOverlay,
-    pub registers: RegisterOverlay,
+pub(crate) struct Overlays {
+    pub(crate) bits: BitOverlay,
+    pub(crate) registers: RegisterOverlay,
     /// The tag of the base that was last put into a delta. It is local to this node and is not
     /// merged.
     sent_base: Tag,
 }
 
 impl Overlays {
-    pub fn has_value(&self) -> bool {
+    pub(crate) fn has_value(&self) -> bool {
         self.bits.has_value() || self.registers.has_value()
     }
 
-    pub fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.bits.is_blank() && self.registers.is_blank()
     }
 
-    pub fn has_unstable(&self) -> bool {
+    pub(crate) fn has_unstable(&self) -> bool {
         self.bits.has_unstable() || self.registers.has_unstable()
     }
 
-    pub fn reset(&mut self, tombstones: Tombstones) {
+    pub(crate) fn reset(&mut self, tombstones: Tombstones) {
         self.bits.reset(tombstones);
         self.registers.reset(tombstones);
     }
 
-    pub fn merge(&mut self, other: &Overlays, tombstones: Tombstones) {
+    pub(crate) fn merge(&mut self, other: &Overlays, tombstones: Tombstones) {
         self.bits.merge(&other.bits, tombstones);
         self.registers.merge(&other.registers, tombstones);
     }
 
-    pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
+    pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
         self.bits.collect(upto, whole);
         self.registers.collect(upto, whole);
     }
 
-    pub fn drop_tombstones(&mut self) {
+    pub(crate) fn drop_tombstones(&mut self) {
         self.bits.drop_tombstones();
         self.registers.drop_tombstones();
     }
 
-    pub fn tombstones_hash(&self) -> u64 {
+    pub(crate) fn tombstones_hash(&self) -> u64 {
         let registers = match self.registers == RegisterOverlay::default() {
             true => 0,
             false => self.registers.tombstones_hash(),
@@ -62,7 +62,7 @@ impl Overlays {
         bits ^ registers.rotate_left(1)
     }
 
-    pub fn only_tombstones(&self) -> Overlays {
+    pub(crate) fn only_tombstones(&self) -> Overlays {
         Overlays {
             bits: self.bits.only_tombstones(),
             registers: self.registers.only_tombstones(),
@@ -71,7 +71,7 @@ impl Overlays {
     }
 
     #[must_use]
-    pub fn take_delta(&mut self, me: Replica) -> Overlays {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Overlays {
         Overlays {
             bits: self.bits.take_delta(me),
             registers: self.registers.take_delta(me),
@@ -80,7 +80,7 @@ impl Overlays {
     }
 
     /// Applies [`Overlay::part`](super::Overlay::part) to bits and registers.
-    pub fn part(&self, delta: &Overlays) -> Overlays {
+    pub(crate) fn part(&self, delta: &Overlays) -> Overlays {
         let (bits, registers) = (&delta.bits, &delta.registers);
         Overlays {
             bits: self.bits.part(bits),
@@ -89,26 +89,26 @@ impl Overlays {
         }
     }
 
-    pub fn mark_all_unsent(&mut self) {
+    pub(crate) fn mark_all_unsent(&mut self) {
         self.bits.mark_all_unsent();
         self.registers.mark_all_unsent();
     }
 
     /// Whether the next delta must include everything, the base too.
-    pub fn is_all_unsent(&self) -> bool {
+    pub(crate) fn is_all_unsent(&self) -> bool {
         self.bits.is_all_unsent() || self.registers.is_all_unsent()
     }
 
     /// Whether the next delta of `me` must include this base. A live base may be long, so only its
     /// writer sends it, and only once. A reset base is short and is always sent.
-    pub fn must_send_base(&mut self, me: Replica, base: &Register) -> bool {
+    pub(crate) fn must_send_base(&mut self, me: Replica, base: &Register) -> bool {
         let is_known = base.tag() == self.sent_base || !me.reports(base.tag().replica);
         self.sent_base = base.tag();
         !(base.is_live() && is_known)
     }
 
     /// Applies [`Overlay::undelivered`](super::Overlay::undelivered) to bits and registers.
-    pub fn undelivered(
+    pub(crate) fn undelivered(
         &self,
         delivered: &DeliveredWrites<'_>,
         theirs: Option<&Overlays>,
@@ -119,16 +119,16 @@ impl Overlays {
         Overlays { bits, registers, sent_base: Tag::NEVER }
     }
 
-    pub fn max_stamp(&self) -> Stamp {
+    pub(crate) fn max_stamp(&self) -> Stamp {
         self.bits.max_stamp().max(self.registers.max_stamp())
     }
 
-    pub fn max_tag(&self) -> Tag {
+    pub(crate) fn max_tag(&self) -> Tag {
         self.bits.max_tag().max(self.registers.max_tag())
     }
 
     /// The heap bytes, including the struct itself.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.bits.heap_bytes() + self.registers.heap_bytes() + size_of::<Tag>()
     }
 

@@ -33,7 +33,7 @@ impl Default for RegisterRanks {
 }
 
 impl RegisterRanks {
-    pub fn get(&self, register: u16) -> u8 {
+    pub(crate) fn get(&self, register: u16) -> u8 {
         match &self.storage {
             RankStorage::Sparse(raised) => {
                 let at = raised.binary_search_by_key(&register, |(register, _)| *register);
@@ -44,7 +44,7 @@ impl RegisterRanks {
     }
 
     /// Raises each of `ranks` to at least the rank held here.
-    pub fn raise(&self, ranks: &mut hll::Ranks) {
+    pub(crate) fn raise(&self, ranks: &mut hll::Ranks) {
         match &self.storage {
             RankStorage::Dense(mine) => {
                 ranks

@@ -10,13 +10,13 @@ mod node;
 mod ranks;
 
 use node::{Child, TreeEdges, TreeNode};
-pub use ranks::RankIter;
+pub(crate) use ranks::RankIter;
 use std::cmp::Ordering;
 use std::ops::Range;
 
 /// Distinct keys in their order.
 #[derive(Clone, Debug)]
-pub struct RankTree<K> {
+pub(crate) struct RankTree<K> {
     root: TreeNode<K>,
     len: usize,
 }
@@ -28,17 +28,13 @@ impl<K> Default for RankTree<K> {
 }
 
 impl<K> RankTree<K> {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
     }
 
     /// The number of keys for which `is_before` is true. Those must come before all others in the
     /// order.
-    pub fn partition_point(&self, is_before: impl Fn(&K) -> bool) -> usize {
+    pub(crate) fn partition_point(&self, is_before: impl Fn(&K) -> bool) -> usize {
         let (mut node, mut before) = (&self.root, 0);
         loop {
             match node {
@@ -55,21 +51,21 @@ impl<K> RankTree<K> {
     }
 
     /// The key that has `rank` keys before it.
-    pub fn get(&self, rank: usize) -> Option<&K> {
+    pub(crate) fn get(&self, rank: usize) -> Option<&K> {
         self.leaf_at(rank).and_then(|(keys, at)| keys.get(at))
     }
 
     /// The keys at these ranks. Ranks past the end are ignored.
-    pub fn range(&self, ranks: Range<usize>) -> RankIter<'_, K> {
+    pub(crate) fn range(&self, ranks: Range<usize>) -> RankIter<'_, K> {
         RankIter::new(self, ranks.start.min(self.len)..ranks.end.min(self.len))
     }
 
     /// Heap bytes of the tree, without what its keys hold.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.root.heap_bytes()
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         *self = RankTree::default();
     }
 
@@ -94,7 +90,7 @@ impl<K> RankTree<K> {
 
 impl<K: Ord + Clone> RankTree<K> {
     /// Inserts a key. Returns false if the tree had it already.
-    pub fn insert(&mut self, key: K) -> bool {
+    pub(crate) fn insert(&mut self, key: K) -> bool {
         let (is_new, split) = self.root.insert(key, TreeEdges::WHOLE);
         if let Some(right) = split {
             let left = std::mem::replace(&mut self.root, TreeNode::Leaf(Vec::new()));
@@ -110,7 +106,7 @@ impl<K: Ord + Clone> RankTree<K> {
 
     /// Removes and returns the key for which `compare` returns `Equal`. `compare` gives the order
     /// of a key in the tree relative to the wanted key.
-    pub fn remove(&mut self, compare: impl Fn(&K) -> Ordering) -> Option<K> {
+    pub(crate) fn remove(&mut self, compare: impl Fn(&K) -> Ordering) -> Option<K> {
         let removed = self.root.remove(&compare)?;
         self.len -= 1;
         if let TreeNode::Inner(children) = &mut self.root

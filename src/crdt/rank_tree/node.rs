@@ -23,10 +23,10 @@ pub(super) enum TreeNode<K> {
 pub(super) struct Child<K> {
     /// No key in this child is less, and every key in the child before it is. Not used for the
     /// first child.
-    pub least: K,
+    pub(crate) least: K,
     /// Number of keys in this child.
-    pub len: usize,
-    pub node: TreeNode<K>,
+    pub(crate) len: usize,
+    pub(crate) node: TreeNode<K>,
 }
 
 /// Whether a node is at the left or the right edge of the tree. Keys that arrive in order are
@@ -38,7 +38,7 @@ pub(super) struct TreeEdges {
 }
 
 impl TreeEdges {
-    pub const WHOLE: TreeEdges = TreeEdges { is_first: true, is_last: true };
+    pub(crate) const WHOLE: TreeEdges = TreeEdges { is_first: true, is_last: true };
 
     fn below(self, at: usize, siblings: usize) -> TreeEdges {
         TreeEdges {
@@ -60,7 +60,7 @@ impl TreeEdges {
 }
 
 impl<K> TreeNode<K> {
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match self {
             TreeNode::Leaf(keys) => keys.capacity() * size_of::<K>(),
             TreeNode::Inner(children) => {
@@ -89,7 +89,7 @@ impl<K> TreeNode<K> {
 impl<K: Ord + Clone> TreeNode<K> {
     /// Inserts a key. Returns whether the key is new and, if the node had to be split, the part
     /// that belongs after it.
-    pub fn insert(&mut self, key: K, edges: TreeEdges) -> (bool, Option<Child<K>>) {
+    pub(crate) fn insert(&mut self, key: K, edges: TreeEdges) -> (bool, Option<Child<K>>) {
         match self {
             TreeNode::Leaf(keys) => match keys.binary_search(&key) {
                 Ok(_) => (false, None),
@@ -106,7 +106,7 @@ impl<K: Ord + Clone> TreeNode<K> {
         }
     }
 
-    pub fn remove(&mut self, compare: &impl Fn(&K) -> Ordering) -> Option<K> {
+    pub(crate) fn remove(&mut self, compare: &impl Fn(&K) -> Ordering) -> Option<K> {
         match self {
             TreeNode::Leaf(keys) => {
                 let at = keys.binary_search_by(compare).ok()?;

@@ -92,5 +92,5 @@ fn the_empty_tree_has_nothing() {
     assert_eq!(tree.remove(|key| key.cmp(&1)), None);
     tree.insert(1);
     assert_eq!(tree.remove(|key| key.cmp(&1)), Some(1));
-    assert!(tree.is_empty());
+    assert_eq!(tree.len(), 0);
 }

@@ -11,11 +11,11 @@ mod wire;
 
 use super::{DeliveredWrites, LocalScore, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
-pub use order::ScoreOrder;
+pub(crate) use order::ScoreOrder;
 use share::{ScoreBase, ScoreCell, ScoreShare};
 use smallvec::SmallVec;
 use std::borrow::Cow;
-pub use sum::DoubleDouble;
+pub(crate) use sum::DoubleDouble;
 pub use value::SortedSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -68,14 +68,14 @@ impl Score {
 
     /// The score of a member over several incarnations: their latest base, plus the increments of
     /// all of them.
-    pub fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
+    pub(crate) fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
         let scores: SmallVec<[ReplicaMap<ScoreShare>; 1]> =
             scores.map(|score| score.0.widened()).collect();
         total(scores.iter().flat_map(|shares| shares.iter())).map(DoubleDouble::round)
     }
 
     /// Whether the score has no state at all, not even a tombstone.
-    pub fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
     }
 
@@ -136,7 +136,7 @@ impl Score {
 
     /// Drops the bases and cells that are entirely reset. The caller must know that the reset is
     /// causally stable.
-    pub fn collect(&mut self) {
+    pub(crate) fn collect(&mut self) {
         if self.has_tombstones() {
             self.change(|shares| {
                 shares.values_mut().for_each(|share| {
@@ -148,7 +148,7 @@ impl Score {
     }
 
     /// Whether [`Score::collect`] could drop anything.
-    pub fn has_tombstones(&self) -> bool {
+    pub(crate) fn has_tombstones(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,
             ScoreForm::Shared(shares) => shares.iter().any(|(_, share)| share.has_tombstones()),
@@ -156,7 +156,7 @@ impl Score {
     }
 
     /// Returns only the reset parts of the score.
-    pub fn only_tombstones(&self) -> Score {
+    pub(crate) fn only_tombstones(&self) -> Score {
         let mut part = ReplicaMap::default();
         if let ScoreForm::Shared(shares) = &self.0 {
             for (replica, share) in shares.iter() {
@@ -178,7 +178,11 @@ impl Score {
 
     /// Returns the writes that were not `delivered`, as
     /// [`Counter::undelivered`](super::Counter::undelivered) does, without tombstones.
-    pub fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
+    pub(crate) fn undelivered(
+        &self,
+        delivered: &DeliveredWrites<'_>,
+        theirs: Option<&Score>,
+    ) -> Score {
         let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
         let mut share = share_of(self).unwrap_or_default();
         if share.base.stamp <= delivered.upto {
@@ -200,7 +204,7 @@ impl Score {
     }
 
     /// The part of the score that the replicas of `node` have written or incremented.
-    pub fn written_by(&self, node: u32) -> Score {
+    pub(crate) fn written_by(&self, node: u32) -> Score {
         let mut part = ReplicaMap::default();
         self.shares(|shares| {
             for (replica, share) in shares.iter().filter(|(replica, _)| replica.node == node) {
@@ -218,7 +222,7 @@ impl Score {
     }
 
     /// Whether the score has increments of the replica `me` that `known` lacks.
-    pub fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
+    pub(crate) fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
         let cell = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.cell));
         let known = known.and_then(cell);
         cell(self).is_some_and(|cell| match known {
@@ -228,7 +232,7 @@ impl Score {
     }
 
     /// A seeded hash of the live parts, which is the same in every process.
-    pub fn digest(&self, seed: u64) -> u64 {
+    pub(crate) fn digest(&self, seed: u64) -> u64 {
         let living = |share: &ScoreShare| {
             let mut share = *share;
             share.collect().then_some(share)
@@ -237,14 +241,14 @@ impl Score {
     }
 
     /// A hash of the reset parts that [`Score::collect`] could drop. It is 0 if there are none.
-    pub fn tombstones_hash(&self) -> u64 {
+    pub(crate) fn tombstones_hash(&self) -> u64 {
         if !self.has_tombstones() {
             return 0;
         }
         self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => 0,
             ScoreForm::Shared(shares) => shares.heap_bytes(),

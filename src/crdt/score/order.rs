@@ -53,19 +53,15 @@ impl ScoreOrder {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.tree.is_empty()
+        self.len() == 0
     }
 
-    pub fn insert(&mut self, score: f64, name: &[u8]) {
+    pub(crate) fn insert(&mut self, score: f64, name: &[u8]) {
         self.tree.insert(Ranked { score, name: Name::from_slice(name) });
     }
 
-    pub fn remove(&mut self, score: f64, name: &[u8]) {
+    pub(crate) fn remove(&mut self, score: f64, name: &[u8]) {
         self.tree.remove(|ranked| ranked.compare(score, name));
-    }
-
-    pub fn clear(&mut self) {
-        self.tree.clear();
     }
 
     /// The number of members that sort before this score and name.
@@ -90,7 +86,7 @@ impl ScoreOrder {
 
     /// The heap bytes of the order. The size of long names is estimated from a sample of the first
     /// members.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let spilled: usize =
             self.tree.range(0..SAMPLE).map(|ranked| ranked.name.heap_bytes()).sum();

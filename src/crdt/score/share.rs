@@ -8,8 +8,8 @@ use headcount_base::Stamp;
 /// increments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScoreShare {
-    pub base: ScoreBase,
-    pub cell: ScoreCell,
+    pub(crate) base: ScoreBase,
+    pub(crate) cell: ScoreCell,
 }
 
 /// The latest score that a replica has written, unless it is reset. Only observed scores are reset,
@@ -17,8 +17,8 @@ pub(super) struct ScoreShare {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ScoreBase {
     /// The stamp of the write, or `Stamp::NEVER` if the replica has written no score.
-    pub stamp: Stamp,
-    pub score: Option<f64>,
+    pub(crate) stamp: Stamp,
+    pub(crate) score: Option<f64>,
 }
 
 /// One replica's increments of a score: their sum, their number `seq`, and how much of both is
@@ -26,16 +26,16 @@ pub(super) struct ScoreBase {
 /// all zeros, means that there is no cell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScoreCell {
-    pub opened: Stamp,
-    pub seq: u64,
-    pub sum: DoubleDouble,
-    pub seq_reset: u64,
-    pub sum_reset: DoubleDouble,
+    pub(crate) opened: Stamp,
+    pub(crate) seq: u64,
+    pub(crate) sum: DoubleDouble,
+    pub(crate) seq_reset: u64,
+    pub(crate) sum_reset: DoubleDouble,
 }
 
 impl ScoreShare {
     /// Creates a share that resets the increments which a baseline has recorded.
-    pub fn reset_of(own: &LocalScore) -> ScoreShare {
+    pub(crate) fn reset_of(own: &LocalScore) -> ScoreShare {
         let sum = DoubleDouble::of_bits(own.sum);
         let mut cell = ScoreCell { opened: own.opened, seq: own.seq, sum, ..ScoreCell::default() };
         cell.reset();
@@ -43,23 +43,23 @@ impl ScoreShare {
     }
 
     /// Whether anything is live.
-    pub fn has_value(&self) -> bool {
+    pub(crate) fn has_value(&self) -> bool {
         self.base.score.is_some() || !self.cell.is_reset()
     }
 
-    pub fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.base.score = None;
         self.cell.reset();
     }
 
-    pub fn merge(&mut self, other: &ScoreShare) {
+    pub(crate) fn merge(&mut self, other: &ScoreShare) {
         self.base.merge(other.base);
         self.cell.merge(&other.cell);
     }
 
     /// Drops the base and the cell if they are entirely reset. Returns false if nothing live is
     /// left.
-    pub fn collect(&mut self) -> bool {
+    pub(crate) fn collect(&mut self) -> bool {
         if self.base.score.is_none() {
             self.base = ScoreBase::default();
         }
@@ -70,7 +70,7 @@ impl ScoreShare {
     }
 
     /// Returns only the reset parts of the share.
-    pub fn tombstone(&self) -> ScoreShare {
+    pub(crate) fn tombstone(&self) -> ScoreShare {
         let base = if self.base.is_reset() { self.base } else { ScoreBase::default() };
         let cell =
             if self.cell.seq_reset > 0 { self.cell.tombstone() } else { ScoreCell::default() };
@@ -78,17 +78,17 @@ impl ScoreShare {
     }
 
     /// Whether [`ScoreShare::collect`] could drop anything.
-    pub fn has_tombstones(&self) -> bool {
+    pub(crate) fn has_tombstones(&self) -> bool {
         self.base.is_reset() || (self.cell.exists() && self.cell.is_reset())
     }
 
-    pub fn max_stamp(&self) -> Stamp {
+    pub(crate) fn max_stamp(&self) -> Stamp {
         self.base.stamp.max(self.cell.opened)
     }
 }
 
 impl ScoreBase {
-    pub fn is_reset(&self) -> bool {
+    pub(crate) fn is_reset(&self) -> bool {
         self.stamp != Stamp::NEVER && self.score.is_none()
     }
 
@@ -110,17 +110,17 @@ impl PartialEq for ScoreBase {
 impl Eq for ScoreBase {}
 
 impl ScoreCell {
-    pub fn exists(&self) -> bool {
+    pub(crate) fn exists(&self) -> bool {
         self.seq > 0 || self.opened != Stamp::NEVER
     }
 
     /// Whether everything in the counter cell is reset.
-    pub fn is_reset(&self) -> bool {
+    pub(crate) fn is_reset(&self) -> bool {
         self.seq == self.seq_reset
     }
 
     /// The sum of the increments that are not reset.
-    pub fn value(&self) -> DoubleDouble {
+    pub(crate) fn value(&self) -> DoubleDouble {
         match self.seq_reset {
             0 => self.sum,
             _ => self.sum.minus(self.sum_reset),
@@ -129,7 +129,7 @@ impl ScoreCell {
 
     /// The counter cell after adding `by`. A cell that is entirely reset is replaced by one that is
     /// opened at `stamp`. Returns `None` if the sum is out of range.
-    pub fn plus(&self, by: DoubleDouble, stamp: Stamp) -> Option<ScoreCell> {
+    pub(crate) fn plus(&self, by: DoubleDouble, stamp: Stamp) -> Option<ScoreCell> {
         let cell = match self.is_reset() {
             true => ScoreCell { opened: stamp, ..ScoreCell::default() },
             false => *self,
@@ -163,7 +163,7 @@ impl ScoreCell {
 
     /// The cell without its live increments. Merging it still replaces a cell that was opened
     /// earlier.
-    pub fn tombstone(&self) -> ScoreCell {
+    pub(crate) fn tombstone(&self) -> ScoreCell {
         ScoreCell { seq: self.seq_reset, sum: self.sum_reset, ..*self }
     }
 }

@@ -6,13 +6,13 @@
 ///
 /// A sum that leaves the range of doubles becomes an infinity and stays one. It is never NaN.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct DoubleDouble {
+pub(crate) struct DoubleDouble {
     high: f64,
     low: f64,
 }
 
 impl DoubleDouble {
-    pub fn of(value: f64) -> DoubleDouble {
+    pub(crate) fn of(value: f64) -> DoubleDouble {
         DoubleDouble { high: value, low: 0.0 }
     }
 
@@ -27,15 +27,15 @@ impl DoubleDouble {
     }
 
     /// The nearest double.
-    pub fn round(self) -> f64 {
+    pub(crate) fn round(self) -> f64 {
         self.high
     }
 
-    pub fn is_finite(self) -> bool {
+    pub(crate) fn is_finite(self) -> bool {
         self.high.is_finite()
     }
 
-    pub fn plus(self, other: DoubleDouble) -> DoubleDouble {
+    pub(crate) fn plus(self, other: DoubleDouble) -> DoubleDouble {
         let (high, error) = two_sum(self.high, other.high);
         if !high.is_finite() {
             return DoubleDouble::of(if self.is_finite() { high } else { self.high });
@@ -45,7 +45,7 @@ impl DoubleDouble {
         DoubleDouble::finite(fast_two_sum(high, low_error + rest))
     }
 
-    pub fn minus(self, other: DoubleDouble) -> DoubleDouble {
+    pub(crate) fn minus(self, other: DoubleDouble) -> DoubleDouble {
         self.plus(DoubleDouble { high: -other.high, low: -other.low })
     }
 

@@ -33,7 +33,7 @@ struct LateRange {
 
 /// The notes on the late entries of a stream. The ranges of one writer do not overlap.
 #[derive(Clone, Debug, Default)]
-pub struct Arrivals {
+pub(crate) struct Arrivals {
     /// The notes, ordered by `number` and `first`, and therefore by `after`.
     notes: VecDeque<LateRange>,
     /// The number of each note, by its writer and its first id.
@@ -53,24 +53,24 @@ impl LateRange {
 }
 
 impl Arrivals {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.notes.is_empty()
     }
 
     /// The highest id after which entries have arrived late.
-    pub fn top(&self) -> EntryId {
+    pub(crate) fn top(&self) -> EntryId {
         self.notes.back().map_or(EntryId::MIN, |late| late.after)
     }
 
     /// The id of the entry that arrived last. `highest` is the highest id that the stream has ever
     /// had.
-    pub fn last(&self, highest: EntryId) -> EntryId {
+    pub(crate) fn last(&self, highest: EntryId) -> EntryId {
         self.notes.back().filter(|late| late.after >= highest).map_or(highest, |late| late.last)
     }
 
     /// The entries that arrived after the one with the id `seen`, in the order of their arrival. If
     /// no entry has had that id, the entries with lower ids count as seen.
-    pub fn after<'s>(
+    pub(crate) fn after<'s>(
         &'s self,
         seen: EntryId,
         writers: impl Iterator<Item = Replica>,
@@ -96,7 +96,7 @@ impl Arrivals {
     /// Records the `late` entries of one merge, before which the stream's highest id was `after`.
     /// `deleted` returns the highest deleted id of a writer. Below that id each entry gets its own
     /// note, because a range could include a deleted entry at which a reader has stopped.
-    pub fn note(
+    pub(crate) fn note(
         &mut self,
         mut late: Vec<(Replica, EntryId)>,
         after: EntryId,
@@ -124,7 +124,7 @@ impl Arrivals {
         self.drop_unused(entries);
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.notes.capacity() * size_of::<LateRange>()
             + self.numbers.len() * size_of::<((Replica, EntryId), u64)>()
     }

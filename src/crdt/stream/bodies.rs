@@ -63,17 +63,17 @@ impl Delivered {
             .map_or(self.floor, |last| last.max(self.floor))
     }
 
-    pub fn raise(&mut self, writer: Replica, id: EntryId) {
+    pub(crate) fn raise(&mut self, writer: Replica, id: EntryId) {
         let upto = self.writers.get_or_insert_with(writer, EntryId::default);
         *upto = id.max(*upto);
     }
 
     /// Whether everything that `other` has delivered is delivered here, too.
-    pub fn includes(&self, other: &Delivered) -> bool {
+    pub(crate) fn includes(&self, other: &Delivered) -> bool {
         self.floor >= other.floor && other.writers.iter().all(|(by, upto)| self.upto(by) >= *upto)
     }
 
-    pub fn merge(&mut self, other: &Delivered) {
+    pub(crate) fn merge(&mut self, other: &Delivered) {
         self.floor = self.floor.max(other.floor);
         self.writers.merge_with(&other.writers, |mine, theirs| *mine = (*mine).max(*theirs));
     }

@@ -36,14 +36,15 @@ mod validate;
 pub use bodies::{
     ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, fields, put_fields,
 };
-pub use entries::{ChunkSize, StreamEntries, StreamEntry};
+pub(crate) use entries::StreamEntries;
+pub use entries::{ChunkSize, StreamEntry};
 pub use ledger::{Ledger, NodeLedger};
 pub use name::{PartKind, PartName};
-pub use order::StreamOrder;
+pub(crate) use order::StreamOrder;
 pub use part::StreamPart;
 pub use plain::PlainPart;
 pub use reading::ConsumerGroup;
-pub use token_index::TokenIndex;
+pub(crate) use token_index::TokenIndex;
 pub use validate::validate_part;
 
 pub use headcount_base::EntryId;

@@ -36,7 +36,7 @@ pub enum PartName<'n> {
 }
 
 impl<'n> PartName<'n> {
-    pub fn kind(&self) -> PartKind {
+    pub(crate) fn kind(&self) -> PartKind {
         match self {
             PartName::Entry(_) => PartKind::Entry,
             PartName::Ledger { .. } => PartKind::Ledger,

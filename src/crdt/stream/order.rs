@@ -13,11 +13,11 @@ use std::sync::OnceLock;
 
 /// A summary of the entries that one replica has added.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct WriterEntries {
+pub(crate) struct WriterEntries {
     /// The highest id that the replica has added.
-    pub top: EntryId,
+    pub(crate) top: EntryId,
     /// The number of its entries that are still in the stream.
-    pub live: u64,
+    pub(crate) live: u64,
     /// The highest id of its entries that were deleted on this node.
     deleted: EntryId,
 }
@@ -53,7 +53,7 @@ pub struct StreamOrder {
 
 impl StreamOrder {
     /// The names from `first` to `last`, in order.
-    pub fn names_between(&self, first: &[u8], last: &[u8]) -> RankIter<'_, Name> {
+    pub(crate) fn names_between(&self, first: &[u8], last: &[u8]) -> RankIter<'_, Name> {
         let start = self.names.partition_point(|name| &**name < first);
         let end = self.names.partition_point(|name| &**name <= last);
         self.names.range(start..end.max(start))

@@ -25,7 +25,7 @@ struct PartWrite {
 }
 
 impl StreamPart {
-    pub fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
+    pub(crate) fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
         StreamPart { writes: SmallVec::from_buf([PartWrite { tag, body }]) }
     }
 

@@ -7,10 +7,10 @@ use std::sync::OnceLock;
 
 /// The key of the index by age: the consumer group, the time of delivery, the stamp of XNACK if the
 /// entry was returned, and its id.
-pub type Age = (Name, u64, Stamp, EntryId);
+pub(crate) type Age = (Name, u64, Stamp, EntryId);
 
 /// The key of the index by id: the id of a pending entry and its consumer group.
-pub type Reference = (EntryId, Name);
+pub(crate) type Reference = (EntryId, Name);
 
 /// The estimated memory of one id in a B-tree. Ids are added in rising order, which leaves the
 /// tree's nodes half full.
@@ -19,7 +19,7 @@ const ID_BYTES: usize = 2 * size_of::<EntryId>();
 /// The indexes of a stream's pending entries. Few streams need those by age and by id, so each is
 /// built on first use and kept up to date from then on.
 #[derive(Clone, Debug, Default)]
-pub struct PendingIndex {
+pub(crate) struct PendingIndex {
     /// The entries that each consumer has to acknowledge, by the name of the consumer's part.
     by_consumer: BTreeMap<Name, BTreeSet<EntryId>>,
     /// The number of all ids in `by_consumer`.
@@ -29,7 +29,7 @@ pub struct PendingIndex {
 }
 
 impl PendingIndex {
-    pub fn add(&mut self, group: &[u8], id: EntryId, part: &StreamPart) {
+    pub(crate) fn add(&mut self, group: &[u8], id: EntryId, part: &StreamPart) {
         if let Some(consumer) = consumer_of(group, part) {
             self.ids += usize::from(self.by_consumer.entry(consumer).or_default().insert(id));
         }
@@ -41,7 +41,7 @@ impl PendingIndex {
         }
     }
 
-    pub fn remove(&mut self, group: &[u8], id: EntryId, part: &StreamPart) {
+    pub(crate) fn remove(&mut self, group: &[u8], id: EntryId, part: &StreamPart) {
         if let Some(consumer) = consumer_of(group, part)
             && let btree_map::Entry::Occupied(mut ids) = self.by_consumer.entry(consumer)
         {
@@ -61,12 +61,15 @@ impl PendingIndex {
     }
 
     /// The entries that a consumer has to acknowledge; `None` if there are none.
-    pub fn of_consumer(&self, group: &[u8], consumer: &[u8]) -> Option<&BTreeSet<EntryId>> {
+    pub(crate) fn of_consumer(&self, group: &[u8], consumer: &[u8]) -> Option<&BTreeSet<EntryId>> {
         self.by_consumer.get(&PartName::Consumer { group, consumer }.to_name())
     }
 
     /// The consumers of a group that have to acknowledge entries, each with the number of these.
-    pub fn counts<'s>(&'s self, group: &[u8]) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
+    pub(crate) fn counts<'s>(
+        &'s self,
+        group: &[u8],
+    ) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
         let prefix = PartName::prefix(PartKind::Consumer, Some(group));
         let all = self.by_consumer.range(Name::from_slice(&prefix)..);
         let all = all.take_while(move |(name, _)| name.starts_with(&prefix));
@@ -77,16 +80,19 @@ impl PendingIndex {
     }
 
     /// All pending entries by age. The first call builds the index with `read`.
-    pub fn ages(&self, read: impl FnOnce() -> BTreeSet<Age>) -> &BTreeSet<Age> {
+    pub(crate) fn ages(&self, read: impl FnOnce() -> BTreeSet<Age>) -> &BTreeSet<Age> {
         self.ages.get_or_init(read)
     }
 
     /// All pending entries by id. The first call builds the index with `read`.
-    pub fn references(&self, read: impl FnOnce() -> BTreeSet<Reference>) -> &BTreeSet<Reference> {
+    pub(crate) fn references(
+        &self,
+        read: impl FnOnce() -> BTreeSet<Reference>,
+    ) -> &BTreeSet<Reference> {
         self.references.get_or_init(read)
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.by_consumer.len() * size_of::<(Name, BTreeSet<EntryId>)>()
             + self.ids * ID_BYTES
             + self.ages.get().map_or(0, BTreeSet::len) * size_of::<Age>()
@@ -100,7 +106,7 @@ fn consumer_of(group: &[u8], part: &StreamPart) -> Option<Name> {
     Some(PartName::Consumer { group, consumer }.to_name())
 }
 
-pub fn age_of(group: &[u8], id: EntryId, part: &StreamPart) -> Option<Age> {
+pub(crate) fn age_of(group: &[u8], id: EntryId, part: &StreamPart) -> Option<Age> {
     let of = PendingEntry::of_body(part.body()).ok()?;
     let returned = if of.is_returned() { part.tag().stamp } else { Stamp::NEVER };
     Some((Name::from_slice(group), of.delivered_ms, returned, id))

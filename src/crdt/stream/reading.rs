@@ -134,7 +134,7 @@ impl Stream {
 
     /// Estimates how many entries were ever added up to `id`, by the rules of Redis. Returns `None`
     /// if deletions have made that uncertain.
-    pub fn added_upto(&self, id: EntryId) -> Option<u64> {
+    pub(crate) fn added_upto(&self, id: EntryId) -> Option<u64> {
         let (length, ledger) = (self.length() as u64, self.ledger());
         let added = ledger.deleted.wrapping_add(length);
         let last = self.series().top().unwrap_or_default().max(ledger.last);

@@ -7,7 +7,7 @@ use super::text::Exposition;
 use headcount_command::server::info::{InfoReport, InfoValue};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
-pub fn write(text: &mut Exposition, info: &InfoReport) {
+pub(crate) fn write(text: &mut Exposition, info: &InfoReport) {
     let [node, address, group] = ["node_id", "node_address", "group"].map(|it| label(info.get(it)));
     let name = "headcount_node_info";
     text.family(name, MetricKind::Gauge, "The id, the address and the group of this node.");

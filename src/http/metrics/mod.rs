@@ -33,7 +33,7 @@ use text::Exposition;
 const BUCKETS: RangeInclusive<usize> = 10..=30;
 
 /// The path of the metrics.
-pub const PATH: &str = "/metrics";
+pub(crate) const PATH: &str = "/metrics";
 
 const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -42,9 +42,9 @@ const FRESH: Duration = Duration::from_secs(1);
 
 /// The last response, when it was created, and for which user.
 #[derive(Default)]
-pub struct LastScrape(Mutex<Option<(Credentials, Instant, String)>>);
+pub(crate) struct LastScrape(Mutex<Option<(Credentials, Instant, String)>>);
 
-pub async fn scrape(
+pub(crate) async fn scrape(
     State(app): State<Arc<App>>,
     Extension(peer): Extension<HttpClient>,
     Login(credentials): Login,

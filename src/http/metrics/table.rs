@@ -3,17 +3,17 @@
 use headcount_command::server::info::InfoValue;
 
 /// A metric, and the field that has its value.
-pub struct Metric {
-    pub field: &'static str,
-    pub name: &'static str,
-    pub kind: MetricKind,
-    pub help: &'static str,
-    pub labels: &'static [(&'static str, &'static str)],
+pub(crate) struct Metric {
+    pub(crate) field: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) kind: MetricKind,
+    pub(crate) help: &'static str,
+    pub(crate) labels: &'static [(&'static str, &'static str)],
     is_milliseconds: bool,
 }
 
 #[derive(Clone, Copy)]
-pub enum MetricKind {
+pub(crate) enum MetricKind {
     Counter,
     Gauge,
     Histogram,
@@ -21,7 +21,7 @@ pub enum MetricKind {
 
 impl Metric {
     /// Converts the value of the field to the metric's unit; `None` if there is no number.
-    pub fn number(&self, value: Option<&InfoValue>) -> Option<f64> {
+    pub(crate) fn number(&self, value: Option<&InfoValue>) -> Option<f64> {
         let number = value?.number()?;
         Some(if self.is_milliseconds { number / 1e3 } else { number })
     }
@@ -46,7 +46,7 @@ const fn counter(field: &'static str, name: &'static str, help: &'static str) ->
 }
 
 #[rustfmt::skip]
-pub const TABLE: &[Metric] = &[
+pub(crate) const TABLE: &[Metric] = &[
     gauge("uptime_in_seconds", "headcount_uptime_seconds", "Time since the server has started."),
     gauge("connected_clients", "headcount_clients_connected", "Connected clients."),
     gauge("maxclients", "headcount_clients_max", "Maximum number of clients."),
@@ -144,7 +144,7 @@ pub const TABLE: &[Metric] = &[
 
 /// Metrics of the fields that each peer has.
 #[rustfmt::skip]
-pub const PEER_METRICS: &[Metric] = &[
+pub(crate) const PEER_METRICS: &[Metric] = &[
     gauge("link", "headcount_peer_connected", "1 if both connections with the peer are up."),
     gauge("health", "headcount_peer_alive", "1 if the peer is alive."),
     gauge("lag_ms", "headcount_peer_lag_seconds", "Age of the oldest write that the peer has not confirmed.").milliseconds(),

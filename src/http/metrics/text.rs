@@ -5,11 +5,11 @@ use std::fmt::Write;
 
 /// A response in the text format of Prometheus that is being written.
 #[derive(Default)]
-pub struct Exposition(String);
+pub(crate) struct Exposition(String);
 
 impl Exposition {
     /// Begins a metric. All its samples follow.
-    pub fn family(&mut self, name: &str, kind: MetricKind, help: &str) {
+    pub(crate) fn family(&mut self, name: &str, kind: MetricKind, help: &str) {
         let kind = match kind {
             MetricKind::Counter => "counter",
             MetricKind::Gauge => "gauge",
@@ -18,7 +18,7 @@ impl Exposition {
         self.push(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }
 
-    pub fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64) {
+    pub(crate) fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64) {
         self.0.push_str(name);
         for (number, (label, text)) in labels.iter().enumerate() {
             let before = if number == 0 { '{' } else { ',' };
@@ -32,7 +32,7 @@ impl Exposition {
     }
 
     /// Writes a histogram. Each bucket has its upper bound, and the number of all calls up to it.
-    pub fn histogram(
+    pub(crate) fn histogram(
         &mut self,
         name: &str,
         labels: &[(&str, &str)],
@@ -50,7 +50,7 @@ impl Exposition {
         self.sample(&format!("{name}_count"), labels, count as f64);
     }
 
-    pub fn finish(self) -> String {
+    pub(crate) fn finish(self) -> String {
         self.0
     }
 

@@ -9,7 +9,7 @@ use headcount_base::codec::Reader;
 /// Length of a block's head, and of the footer.
 pub(super) const HEAD_BYTES: usize = 24;
 /// Maximum length of a block's entries in bytes.
-pub const BLOCK_BYTES_MAX: usize = 1 << 30;
+pub(crate) const BLOCK_BYTES_MAX: usize = 1 << 30;
 /// Value that the footer has in place of a block's kind.
 const FOOTER: u8 = 255;
 

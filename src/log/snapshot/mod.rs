@@ -7,7 +7,7 @@ mod reader;
 mod writer;
 
 pub use archive::{ArchiveError, ArchiveReader, ArchiveWriter};
-pub use block::{BLOCK_BYTES_MAX, Block, Compression};
+pub use block::{Block, Compression};
 pub use footer::SnapshotTotals;
 pub use reader::{SnapshotReader, StoredBlock};
 pub use writer::{SnapshotError, SnapshotWriter};

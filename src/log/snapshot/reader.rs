@@ -41,7 +41,7 @@ impl StoredBlock {
     }
 
     /// Returns the block as it is stored, to be copied to another file.
-    pub fn encoded(&self) -> &Block {
+    pub(crate) fn encoded(&self) -> &Block {
         &self.block
     }
 
@@ -123,7 +123,7 @@ impl<R: ReadAt> SnapshotReader<R> {
     ///
     /// # Errors
     /// Returns I/O errors.
-    pub fn resume(&mut self) -> Result<bool, ReadError> {
+    pub(crate) fn resume(&mut self) -> Result<bool, ReadError> {
         self.window.peek_some().map_err(ReadError::io(&self.file))?;
         self.window.skip(1);
         loop {

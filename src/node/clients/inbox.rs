@@ -43,7 +43,7 @@ pub(super) enum Pushed {
 impl Inbox {
     /// Queues a message. `limit` applies to the inbox together with `unsent_bytes`, the client's
     /// other unsent output.
-    pub fn push(&self, message: Bytes, limit: BufferLimit, unsent_bytes: usize) -> Pushed {
+    pub(crate) fn push(&self, message: Bytes, limit: BufferLimit, unsent_bytes: usize) -> Pushed {
         let mut messages = self.messages.lock();
         if messages.is_full {
             return Pushed::AlreadyClosing;
@@ -66,7 +66,7 @@ impl Inbox {
     }
 
     /// Takes the oldest message.
-    pub fn pop(&self) -> Option<Bytes> {
+    pub(crate) fn pop(&self) -> Option<Bytes> {
         let mut messages = self.messages.lock();
         let message = messages.queue.pop_front()?;
         self.bytes.store(self.bytes.load(Relaxed).saturating_sub(cost(&message)), Relaxed);
@@ -77,7 +77,7 @@ impl Inbox {
     }
 
     /// Memory of the waiting messages, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
     }
 }

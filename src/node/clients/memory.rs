@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64};
 
 /// The total memory of all clients, as each was last measured.
 #[derive(Default)]
-pub struct ClientMemory {
+pub(crate) struct ClientMemory {
     /// The total in bytes. It can be slightly off while clients come and go, until
     /// [`Clients::measure_all`] recomputes it.
     total_bytes: AtomicI64,

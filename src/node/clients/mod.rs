@@ -12,7 +12,7 @@ pub(crate) mod pause;
 pub(crate) mod tokens;
 mod wake;
 
-pub use activity::Activity;
+pub(crate) use activity::Activity;
 
 use crate::clock::unix_ms;
 use crate::{Account, Subscriptions, TrackingOptions};
@@ -44,10 +44,10 @@ pub enum Unblock {
 
 /// Values of `ClientHandle::waiting`: whether a command waits, and how CLIENT UNBLOCK ended that.
 mod waiting {
-    pub const NO: u8 = 0;
-    pub const YES: u8 = 1;
-    pub const TIMED_OUT: u8 = 2;
-    pub const FAILED: u8 = 3;
+    pub(crate) const NO: u8 = 0;
+    pub(crate) const YES: u8 = 1;
+    pub(crate) const TIMED_OUT: u8 = 2;
+    pub(crate) const FAILED: u8 = 3;
 }
 
 /// The facts about a connection that are known when it is accepted.
@@ -153,7 +153,7 @@ impl ClientHandle {
     }
 
     /// The stored bits of [`flag`].
-    pub fn flags(&self) -> u32 {
+    pub(crate) fn flags(&self) -> u32 {
         self.flags.load(Acquire)
     }
 
@@ -291,7 +291,7 @@ impl ClientHandle {
     }
 
     /// The protocol version that the client has chosen by HELLO.
-    pub fn protocol(&self) -> Protocol {
+    pub(crate) fn protocol(&self) -> Protocol {
         if self.activity.protocol.load(Relaxed) == 3 { Protocol::Resp3 } else { Protocol::Resp2 }
     }
 
@@ -306,7 +306,7 @@ impl ClientHandle {
     }
 
     /// Creates the inbox, so that other connections can send messages to the client.
-    pub fn open_inbox(&self) {
+    pub(crate) fn open_inbox(&self) {
         self.inbox.get_or_init(Box::default);
     }
 
@@ -316,13 +316,13 @@ impl ClientHandle {
     }
 
     /// Sends a line of MONITOR output to the client.
-    pub fn push(&self, line: Bytes) {
+    pub(crate) fn push(&self, line: Bytes) {
         self.push_within(line, MONITOR_LIMIT);
     }
 
     /// Puts an encoded message into the client's inbox, and closes the client if more than `limit`
     /// waits there: it reads too slowly. Without an inbox the message is dropped.
-    pub fn push_within(&self, message: Bytes, limit: BufferLimit) {
+    pub(crate) fn push_within(&self, message: Bytes, limit: BufferLimit) {
         let Some(inbox) = self.inbox.get() else { return };
         match inbox.push(message, limit, self.activity.output_bytes.load(Relaxed)) {
             Pushed::NeedsWake => self.wake.notify_one(),

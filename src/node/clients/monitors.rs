@@ -19,15 +19,6 @@ impl Monitors {
         self.count.load(Ordering::Relaxed) != 0
     }
 
-    /// Number of clients in MONITOR mode.
-    pub fn len(&self) -> usize {
-        self.count.load(Ordering::Relaxed)
-    }
-
-    pub fn is_empty(&self) -> bool {
-        !self.any()
-    }
-
     /// Sends every command to `client` from now on.
     pub fn add(&self, client: Arc<ClientHandle>) {
         client.open_inbox();

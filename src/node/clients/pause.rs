@@ -27,7 +27,7 @@ pub struct Pause {
 
 impl Pause {
     /// Pauses until `until_ms`. An active pause becomes neither shorter nor weaker.
-    pub fn begin(&self, mode: PauseMode, until_ms: u64, now_ms: u64) {
+    pub(crate) fn begin(&self, mode: PauseMode, until_ms: u64, now_ms: u64) {
         let update = |state: u64| {
             let (old_until, old_all) = if state >> 1 > now_ms { unpack(state) } else { (0, false) };
             Some(pack(until_ms.max(old_until), old_all || mode == PauseMode::All))
@@ -37,7 +37,7 @@ impl Pause {
     }
 
     /// Ends the pause and wakes all commands that wait for it.
-    pub fn end(&self) {
+    pub(crate) fn end(&self) {
         self.state.store(0, Ordering::Release);
         self.changed.notify_waiters();
     }
@@ -48,7 +48,7 @@ impl Pause {
     }
 
     /// The mode and the end (Unix milliseconds) of the pause that is active at `now_ms`.
-    pub fn active(&self, now_ms: u64) -> Option<(PauseMode, u64)> {
+    pub(crate) fn active(&self, now_ms: u64) -> Option<(PauseMode, u64)> {
         let (until_ms, all) = unpack(self.state.load(Ordering::Acquire));
         let mode = if all { PauseMode::All } else { PauseMode::Write };
         (until_ms > now_ms).then_some((mode, until_ms))

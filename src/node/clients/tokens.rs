@@ -34,7 +34,7 @@ impl TokenCount {
     }
 
     /// The estimated number of tokens.
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.counted.load(Relaxed).saturating_add(self.added.load(Relaxed))
     }
 

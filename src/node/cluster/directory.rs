@@ -22,19 +22,19 @@ pub struct PeerDirectory {
 pub struct Listings {
     pub members: Vec<Listing>,
     /// The version of the slots' owners. It is listed so that their changes, too, wake the readers.
-    pub owners_version: u64,
+    pub(crate) owners_version: u64,
 }
 
 /// Another member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing {
     pub node: u32,
-    pub group: String,
+    pub(crate) group: String,
     /// The address of the member's `cluster-port`.
     pub address: String,
     pub presence: Presence,
     /// Whether the member's release executes forwarded requests.
-    pub knows_groups: bool,
+    pub(crate) knows_groups: bool,
 }
 
 /// Whether requests are forwarded to a node.

@@ -42,7 +42,7 @@ pub struct Cluster {
     pub progress: Arc<DrainProgress>,
     /// Whether clients may be served. The dispatcher reads this for every command, without the
     /// engine's lock.
-    pub readiness: Arc<Readiness>,
+    pub(crate) readiness: Arc<Readiness>,
     /// Which keys this node answers for. The dispatcher reads it for every command.
     pub slot_table: Arc<SlotTable>,
     /// The nodes to which requests for other keys are forwarded.
@@ -167,13 +167,13 @@ impl Cluster {
     }
 
     /// Sends this node's health report to all connected peers.
-    pub fn send_health_report(&self, report: &HealthReport) {
+    pub(crate) fn send_health_report(&self, report: &HealthReport) {
         self.engine.lock().send_health_report(report);
         self.wake.notify_one();
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
-    pub fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
+    pub(crate) fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
     }
 
@@ -192,7 +192,7 @@ impl Cluster {
     }
 
     /// Why nodes could not be joined at the last attempt, by the address that was dialled.
-    pub fn refusals(&self) -> BTreeMap<String, String> {
+    pub(crate) fn refusals(&self) -> BTreeMap<String, String> {
         self.refusals.lock().clone()
     }
 

@@ -33,7 +33,7 @@ pub struct QueuedPosts {
 
 impl Posts {
     /// Queues a message for the peer thread, or drops it if the queue is full.
-    pub fn push(&self, post: Post<'_>) {
+    pub(crate) fn push(&self, post: Post<'_>) {
         let mut waiting = self.waiting.lock();
         if waiting.frame.len() + post.len_max() > WAITING_BYTES {
             self.dropped.fetch_add(1, Relaxed);

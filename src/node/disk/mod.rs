@@ -4,7 +4,7 @@
 //! the one before. A reply that must not be lost waits until the drain with its changes is durable;
 //! [`DrainProgress`](headcount_replication::DrainProgress) has the numbers.
 
-pub mod snapshots;
+pub(crate) mod snapshots;
 
 use crate::Cluster;
 use headcount_store::Keyspace;
@@ -206,7 +206,7 @@ impl Disk {
     }
 
     /// Notifies when more has become durable, and when writing fails.
-    pub fn changed(&self) -> Notified<'_> {
+    pub(crate) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
     }
 

@@ -19,7 +19,7 @@ pub struct Snapshots {
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotState {
     /// Whether a snapshot is requested that has not begun.
-    pub is_requested: bool,
+    pub(crate) is_requested: bool,
     /// When the snapshot that is being written was begun; `None` if there is none.
     pub begun: Option<Instant>,
     /// Number of snapshots that have ended, failed ones included.
@@ -104,7 +104,7 @@ impl Snapshots {
     }
 
     /// Requests a snapshot unless one is being written. Returns the number of the next to end.
-    pub fn next(&self) -> u64 {
+    pub(crate) fn next(&self) -> u64 {
         let mut state = self.state.lock();
         state.is_requested |= state.begun.is_none();
         state.ended + 1

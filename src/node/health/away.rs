@@ -7,12 +7,12 @@ use super::text::{listed, names};
 use super::{NodeState, Problem, Severity};
 use headcount_replication::{Health, PeerStatus, Service, Status};
 
-pub const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
+pub(crate) const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
 /// The checks for connection problems that only this node can see.
-pub const OWN_CHECKS: &[Check] = &[link, one_way];
+pub(crate) const OWN_CHECKS: &[Check] = &[link, one_way];
 
 /// Time for which a connection may be down while the node reconnects.
-pub const RECONNECT_MS: u64 = 2_000;
+pub(crate) const RECONNECT_MS: u64 = 2_000;
 /// Time without a frame after which a peer has missed several heartbeats.
 const OVERDUE_MS: u64 = 1_000;
 /// Time without a frame after which a peer's silence is a problem, even if `cluster-node-timeout`
@@ -33,17 +33,17 @@ enum Absence {
 }
 
 /// Whether this node has no connection to the peer.
-pub fn is_away(peer: &PeerStatus) -> bool {
+pub(crate) fn is_away(peer: &PeerStatus) -> bool {
     peer.health != Health::Alive || !peer.in_up() && !peer.out_up()
 }
 
 /// Whether the peer is connected and has sent nothing for seconds, like a process that is frozen.
-pub fn is_quiet(peer: &PeerStatus) -> bool {
+pub(crate) fn is_quiet(peer: &PeerStatus) -> bool {
     !is_away(peer) && peer.last_contact_ms.is_some_and(|silent_ms| silent_ms >= QUIET_MS)
 }
 
 /// Returns the state in which a peer is shown.
-pub fn state_of(facts: &Facts, peer: &PeerStatus) -> NodeState {
+pub(crate) fn state_of(facts: &Facts, peer: &PeerStatus) -> NodeState {
     match absence(facts, peer) {
         Some(Absence::Replaced | Absence::Silent) => NodeState::Down,
         Some(Absence::Stopped) => NodeState::Stopped,
@@ -59,7 +59,7 @@ pub fn state_of(facts: &Facts, peer: &PeerStatus) -> NodeState {
 }
 
 /// Returns the group of the node that runs at the address of a member that is away, if one does.
-pub fn successor_group<'s>(status: &'s Status, old: &PeerStatus) -> Option<&'s str> {
+pub(crate) fn successor_group<'s>(status: &'s Status, old: &PeerStatus) -> Option<&'s str> {
     let peer = status.peers.iter().find(|peer| !is_away(peer) && peer.address == old.address);
     peer.map(|peer| &*peer.group).or((status.address == old.address).then_some(&*status.group))
 }
@@ -231,7 +231,7 @@ pub(super) mod tests {
         checks.iter().filter_map(|check| check(facts, &Rises::default())).collect()
     }
 
-    pub fn down(node: u32) -> PeerStatus {
+    pub(crate) fn down(node: u32) -> PeerStatus {
         let last_contact_ms = Some(40_000 + u64::from(node));
         let (out_age_ms, in_age_ms) = (None, None);
         PeerStatus { health: Health::Down, out_age_ms, in_age_ms, last_contact_ms, ..peer(node) }

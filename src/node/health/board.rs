@@ -24,7 +24,7 @@ const SCRIPT_WAIT: Duration = Duration::from_millis(100);
 
 /// Returns a problem if there is one of its kind. [`Facts`] has the current state of the node, and
 /// [`Rises`] the latest events.
-pub type Check = fn(&Facts, &Rises) -> Option<Problem>;
+pub(crate) type Check = fn(&Facts, &Rises) -> Option<Problem>;
 
 /// The problems that were found last.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
 
-pub const CHECKS: &[Check] =
+pub(crate) const CHECKS: &[Check] =
     &[log, snapshots, space, backups_failing, backups_missing, slow, memory_only];
 
 /// Time for which a slow disk is reported after its last delay.

@@ -19,8 +19,8 @@ const REPORTED_LAG_MS: u64 = 100;
 
 /// The last known values of the measurements that can fail while a lock is held.
 #[derive(Default)]
-pub struct Measured {
-    pub free_bytes: Option<u64>,
+pub(crate) struct Measured {
+    pub(crate) free_bytes: Option<u64>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
     reports: BTreeMap<u32, HealthReport>,
@@ -30,7 +30,7 @@ pub struct Measured {
 
 impl Measured {
     /// Takes the values that could be measured.
-    pub fn update(
+    pub(crate) fn update(
         &mut self,
         status: Option<&Status>,
         reports: Option<BTreeMap<u32, HealthReport>>,
@@ -53,58 +53,58 @@ impl Measured {
 }
 
 /// The state of the node at one moment.
-pub struct Facts {
-    pub now_ms: u64,
-    pub started_ms: u64,
-    pub config: Arc<Config>,
+pub(crate) struct Facts {
+    pub(crate) now_ms: u64,
+    pub(crate) started_ms: u64,
+    pub(crate) config: Arc<Config>,
     /// Whether clients get LOADING errors.
-    pub is_loading: bool,
+    pub(crate) is_loading: bool,
     /// Bytes that were read from the disk at the start, and how many there are.
-    pub loaded_bytes: (u64, u64),
+    pub(crate) loaded_bytes: (u64, u64),
     /// The running script, if other clients get BUSY errors because of it.
-    pub busy_script: Option<(ScriptKind, Duration)>,
-    pub clients: usize,
-    pub certificate_expires_s: Option<u64>,
-    pub used_bytes: u64,
+    pub(crate) busy_script: Option<(ScriptKind, Duration)>,
+    pub(crate) clients: usize,
+    pub(crate) certificate_expires_s: Option<u64>,
+    pub(crate) used_bytes: u64,
     /// Memory that waits to be written to disk, which does not count towards `maxmemory`.
-    pub uncounted_bytes: u64,
-    pub resident_bytes: u64,
-    pub system_bytes: u64,
-    pub has_disk: bool,
+    pub(crate) uncounted_bytes: u64,
+    pub(crate) resident_bytes: u64,
+    pub(crate) system_bytes: u64,
+    pub(crate) has_disk: bool,
     /// Why the log cannot be written, which makes the node refuse writes.
-    pub log_failure: Option<String>,
+    pub(crate) log_failure: Option<String>,
     /// Why the disk cannot be written, although writes are accepted.
-    pub disk_failure: Option<String>,
-    pub has_snapshot_failed: bool,
+    pub(crate) disk_failure: Option<String>,
+    pub(crate) has_snapshot_failed: bool,
     /// Free space of the file system, if it is known.
-    pub free_bytes: Option<u64>,
+    pub(crate) free_bytes: Option<u64>,
     /// Bytes that the next snapshot takes beside the present files.
-    pub snapshot_bytes: u64,
-    pub has_backup_failed: bool,
+    pub(crate) snapshot_bytes: u64,
+    pub(crate) has_backup_failed: bool,
     /// When the last backup was completed, or was left out because there were no keys; otherwise 0.
-    pub last_backup_s: u64,
+    pub(crate) last_backup_s: u64,
     /// The other nodes; `None` without a `cluster-port`.
-    pub cluster: Option<Status>,
+    pub(crate) cluster: Option<Status>,
     /// The recent health reports of the nodes, by node id. This node is among them, with id 0 if it
     /// has no `cluster-port`.
-    pub reports: BTreeMap<u32, HealthReport>,
+    pub(crate) reports: BTreeMap<u32, HealthReport>,
     /// The details in the nodes' health reports, and the last ones of members that are away.
-    pub details: BTreeMap<u32, NodeStatistics>,
+    pub(crate) details: BTreeMap<u32, NodeStatistics>,
     /// The moves of slots, and why they have stalled. The board fills in both.
-    pub moves: Vec<Move>,
-    pub stall: Option<Stall>,
+    pub(crate) moves: Vec<Move>,
+    pub(crate) stall: Option<Stall>,
     /// Why connections to other nodes were refused, by address.
-    pub refusals: BTreeMap<String, String>,
-    pub consensus: Option<ConsensusStats>,
+    pub(crate) refusals: BTreeMap<String, String>,
+    pub(crate) consensus: Option<ConsensusStats>,
     /// Number of errors that clients got, by code.
-    pub errors: BTreeMap<String, u64>,
+    pub(crate) errors: BTreeMap<String, u64>,
     /// The counters of events.
-    pub events: Vec<(Event, u64)>,
+    pub(crate) events: Vec<(Event, u64)>,
 }
 
 impl Facts {
     /// Collects the facts of a node.
-    pub fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
+    pub(crate) fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
         let config = node.config();
         let disk = node.disk();
         let snapshot = disk.map(|disk| disk.snapshots.get());
@@ -159,7 +159,7 @@ impl Facts {
 
     /// Returns the age of the oldest write that a node has not confirmed, among the writes of this
     /// node and of the peers that answer.
-    pub fn lag_ms(&self, node: u32) -> u64 {
+    pub(crate) fn lag_ms(&self, node: u32) -> u64 {
         let peers = || self.cluster.iter().flat_map(|status| &status.peers);
         let answering = peers().filter(|peer| !is_away(peer));
         let reported =
@@ -169,7 +169,7 @@ impl Facts {
     }
 
     /// The policy by which keys are evicted. Cluster nodes evict nothing.
-    pub fn policy(&self) -> MaxmemoryPolicy {
+    pub(crate) fn policy(&self) -> MaxmemoryPolicy {
         match self.config.cluster_port {
             0 => self.config.maxmemory_policy,
             _ => MaxmemoryPolicy::NoEviction,
@@ -178,7 +178,7 @@ impl Facts {
 
     /// A node without peers that keeps its data on disk, in perfect order.
     #[cfg(test)]
-    pub fn healthy() -> Facts {
+    pub(crate) fn healthy() -> Facts {
         Facts {
             now_ms: 0,
             started_ms: 0,

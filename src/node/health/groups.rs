@@ -11,8 +11,8 @@ use headcount_base::{FIRST_GROUP, KEY_SLOTS};
 use headcount_replication::{GroupStatus, Status};
 
 /// Checks whose problems come before those of single nodes.
-pub const OUTAGES: &[Check] = &[data_lost, group_down];
-pub const CHECKS: &[Check] = &[single_copy, only_node, stalled_move];
+pub(crate) const OUTAGES: &[Check] = &[data_lost, group_down];
+pub(crate) const CHECKS: &[Check] = &[single_copy, only_node, stalled_move];
 
 /// Formats the names of groups, as in `group 'a'` or `the groups 'a', 'b'`.
 fn named(groups: &[GroupStatus<'_>]) -> String {

@@ -12,7 +12,11 @@ use std::time::Duration;
 const SAMPLE_KEYS: usize = 10_000;
 
 /// Counts the keys; `None` if a script, which may hold some of them, runs for all of `wait`.
-pub fn count(keyspace: &Keyspace, cluster: Option<&Status>, wait: Duration) -> Option<KeyCounts> {
+pub(crate) fn count(
+    keyspace: &Keyspace,
+    cluster: Option<&Status>,
+    wait: Duration,
+) -> Option<KeyCounts> {
     let _beside_scripts = keyspace.locks.block_scripts_for(wait)?;
     let databases = (0..keyspace.databases()).map(|db| (db, keyspace.visible_keys(db)));
     let databases: Vec<(u16, u64)> = databases.filter(|(_, keys)| *keys > 0).collect();

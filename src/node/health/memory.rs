@@ -7,7 +7,7 @@ use super::text::size;
 use super::{Problem, Severity};
 use headcount_config::MaxmemoryPolicy;
 
-pub const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full];
+pub(crate) const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full];
 
 /// Time after a refused write for which memory counts as full. It may be below the limit again for
 /// a moment, because a key has expired.

@@ -23,7 +23,7 @@ mod rises;
 mod service;
 pub mod text;
 
-pub use board::Board;
+pub(crate) use board::Board;
 pub use facts::free_bytes;
 pub use moves::{Move, MovePhase};
 pub use overview::{ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview};

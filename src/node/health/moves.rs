@@ -55,7 +55,7 @@ pub enum MovePhase {
 
 /// Why the moves do not advance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Stall {
+pub(crate) enum Stall {
     /// These members do not answer.
     Away(Vec<String>),
     /// This group is to get slots, and has no node.
@@ -66,7 +66,7 @@ pub enum Stall {
 
 impl Stall {
     /// Names what the moves wait for.
-    pub fn cause(&self) -> String {
+    pub(crate) fn cause(&self) -> String {
         match self {
             Stall::Away(nodes) => nodes.join(", "),
             Stall::NoNode(group) => format!("a node of group '{group}'"),
@@ -77,7 +77,7 @@ impl Stall {
 
 /// Tracks the progress of the running moves between checks.
 #[derive(Default)]
-pub struct Tracker {
+pub(crate) struct Tracker {
     /// The hash of the slot map and the number of keys that the new groups have pulled. The moves
     /// advance as long as one of them changes.
     position: (u64, u64),
@@ -88,7 +88,7 @@ pub struct Tracker {
 
 impl Tracker {
     /// Returns the moves that are in progress, and why they have stalled if they have.
-    pub fn follow(&mut self, facts: &Facts) -> (Vec<Move>, Option<Stall>) {
+    pub(crate) fn follow(&mut self, facts: &Facts) -> (Vec<Move>, Option<Stall>) {
         let Some(status) = facts.cluster.as_ref().filter(|it| it.slot_map.is_moving()) else {
             *self = Tracker::default();
             return (Vec::new(), None);
@@ -227,7 +227,7 @@ pub(super) mod tests {
     use headcount_replication::{KeyCounts, MovingKeys, PeerStatus};
 
     /// Returns the facts of node 0 of `main`, which has 1,000 keys for nodes 1 and 2 of `b`.
-    pub fn moving(now_s: u64, copied: [u64; 2]) -> Facts {
+    pub(crate) fn moving(now_s: u64, copied: [u64; 2]) -> Facts {
         let in_b = |node| PeerStatus { group: "b".to_owned(), ..peer(node) };
         let mut facts = Facts { now_ms: now_s * 1000, ..facts(vec![in_b(1), in_b(2), peer(3)]) };
         let by = (Stamp::at_ms(1), Replica { node: 1, epoch: 1 });

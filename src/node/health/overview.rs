@@ -36,7 +36,7 @@ pub struct ClusterTotals {
     pub has_all_groups: bool,
     pub memory_bytes: u64,
     pub commands_per_second: u64,
-    pub clients: u64,
+    pub(crate) clients: u64,
     /// Whether the sums of memory, commands and clients include every node.
     pub has_all_nodes: bool,
 }

@@ -8,7 +8,7 @@ use super::text::{listed, name, names, time};
 use super::{Problem, Severity};
 use headcount_replication::{PeerStatus, Remedy, Service, WorstProblem};
 
-pub const CHECKS: &[Check] = &[
+pub(crate) const CHECKS: &[Check] = &[
     removed,
     voter_log,
     no_quorum,
@@ -258,7 +258,7 @@ pub(super) mod tests {
     use super::*;
     use headcount_replication::{ClientAddress, Health, HealthReport, NodeStatistics, Status};
 
-    pub fn peer(node: u32) -> PeerStatus {
+    pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
             group: "main".to_owned(),
             node,
@@ -281,7 +281,7 @@ pub(super) mod tests {
         }
     }
 
-    pub fn facts(peers: Vec<PeerStatus>) -> Facts {
+    pub(crate) fn facts(peers: Vec<PeerStatus>) -> Facts {
         let status =
             Status { group: "main".to_owned(), peers, view_agreed: true, ..Status::default() };
         Facts { now_ms: 100_000, cluster: Some(status), ..Facts::healthy() }

@@ -19,7 +19,7 @@ pub enum Severity {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Problem {
     /// Identifies the kind of problem. It never changes, unlike the texts.
-    pub kind: Cow<'static, str>,
+    pub(crate) kind: Cow<'static, str>,
     pub severity: Severity,
     /// What has happened.
     pub title: String,
@@ -113,7 +113,7 @@ pub enum Verdict {
 pub struct Problems {
     pub status: Verdict,
     /// When the status last changed, in Unix milliseconds.
-    pub since_ms: u64,
+    pub(crate) since_ms: u64,
     /// The problems, the worst first.
     #[serde(rename = "problems")]
     pub list: Vec<Problem>,

@@ -7,7 +7,7 @@ const PAUSE_MS: u64 = 300_000;
 
 /// The events whose counters the checks watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Event {
+pub(crate) enum Event {
     /// A command was refused because `maxmemory` is reached.
     OutOfMemory,
     /// A key was evicted.
@@ -22,13 +22,13 @@ pub enum Event {
 
 /// A series of events, in Unix milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Series {
-    pub first_ms: u64,
-    pub last_ms: u64,
+pub(crate) struct Series {
+    pub(crate) first_ms: u64,
+    pub(crate) last_ms: u64,
 }
 
 /// The last known value of each counter, which is 0 at first, and when it has risen.
-pub struct Rises<K = Event>(BTreeMap<K, (u64, Option<Series>)>);
+pub(crate) struct Rises<K = Event>(BTreeMap<K, (u64, Option<Series>)>);
 
 impl<K> Default for Rises<K> {
     fn default() -> Rises<K> {
@@ -38,7 +38,7 @@ impl<K> Default for Rises<K> {
 
 impl<K: Ord> Rises<K> {
     /// Records the value of a counter. CONFIG RESETSTAT may have set it back.
-    pub fn note(&mut self, event: K, count: u64, now_ms: u64) {
+    pub(crate) fn note(&mut self, event: K, count: u64, now_ms: u64) {
         let (known, series) = self.0.entry(event).or_default();
         if count > *known {
             let first_ms = match series {
@@ -51,20 +51,20 @@ impl<K: Ord> Rises<K> {
     }
 
     /// Ends the current series of an event.
-    pub fn end(&mut self, event: K) {
+    pub(crate) fn end(&mut self, event: K) {
         if let Some((_, series)) = self.0.get_mut(&event) {
             *series = None;
         }
     }
 
     /// Returns the current series if an event has happened in the last `within_ms`.
-    pub fn recent(&self, event: K, within_ms: u64, now_ms: u64) -> Option<Series> {
+    pub(crate) fn recent(&self, event: K, within_ms: u64, now_ms: u64) -> Option<Series> {
         let (_, series) = self.0.get(&event)?;
         series.filter(|series| now_ms.saturating_sub(series.last_ms) <= within_ms)
     }
 
     /// The counters above 0, with their last series.
-    pub fn counts(&self) -> impl Iterator<Item = (&K, u64, Option<Series>)> {
+    pub(crate) fn counts(&self) -> impl Iterator<Item = (&K, u64, Option<Series>)> {
         let counts = self.0.iter().map(|(event, (count, series))| (event, *count, *series));
         counts.filter(|(_, count, _)| *count > 0)
     }

@@ -7,7 +7,7 @@ use super::text::size;
 use super::{Problem, Severity};
 use crate::ScriptKind;
 
-pub const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
+pub(crate) const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
 
 /// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;

@@ -17,7 +17,7 @@ pub struct ConfigCell {
 
 impl ConfigCell {
     /// Creates a cell that holds `config`.
-    pub fn new(config: Config) -> ConfigCell {
+    pub(crate) fn new(config: Config) -> ConfigCell {
         ConfigCell {
             current: RwLock::new(Arc::new(config)),
             changing: Mutex::new(()),
@@ -26,13 +26,8 @@ impl ConfigCell {
     }
 
     /// The current configuration.
-    pub fn get(&self) -> Arc<Config> {
+    pub(crate) fn get(&self) -> Arc<Config> {
         self.current.read().clone()
-    }
-
-    /// Replaces the configuration.
-    pub fn replace(&self, config: Config) {
-        self.try_change(|_| Ok::<_, std::convert::Infallible>(((), config))).unwrap_or_default();
     }
 
     /// Replaces the configuration by the one that `change` derives from it, unless `change` fails.

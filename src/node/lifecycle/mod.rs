@@ -1,5 +1,5 @@
 //! The current configuration, its changes while the server runs, and the shutdown.
 
-pub mod config_cell;
-pub mod reconfigure;
-pub mod shutdown;
+pub(crate) mod config_cell;
+pub(crate) mod reconfigure;
+pub(crate) mod shutdown;

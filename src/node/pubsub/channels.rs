@@ -16,7 +16,7 @@ const PARTS: usize = 64;
 const PART_SHIFT: u32 = 44;
 
 /// Channels with their subscribers. A channel exists as long as it has any.
-pub struct Channels {
+pub(crate) struct Channels {
     parts: [Mutex<HashTable<Channel>>; PARTS],
     count: AtomicUsize,
 }
@@ -34,7 +34,7 @@ impl Default for Channels {
 
 impl Channels {
     /// Adds a subscriber to a channel.
-    pub fn add(&self, name: &Arc<[u8]>, client: &Arc<ClientHandle>) {
+    pub(crate) fn add(&self, name: &Arc<[u8]>, client: &Arc<ClientHandle>) {
         let hash = hash_name(name);
         let mut part = self.part(hash).lock();
         if let Some(channel) = part.find_mut(hash, |channel| channel.name == *name) {
@@ -49,7 +49,7 @@ impl Channels {
     }
 
     /// Removes a subscriber from a channel, and the channel if it was the last one.
-    pub fn remove(&self, name: &[u8], id: u64) {
+    pub(crate) fn remove(&self, name: &[u8], id: u64) {
         let hash = hash_name(name);
         let mut part = self.part(hash).lock();
         let Ok(mut found) = part.find_entry(hash, |channel| *channel.name == *name) else { return };
@@ -61,20 +61,20 @@ impl Channels {
     }
 
     /// Calls `act` with the subscribers of a channel, while no other thread can publish to it.
-    pub fn with<R>(&self, name: &[u8], act: impl FnOnce(Option<&Subscribers>) -> R) -> R {
+    pub(crate) fn with<R>(&self, name: &[u8], act: impl FnOnce(Option<&Subscribers>) -> R) -> R {
         let hash = hash_name(name);
         let part = self.part(hash).lock();
         act(part.find(hash, |channel| *channel.name == *name).map(|channel| &channel.subscribers))
     }
 
     /// Number of channels that have subscribers.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.count.load(Relaxed)
     }
 
     /// The names of all channels. Parts are read one after the other, so concurrent changes may or
     /// may not be included.
-    pub fn names(&self) -> Vec<Arc<[u8]>> {
+    pub(crate) fn names(&self) -> Vec<Arc<[u8]>> {
         let of_part = |part: &Mutex<HashTable<Channel>>| {
             part.lock().iter().map(|channel| channel.name.clone()).collect::<Vec<_>>()
         };

@@ -5,7 +5,7 @@ use headcount_resp::{Protocol, ReplyWriter};
 use smallvec::{SmallVec, smallvec};
 
 /// A published message, encoded at most once per protocol.
-pub struct Encoded<'m> {
+pub(crate) struct Encoded<'m> {
     parts: SmallVec<[&'m [u8]; 4]>,
     resp2: Option<Bytes>,
     resp3: Option<Bytes>,
@@ -13,12 +13,16 @@ pub struct Encoded<'m> {
 
 impl<'m> Encoded<'m> {
     /// A message for subscribers of a channel; `kind` is `message` or `smessage`.
-    pub fn message(kind: &'m str, channel: &'m [u8], payload: &'m [u8]) -> Encoded<'m> {
+    pub(crate) fn message(kind: &'m str, channel: &'m [u8], payload: &'m [u8]) -> Encoded<'m> {
         Encoded::new(smallvec![kind.as_bytes(), channel, payload])
     }
 
     /// A message for subscribers of a pattern.
-    pub fn of_pattern(pattern: &'m [u8], channel: &'m [u8], payload: &'m [u8]) -> Encoded<'m> {
+    pub(crate) fn of_pattern(
+        pattern: &'m [u8],
+        channel: &'m [u8],
+        payload: &'m [u8],
+    ) -> Encoded<'m> {
         Encoded::new(smallvec![&b"pmessage"[..], pattern, channel, payload])
     }
 
@@ -27,7 +31,7 @@ impl<'m> Encoded<'m> {
     }
 
     /// The message as encoded for `protocol`.
-    pub fn of(&mut self, protocol: Protocol) -> Bytes {
+    pub(crate) fn of(&mut self, protocol: Protocol) -> Bytes {
         let written = match protocol {
             Protocol::Resp2 => &mut self.resp2,
             Protocol::Resp3 => &mut self.resp3,

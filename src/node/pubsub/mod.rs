@@ -11,7 +11,8 @@ pub(crate) mod notify;
 mod patterns;
 mod subscriptions;
 
-pub use subscriptions::{Space, Subscriptions};
+pub use subscriptions::Space;
+pub(crate) use subscriptions::Subscriptions;
 
 use super::client_flag as flag;
 use super::{ClientHandle, Node};
@@ -86,7 +87,7 @@ impl PubSub {
 
     /// Sends a message to the subscribers of a channel and of matching patterns, and returns their
     /// number. `limit` bounds the unsent output of each.
-    pub fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {
+    pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {
         self.channels.with(channel, |subscribers| {
             let heard = subscribers.map_or(0, |subscribers| {
                 deliver(subscribers, &mut Encoded::message("message", channel, payload), limit)
@@ -97,7 +98,12 @@ impl PubSub {
 
     /// Sends a message to the subscribers of a shard channel, which patterns never match, and
     /// returns their number.
-    pub fn publish_to_shard(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {
+    pub(crate) fn publish_to_shard(
+        &self,
+        channel: &[u8],
+        payload: &[u8],
+        limit: BufferLimit,
+    ) -> usize {
         self.shard_channels.with(channel, |subscribers| {
             subscribers.map_or(0, |subscribers| {
                 deliver(subscribers, &mut Encoded::message("smessage", channel, payload), limit)
@@ -106,7 +112,7 @@ impl PubSub {
     }
 
     /// Whether there are any subscriptions. This costs one relaxed load.
-    pub fn any(&self) -> bool {
+    pub(crate) fn any(&self) -> bool {
         self.clients.load(Relaxed) != 0
     }
 

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 /// Publishes the events of the keyspace. They are not sent to peers: every node reports the
 /// commands of its own clients, and the keys that expire on it.
-pub struct Notifier {
-    pub config: Arc<ConfigCell>,
-    pub pubsub: Arc<PubSub>,
-    pub tracking: Arc<Tracking>,
+pub(crate) struct Notifier {
+    pub(crate) config: Arc<ConfigCell>,
+    pub(crate) pubsub: Arc<PubSub>,
+    pub(crate) tracking: Arc<Tracking>,
 }
 
 impl Observer for Notifier {

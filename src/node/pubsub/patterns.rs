@@ -12,21 +12,21 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Patterns with their subscribers.
 #[derive(Default)]
-pub struct Patterns {
+pub(crate) struct Patterns {
     by_pattern: RwLock<IndexMap<Arc<[u8]>, Subscribers, foldhash::quality::RandomState>>,
     count: AtomicUsize,
 }
 
 impl Patterns {
     /// Adds a subscriber to a pattern.
-    pub fn add(&self, pattern: &Arc<[u8]>, client: &Arc<ClientHandle>) {
+    pub(crate) fn add(&self, pattern: &Arc<[u8]>, client: &Arc<ClientHandle>) {
         let mut patterns = self.by_pattern.write();
         patterns.entry(pattern.clone()).or_default().insert(client.id, client.clone());
         self.count.store(patterns.len(), Relaxed);
     }
 
     /// Removes a subscriber from a pattern, and the pattern if it was the last one.
-    pub fn remove(&self, pattern: &[u8], id: u64) {
+    pub(crate) fn remove(&self, pattern: &[u8], id: u64) {
         let mut patterns = self.by_pattern.write();
         let Some(subscribers) = patterns.get_mut(pattern) else { return };
         subscribers.swap_remove(&id);
@@ -37,13 +37,13 @@ impl Patterns {
     }
 
     /// Number of patterns that have subscribers.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.count.load(Relaxed)
     }
 
     /// Sends a message to clients with a pattern that matches `channel`, and returns the number of
     /// messages. As in Redis, a client with several matching patterns receives it several times.
-    pub fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {
+    pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {
         if self.len() == 0 {
             return 0;
         }

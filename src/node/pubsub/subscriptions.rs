@@ -70,7 +70,7 @@ impl Subscriptions {
     }
 
     /// Memory of the subscriptions, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
     }
 }

@@ -2,7 +2,7 @@
 
 mod running;
 
-pub use running::{Kind, NotKilled, Run, Running, Started};
+pub use running::{Kind, NotKilled, Running, Started};
 
 use hashbrown::HashMap;
 use headcount_script::{Digest, Libraries, Script};

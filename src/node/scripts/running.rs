@@ -19,10 +19,10 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
 
 /// Values of `Running::stage`.
 mod stage {
-    pub const NONE: u8 = 0;
-    pub const READS: u8 = 1;
-    pub const WROTE: u8 = 2;
-    pub const KILLED: u8 = 3;
+    pub(crate) const NONE: u8 = 0;
+    pub(crate) const READS: u8 = 1;
+    pub(crate) const WROTE: u8 = 2;
+    pub(crate) const KILLED: u8 = 3;
 }
 
 /// The reason why SCRIPT KILL or FUNCTION KILL has killed nothing.
@@ -141,7 +141,7 @@ impl Running {
     }
 
     /// Time for which a script has run, if it is so long that other clients get BUSY errors.
-    pub fn busy_for(&self) -> Option<Duration> {
+    pub(crate) fn busy_for(&self) -> Option<Duration> {
         let execution = self.current.lock();
         let execution = execution.as_ref().filter(|_| self.overrun.is_raised())?;
         Some(execution.started.elapsed())

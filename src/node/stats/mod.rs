@@ -271,7 +271,7 @@ struct Errors {
 
 impl Stats {
     /// Creates statistics for as many commands as the registry has.
-    pub fn new(commands: usize) -> Stats {
+    pub(crate) fn new(commands: usize) -> Stats {
         Stats {
             command_count: commands,
             blocks: Mutex::default(),

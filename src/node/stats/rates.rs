@@ -7,11 +7,11 @@ const SAMPLES: usize = 16;
 
 /// The totals at one point in time.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct RateSample {
-    pub unix_ms: u64,
-    pub commands: u64,
-    pub read_bytes: u64,
-    pub written_bytes: u64,
+pub(crate) struct RateSample {
+    pub(crate) unix_ms: u64,
+    pub(crate) commands: u64,
+    pub(crate) read_bytes: u64,
+    pub(crate) written_bytes: u64,
 }
 
 /// Rates per second.
@@ -24,13 +24,13 @@ pub struct Rates {
 
 /// The last samples, from which the rates are computed.
 #[derive(Default)]
-pub struct Sampler {
+pub(crate) struct Sampler {
     samples: VecDeque<RateSample>,
 }
 
 impl Sampler {
     /// Adds a sample, and drops the oldest one if there are enough.
-    pub fn add(&mut self, sample: RateSample) {
+    pub(crate) fn add(&mut self, sample: RateSample) {
         if self.samples.len() > SAMPLES {
             self.samples.pop_front();
         }
@@ -38,7 +38,7 @@ impl Sampler {
     }
 
     /// The average rates between the oldest sample and the newest.
-    pub fn rates(&self) -> Rates {
+    pub(crate) fn rates(&self) -> Rates {
         let (Some(old), Some(new)) = (self.samples.front(), self.samples.back()) else {
             return Rates::default();
         };

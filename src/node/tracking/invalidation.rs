@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
 /// An invalidation of keys, encoded at most once per protocol.
-pub struct Invalidation<'n> {
+pub(crate) struct Invalidation<'n> {
     /// The changed keys; `None` invalidates all keys.
     keys: Option<&'n [&'n [u8]]>,
     push: OnceCell<Bytes>,
@@ -17,23 +17,23 @@ pub struct Invalidation<'n> {
 
 impl<'n> Invalidation<'n> {
     /// An invalidation of these keys.
-    pub fn of(keys: &'n [&'n [u8]]) -> Invalidation<'n> {
+    pub(crate) fn of(keys: &'n [&'n [u8]]) -> Invalidation<'n> {
         Invalidation { keys: Some(keys), push: OnceCell::new(), message: OnceCell::new() }
     }
 
     /// An invalidation of all keys.
-    pub fn of_all() -> Invalidation<'static> {
+    pub(crate) fn of_all() -> Invalidation<'static> {
         Invalidation { keys: None, push: OnceCell::new(), message: OnceCell::new() }
     }
 
     /// The invalidation for RESP3 clients: a push message.
-    pub fn push(&self) -> Bytes {
+    pub(crate) fn push(&self) -> Bytes {
         let write = || self.written(Protocol::Resp3, 2, &[b"invalidate"]);
         self.push.get_or_init(write).clone()
     }
 
     /// The invalidation for RESP2 clients that have subscribed to `__redis__:invalidate`.
-    pub fn message(&self) -> Bytes {
+    pub(crate) fn message(&self) -> Bytes {
         let write = || self.written(Protocol::Resp2, 3, &[b"message", CHANNEL]);
         self.message.get_or_init(write).clone()
     }
@@ -56,7 +56,7 @@ impl<'n> Invalidation<'n> {
 
 /// The message that tells a RESP3 client that its invalidations are no longer delivered, because
 /// the client with the id `redirect`, which received them, has disconnected.
-pub fn broken(redirect: u64) -> Bytes {
+pub(crate) fn broken(redirect: u64) -> Bytes {
     let mut out = Vec::new();
     let mut writer = ReplyWriter::new(&mut out, Protocol::Resp3);
     writer.push(2);

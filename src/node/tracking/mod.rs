@@ -34,7 +34,7 @@ pub struct Tracking {
 }
 
 impl Tracking {
-    pub fn new(config: Arc<ConfigCell>, clients: Arc<Clients>) -> Tracking {
+    pub(crate) fn new(config: Arc<ConfigCell>, clients: Arc<Clients>) -> Tracking {
         Tracking {
             config,
             clients,
@@ -74,7 +74,7 @@ impl Tracking {
 
     /// Turns tracking off (CLIENT TRACKING OFF, RESET, or the end of the connection). Calls
     /// `set_active` with `false` if no client has tracking on any more.
-    pub fn end(&self, client: &ClientHandle, set_active: impl Fn(bool)) {
+    pub(crate) fn end(&self, client: &ClientHandle, set_active: impl Fn(bool)) {
         if !client.has(flag::TRACKING) {
             return;
         }
@@ -108,7 +108,7 @@ impl Tracking {
     /// Invalidates a key that the client `by` has changed (0: no client). Clients in BCAST mode are
     /// notified by the next [`Tracking::broadcast`], which follows at once if many changes are
     /// waiting.
-    pub fn changed(&self, key: &[u8], by: u64) {
+    pub(crate) fn changed(&self, key: &[u8], by: u64) {
         let readers = self.read.take(key);
         if !readers.is_empty() {
             self.notify_readers(&readers, key, by);
@@ -119,7 +119,7 @@ impl Tracking {
     }
 
     /// Invalidates all keys, for example after FLUSHALL.
-    pub fn all_changed(&self) {
+    pub(crate) fn all_changed(&self) {
         self.read.clear();
         let all = Invalidation::of_all();
         for client in self.clients.all() {

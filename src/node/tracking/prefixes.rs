@@ -15,11 +15,11 @@ use std::thread::{self, ThreadId};
 const MAX_KEYS: usize = 1024;
 
 /// Changed keys, with the client that changed each one last (0: no client).
-pub type Changed = BTreeMap<Name, u64>;
+pub(crate) type Changed = BTreeMap<Name, u64>;
 
 /// The registered prefixes, and the changes that have not yet been sent to their clients.
 #[derive(Default)]
-pub struct Prefixes {
+pub(crate) struct Prefixes {
     index: RwLock<Index>,
     /// Number of distinct prefixes in the index.
     count: AtomicUsize,
@@ -55,7 +55,7 @@ pub struct Overlap {
 
 impl Prefixes {
     /// Registers prefixes of a client. Returns the memory that the new ones take.
-    pub fn add(&self, prefixes: Vec<Box<[u8]>>, client: u64) -> usize {
+    pub(crate) fn add(&self, prefixes: Vec<Box<[u8]>>, client: u64) -> usize {
         let mut index = self.index.write();
         let Index { by_prefix, by_client } = &mut *index;
         let known = by_client.entry(client).or_default();
@@ -71,7 +71,7 @@ impl Prefixes {
     }
 
     /// Removes all prefixes of a client.
-    pub fn remove(&self, client: u64) {
+    pub(crate) fn remove(&self, client: u64) {
         let mut index = self.index.write();
         for prefix in index.by_client.remove(&client).unwrap_or_default() {
             let Some(clients) = index.by_prefix.get_mut(&prefix) else { continue };
@@ -84,19 +84,19 @@ impl Prefixes {
     }
 
     /// Number of distinct prefixes.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.count.load(Relaxed)
     }
 
     /// The prefixes of a client, sorted.
-    pub fn of(&self, client: u64) -> Vec<Box<[u8]>> {
+    pub(crate) fn of(&self, client: u64) -> Vec<Box<[u8]>> {
         let index = self.index.read();
         index.by_client.get(&client).into_iter().flatten().cloned().collect()
     }
 
     /// The first of the `given` prefixes that overlaps with a registered one of the client, or with
     /// a later one in `given`.
-    pub fn overlap(&self, given: &[&[u8]], client: u64) -> Option<Overlap> {
+    pub(crate) fn overlap(&self, given: &[&[u8]], client: u64) -> Option<Overlap> {
         let among_given = first_overlap(given);
         let checked = among_given.map_or(given.len(), |(at, _)| at + 1);
         let index = self.index.read();
@@ -116,7 +116,7 @@ impl Prefixes {
     }
 
     /// Records that a key has changed. Returns true if so many are waiting that they must be sent.
-    pub fn note(&self, key: &[u8], by: u64) -> bool {
+    pub(crate) fn note(&self, key: &[u8], by: u64) -> bool {
         if self.len() == 0 {
             return false;
         }
@@ -137,7 +137,7 @@ impl Prefixes {
 
     /// Takes over the changes that other threads have not sent since the last call. These threads
     /// serve no clients, or run a long script.
-    pub fn adopt_overdue(&self) {
+    pub(crate) fn adopt_overdue(&self) {
         let mut unsent = self.unsent.lock();
         let overdue = unsent.extract_if(|_, it| std::mem::replace(&mut it.is_overdue, true));
         let overdue: Vec<_> = overdue.flat_map(|(_, it)| it.by_prefix).collect();
@@ -152,7 +152,7 @@ impl Prefixes {
     }
 
     /// Calls `tell` for each prefix, with its clients and the keys that this thread has changed.
-    pub fn tell(&self, mut tell: impl FnMut(&[u64], &Changed)) {
+    pub(crate) fn tell(&self, mut tell: impl FnMut(&[u64], &Changed)) {
         if self.len() == 0 {
             return;
         }

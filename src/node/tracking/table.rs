@@ -15,10 +15,10 @@ const PARTS: usize = 64;
 const PART_SHIFT: u32 = 44;
 
 /// Ids of clients. Some may have disconnected.
-pub type Readers = SmallVec<[u64; 2]>;
+pub(crate) type Readers = SmallVec<[u64; 2]>;
 
 /// Keys with the clients that have read them since the last invalidation.
-pub struct Table {
+pub(crate) struct Table {
     parts: [Mutex<HashTable<Read>>; PARTS],
     keys: AtomicUsize,
     readers: AtomicUsize,
@@ -41,7 +41,7 @@ impl Default for Table {
 
 impl Table {
     /// Records that a client has read a key.
-    pub fn add(&self, key: &[u8], reader: u64) {
+    pub(crate) fn add(&self, key: &[u8], reader: u64) {
         let hash = hash_name(key);
         let mut part = self.parts[part_of(hash)].lock();
         match part.find_mut(hash, |read| *read.key == *key) {
@@ -58,7 +58,7 @@ impl Table {
     }
 
     /// Removes a key, and returns the clients that have read it.
-    pub fn take(&self, key: &[u8]) -> Readers {
+    pub(crate) fn take(&self, key: &[u8]) -> Readers {
         let hash = hash_name(key);
         let mut part = self.parts[part_of(hash)].lock();
         match part.find_entry(hash, |read| *read.key == *key) {
@@ -69,7 +69,7 @@ impl Table {
 
     /// Removes any key except `kept`, because the table is full. The search begins in the part that
     /// contains `kept`.
-    pub fn take_any(&self, kept: Option<&[u8]>) -> Option<(Name, Readers)> {
+    pub(crate) fn take_any(&self, kept: Option<&[u8]>) -> Option<(Name, Readers)> {
         let first = kept.map_or(0, |key| part_of(hash_name(key)));
         (first..PARTS).chain(0..first).find_map(|part| {
             let mut part = self.parts[part].lock();
@@ -83,7 +83,7 @@ impl Table {
     }
 
     /// Removes all keys.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         for part in &self.parts {
             for read in std::mem::take(&mut *part.lock()) {
                 self.uncount(read);
@@ -98,12 +98,12 @@ impl Table {
     }
 
     /// Number of keys.
-    pub fn keys(&self) -> usize {
+    pub(crate) fn keys(&self) -> usize {
         self.keys.load(Relaxed)
     }
 
     /// Number of pairs of a key and a client that has read it.
-    pub fn items(&self) -> usize {
+    pub(crate) fn items(&self) -> usize {
         self.readers.load(Relaxed)
     }
 }

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 /// An operation that this node's engine executes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LocalOperation {
-    pub position: BatchPosition,
+    pub(crate) position: BatchPosition,
     /// Number of times the operation was forwarded before it arrived here.
-    pub hops: u64,
+    pub(crate) hops: u64,
     /// When this node submitted the operation to its engine.
-    pub since_ms: u64,
+    pub(crate) since_ms: u64,
 }
 
 /// Time for which a node keeps an operation that was already forwarded [`HOPS_MAX`] times, before

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 /// Operations that were forwarded in one message.
 #[derive(Clone, Debug)]
 pub(super) struct ForwardedBatch {
-    pub to: PeerId,
+    pub(crate) to: PeerId,
     /// How often the operations have been forwarded, this time included.
-    pub hops: u64,
-    pub requests: Vec<(BatchPosition, Name, Request)>,
-    pub deadline_ms: u64,
+    pub(crate) hops: u64,
+    pub(crate) requests: Vec<(BatchPosition, Name, Request)>,
+    pub(crate) deadline_ms: u64,
 }
 
 /// The forwarded operations that have not been answered, by the id of their message.

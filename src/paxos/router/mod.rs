@@ -305,11 +305,6 @@ impl Router {
         (ballot != Ballot::NONE).then_some(ballot.process.node)
     }
 
-    /// The connection to a node; `None` for this node and for unknown ones.
-    pub fn peer(&self, node: NodeId) -> Option<PeerId> {
-        self.peers.find(node)
-    }
-
     fn give_up_early(&mut self, now: Now) {
         let request_batches = &self.request_batches;
         let is_late =

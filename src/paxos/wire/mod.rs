@@ -54,7 +54,7 @@ pub fn decode_record(bytes: &[u8]) -> Result<VoterRecord, Malformed> {
 }
 
 /// Encodes a configuration as a value of the register of voters.
-pub fn encode_configuration(configuration: &Configuration) -> Vec<u8> {
+pub(crate) fn encode_configuration(configuration: &Configuration) -> Vec<u8> {
     encode(configuration)
 }
 
@@ -62,7 +62,7 @@ pub fn encode_configuration(configuration: &Configuration) -> Vec<u8> {
 ///
 /// # Errors
 /// The bytes are not a configuration of this version.
-pub fn decode_configuration(bytes: &[u8]) -> Result<Configuration, Malformed> {
+pub(crate) fn decode_configuration(bytes: &[u8]) -> Result<Configuration, Malformed> {
     decode(bytes)
 }
 

@@ -4,7 +4,7 @@
 use super::{Blob, push_integer};
 
 /// Reads the header and returns the size of an integer in bytes and the number of integers.
-pub fn open(blob: &mut Blob) -> Option<(usize, u64)> {
+pub(crate) fn open(blob: &mut Blob) -> Option<(usize, u64)> {
     let int_bytes = u32::from_le_bytes(blob.array()?);
     let count = u32::from_le_bytes(blob.array()?);
     matches!(int_bytes, 2 | 4 | 8).then_some((int_bytes as usize, count.into()))
@@ -12,7 +12,7 @@ pub fn open(blob: &mut Blob) -> Option<(usize, u64)> {
 
 /// Appends the next integer to `into`, as text. Returns `Some(false)` at the end, and `None` if the
 /// intset is malformed.
-pub fn next(blob: &mut Blob, int_bytes: usize, into: &mut Vec<u8>) -> Option<bool> {
+pub(crate) fn next(blob: &mut Blob, int_bytes: usize, into: &mut Vec<u8>) -> Option<bool> {
     if blob.is_at_end() {
         return Some(false);
     }

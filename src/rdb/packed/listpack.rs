@@ -3,15 +3,15 @@
 
 use super::{Blob, counted, int24, push_integer};
 
-pub const END: u8 = 0xff;
+pub(crate) const END: u8 = 0xff;
 
-pub fn open(blob: &mut Blob) -> Option<Option<u64>> {
+pub(crate) fn open(blob: &mut Blob) -> Option<Option<u64>> {
     let bytes = u32::from_le_bytes(blob.array()?);
     let count = u16::from_le_bytes(blob.array()?);
     blob.has_length(bytes).then_some(counted(count))
 }
 
-pub fn next(blob: &mut Blob, into: &mut Vec<u8>) -> Option<bool> {
+pub(crate) fn next(blob: &mut Blob, into: &mut Vec<u8>) -> Option<bool> {
     let start = blob.at;
     let first = blob.byte()?;
     let text_bytes = match first {

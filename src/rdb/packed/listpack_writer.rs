@@ -2,7 +2,7 @@
 
 /// A listpack that is being written.
 #[derive(Debug, Default)]
-pub struct ListpackWriter {
+pub(crate) struct ListpackWriter {
     items: Vec<u8>,
     count: usize,
 }
@@ -12,11 +12,11 @@ const HEAD_BYTES: usize = 6;
 
 impl ListpackWriter {
     /// The number of bytes of all items.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.items.len()
     }
 
-    pub fn integer(&mut self, value: i64) {
+    pub(crate) fn integer(&mut self, value: i64) {
         let start = self.items.len();
         if let Ok(short @ 0..=0x7f) = u8::try_from(value) {
             self.items.push(short);
@@ -30,7 +30,7 @@ impl ListpackWriter {
         self.end_item(start);
     }
 
-    pub fn text(&mut self, text: &[u8]) {
+    pub(crate) fn text(&mut self, text: &[u8]) {
         let start = self.items.len();
         match text.len() {
             short @ ..0x40 => self.items.push(0x80 | short as u8),
@@ -44,12 +44,12 @@ impl ListpackWriter {
         self.end_item(start);
     }
 
-    pub fn append(&mut self, other: &ListpackWriter) {
+    pub(crate) fn append(&mut self, other: &ListpackWriter) {
         self.items.extend_from_slice(&other.items);
         self.count += other.count;
     }
 
-    pub fn finish(self) -> Vec<u8> {
+    pub(crate) fn finish(self) -> Vec<u8> {
         let bytes = (HEAD_BYTES + self.items.len() + 1) as u32;
         // The highest number means that the items have to be counted.
         let count = u16::try_from(self.count).unwrap_or(u16::MAX);

@@ -7,12 +7,12 @@ mod listpack_writer;
 mod ziplist;
 mod zipmap;
 
-pub use listpack_writer::ListpackWriter;
+pub(crate) use listpack_writer::ListpackWriter;
 
 use super::error::Problem;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PackedFormat {
+pub(crate) enum PackedFormat {
     Listpack,
     Ziplist,
     Intset,
@@ -20,7 +20,7 @@ pub enum PackedFormat {
 }
 
 impl PackedFormat {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             PackedFormat::Listpack => "listpack",
             PackedFormat::Ziplist => "ziplist",
@@ -32,7 +32,7 @@ impl PackedFormat {
 
 /// Sequential reader of a packed value.
 #[derive(Debug)]
-pub struct PackedValue {
+pub(crate) struct PackedValue {
     blob: Blob,
     format: PackedFormat,
     /// Number of items according to the header, or `None` if the header does not state it.
@@ -44,7 +44,7 @@ pub struct PackedValue {
 }
 
 impl PackedValue {
-    pub fn open(format: PackedFormat, bytes: Vec<u8>) -> Result<PackedValue, Problem> {
+    pub(crate) fn open(format: PackedFormat, bytes: Vec<u8>) -> Result<PackedValue, Problem> {
         let mut blob = Blob { bytes, at: 0 };
         let mut int_bytes = 0;
         let count = match format {
@@ -61,16 +61,16 @@ impl PackedValue {
     }
 
     /// Returns the buffer for reuse.
-    pub fn into_bytes(self) -> Vec<u8> {
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
         self.blob.bytes
     }
 
-    pub fn format(&self) -> PackedFormat {
+    pub(crate) fn format(&self) -> PackedFormat {
         self.format
     }
 
     /// Replaces the content of `into` with the next item. Returns `false` after the last item.
-    pub fn next(&mut self, into: &mut Vec<u8>) -> Result<bool, Problem> {
+    pub(crate) fn next(&mut self, into: &mut Vec<u8>) -> Result<bool, Problem> {
         into.clear();
         let is_more = match self.format {
             PackedFormat::Listpack => listpack::next(&mut self.blob, into),

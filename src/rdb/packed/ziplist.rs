@@ -8,14 +8,14 @@ const END: u8 = 0xff;
 /// Value that precedes a previous entry's length of four bytes.
 const LONG: u8 = 0xfe;
 
-pub fn open(blob: &mut Blob) -> Option<Option<u64>> {
+pub(crate) fn open(blob: &mut Blob) -> Option<Option<u64>> {
     let bytes = u32::from_le_bytes(blob.array()?);
     let _tail: [u8; 4] = blob.array()?;
     let count = u16::from_le_bytes(blob.array()?);
     blob.has_length(bytes).then_some(counted(count))
 }
 
-pub fn next(blob: &mut Blob, into: &mut Vec<u8>) -> Option<bool> {
+pub(crate) fn next(blob: &mut Blob, into: &mut Vec<u8>) -> Option<bool> {
     match blob.byte()? {
         END => return blob.is_at_end().then_some(false),
         LONG => drop(blob.take(4)?),

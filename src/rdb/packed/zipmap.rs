@@ -10,12 +10,12 @@ const END: u8 = 0xff;
 const LONG: u8 = 0xfe;
 
 /// Reads the header and returns the number of fields and values together, if it is known.
-pub fn open(blob: &mut Blob) -> Option<Option<u64>> {
+pub(crate) fn open(blob: &mut Blob) -> Option<Option<u64>> {
     let fields = blob.byte()?;
     Some((fields < LONG).then_some(2 * u64::from(fields)))
 }
 
-pub fn next(blob: &mut Blob, is_value: bool, into: &mut Vec<u8>) -> Option<bool> {
+pub(crate) fn next(blob: &mut Blob, is_value: bool, into: &mut Vec<u8>) -> Option<bool> {
     let len = match blob.byte()? {
         END => return (blob.is_at_end() && !is_value).then_some(false),
         LONG => usize::try_from(u32::from_le_bytes(blob.array()?)).ok()?,

@@ -25,7 +25,7 @@ const REQUESTS_MAX: usize = 16;
 
 /// An anti-entropy round, on the node that pulls.
 #[derive(Debug)]
-pub struct SyncClient {
+pub(crate) struct SyncClient {
     round: u64,
     began_ms: u64,
     /// When the round last made progress (monotonic ms).
@@ -76,7 +76,11 @@ struct Differing {
 
 impl SyncClient {
     /// Begins a round. The returned frame has to be sent to the peer.
-    pub fn begin(round: u64, holds: VersionVector, now_ms: u64) -> (SyncClient, EncodedFrame) {
+    pub(crate) fn begin(
+        round: u64,
+        holds: VersionVector,
+        now_ms: u64,
+    ) -> (SyncClient, EncodedFrame) {
         let sync_client = SyncClient {
             round,
             began_ms: now_ms,
@@ -91,35 +95,35 @@ impl SyncClient {
         (sync_client, frame)
     }
 
-    pub fn round(&self) -> u64 {
+    pub(crate) fn round(&self) -> u64 {
         self.round
     }
 
-    pub fn stepped_ms(&self) -> u64 {
+    pub(crate) fn stepped_ms(&self) -> u64 {
         self.stepped_ms
     }
 
     /// Restarts the timeout, because the peer is sending and its answer may be on the way.
-    pub fn extend_wait(&mut self, now_ms: u64) {
+    pub(crate) fn extend_wait(&mut self, now_ms: u64) {
         self.stepped_ms = now_ms;
     }
 
-    pub fn began_ms(&self) -> u64 {
+    pub(crate) fn began_ms(&self) -> u64 {
         self.began_ms
     }
 
     /// Whether the round pulls the whole state.
-    pub fn pulls_all(&self) -> bool {
+    pub(crate) fn pulls_all(&self) -> bool {
         self.pulls_all
     }
 
     /// Returns what the peer held when the round began; `None` until the round is over.
-    pub fn finished(&self) -> Option<&VersionVector> {
+    pub(crate) fn finished(&self) -> Option<&VersionVector> {
         matches!(self.phase, RoundPhase::Done).then_some(&self.held)
     }
 
     /// Handles an answer of the peer, and returns the next questions, if they can be asked already.
-    pub fn answered(
+    pub(crate) fn answered(
         &mut self,
         reply: SyncReply,
         keyspace: &Keyspace,
@@ -164,7 +168,7 @@ impl SyncClient {
 
     /// Records that the first `answered` states of the oldest open request are merged, and returns
     /// the next questions.
-    pub fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<EncodedFrame> {
+    pub(crate) fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<EncodedFrame> {
         self.stepped_ms = now_ms;
         let RoundPhase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
         let Some(request) = open.pop_front() else { return Vec::new() };
@@ -180,7 +184,11 @@ impl SyncClient {
 
     /// Records that the latest page of tombstones is merged, and returns the next question. `next`
     /// is the position from which more tombstones follow.
-    pub fn tombstones_merged(&mut self, next: Option<u32>, now_ms: u64) -> Vec<EncodedFrame> {
+    pub(crate) fn tombstones_merged(
+        &mut self,
+        next: Option<u32>,
+        now_ms: u64,
+    ) -> Vec<EncodedFrame> {
         self.stepped_ms = now_ms;
         if !matches!(self.phase, RoundPhase::Tombstones) {
             return Vec::new();
@@ -196,7 +204,12 @@ impl SyncClient {
 
     /// Scans some of this node's own keys, if the round is in that phase, and returns the next
     /// questions.
-    pub fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64, now_ms: u64) -> Vec<EncodedFrame> {
+    pub(crate) fn advance(
+        &mut self,
+        keyspace: &Keyspace,
+        wall_ms: u64,
+        now_ms: u64,
+    ) -> Vec<EncodedFrame> {
         let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
         self.stepped_ms = now_ms;
         let slots: SlotSet = differing.slots.iter().copied().collect();

@@ -7,6 +7,6 @@ mod peer_sync;
 mod recent_merges;
 mod server;
 
-pub use peer_sync::PeerSync;
-pub use recent_merges::RecentMerges;
-pub use server::{AnswerContext, PreparedAnswer};
+pub(crate) use peer_sync::PeerSync;
+pub(crate) use recent_merges::RecentMerges;
+pub(crate) use server::{AnswerContext, PreparedAnswer};

@@ -24,7 +24,7 @@ type NamedKey = (u16, Vec<u8>);
 
 /// The state of anti-entropy with one peer.
 #[derive(Debug, Default)]
-pub struct PeerSync {
+pub(crate) struct PeerSync {
     /// The round in which this node pulls from the peer, if one is in progress.
     client: Option<SyncClient>,
     /// What this node remembers of the peer's round.
@@ -42,50 +42,50 @@ pub struct PeerSync {
 
 /// A peer's place in the queue for rounds. The smallest value comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RoundTurn {
+pub(crate) struct RoundTurn {
     can_wait: bool,
     due_ms: u64,
 }
 
 /// A round that has ended. This node now holds what the peer held when the round began.
 #[derive(Debug)]
-pub struct FinishedRound {
-    pub held: VersionVector,
+pub(crate) struct FinishedRound {
+    pub(crate) held: VersionVector,
     /// Whether the round has pulled the whole state.
-    pub pulled_all: bool,
+    pub(crate) pulled_all: bool,
 }
 
 impl PeerSync {
     /// Whether a round is in progress in which this node pulls from the peer.
-    pub fn is_pulling(&self) -> bool {
+    pub(crate) fn is_pulling(&self) -> bool {
         self.client.is_some()
     }
 
     /// When the last completed round began (monotonic ms).
-    pub fn compared_ms(&self) -> Option<u64> {
+    pub(crate) fn compared_ms(&self) -> Option<u64> {
         self.compared_ms
     }
 
     /// Makes a round due at once, because something is missing.
-    pub fn request_round(&mut self) {
+    pub(crate) fn request_round(&mut self) {
         self.is_urgent = true;
     }
 
     /// Records that batches of the peer are missing and will not be sent. This requests a round,
     /// unless one is in progress that may bring them.
-    pub fn note_gap(&mut self) {
+    pub(crate) fn note_gap(&mut self) {
         self.is_urgent |= !self.is_pulling();
     }
 
     /// The peer's turn for a round; `None` if no round is due.
-    pub fn turn(&self, now: Now) -> Option<RoundTurn> {
+    pub(crate) fn turn(&self, now: Now) -> Option<RoundTurn> {
         let is_due = self.is_urgent || self.next_round_ms <= now.mono_ms;
         is_due.then_some(RoundTurn { can_wait: !self.is_urgent, due_ms: self.next_round_ms })
     }
 
     /// Begins a round with this number, and returns the first question. The next round is due after
     /// `interval_ms`. `holds` is what this node has of each batch log.
-    pub fn begin_round(
+    pub(crate) fn begin_round(
         &mut self,
         round: u64,
         holds: VersionVector,
@@ -99,13 +99,13 @@ impl PeerSync {
     }
 
     /// Takes those steps of the round that need no answer, and returns the next questions.
-    pub fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<EncodedFrame> {
+    pub(crate) fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<EncodedFrame> {
         let client = self.client.as_mut();
         client.map_or_else(Vec::new, |client| client.advance(keyspace, now.wall_ms, now.mono_ms))
     }
 
     /// Handles an answer without states, and returns the next questions.
-    pub fn answered(
+    pub(crate) fn answered(
         &mut self,
         answer: SyncResponse,
         keyspace: &Keyspace,
@@ -116,7 +116,7 @@ impl PeerSync {
     }
 
     /// Records that the states of an answer are merged, and returns the next questions.
-    pub fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<EncodedFrame> {
+    pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<EncodedFrame> {
         if let AnswerKind::Named { answered } = head.of {
             self.end_request(answered);
             return Vec::new();
@@ -130,7 +130,7 @@ impl PeerSync {
     }
 
     /// Ends the round if it is complete. The next one is due after `interval_ms`.
-    pub fn finish_round(&mut self, interval_ms: u64, now: Now) -> Option<FinishedRound> {
+    pub(crate) fn finish_round(&mut self, interval_ms: u64, now: Now) -> Option<FinishedRound> {
         let client = self.client.take_if(|client| client.finished().is_some())?;
         self.compared_ms = Some(client.began_ms());
         self.next_round_ms = now.mono_ms + interval_ms;
@@ -144,13 +144,13 @@ impl PeerSync {
 
     /// Restarts the round's timeout, because the peer is sending other frames that its answer has
     /// to follow.
-    pub fn extend_wait(&mut self, now: Now) {
+    pub(crate) fn extend_wait(&mut self, now: Now) {
         self.client.iter_mut().for_each(|client| client.extend_wait(now.mono_ms));
     }
 
     /// Gives up a stalled round, and returns false if there is none. `heard_ms` is when the peer
     /// was last heard. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub fn give_up_if_stalled(&mut self, heard_ms: Option<u64>, woke_ms: u64) -> bool {
+    pub(crate) fn give_up_if_stalled(&mut self, heard_ms: Option<u64>, woke_ms: u64) -> bool {
         let is_stalled = |client: &mut SyncClient| {
             let waits_since_ms = client.stepped_ms().max(woke_ms);
             heard_ms.is_some_and(|heard_ms| heard_ms >= waits_since_ms + STALLED_MS)
@@ -161,14 +161,14 @@ impl PeerSync {
     }
 
     /// Abandons the round and the open request by name, because a connection has closed.
-    pub fn interrupt(&mut self) {
+    pub(crate) fn interrupt(&mut self) {
         self.client = None;
         self.end_request(0);
     }
 
     /// Records that a batch of the peer is merged. `gap_keys` had causal gaps and have to be pulled
     /// whole. `is_missing` means that this node now lacks something of the peer's batch log.
-    pub fn batch_merged(&mut self, gap_keys: Vec<NamedKey>, is_missing: bool, now: Now) {
+    pub(crate) fn batch_merged(&mut self, gap_keys: Vec<NamedKey>, is_missing: bool, now: Now) {
         self.gap_keys.extend(gap_keys);
         self.is_urgent |= is_missing;
         // The answer that the round waits for comes after this batch.
@@ -176,22 +176,22 @@ impl PeerSync {
     }
 
     /// Queues keys whose whole states are to be pulled from the peer.
-    pub fn fetch(&mut self, keys: impl Iterator<Item = NamedKey>) {
+    pub(crate) fn fetch(&mut self, keys: impl Iterator<Item = NamedKey>) {
         self.gap_keys.extend(keys);
     }
 
     /// Whether the whole state of any key is still queued or requested.
-    pub fn is_fetching(&self) -> bool {
+    pub(crate) fn is_fetching(&self) -> bool {
         !self.gap_keys.is_empty() || !self.requested.is_empty()
     }
 
     /// Discards the keys that are queued to be pulled whole.
-    pub fn clear_gap_keys(&mut self) {
+    pub(crate) fn clear_gap_keys(&mut self) {
         self.gap_keys.clear();
     }
 
     /// Records that whole states of these keys have arrived, which closes their causal gaps.
-    pub fn pulled<'a>(&mut self, keys: impl Iterator<Item = (u16, &'a [u8])>) {
+    pub(crate) fn pulled<'a>(&mut self, keys: impl Iterator<Item = (u16, &'a [u8])>) {
         if !self.gap_keys.is_empty() {
             keys.for_each(|(db, name)| {
                 self.gap_keys.remove(&(db, name.to_vec()));
@@ -201,7 +201,7 @@ impl PeerSync {
 
     /// Requests the whole states of the next queued keys, up to a limit. Returns `None` if there
     /// are none, a request is open, or a round is in progress, which may bring them anyway.
-    pub fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
+    pub(crate) fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
         if !self.requested.is_empty() || self.gap_keys.is_empty() || self.is_pulling() {
             return None;
         }
@@ -222,7 +222,7 @@ impl PeerSync {
     }
 
     /// The side that answers the peer's questions.
-    pub fn server(&mut self) -> &mut SyncServer {
+    pub(crate) fn server(&mut self) -> &mut SyncServer {
         &mut self.server
     }
 }

@@ -19,7 +19,7 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// The keys of recently merged batches and answers.
 #[derive(Debug, Default)]
-pub struct RecentMerges {
+pub(crate) struct RecentMerges {
     merged: VecDeque<MergedKeys>,
     /// Number of the last merge.
     last: u64,
@@ -36,10 +36,10 @@ struct MergedKeys {
 
 /// The recently merged keys whose latest changes a peer may lack.
 #[derive(Debug, Default)]
-pub struct Lacked<'a> {
+pub(crate) struct Lacked<'a> {
     keys: HashSet<(u16, &'a [u8]), FixedState>,
     /// Number of the last merge that was taken into account.
-    pub upto: u64,
+    pub(crate) upto: u64,
 }
 
 impl MergedKeys {
@@ -54,7 +54,7 @@ impl MergedKeys {
 impl RecentMerges {
     /// Records the keys of states that were merged atomically, and takes their names out of
     /// `states`. `within` is the upper bound of the states.
-    pub fn note(&mut self, within: &VersionVector, states: &mut [ReceivedState]) {
+    pub(crate) fn note(&mut self, within: &VersionVector, states: &mut [ReceivedState]) {
         if states.len() < 2 {
             return;
         }
@@ -72,7 +72,7 @@ impl RecentMerges {
 
     /// Returns the keys whose changes a peer may lack, given that it holds `held` and was sent the
     /// keys of all merges up to number `sent`.
-    pub fn lacked_by(&self, held: &VersionVector, sent: u64) -> Lacked<'_> {
+    pub(crate) fn lacked_by(&self, held: &VersionVector, sent: u64) -> Lacked<'_> {
         let first = self.last - self.merged.len() as u64 + 1;
         let new = self.merged.iter().skip(sent.saturating_sub(first - 1) as usize);
         let lacked = new.filter(|atomic_writes| !vector::covers(held, &atomic_writes.within));
@@ -84,11 +84,11 @@ impl RecentMerges {
 
 impl<'a> Lacked<'a> {
     /// Removes a key. Returns false if the peer does not lack it.
-    pub fn take(&mut self, key: (u16, &'a [u8])) -> bool {
+    pub(crate) fn take(&mut self, key: (u16, &'a [u8])) -> bool {
         self.keys.remove(&key)
     }
 
-    pub fn into_keys(self) -> impl Iterator<Item = (u16, &'a [u8])> {
+    pub(crate) fn into_keys(self) -> impl Iterator<Item = (u16, &'a [u8])> {
         self.keys.into_iter()
     }
 }

@@ -24,7 +24,7 @@ const SENT_MAX: usize = 65_536;
 
 /// What this node remembers between the questions of a peer.
 #[derive(Debug, Default)]
-pub struct SyncServer {
+pub(crate) struct SyncServer {
     round: u64,
     /// Whether the round has begun and not ended.
     is_open: bool,
@@ -48,34 +48,34 @@ pub struct SyncServer {
 
 /// What the answering node knows.
 #[derive(Clone, Copy)]
-pub struct AnswerContext<'a> {
-    pub keyspace: &'a Keyspace,
+pub(crate) struct AnswerContext<'a> {
+    pub(crate) keyspace: &'a Keyspace,
     /// The key slots that the asking node keeps; `None` if all nodes keep all keys.
-    pub needed: Option<&'a SlotSet>,
+    pub(crate) needed: Option<&'a SlotSet>,
     /// Whether both nodes are in the same group.
-    pub is_in_my_group: bool,
+    pub(crate) is_in_my_group: bool,
     /// Tells whether the ONCE tokens written by a node are withheld from the asking node. It has to
     /// get those from its own group, together with the effects of their commands.
-    pub withholds_tokens_of: &'a dyn Fn(u32) -> bool,
+    pub(crate) withholds_tokens_of: &'a dyn Fn(u32) -> bool,
     /// What the answering node holds.
-    pub holds: &'a VersionVector,
-    pub recent_merges: &'a RecentMerges,
-    pub collector: &'a Collector,
+    pub(crate) holds: &'a VersionVector,
+    pub(crate) recent_merges: &'a RecentMerges,
+    pub(crate) collector: &'a Collector,
     /// What the asking node holds according to its latest version report. `PeerState::answer` fills
     /// this in.
-    pub client_holds: Option<&'a VersionVector>,
+    pub(crate) client_holds: Option<&'a VersionVector>,
     /// Unix time in milliseconds.
-    pub now_ms: u64,
+    pub(crate) now_ms: u64,
 }
 
 /// An answer to a question.
-pub enum PreparedAnswer {
+pub(crate) enum PreparedAnswer {
     Reply(SyncReply),
     States(FoundStates),
 }
 
 /// An answer with the states of keys.
-pub struct FoundStates {
+pub(crate) struct FoundStates {
     deltas: Deltas,
     of: AnswerKind,
 }
@@ -85,7 +85,7 @@ impl FoundStates {
     /// the frame after all batches that were drained when the states were read. Otherwise a peer
     /// could learn of only one of the keys that a command wrote, and if this node died then, no
     /// peer would ever learn of the others.
-    pub fn into_frame(self, round: u64, may: &VersionVector) -> EncodedFrame {
+    pub(crate) fn into_frame(self, round: u64, may: &VersionVector) -> EncodedFrame {
         let FoundStates { deltas, of } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
         EncodedFrame::new(KIND_STATES, deltas.finish(&head))
@@ -95,12 +95,12 @@ impl FoundStates {
 impl SyncServer {
     /// Whether this is the first question about tombstones in the current round. Its answer is
     /// taken from the collector, so the current GC epoch has to be closed first.
-    pub fn wants_tombstones(&self, ask: &SyncRequest) -> bool {
+    pub(crate) fn wants_tombstones(&self, ask: &SyncRequest) -> bool {
         ask.round == self.round && matches!(ask.what, SyncQuestion::Tombstones { from: 0 })
     }
 
     /// Answers a question; `None` if it belongs to another round.
-    pub fn answer(
+    pub(crate) fn answer(
         &mut self,
         ask: &SyncRequest,
         known: AnswerContext<'_>,
@@ -141,7 +141,7 @@ impl SyncServer {
     }
 
     /// Records keys that had expired and are live again.
-    pub fn note_revived(&mut self, keys: &[(u16, Name)]) {
+    pub(crate) fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if self.is_open {
             let room = REVIVED_MAX.saturating_sub(self.revived.len());
             self.revived.extend(keys.iter().take(room).cloned());

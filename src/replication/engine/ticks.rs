@@ -12,7 +12,7 @@ const LATE_MS: u64 = 500;
 
 /// Times of ticks, on the monotonic clock.
 #[derive(Clone, Copy, Debug)]
-pub struct Ticks {
+pub(crate) struct Ticks {
     last_ms: u64,
     /// Time of the last tick that came late.
     woke_ms: u64,
@@ -20,12 +20,12 @@ pub struct Ticks {
 }
 
 impl Ticks {
-    pub fn new(now: Now) -> Ticks {
+    pub(crate) fn new(now: Now) -> Ticks {
         Ticks { last_ms: now.mono_ms, woke_ms: now.mono_ms, housekept_ms: now.mono_ms }
     }
 
     /// Records a tick. Returns true if it is late, which means that this node was stalled.
-    pub fn begin(&mut self, now: Now) -> bool {
+    pub(crate) fn begin(&mut self, now: Now) -> bool {
         let is_late = now.mono_ms.saturating_sub(self.last_ms) > LATE_MS;
         if is_late {
             self.woke_ms = now.mono_ms;
@@ -34,17 +34,17 @@ impl Ticks {
         is_late
     }
 
-    pub fn last_ms(&self) -> u64 {
+    pub(crate) fn last_ms(&self) -> u64 {
         self.last_ms
     }
 
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
-    pub fn woke_ms(&self) -> u64 {
+    pub(crate) fn woke_ms(&self) -> u64 {
         self.woke_ms
     }
 
     /// Whether housekeeping is due. If so, the next one is due an interval later.
-    pub fn take_housekeeping(&mut self, now: Now) -> bool {
+    pub(crate) fn take_housekeeping(&mut self, now: Now) -> bool {
         let is_due = now.mono_ms >= self.housekept_ms + HOUSEKEEPING_MS;
         if is_due {
             self.put_off_housekeeping(now);
@@ -53,7 +53,7 @@ impl Ticks {
     }
 
     /// Postpones the next housekeeping by a whole interval.
-    pub fn put_off_housekeeping(&mut self, now: Now) {
+    pub(crate) fn put_off_housekeeping(&mut self, now: Now) {
         self.housekept_ms = now.mono_ms;
     }
 }

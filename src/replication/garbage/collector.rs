@@ -23,7 +23,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The keys with tombstones of one GC epoch, shared with anti-entropy rounds.
-pub type SharedTombstones = Arc<Vec<KeyTombstones>>;
+pub(crate) type SharedTombstones = Arc<Vec<KeyTombstones>>;
 
 /// How far the collection of a GC epoch has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ struct ClosedGcEpoch {
 const WAITING_MAX: usize = 32;
 
 /// What the other members have confirmed.
-pub trait Confirmations {
+pub(crate) trait Confirmations {
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool;
@@ -72,14 +72,14 @@ pub trait Confirmations {
 /// A step that the collector has taken with expired incarnations. Replaying merges would not repeat
 /// it, so the journal has to record it.
 #[derive(Debug)]
-pub enum IncarnationStep {
+pub(crate) enum IncarnationStep {
     Stable(SharedTombstones),
     Dropped(SharedTombstones),
 }
 
 /// The garbage collector, with the GC epochs that are not fully collected yet, oldest first.
 #[derive(Debug, Default)]
-pub struct Collector {
+pub(crate) struct Collector {
     gc_epochs: VecDeque<ClosedGcEpoch>,
     /// What was collected, for DUMP and RESTORE.
     record: Arc<GcRecord>,
@@ -95,36 +95,36 @@ pub struct Collector {
 
 impl Collector {
     /// The record of what was collected, which commands share.
-    pub fn record(&self) -> &Arc<GcRecord> {
+    pub(crate) fn record(&self) -> &Arc<GcRecord> {
         &self.record
     }
 
     /// Takes over the record of the collector `before`, because commands hold that one already.
-    pub fn replace(&mut self, before: Collector) {
+    pub(crate) fn replace(&mut self, before: Collector) {
         before.record.learn(&self.record.all());
         self.record = before.record;
     }
 
     /// Starts over with an emptied store. What was collected before stays on record.
-    pub fn start_from_scratch(&mut self) {
+    pub(crate) fn start_from_scratch(&mut self) {
         self.record.start_from_scratch();
         *self = Collector { record: self.record.clone(), ..Collector::default() };
     }
 
     /// Whether any GC epoch waits to be collected.
-    pub fn has_garbage(&self) -> bool {
+    pub(crate) fn has_garbage(&self) -> bool {
         !self.gc_epochs.is_empty()
     }
 
     /// Makes every round send the current tombstones, whatever the peer claims to hold. Members
     /// close the gaps in a removed node's batch logs, and then confirm batches that they never
     /// received.
-    pub fn doubt_confirmations(&mut self) {
+    pub(crate) fn doubt_confirmations(&mut self) {
         self.gc_epochs.iter_mut().for_each(|closed| closed.is_doubted = true);
     }
 
     /// Suspends or resumes the dropping of tombstones.
-    pub fn hold_drops(&mut self, hold: bool) {
+    pub(crate) fn hold_drops(&mut self, hold: bool) {
         self.holds_drops = hold;
     }
 
@@ -132,7 +132,7 @@ impl Collector {
     /// that everything that has expired by `now` is recorded; otherwise the GC epoch is not
     /// announced as causally stable, because a peer could drop an expired incarnation that is still
     /// in use here.
-    pub fn close(
+    pub(crate) fn close(
         &mut self,
         gc_epoch: GcEpoch,
         keys: Vec<KeyTombstones>,
@@ -184,7 +184,7 @@ impl Collector {
     /// cannot undo its causal stability here. That function takes the arguments of
     /// [`Confirmations::stable`].
     #[must_use]
-    pub fn advance(
+    pub(crate) fn advance(
         &mut self,
         keyspace: &Keyspace,
         members: &impl Confirmations,
@@ -230,19 +230,19 @@ impl Collector {
 
     /// Withdraws the announcement of causal stability, because this node has fetched keys whose
     /// expired incarnations it has not marked.
-    pub fn withdraw_stable(&mut self) {
+    pub(crate) fn withdraw_stable(&mut self) {
         (self.stable, self.swept_ms) = (VersionVector::new(), 0);
     }
 
     /// Returns what to announce to peers: every incarnation that the vector covers and that had
     /// expired by the wall clock time is causally stable here.
-    pub fn stable(&self) -> (&VersionVector, u64) {
+    pub(crate) fn stable(&self) -> (&VersionVector, u64) {
         (&self.stable, self.swept_ms)
     }
 
     /// Iterates over the keys whose tombstones may be unknown to a peer that has reported the
     /// version vector `holds`.
-    pub fn unconfirmed_by<'a>(
+    pub(crate) fn unconfirmed_by<'a>(
         &'a self,
         holds: &'a VersionVector,
     ) -> impl Iterator<Item = &'a SharedTombstones> {

@@ -6,5 +6,6 @@ mod collector;
 mod survivors;
 
 pub use collected::{GcRecord, NotAdmitted};
-pub use collector::{Collector, Confirmations, IncarnationStep, SharedTombstones};
-pub use survivors::{LiveNode, Loss, Survivors};
+pub(crate) use collector::{Collector, Confirmations, IncarnationStep, SharedTombstones};
+pub use survivors::Loss;
+pub(crate) use survivors::{LiveNode, Survivors};

@@ -19,25 +19,25 @@ pub enum Loss {
 
 /// This node, or a member that is connected to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LiveNode {
-    pub writer: Replica,
-    pub incarnation: u64,
-    pub is_in_my_group: bool,
+pub(crate) struct LiveNode {
+    pub(crate) writer: Replica,
+    pub(crate) incarnation: u64,
+    pub(crate) is_in_my_group: bool,
 }
 
 /// The nodes that are running, as far as this node knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Survivors {
-    pub nodes: Vec<LiveNode>,
+pub(crate) struct Survivors {
+    pub(crate) nodes: Vec<LiveNode>,
     /// The Unix time in milliseconds at which this node's group started again without its data, if
     /// the group knows of such a loss.
-    pub lost_ms: Option<u64>,
+    pub(crate) lost_ms: Option<u64>,
 }
 
 impl Survivors {
     /// Whether this node's group has lost its data since the payload was written. If one of its
     /// running nodes was a member then, the answer is no, whatever the sender says.
-    pub fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
+    pub(crate) fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
         let was_member =
             |it: &LiveNode| payload.origin.met.contains(&(it.writer.node, it.incarnation));
         let has_survivor = self.nodes.iter().any(|node| node.is_in_my_group && was_member(node));
@@ -47,7 +47,7 @@ impl Survivors {
 
     /// The replicas whose counts have all been sent to this node. A group that has lost its data
     /// has also lost what the other groups had counted before they handed their slots over.
-    pub fn writers(&self, has_lost: bool) -> Vec<Replica> {
+    pub(crate) fn writers(&self, has_lost: bool) -> Vec<Replica> {
         let nodes = self.nodes.iter().filter(|node| node.is_in_my_group || !has_lost);
         nodes.map(|node| node.writer).collect()
     }

@@ -7,7 +7,7 @@ use headcount_store::{SlotSet, is_hidden};
 
 /// The key slots that this node keeps, and those that other groups keep.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Division {
+pub(crate) struct Division {
     /// The slots that this node holds or fetches.
     kept: SlotSet,
     /// The slots that nodes of other groups hold or fetch.
@@ -16,7 +16,7 @@ pub struct Division {
 
 impl Division {
     /// Computes the division for the nodes of a group; `None` if all nodes keep all keys.
-    pub fn of(map: &SlotMap, group: &str) -> Option<Division> {
+    pub(crate) fn of(map: &SlotMap, group: &str) -> Option<Division> {
         let is_remote = |assignment: &SlotAssignment| {
             assignment.to() != group
                 || assignment.phase() != SlotPhase::Done && assignment.from() != group
@@ -28,18 +28,18 @@ impl Division {
     }
 
     /// The slots that this node holds or fetches.
-    pub fn kept(&self) -> &SlotSet {
+    pub(crate) fn kept(&self) -> &SlotSet {
         &self.kept
     }
 
     /// Whether this node keeps a key. All nodes keep the hidden databases.
-    pub fn keeps(&self, db: u16, name: &[u8]) -> bool {
+    pub(crate) fn keeps(&self, db: u16, name: &[u8]) -> bool {
         is_hidden(db) || self.kept.contains(key_slot(name))
     }
 
     /// Whether nodes of other groups need the writes to a key. They always need function libraries
     /// and ONCE tokens.
-    pub fn is_remote(&self, db: u16, name: &[u8]) -> bool {
+    pub(crate) fn is_remote(&self, db: u16, name: &[u8]) -> bool {
         is_hidden(db) || self.remote.contains(key_slot(name))
     }
 }

@@ -8,8 +8,8 @@ mod slot_map;
 mod slot_table;
 mod step;
 
-pub use division::Division;
-pub use moves::{MoveEffect, MoveFacts, Moves};
+pub(crate) use division::Division;
+pub(crate) use moves::{MoveEffect, MoveFacts, Moves};
 pub use owners::{Owner, Owners, Sender};
-pub use slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase, SlotRange};
+pub use slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase};
 pub use slot_table::SlotTable;

@@ -29,7 +29,7 @@ use headcount_store::{Keyspace, SlotSet};
 use std::sync::Arc;
 
 /// What the move protocol has to know about this node and the other members.
-pub trait MoveFacts {
+pub(crate) trait MoveFacts {
     fn settings(&self) -> &ReplicationSettings;
     fn slot_map(&self) -> &SlotMap;
     /// The node ids of the other members.
@@ -64,7 +64,7 @@ pub trait MoveFacts {
 
 /// What the engine has to do for the move protocol.
 #[derive(Debug)]
-pub enum MoveEffect {
+pub(crate) enum MoveEffect {
     /// Begin an anti-entropy round with every member.
     CompareWithAll,
     /// Drain the store, call [`Moves::note_drained`], and advance again.
@@ -84,7 +84,7 @@ pub enum MoveEffect {
 
 /// This node's side of the move protocol.
 #[derive(Debug, Default)]
-pub struct Moves {
+pub(crate) struct Moves {
     step: MoveStep,
     /// Which keys this node keeps; `None` if all nodes keep all keys.
     division: Option<Division>,
@@ -101,24 +101,24 @@ pub struct Moves {
 
 impl Moves {
     /// Which keys this node keeps; `None` if all nodes keep all keys.
-    pub fn division(&self) -> Option<&Division> {
+    pub(crate) fn division(&self) -> Option<&Division> {
         self.division.as_ref()
     }
 
     /// The table from which commands learn which slots this node serves.
-    pub fn table(&self) -> &Arc<SlotTable> {
+    pub(crate) fn table(&self) -> &Arc<SlotTable> {
         &self.table
     }
 
     /// Publishes to the table of `before` from now on, because commands hold that one already.
-    pub fn take_table_of(&mut self, before: Moves, slot_map: &SlotMap, group: &str) {
+    pub(crate) fn take_table_of(&mut self, before: Moves, slot_map: &SlotMap, group: &str) {
         self.table = before.table;
         self.table.publish(slot_map, &self.step, group);
     }
 
     /// Restarts the current step on a node of `group`, because the slot map or the members have
     /// changed.
-    pub fn restart_step(&mut self, slot_map: &SlotMap, group: &str) {
+    pub(crate) fn restart_step(&mut self, slot_map: &SlotMap, group: &str) {
         self.step = MoveStep::Announced;
         self.division = Division::of(slot_map, group);
         self.table.publish(slot_map, &self.step, group);
@@ -126,7 +126,7 @@ impl Moves {
 
     /// Does as much of this node's part of the step as the facts allow, and begins the next step if
     /// all members have done theirs.
-    pub fn advance(
+    pub(crate) fn advance(
         &mut self,
         facts: &impl MoveFacts,
         keyspace: &Keyspace,
@@ -169,7 +169,7 @@ impl Moves {
     }
 
     /// Records the last batch after [`MoveEffect::Drain`].
-    pub fn note_drained(&mut self, last_batch: u64) {
+    pub(crate) fn note_drained(&mut self, last_batch: u64) {
         if let Some(exchange) = self.step.exchange_mut() {
             exchange.last_batch = last_batch;
         }
@@ -258,7 +258,7 @@ impl Moves {
 
     /// Records the outcome of [`MoveEffect::DropSlots`]. `record_group` contains the drop; it is
     /// `None` if there was no key to drop, or there is no journal.
-    pub fn note_dropped(&mut self, has_dropped_all: bool, record_group: Option<u64>) {
+    pub(crate) fn note_dropped(&mut self, has_dropped_all: bool, record_group: Option<u64>) {
         self.dropped_in = record_group.unwrap_or(self.dropped_in);
         self.dropped_all_but =
             self.division().filter(|_| has_dropped_all).map(Division::kept).cloned();
@@ -268,7 +268,7 @@ impl Moves {
     }
 
     /// Schedules another drop if keys of other groups were written here since the last one.
-    pub fn check_for_foreign_keys(&mut self, keyspace: &Keyspace) {
+    pub(crate) fn check_for_foreign_keys(&mut self, keyspace: &Keyspace) {
         if let Some(exchange) = self.step.exchange_at(MoveProgress::Dropped)
             && self.division.as_ref().is_some_and(|it| keyspace.has_keys_in(&it.kept().others()))
         {
@@ -279,7 +279,7 @@ impl Moves {
     /// Schedules another drop if any of these merged states belongs to another group. The drop must
     /// come before tombstones are collected: otherwise this node could take a bare deadline for
     /// that of a deleted key, and reset it on all nodes.
-    pub fn check_for_foreign_states(&mut self, states: &[ReceivedState]) {
+    pub(crate) fn check_for_foreign_states(&mut self, states: &[ReceivedState]) {
         let Some(division) = &self.division else { return };
         if states.iter().any(|state| !division.keeps(state.db, &state.name)) {
             self.dropped_all_but = None;
@@ -290,7 +290,7 @@ impl Moves {
     }
 
     /// The progress that this node reports under its current view.
-    pub fn progress(&self, facts: &impl MoveFacts) -> MoveProgress {
+    pub(crate) fn progress(&self, facts: &impl MoveFacts) -> MoveProgress {
         match self.step.exchange().filter(|exchange| exchange.view == facts.view_hash()) {
             None => MoveProgress::Begun,
             Some(exchange) if facts.is_durable(self.dropped_in) => exchange.progress,
@@ -301,7 +301,7 @@ impl Moves {
 
     /// Whether tombstones may be collected. Until all members have dropped, one of them may have
     /// keys that it does not keep, or confirm batches without having their keys.
-    pub fn allows_collection(&self, facts: &impl MoveFacts) -> bool {
+    pub(crate) fn allows_collection(&self, facts: &impl MoveFacts) -> bool {
         #[cfg(debug_assertions)]
         if planted::is(Bug::CollectsDuringMoves) {
             return true;
@@ -312,7 +312,7 @@ impl Moves {
     }
 
     /// Describes for operators what the moves are waiting for.
-    pub fn waits_for(&self, facts: &impl MoveFacts) -> Vec<String> {
+    pub(crate) fn waits_for(&self, facts: &impl MoveFacts) -> Vec<String> {
         if !facts.slot_map().is_moving() {
             return Vec::new();
         }

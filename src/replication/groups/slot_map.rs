@@ -113,7 +113,7 @@ pub struct SlotRange<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("slot {slot} is being handed over")]
 pub struct HandingOver {
-    pub slot: u16,
+    pub(crate) slot: u16,
 }
 
 /// Assigns each key slot and each node to a group.
@@ -146,7 +146,7 @@ impl SlotMap {
     }
 
     /// Records the group of a node.
-    pub fn join_group(&mut self, node: u32, incarnation: u64, group: &str) {
+    pub(crate) fn join_group(&mut self, node: u32, incarnation: u64, group: &str) {
         if group != FIRST_GROUP || self.groups.contains_key(&node) {
             self.groups.insert(node, (incarnation, group.to_owned()));
             self.rehash();
@@ -154,7 +154,7 @@ impl SlotMap {
     }
 
     /// The group of a node.
-    pub fn group_of(&self, node: u32) -> &str {
+    pub(crate) fn group_of(&self, node: u32) -> &str {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
     }
 
@@ -180,25 +180,20 @@ impl SlotMap {
         })
     }
 
-    /// The groups that serve any slot.
-    pub fn owners(&self) -> BTreeSet<String> {
-        self.ranges().map(|range| range.assignment.owner().to_owned()).collect()
-    }
-
     /// Whether any slot is moving.
     pub fn is_moving(&self) -> bool {
         self.assignments.values().any(SlotAssignment::is_moving)
     }
 
     /// Whether any slot is moving to this group.
-    pub fn is_moving_to(&self, group: &str) -> bool {
+    pub(crate) fn is_moving_to(&self, group: &str) -> bool {
         self.assignments.values().any(|assignment| assignment.is_moving() && assignment.to == group)
     }
 
     /// The slots that a removed node of `group` drops when it rejoins with its data: those that the
     /// group has not begun to serve, or no longer serves. The group that has them may have deleted
     /// some of their keys meanwhile.
-    pub fn stale_slots(&self, group: &str) -> SlotSet {
+    pub(crate) fn stale_slots(&self, group: &str) -> SlotSet {
         self.slots(|assignment| match assignment.phase {
             SlotPhase::HandingOver => !assignment.is_kept_by(group),
             SlotPhase::Copying | SlotPhase::Done => assignment.owner() != group,
@@ -213,13 +208,8 @@ impl SlotMap {
             .collect()
     }
 
-    /// The slots that the nodes of both groups keep.
-    pub fn shared(&self, one: &str, other: &str) -> SlotSet {
-        self.slots(|assignment| assignment.is_kept_by(one) && assignment.is_kept_by(other))
-    }
-
     /// Merges another map. Returns true if this one has changed.
-    pub fn merge(&mut self, other: &SlotMap) -> bool {
+    pub(crate) fn merge(&mut self, other: &SlotMap) -> bool {
         let before = self.hash;
         if other.hash == before {
             return false;
@@ -302,17 +292,17 @@ impl SlotMap {
     }
 
     /// The stamp of the latest request to move any slot.
-    pub fn latest(&self) -> Stamp {
+    pub(crate) fn latest(&self) -> Stamp {
         self.assignments.values().map(|assignment| assignment.requested.0).max().unwrap_or_default()
     }
 
     /// Encodes the map as a frame for peers.
-    pub fn to_frame(&self) -> EncodedFrame {
+    pub(crate) fn to_frame(&self) -> EncodedFrame {
         ControlMessage::Gossip([&MARK[..], &self.to_bytes()].concat()).to_frame()
     }
 
     /// Whether a packet is a slot map.
-    pub fn is_in(packet: &[u8]) -> bool {
+    pub(crate) fn is_in(packet: &[u8]) -> bool {
         packet.starts_with(&MARK)
     }
 
@@ -322,13 +312,13 @@ impl SlotMap {
     }
 
     /// Encodes the map.
-    pub fn to_bytes(&self) -> Vec<u8> {
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
         // Serialising plain structures into memory cannot fail.
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
     /// Decodes a map; `None` if the bytes are not one. Later releases may append fields.
-    pub fn read(bytes: &[u8]) -> Option<SlotMap> {
+    pub(crate) fn read(bytes: &[u8]) -> Option<SlotMap> {
         let (mut map, _) = postcard::take_from_bytes::<SlotMap>(bytes).ok()?;
         map.assignments.retain(|slot, _| usize::from(*slot) < KEY_SLOTS);
         map.rehash();
@@ -348,6 +338,10 @@ mod tests {
         slots.into_iter().collect()
     }
 
+    fn shared(map: &SlotMap) -> SlotSet {
+        map.slots(|assignment| assignment.is_kept_by("main") && assignment.is_kept_by("b"))
+    }
+
     fn owners(map: &SlotMap) -> Vec<(u16, u16, &str)> {
         map.ranges().map(|range| (range.first, range.last, range.assignment.owner())).collect()
     }
@@ -357,12 +351,12 @@ mod tests {
         let mut map = SlotMap::default();
         assert_eq!(map.assign(&set(5..=6), "b", by(1, 1)), Ok(2));
         assert_eq!(owners(&map), [(0, 4, "main"), (5, 6, "main"), (7, 16_383, "main")]);
-        assert_eq!(map.shared("main", "b"), set(5..=6));
+        assert_eq!(shared(&map), set(5..=6));
         map.step();
         assert_eq!(owners(&map), [(0, 4, "main"), (5, 6, "b"), (7, 16_383, "main")]);
         assert_eq!(map.assign(&set([6]), "c", by(1, 2)), Err(HandingOver { slot: 6 }));
         map.step();
-        assert!(!map.is_moving() && map.shared("main", "b").is_empty());
+        assert!(!map.is_moving() && shared(&map).is_empty());
         assert_eq!(map.assign(&set([6]), "b", by(1, 3)), Ok(0), "it is there");
         assert_eq!(map.assign(&set([6]), "main", by(1, 4)), Ok(1));
         map.step();

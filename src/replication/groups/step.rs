@@ -22,25 +22,25 @@ pub(super) enum MoveStep {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SlotExchange {
     /// The hash of the membership view, which identifies the step.
-    pub view: u64,
+    pub(crate) view: u64,
     /// When this node learned that all members know of the step (monotonic ms).
-    pub since_ms: u64,
+    pub(crate) since_ms: u64,
     /// This node's last batch at that time, which it has to deliver to all members.
-    pub last_batch: u64,
+    pub(crate) last_batch: u64,
     /// The record group that completes what this node has fetched; `None` while it is fetching.
-    pub fetched_in: Option<u64>,
-    pub progress: MoveProgress,
+    pub(crate) fetched_in: Option<u64>,
+    pub(crate) progress: MoveProgress,
 }
 
 impl MoveStep {
-    pub fn exchange(&self) -> Option<&SlotExchange> {
+    pub(crate) fn exchange(&self) -> Option<&SlotExchange> {
         match self {
             MoveStep::Announced => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
         }
     }
 
-    pub fn exchange_mut(&mut self) -> Option<&mut SlotExchange> {
+    pub(crate) fn exchange_mut(&mut self) -> Option<&mut SlotExchange> {
         match self {
             MoveStep::Announced => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
@@ -48,13 +48,13 @@ impl MoveStep {
     }
 
     /// Returns this node's part of the step if its progress is exactly `progress`.
-    pub fn exchange_at(&mut self, progress: MoveProgress) -> Option<&mut SlotExchange> {
+    pub(crate) fn exchange_at(&mut self, progress: MoveProgress) -> Option<&mut SlotExchange> {
         self.exchange_mut().filter(|exchange| exchange.progress == progress)
     }
 
     /// Returns the group that executes a request which `sender` has sent to a node of `own_group`;
     /// `None` if the request has to wait.
-    pub fn serving_group<'a>(
+    pub(crate) fn serving_group<'a>(
         &self,
         assignment: &'a SlotAssignment,
         own_group: &'a str,

@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 
 /// The epochs of one incarnation of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Epochs {
+pub(crate) struct Epochs {
     /// The epochs in the order in which the node last began to write in them. The last one is the
     /// current one.
     known: Vec<Epoch>,
     /// How often this incarnation of the node was started.
-    pub starts: u64,
+    pub(crate) starts: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,59 +43,59 @@ impl Epoch {
 
 impl Epochs {
     /// Creates the epochs of a new node incarnation, which begins by writing in `epoch`.
-    pub fn begin(epoch: u32, is_open: bool, starts: u64) -> Epochs {
+    pub(crate) fn begin(epoch: u32, is_open: bool, starts: u64) -> Epochs {
         Epochs { known: vec![Epoch::new(epoch, is_open)], starts }
     }
 
     /// Whether `other` has the same epochs in the same states, ignoring their confirmed prefixes.
-    pub fn are_like(&self, other: &Epochs) -> bool {
+    pub(crate) fn are_like(&self, other: &Epochs) -> bool {
         let flags = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
         let (mine, others) = (self.known.iter().map(flags), other.known.iter().map(flags));
         self.starts == other.starts && mine.eq(others)
     }
 
     /// Returns these epochs with one more start counted.
-    pub fn started_again(self) -> Epochs {
+    pub(crate) fn started_again(self) -> Epochs {
         Epochs { starts: self.starts + 1, ..self }
     }
 
     /// Returns the latest epoch if it is closed, so that no other node can have more of it.
-    pub fn unheard(&self) -> Option<u32> {
+    pub(crate) fn unheard(&self) -> Option<u32> {
         self.known.last().filter(|last| !last.is_open).map(|last| last.epoch)
     }
 
     /// Returns a closed epoch, which a later boot may write in again.
-    pub fn closed(&self) -> Option<u32> {
+    pub(crate) fn closed(&self) -> Option<u32> {
         self.known.iter().find(|known| !known.is_open).map(|known| known.epoch)
     }
 
     /// Makes `epoch` the current one.
-    pub fn take(&mut self, epoch: u32, is_open: bool) {
+    pub(crate) fn take(&mut self, epoch: u32, is_open: bool) {
         let confirmed = self.confirmed(epoch);
         self.drop(epoch);
         self.known.push(Epoch { confirmed, ..Epoch::new(epoch, is_open) });
     }
 
-    pub fn drop(&mut self, epoch: u32) {
+    pub(crate) fn drop(&mut self, epoch: u32) {
         self.known.retain(|known| known.epoch != epoch);
     }
 
     /// Opens or closes an epoch. An abandoned epoch stays open.
-    pub fn set_open(&mut self, epoch: u32, is_open: bool) {
+    pub(crate) fn set_open(&mut self, epoch: u32, is_open: bool) {
         for known in self.known.iter_mut().filter(|known| known.epoch == epoch) {
             known.is_open = is_open || known.is_abandoned;
         }
     }
 
     /// Whether an epoch is open, so peers may have batches of it that this node lacks.
-    pub fn is_open(&self, epoch: u32) -> bool {
+    pub(crate) fn is_open(&self, epoch: u32) -> bool {
         self.known.iter().any(|known| known.epoch == epoch && known.is_open)
     }
 
     /// Closes an epoch of an earlier boot if this node durably has all that any member has of it
     /// (`has_all`). Drops an abandoned epoch once all members have as much of it as this node
     /// (`all_have`).
-    pub fn review(&mut self, epoch: u32, has_all: bool, all_have: bool) {
+    pub(crate) fn review(&mut self, epoch: u32, has_all: bool, all_have: bool) {
         // A closed epoch is opened again if a member has received more of it from a backup.
         self.set_open(epoch, !has_all);
         self.known.retain(|known| known.epoch != epoch || !known.is_abandoned || !all_have);
@@ -103,41 +103,41 @@ impl Epochs {
 
     /// Planted defect: the node ignores that peers may have more of an epoch.
     #[cfg(debug_assertions)]
-    pub fn close_all(&mut self) {
+    pub(crate) fn close_all(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_open = false);
     }
 
     /// Number of epochs.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.known.len()
     }
 
     /// Abandons all open epochs, because a former member may have batches of them and cannot be
     /// asked.
-    pub fn abandon_open(&mut self) {
+    pub(crate) fn abandon_open(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_abandoned |= known.is_open);
     }
 
     /// Returns the prefix of an epoch's batch log that all members have confirmed.
-    pub fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
+    pub(crate) fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
         let known = self.known.iter().find(|known| known.epoch == epoch);
         known.map(|known| known.confirmed).unwrap_or_default()
     }
 
     /// Records a prefix of an epoch's batch log that all members have confirmed.
-    pub fn note_confirmed(&mut self, epoch: u32, confirmed: ConfirmedPrefix) {
+    pub(crate) fn note_confirmed(&mut self, epoch: u32, confirmed: ConfirmedPrefix) {
         let known = self.known.iter_mut().find(|known| known.epoch == epoch);
         known.into_iter().for_each(|known| known.confirmed = known.confirmed.max(confirmed));
     }
 
     /// Returns the latest stamp up to which all members have confirmed this node's writes.
-    pub fn latest_confirmed(&self) -> Stamp {
+    pub(crate) fn latest_confirmed(&self) -> Stamp {
         let confirmed = self.known.iter().map(|known| known.confirmed.upto(u64::MAX));
         confirmed.max().unwrap_or(Stamp::NEVER)
     }
 
     /// Iterates over all epochs but `epoch`, the latest first.
-    pub fn others_than(&self, epoch: u32) -> impl Iterator<Item = u32> {
+    pub(crate) fn others_than(&self, epoch: u32) -> impl Iterator<Item = u32> {
         let others = self.known.iter().rev().map(|known| known.epoch);
         others.filter(move |other| *other != epoch)
     }

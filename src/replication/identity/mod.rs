@@ -15,7 +15,7 @@ use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted;
 
-pub use epochs::Epochs;
+pub(crate) use epochs::Epochs;
 
 /// How long a starting node waits for all members to admit it.
 const ANSWERED_WITHIN_MS: u64 = 1_000;
@@ -31,7 +31,7 @@ const WITNESS_FIRST_MS: u64 = 20_000;
 const TOLD_EPOCHS_MAX: usize = 256;
 
 /// The identity of this node.
-pub struct ReplicaIdentity {
+pub(crate) struct ReplicaIdentity {
     settings: ReplicationSettings,
     boot_id: BootId,
     /// The epochs of this node's current incarnation.
@@ -59,7 +59,7 @@ struct EpochProposal {
 
 /// The outcome of a proposal to reuse an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub(crate) enum Decision {
     /// The members have not all answered yet.
     Pending,
     /// The node writes in the proposed epoch.
@@ -71,7 +71,7 @@ pub enum Decision {
 impl ReplicaIdentity {
     /// Creates the identity of a node that starts without data. `mark` is the random part of its
     /// boot id.
-    pub fn new(settings: ReplicationSettings, mark: u64) -> ReplicaIdentity {
+    pub(crate) fn new(settings: ReplicationSettings, mark: u64) -> ReplicaIdentity {
         let boot_id = BootId { start: 1, mark };
         ReplicaIdentity {
             boot_id,
@@ -85,51 +85,51 @@ impl ReplicaIdentity {
         }
     }
 
-    pub fn settings(&self) -> &ReplicationSettings {
+    pub(crate) fn settings(&self) -> &ReplicationSettings {
         &self.settings
     }
 
     /// Applies a changed configuration, except for the node id, epoch and incarnation.
-    pub fn configure(&mut self, settings: ReplicationSettings) {
+    pub(crate) fn configure(&mut self, settings: ReplicationSettings) {
         let ReplicationSettings { node, epoch, incarnation, .. } = self.settings;
         self.settings = ReplicationSettings { node, epoch, incarnation, ..settings };
     }
 
     /// Sets whether the node's state survives a crash from now on.
-    pub fn set_survives(&mut self, survives: bool) {
+    pub(crate) fn set_survives(&mut self, survives: bool) {
         self.settings.survives = survives;
     }
 
     /// The replica as which this node writes.
-    pub fn replica(&self) -> Replica {
+    pub(crate) fn replica(&self) -> Replica {
         Replica { node: self.settings.node, epoch: self.settings.epoch }
     }
 
     /// The replica id under which the store has to write. While the members are asked whether an
     /// epoch may be reused, this has the fresh epoch, and the node writes nothing.
-    pub fn writes_as(&self) -> Replica {
+    pub(crate) fn writes_as(&self) -> Replica {
         let fresh = self.proposal.map(|proposal| proposal.fresh);
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
     }
 
-    pub fn boot_id(&self) -> BootId {
+    pub(crate) fn boot_id(&self) -> BootId {
         self.boot_id
     }
 
     /// Number of record groups that this incarnation had logged when the boot began.
-    pub fn record_groups_at_start(&self) -> u64 {
+    pub(crate) fn record_groups_at_start(&self) -> u64 {
         self.record_groups_at_start
     }
 
     /// This node's entry in the membership view.
-    pub fn entry(&self) -> ViewEntry {
+    pub(crate) fn entry(&self) -> ViewEntry {
         let ReplicationSettings { node, incarnation, address, .. } = &self.settings;
         ViewEntry { boot_id: self.boot_id, ..ViewEntry::member(*node, *incarnation, address) }
     }
 
     /// The greeting for the handshake of the next connection. `met` has the incarnations of other
     /// nodes that this one has met.
-    pub fn greeting(&mut self, clients: ClientAddress, met: Vec<(u32, u64)>) -> Greeting {
+    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(u32, u64)>) -> Greeting {
         self.connections += 1;
         let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
@@ -149,36 +149,36 @@ impl ReplicaIdentity {
     }
 
     /// Whether this node has greeted any other.
-    pub fn has_greeted(&self) -> bool {
+    pub(crate) fn has_greeted(&self) -> bool {
         self.connections > 0
     }
 
     /// Takes over the number of connections from the identity that this one replaces.
-    pub fn continue_count(&mut self, before: &ReplicaIdentity) {
+    pub(crate) fn continue_count(&mut self, before: &ReplicaIdentity) {
         self.connections = before.connections;
     }
 }
 
 /// The choice of the epoch.
 impl ReplicaIdentity {
-    pub fn epochs(&self) -> &Epochs {
+    pub(crate) fn epochs(&self) -> &Epochs {
         &self.epochs
     }
 
     /// The prefix of the current batch log that all members had confirmed in earlier boots.
-    pub fn confirmed(&self) -> ConfirmedPrefix {
+    pub(crate) fn confirmed(&self) -> ConfirmedPrefix {
         self.epochs.confirmed(self.settings.epoch)
     }
 
     /// Records a prefix of the current batch log that all members have confirmed.
-    pub fn note_confirmed(&mut self, confirmed: ConfirmedPrefix) {
+    pub(crate) fn note_confirmed(&mut self, confirmed: ConfirmedPrefix) {
         self.epochs.note_confirmed(self.settings.epoch, confirmed);
     }
 
     /// Continues an incarnation that has written in `epochs` and logged this many `record_groups`.
     /// `is_stale` means that some of its latest writes are lost, and `has_met` that it has members
     /// to ask. The epoch in the settings must be a fresh one.
-    pub fn restart(
+    pub(crate) fn restart(
         &mut self,
         epochs: Epochs,
         record_groups: u64,
@@ -219,13 +219,13 @@ impl ReplicaIdentity {
 
     /// Whether the node is still asking the members if it may reuse its epoch. It writes nothing
     /// meanwhile.
-    pub fn is_asking(&self) -> bool {
+    pub(crate) fn is_asking(&self) -> bool {
         self.proposal.is_some()
     }
 
     /// Decides whether to write in the proposed epoch. `is_agreed` means that every member has
     /// admitted this node, and that the node has all that any of them has of the epoch.
-    pub fn decide(&mut self, is_agreed: bool, now: Now) -> Decision {
+    pub(crate) fn decide(&mut self, is_agreed: bool, now: Now) -> Decision {
         let Some(proposal) = self.proposal else { return Decision::Pending };
         if !is_agreed && now.mono_ms < proposal.until_ms {
             return Decision::Pending;
@@ -241,7 +241,7 @@ impl ReplicaIdentity {
     /// Gives up the proposed epoch, in which this boot has written nothing, and switches to the
     /// fresh one. `has_all` says whether this node has all that any member has of the proposed
     /// epoch. Returns false if no epoch was proposed.
-    pub fn write_fresh(&mut self, has_all: bool) -> bool {
+    pub(crate) fn write_fresh(&mut self, has_all: bool) -> bool {
         let Some(proposal) = self.proposal.take() else { return false };
         self.epochs.set_open(self.settings.epoch, !has_all);
         self.settings.epoch = proposal.fresh;
@@ -251,7 +251,7 @@ impl ReplicaIdentity {
 
     /// The batch logs that this incarnation has written in earlier boots. The list is empty while
     /// the current epoch is not decided.
-    pub fn earlier_batch_logs(&self) -> Vec<Replica> {
+    pub(crate) fn earlier_batch_logs(&self) -> Vec<Replica> {
         if self.proposal.is_some() || self.is_outdated {
             return Vec::new();
         }
@@ -260,57 +260,57 @@ impl ReplicaIdentity {
     }
 
     /// Reviews an epoch of an earlier boot; see [`Epochs::review`].
-    pub fn review_epoch(&mut self, epoch: u32, has_all: bool, all_have: bool) {
+    pub(crate) fn review_epoch(&mut self, epoch: u32, has_all: bool, all_have: bool) {
         self.epochs.review(epoch, has_all, all_have);
     }
 
     /// Opens or closes the current epoch: while it is open, others may have more of it than this
     /// node would have after a crash.
-    pub fn set_open(&mut self, is_open: bool) {
+    pub(crate) fn set_open(&mut self, is_open: bool) {
         self.epochs.set_open(self.settings.epoch, is_open);
     }
 
     /// Whether others may have more of the current epoch than this node would have after a crash.
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.epochs.is_open(self.settings.epoch)
     }
 
     /// Abandons the open epochs, because a node that has more of them may never be asked.
-    pub fn abandon_open_epochs(&mut self) {
+    pub(crate) fn abandon_open_epochs(&mut self) {
         self.epochs.abandon_open();
     }
 
     /// Records that a peer has met a later boot of this incarnation. Returns false if that was
     /// known already.
-    pub fn mark_outdated(&mut self) -> bool {
+    pub(crate) fn mark_outdated(&mut self) -> bool {
         !std::mem::replace(&mut self.is_outdated, true)
     }
 
     /// Records which peer has said that this node is outdated.
-    pub fn note_witness(&mut self, address: &str, now: Now) {
+    pub(crate) fn note_witness(&mut self, address: &str, now: Now) {
         self.witness = Some((address.to_owned(), now.mono_ms + WITNESS_FIRST_MS));
     }
 
     /// Whether the peer at this address has said that this node is outdated.
-    pub fn is_witness(&self, address: &str) -> bool {
+    pub(crate) fn is_witness(&self, address: &str) -> bool {
         self.witness.as_ref().is_some_and(|(witness, _)| witness == address)
     }
 
     /// Whether this node may dial an address. At first an outdated node dials only the peer that
     /// has later data. Other peers may run on old copies too. If those removed this node, they
     /// would refuse the members that have joined since, which would then drop their data.
-    pub fn may_dial(&self, address: &str, now: Now) -> bool {
+    pub(crate) fn may_dial(&self, address: &str, now: Now) -> bool {
         let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
         witness.is_none_or(|(witness, _)| witness == address)
     }
 
     /// Whether this incarnation asks the members to remove it.
-    pub fn is_outdated(&self) -> bool {
+    pub(crate) fn is_outdated(&self) -> bool {
         self.is_outdated
     }
 
     /// Continues with the same data and batch log, as a new incarnation that is at least `latest`.
-    pub fn renew_incarnation(&mut self, latest: u64) {
+    pub(crate) fn renew_incarnation(&mut self, latest: u64) {
         match self.is_outdated {
             // The node writes in a fresh epoch already, and must never return to an earlier one.
             true => self.renew(self.replica(), latest),
@@ -319,7 +319,7 @@ impl ReplicaIdentity {
     }
 
     /// Continues as a new incarnation that is at least `latest`, and writes as `replica`.
-    pub fn renew(&mut self, replica: Replica, latest: u64) {
+    pub(crate) fn renew(&mut self, replica: Replica, latest: u64) {
         (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);
         self.epochs = Epochs::begin(replica.epoch, !self.settings.is_alone(), self.epochs.starts);

@@ -14,7 +14,7 @@ use super::{JournalRecord, SUSPENDED, has_states};
 
 /// The record groups whose states recovery would read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Coverage {
+pub(crate) enum Coverage {
     /// Recovery reads all record groups.
     #[default]
     Whole,
@@ -27,12 +27,12 @@ pub enum Coverage {
 
 impl Coverage {
     /// Whether states of keys are logged.
-    pub fn has_states(self) -> bool {
+    pub(crate) fn has_states(self) -> bool {
         !matches!(self, Coverage::Suspended { .. })
     }
 
     /// Returns the last record group whose states recovery would read.
-    pub fn survives(self) -> u64 {
+    pub(crate) fn survives(self) -> u64 {
         match self {
             Coverage::Whole => u64::MAX,
             Coverage::Suspended { last } | Coverage::Awaited { last } => last,
@@ -40,7 +40,7 @@ impl Coverage {
     }
 }
 
-pub fn suspended(at_ms: u64) -> JournalRecord {
+pub(crate) fn suspended(at_ms: u64) -> JournalRecord {
     JournalRecord { kind: SUSPENDED, payload: postcard::to_stdvec(&at_ms).unwrap_or_default() }
 }
 

@@ -13,7 +13,8 @@ mod replica_state;
 pub mod saving;
 
 pub use coverage::without_states;
-pub use replica_state::{CannotResume, ReplicaState, first_stamp};
+pub use replica_state::ReplicaState;
+pub(crate) use replica_state::{CannotResume, first_stamp};
 
 use super::garbage::IncarnationStep;
 use super::progress::DrainProgress;
@@ -27,54 +28,54 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// Record kind: a batch. The payload is the node id (4 bytes), then the payload of the batch.
-pub const BATCH: u8 = 1;
+pub(crate) const BATCH: u8 = 1;
 /// Record kind: states that were pulled from a peer.
-pub const STATES: u8 = 2;
+pub(crate) const STATES: u8 = 2;
 /// Record kind: a [`ReplicaState`], which is all that the node knows besides the states of its
 /// keys.
-pub const REPLICA_STATE: u8 = 3;
+pub(crate) const REPLICA_STATE: u8 = 3;
 /// Record kind: key incarnations that have become causally stable, as [`ExpiredIncarnations`].
-pub const STABLE: u8 = 4;
+pub(crate) const STABLE: u8 = 4;
 /// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`].
-pub const DROPPED: u8 = 5;
+pub(crate) const DROPPED: u8 = 5;
 /// Record kind: the node has dropped its whole state and continues as a new incarnation, with the
 /// states in this record ([`FreshState`]).
-pub const FRESH_STATE: u8 = 6;
+pub(crate) const FRESH_STATE: u8 = 6;
 /// Record kind: keys that were removed without tombstones ([`Removed`]). Only earlier builds wrote
 /// this kind and [`REMOVED_AND_BATCH`]; now a batch has the removals among its deltas.
-pub const REMOVED: u8 = 7;
+pub(crate) const REMOVED: u8 = 7;
 /// Record kind: keys that were removed without tombstones, then the payload of a batch of this
 /// node.
-pub const REMOVED_AND_BATCH: u8 = 11;
+pub(crate) const REMOVED_AND_BATCH: u8 = 11;
 /// Record kind: no states are recorded from here on. The payload is the time (Unix ms); see
 /// [`super::coverage`].
-pub const SUSPENDED: u8 = 9;
+pub(crate) const SUSPENDED: u8 = 9;
 /// Record kind: the node continues from the state at the last [`SUSPENDED`] record, and records
 /// everything again.
-pub const RESUMED: u8 = 10;
+pub(crate) const RESUMED: u8 = 10;
 /// Record kind: a [`ReplicaState`], then the slot map. It takes the place of [`REPLICA_STATE`] once
 /// there is more than one node group, so that releases without groups refuse the log.
-pub const DIVIDED_STATE: u8 = 12;
+pub(crate) const DIVIDED_STATE: u8 = 12;
 /// Record kind: the node has dropped all keys in these key slots, because other groups have them.
 /// The payload is a list of slots.
-pub const DROPPED_SLOTS: u8 = 13;
+pub(crate) const DROPPED_SLOTS: u8 = 13;
 /// Record kind: a [`ReplicaState`] that omits the slot map and the in-sync replicas, because they
 /// are those of the previous one. The slot map grows with each move, but rarely changes.
-pub const STATE_IN_SAME_GROUPS: u8 = 14;
+pub(crate) const STATE_IN_SAME_GROUPS: u8 = 14;
 /// Record kind: like [`STATE_IN_SAME_GROUPS`], but it also omits the unchanged undelivered writes
 /// of a rejoining node. There may be many, and they stay until all members hold them.
-pub const STATE_WITH_SAME_WRITES: u8 = 15;
+pub(crate) const STATE_WITH_SAME_WRITES: u8 = 15;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
-pub const OWN: u8 = 32;
+pub(crate) const OWN: u8 = 32;
 /// Flag that is added to the kind of a record with a compressed payload.
-pub const COMPRESSED: u8 = 64;
+pub(crate) const COMPRESSED: u8 = 64;
 
 /// Backpressure limit: while this many bytes wait for the disk, the node neither drains its store
 /// nor receives from peers.
 const FULL_BYTES: usize = 64 << 20;
 /// How far stamps are reserved ahead of the wall clock. The reservation is renewed when half of it
 /// is used.
-pub const RESERVED_MS: u64 = 3_000;
+pub(crate) const RESERVED_MS: u64 = 3_000;
 /// How far stamps are reserved if they are already ahead of the wall clock. They then advance by
 /// only a millisecond in thousands of writes, so with a longer reservation, each restart would push
 /// the node further ahead.
@@ -90,7 +91,7 @@ pub struct JournalRecord {
 
 /// Whether records of this kind change keys. Recovery may apply such records only if it has all
 /// earlier changes.
-pub fn has_states(kind: u8) -> bool {
+pub(crate) fn has_states(kind: u8) -> bool {
     let kind = kind & !(COMPRESSED | OWN);
     !matches!(
         kind,
@@ -117,7 +118,7 @@ pub struct RecordGroup {
 pub struct ExpiredIncarnations {
     /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
     /// had passed by then.
-    pub at_ms: u64,
+    pub(crate) at_ms: u64,
     of_keys: Vec<OfKey>,
 }
 
@@ -126,7 +127,7 @@ type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
 
 impl ExpiredIncarnations {
     /// The expired incarnations of `keys`; `None` if there are none.
-    pub fn of(keys: &[KeyTombstones], at_ms: u64) -> Option<ExpiredIncarnations> {
+    pub(crate) fn of(keys: &[KeyTombstones], at_ms: u64) -> Option<ExpiredIncarnations> {
         let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
         let tags = |key: &KeyTombstones| {
             key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect()
@@ -137,12 +138,12 @@ impl ExpiredIncarnations {
     }
 
     /// The database of each key.
-    pub fn databases(&self) -> impl Iterator<Item = u16> {
+    pub(crate) fn databases(&self) -> impl Iterator<Item = u16> {
         self.of_keys.iter().map(|(db, ..)| *db)
     }
 
     /// The incarnations in the form that the store takes.
-    pub fn keys(self) -> Vec<KeyTombstones> {
+    pub(crate) fn keys(self) -> Vec<KeyTombstones> {
         let key_tombstones = |(db, name, tags): OfKey| {
             let tags = tags.into_iter().map(|(stamp, replica)| Tag::new(stamp, replica));
             KeyTombstones::new(db, Name::from_slice(&name), tags)
@@ -152,33 +153,33 @@ impl ExpiredIncarnations {
 }
 
 /// Databases and names of removed keys.
-pub type Removed<'a> = Vec<(u16, &'a [u8])>;
+pub(crate) type Removed<'a> = Vec<(u16, &'a [u8])>;
 
 /// Payload of a [`FRESH_STATE`] record: the state with which the node continues after it has
 /// dropped everything.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct FreshState {
-    pub replica_state: ReplicaState,
+    pub(crate) replica_state: ReplicaState,
     /// Number of states in `states`.
-    pub count: u32,
-    pub states: Vec<u8>,
+    pub(crate) count: u32,
+    pub(crate) states: Vec<u8>,
 }
 
 /// With whom the journal allows this node to connect: as which replica and incarnation (`me`), and
 /// with which `members`.
 #[derive(Clone, Debug, Default)]
-pub struct Announced {
-    pub me: Option<(Replica, u64)>,
-    pub members: Vec<u32>,
+pub(crate) struct Announced {
+    pub(crate) me: Option<(Replica, u64)>,
+    pub(crate) members: Vec<u32>,
 }
 
 /// What the node may claim once a record group is durable.
 #[derive(Debug)]
-pub struct Claims {
-    pub drain: u64,
-    pub holds: VersionVector,
-    pub stable: (VersionVector, u64),
-    pub announced: Announced,
+pub(crate) struct Claims {
+    pub(crate) drain: u64,
+    pub(crate) holds: VersionVector,
+    pub(crate) stable: (VersionVector, u64),
+    pub(crate) announced: Announced,
 }
 
 /// A record group that the disk has taken, but that is not durable yet.
@@ -193,7 +194,7 @@ struct PendingRecordGroup {
 
 /// The records that wait to be written, and how much of the journal is durable.
 #[derive(Debug, Default)]
-pub struct Journal {
+pub(crate) struct Journal {
     records: Vec<JournalRecord>,
     bytes: usize,
     /// Number of the last record group that was taken in this boot.
@@ -220,26 +221,26 @@ pub struct Journal {
 }
 
 impl Journal {
-    pub fn batch(&mut self, node: u32, kind: u8, payload: &[u8]) {
+    pub(crate) fn batch(&mut self, node: u32, kind: u8, payload: &[u8]) {
         if self.coverage.has_states() {
             self.push(BATCH | kind, [&node.to_le_bytes(), payload].concat());
         }
     }
 
     /// Records a batch of this node itself.
-    pub fn own(&mut self, node: u32, frame: &EncodedFrame) {
+    pub(crate) fn own(&mut self, node: u32, frame: &EncodedFrame) {
         let flags = OWN | if frame.is_compressed() { COMPRESSED } else { 0 };
         self.batch(node, flags, frame.payload());
     }
 
-    pub fn states(&mut self, payload: &[u8]) {
+    pub(crate) fn states(&mut self, payload: &[u8]) {
         if self.coverage.has_states() {
             self.push(STATES, payload.to_vec());
         }
     }
 
     /// Records which expired incarnations of keys have become causally stable or were dropped.
-    pub fn ended(&mut self, ended: &IncarnationStep, at_ms: u64) {
+    pub(crate) fn ended(&mut self, ended: &IncarnationStep, at_ms: u64) {
         let (kind, keys) = match ended {
             IncarnationStep::Stable(keys) => (STABLE, keys),
             IncarnationStep::Dropped(keys) => (DROPPED, keys),
@@ -252,7 +253,7 @@ impl Journal {
     }
 
     /// Records that the node has dropped all keys in these slots.
-    pub fn dropped_slots(&mut self, slots: &SlotSet) {
+    pub(crate) fn dropped_slots(&mut self, slots: &SlotSet) {
         if self.coverage.has_states() {
             let slots: Vec<u16> = slots.iter().collect();
             self.push(DROPPED_SLOTS, postcard::to_stdvec(&slots).unwrap_or_default());
@@ -260,7 +261,7 @@ impl Journal {
     }
 
     /// Records that the node has dropped everything except the states in `fresh`.
-    pub fn start_from_scratch(&mut self, fresh: &FreshState) {
+    pub(crate) fn start_from_scratch(&mut self, fresh: &FreshState) {
         // The new incarnation does not hold what the previous one did.
         self.marks.iter_mut().for_each(|mark| mark.claims.holds.clear());
         self.logged_holds.clear();
@@ -277,86 +278,86 @@ impl Journal {
         self.records.push(JournalRecord { kind, payload });
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.bytes >= FULL_BYTES
     }
 
     /// Size of the records that wait to be written.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// The incarnations that are durably recorded as causally stable, in the form of
     /// `Collector::stable`. Only these may be announced to peers.
-    pub fn stable(&self) -> (&VersionVector, u64) {
+    pub(crate) fn stable(&self) -> (&VersionVector, u64) {
         (&self.stable.0, self.stable.1)
     }
 
     /// Withdraws all claims that incarnations are causally stable.
-    pub fn withdraw_stable(&mut self) {
+    pub(crate) fn withdraw_stable(&mut self) {
         let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.stable);
         claims.chain([&mut self.stable]).for_each(|stable| *stable = (VersionVector::new(), 0));
     }
 
-    pub fn reserved(&self) -> Stamp {
+    pub(crate) fn reserved(&self) -> Stamp {
         self.reserved
     }
 
     /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are durably recorded as causally stable.
-    pub fn is_durably_stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
+    pub(crate) fn is_durably_stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
         let (stable, upto_ms) = &self.stable;
         *upto_ms >= swept_ms && covers(stable, may)
     }
 
     /// Continues after the `total` record groups of earlier boots.
-    pub fn continue_count(&mut self, total: u64) {
+    pub(crate) fn continue_count(&mut self, total: u64) {
         (self.total_taken, self.total_durable) = (total, total);
         self.count = RecordGroupCount::new(total);
     }
 
     /// Records that a peer has admitted this boot, so that its further record groups are counted
     /// for peers.
-    pub fn note_admitted(&mut self) {
+    pub(crate) fn note_admitted(&mut self) {
         self.count.begin(self.total_taken);
     }
 
     /// The numbers of taken and of durable record groups, as [`RecordGroupCount`] counts them for
     /// peers.
-    pub fn counted(&self) -> (u64, u64) {
+    pub(crate) fn counted(&self) -> (u64, u64) {
         (self.count.of(self.total_taken), self.count.of(self.total_durable))
     }
 
     /// The number, over all boots, of the record group that will contain all records so far.
-    pub fn next_record_group(&self) -> u64 {
+    pub(crate) fn next_record_group(&self) -> u64 {
         self.total_taken + u64::from(!self.records.is_empty())
     }
 
     /// Number of record groups that were taken, over all boots.
-    pub fn total_taken(&self) -> u64 {
+    pub(crate) fn total_taken(&self) -> u64 {
         self.total_taken
     }
 
     /// Number of record groups that are durable, over all boots.
-    pub fn total_durable(&self) -> u64 {
+    pub(crate) fn total_durable(&self) -> u64 {
         self.total_durable
     }
 
     /// Whether it is durably recorded that this node connects with peers as this replica and
     /// incarnation.
-    pub fn is_announced(&self, me: Replica, incarnation: u64) -> bool {
+    pub(crate) fn is_announced(&self, me: Replica, incarnation: u64) -> bool {
         self.announced.me == Some((me, incarnation))
     }
 
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all
     /// recorded members how much they have of its batch log.
-    pub fn is_known(&self, node: u32) -> bool {
+    pub(crate) fn is_known(&self, node: u32) -> bool {
         self.announced.members.contains(&node)
     }
 
     /// The last batch of `me` that is on disk, and so may be sent. Without a full log, batches are
     /// sent at once.
-    pub fn last_sendable(&self, me: Replica) -> u64 {
+    pub(crate) fn last_sendable(&self, me: Replica) -> u64 {
         match self.coverage {
             Coverage::Whole => self.logged_holds.get(&me).copied().unwrap_or(0),
             Coverage::Suspended { .. } | Coverage::Awaited { .. } => u64::MAX,
@@ -365,7 +366,7 @@ impl Journal {
 
     /// Reserves stamps ahead of the clock, so that stamps do not go back after a restart even if
     /// the wall clock does. `wall_ms` is the time up to which stamps follow the wall clock.
-    pub fn reserve(&mut self, last: Stamp, wall_ms: u64) {
+    pub(crate) fn reserve(&mut self, last: Stamp, wall_ms: u64) {
         let is_ahead = last.ms() > wall_ms;
         let ahead_ms = if is_ahead { RESERVED_AHEAD_MS } else { RESERVED_MS };
         if last.ms() + ahead_ms / 2 > self.reserved.ms() {
@@ -375,18 +376,18 @@ impl Journal {
     }
 
     /// Whether states of keys are logged.
-    pub fn has_states(&self) -> bool {
+    pub(crate) fn has_states(&self) -> bool {
         self.coverage.has_states()
     }
 
     /// Whether recovery would read everything that is logged.
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.coverage == Coverage::Whole
     }
 
     /// Whether there is nothing to write: no records wait, and the relevant parts of
     /// `replica_state` are logged.
-    pub fn is_idle(&self, replica_state: &ReplicaState) -> bool {
+    pub(crate) fn is_idle(&self, replica_state: &ReplicaState) -> bool {
         let is_written = |written: &ReplicaState| match self.coverage.has_states() {
             true => written == replica_state,
             false => written.has_identity_of(replica_state),
@@ -395,7 +396,7 @@ impl Journal {
     }
 
     /// Stops logging states of keys, after the last record group that was taken.
-    pub fn suspend(&mut self, at_ms: u64) {
+    pub(crate) fn suspend(&mut self, at_ms: u64) {
         let last = match self.coverage {
             Coverage::Whole => self.last_taken,
             Coverage::Suspended { last } | Coverage::Awaited { last } => last,
@@ -406,13 +407,13 @@ impl Journal {
     }
 
     /// Continues a journal that may have been suspended when the node ended.
-    pub fn resume(&mut self) {
+    pub(crate) fn resume(&mut self) {
         self.push(RESUMED, Vec::new());
     }
 
     /// Logs states of keys again. Recovery can use them once the snapshot that now begins is
     /// complete.
-    pub fn begin_snapshot(&mut self) {
+    pub(crate) fn begin_snapshot(&mut self) {
         if let Coverage::Suspended { last } = self.coverage {
             self.coverage = Coverage::Awaited { last };
             // The next record group then records what the node holds, even if that has not changed.
@@ -422,13 +423,13 @@ impl Journal {
 
     /// Records that the snapshot is complete, so recovery can use all that was logged since it
     /// began. Returns the last durable record group, or `None` if the log was complete anyway.
-    pub fn complete_snapshot(&mut self) -> Option<u64> {
+    pub(crate) fn complete_snapshot(&mut self) -> Option<u64> {
         let before = std::mem::replace(&mut self.coverage, Coverage::Whole);
         (before != Coverage::Whole).then_some(self.last_logged)
     }
 
     /// Handles a drain that needs no records. It is durable as soon as the last record group is.
-    pub fn skip_record_group(&mut self, claims: Claims, progress: &DrainProgress) {
+    pub(crate) fn skip_record_group(&mut self, claims: Claims, progress: &DrainProgress) {
         let Claims { drain, stable, .. } = claims;
         match self.marks.back_mut() {
             Some(mark) => (mark.claims.drain, mark.claims.stable) = (drain, stable),
@@ -443,7 +444,7 @@ impl Journal {
     }
 
     /// Takes the waiting records as a record group, and ends it with `replica_state`.
-    pub fn close_record_group(
+    pub(crate) fn close_record_group(
         &mut self,
         mut replica_state: ReplicaState,
         claims: Claims,
@@ -465,7 +466,7 @@ impl Journal {
 
     /// Reports that all record groups up to this one are durable. Returns what the node would now
     /// hold after a crash, if that has changed.
-    pub fn note_durable(
+    pub(crate) fn note_durable(
         &mut self,
         record_group: u64,
         is_alone: bool,

@@ -208,7 +208,7 @@ impl ReplicaState {
 /// The last boot reserved stamps up to [`RESERVED_MS`] ahead of its clock. Unless the clock has
 /// gone back by more than that, it has passed every stamp of that boot. Continuing from `reserved`
 /// would then let this node's writes win over later writes of other nodes.
-pub fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
+pub(crate) fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
     #[cfg(debug_assertions)]
     if planted::is(planted::Bug::ReservedStampsUsed) {
         return reserved;

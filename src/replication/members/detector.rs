@@ -20,11 +20,11 @@ use std::time::Duration;
 /// A node as the failure detector knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Id {
-    pub node: u32,
-    pub incarnation: u64,
+    pub(crate) node: u32,
+    pub(crate) incarnation: u64,
     /// A counter that the node increments when it comes back after the others had declared it down.
-    pub rejoin: u32,
-    pub address: String,
+    pub(crate) rejoin: u32,
+    pub(crate) address: String,
 }
 
 impl Identity for Id {
@@ -70,7 +70,7 @@ impl Runtime<Id> for &mut PendingEvents {
 }
 
 /// The failure detector of one node.
-pub struct FailureDetector {
+pub(crate) struct FailureDetector {
     foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
     /// The timers, by their due time and a sequence number that breaks ties.
     timers: BTreeMap<(u64, u64), Timer<Id>>,
@@ -79,12 +79,12 @@ pub struct FailureDetector {
 }
 
 /// The packets to send, each with its destination, and the members that have come up.
-pub type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
+pub(crate) type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
 
 impl FailureDetector {
     /// Creates the failure detector of the node with these settings. `seed` determines its
     /// randomness.
-    pub fn new(settings: &ReplicationSettings, seed: u64) -> FailureDetector {
+    pub(crate) fn new(settings: &ReplicationSettings, seed: u64) -> FailureDetector {
         let ReplicationSettings { node, incarnation, ref address, .. } = *settings;
         let me = Id { node, incarnation, rejoin: 0, address: address.clone() };
         let config = config(settings.node_timeout_ms);
@@ -98,7 +98,7 @@ impl FailureDetector {
     }
 
     /// Announces this node to a peer, when a connection to the peer has come up.
-    pub fn announce_to(&mut self, peer: &Greeting, now: Now) {
+    pub(crate) fn announce_to(&mut self, peer: &Greeting, now: Now) {
         let Greeting { node, incarnation, ref address, .. } = *peer;
         let peer = Id { node, incarnation, rejoin: 0, address: address.clone() };
         // Errors are about packets that are too large, or members that are known to be down. The
@@ -108,13 +108,13 @@ impl FailureDetector {
     }
 
     /// Handles a packet of a peer. Packets that foca cannot read are ignored.
-    pub fn receive(&mut self, packet: &[u8], now: Now) {
+    pub(crate) fn receive(&mut self, packet: &[u8], now: Now) {
         let _ = self.foca.handle_data(packet, &mut self.events);
         self.keep_timers(now);
     }
 
     /// Runs the timers that are due.
-    pub fn tick(&mut self, now: Now) {
+    pub(crate) fn tick(&mut self, now: Now) {
         while let Some((&(due_ms, _), _)) = self.timers.first_key_value() {
             if due_ms > now.mono_ms {
                 break;
@@ -127,18 +127,18 @@ impl FailureDetector {
     }
 
     /// Announces that this node leaves.
-    pub fn leave(&mut self, now: Now) {
+    pub(crate) fn leave(&mut self, now: Now) {
         let _ = self.foca.leave_cluster(&mut self.events);
         self.keep_timers(now);
     }
 
     /// Takes the packets to send, and the members that have come up since the last call.
-    pub fn take(&mut self) -> Outcome {
+    pub(crate) fn take(&mut self) -> Outcome {
         (std::mem::take(&mut self.events.packets), std::mem::take(&mut self.events.came))
     }
 
     /// The failure detector's opinion of a node; `None` if the node is unknown.
-    pub fn health(&self, node: u32) -> Option<Health> {
+    pub(crate) fn health(&self, node: u32) -> Option<Health> {
         let member = self.foca.iter_membership_state().find(|member| member.id().node == node)?;
         Some(match member.state() {
             foca::State::Alive => Health::Alive,

@@ -5,5 +5,5 @@
 mod detector;
 mod view;
 
-pub use detector::FailureDetector;
-pub use view::{InSyncReplicas, MembershipView};
+pub(crate) use detector::FailureDetector;
+pub(crate) use view::{InSyncReplicas, MembershipView};

@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The membership view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MembershipView {
+pub(crate) struct MembershipView {
     /// This node's id.
     me: u32,
     nodes: BTreeMap<u32, ViewEntry>,
@@ -36,11 +36,11 @@ pub struct MembershipView {
 /// The other nodes of this node's group that are known to have its keys, each with its incarnation.
 /// They are recorded whenever all members have exchanged their keys, and are `None` before that.
 /// Nodes that have joined since may lack keys that had moved to the group.
-pub type InSyncReplicas = Option<Vec<(u32, u64)>>;
+pub(crate) type InSyncReplicas = Option<Vec<(u32, u64)>>;
 
 impl MembershipView {
     /// Creates the view of a node that knows only itself.
-    pub fn new(me: ViewEntry, group: &str) -> MembershipView {
+    pub(crate) fn new(me: ViewEntry, group: &str) -> MembershipView {
         let mut slot_map = SlotMap::default();
         slot_map.join_group(me.node, me.incarnation, group);
         MembershipView {
@@ -52,41 +52,41 @@ impl MembershipView {
     }
 
     /// This node's id.
-    pub fn me(&self) -> u32 {
+    pub(crate) fn me(&self) -> u32 {
         self.me
     }
 
     /// The slot map, which assigns key slots to groups.
-    pub fn slot_map(&self) -> &SlotMap {
+    pub(crate) fn slot_map(&self) -> &SlotMap {
         &self.slot_map
     }
 
     /// Merges another node's slot map. Returns true if this node's map has changed.
-    pub fn merge_slot_map(&mut self, slot_map: &SlotMap) -> bool {
+    pub(crate) fn merge_slot_map(&mut self, slot_map: &SlotMap) -> bool {
         self.slot_map.merge(slot_map)
     }
 
     /// Whether a node is in the same group as this one, so that both keep the same keys.
-    pub fn is_in_my_group(&self, node: u32) -> bool {
+    pub(crate) fn is_in_my_group(&self, node: u32) -> bool {
         self.are_in_one_group(node, self.me)
     }
 
-    pub fn are_in_one_group(&self, one: u32, other: u32) -> bool {
+    pub(crate) fn are_in_one_group(&self, one: u32, other: u32) -> bool {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
 
-    pub fn in_sync_replicas(&self) -> &InSyncReplicas {
+    pub(crate) fn in_sync_replicas(&self) -> &InSyncReplicas {
         &self.in_sync_replicas
     }
 
     /// Records the other nodes of this group as in-sync replicas, because all members have
     /// exchanged their keys.
-    pub fn note_exchanged(&mut self) {
+    pub(crate) fn note_exchanged(&mut self) {
         self.in_sync_replicas = Some(self.own_group().collect());
     }
 
     /// Whether this incarnation of another node is known to have the keys of this node's group.
-    pub fn is_in_sync_replica(&self, entry: &ViewEntry) -> bool {
+    pub(crate) fn is_in_sync_replica(&self, entry: &ViewEntry) -> bool {
         let it = (entry.node, entry.incarnation);
         match &self.in_sync_replicas {
             Some(in_sync_replicas) => in_sync_replicas.contains(&it),
@@ -104,12 +104,12 @@ impl MembershipView {
     }
 
     /// Takes over the in-sync replicas of an earlier boot or incarnation.
-    pub fn restore_in_sync_replicas(&mut self, in_sync_replicas: InSyncReplicas) {
+    pub(crate) fn restore_in_sync_replicas(&mut self, in_sync_replicas: InSyncReplicas) {
         self.in_sync_replicas = in_sync_replicas;
     }
 
     /// The incarnations of other nodes that are members here, or were.
-    pub fn met(&self) -> impl Iterator<Item = (u32, u64)> {
+    pub(crate) fn met(&self) -> impl Iterator<Item = (u32, u64)> {
         let members = self.members().map(|entry| (entry.node, entry.incarnation));
         let former = self.former.iter().map(|(node, incarnation)| (*node, *incarnation));
         let inherited = self.inherited.iter().map(|(node, incarnation)| (*node, *incarnation));
@@ -118,7 +118,7 @@ impl MembershipView {
 
     /// Whether this boot has met an incarnation that a peer's view (`entries`) lists as removed.
     /// That matters only if this node has never agreed on the view with anybody.
-    pub fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
+    pub(crate) fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
         let is_removed = |(node, incarnation): (u32, u64)| {
             self.get(node).is_none_or(|known| known.removed < incarnation)
                 && entries.iter().any(|it| it.node == node && it.removed >= incarnation)
@@ -130,7 +130,7 @@ impl MembershipView {
     /// Treats as met the incarnations that a peer has `met` and that later ones have replaced in
     /// its view (`entries`). Incarnations that the peer knows to be removed are left out, because
     /// the peer took part in removing them.
-    pub fn inherit(&mut self, met: &[(u32, u64)], entries: &[ViewEntry]) {
+    pub(crate) fn inherit(&mut self, met: &[(u32, u64)], entries: &[ViewEntry]) {
         for &(node, incarnation) in met {
             let is_replaced = |it: &ViewEntry| {
                 it.node == node && it.incarnation > incarnation && it.removed < incarnation
@@ -143,24 +143,24 @@ impl MembershipView {
     }
 
     /// The members that last agreed on the view.
-    pub fn quorum(&self) -> &[u32] {
+    pub(crate) fn quorum(&self) -> &[u32] {
         &self.quorum
     }
 
     /// Whether the current members are those that last agreed on the view.
-    pub fn is_quorum(&self) -> bool {
+    pub(crate) fn is_quorum(&self) -> bool {
         self.members().map(|entry| &entry.node).eq(&self.quorum)
     }
 
     /// Records that the current members agree on the view.
-    pub fn note_agreed(&mut self) {
+    pub(crate) fn note_agreed(&mut self) {
         if self.others().next().is_some() {
             self.quorum = self.members().map(|entry| entry.node).collect();
         }
     }
 
     /// Restores the quorum of an earlier boot. Call this after the entries of its view are merged.
-    pub fn restore_quorum(&mut self, quorum: Vec<u32>) {
+    pub(crate) fn restore_quorum(&mut self, quorum: Vec<u32>) {
         (self.quorum, self.met_earlier) = (quorum, self.met().collect());
     }
 
@@ -188,7 +188,7 @@ impl MembershipView {
     /// node has lost its data and was restarted with an empty `dir`.
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
-    pub fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
+    pub(crate) fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
         let (present, away): (Vec<&ViewEntry>, Vec<&ViewEntry>) =
             self.members().partition(|entry| here.contains(&entry.node));
         let is_taken = |address: &str| present.iter().any(|entry| entry.address == address);
@@ -209,7 +209,7 @@ impl MembershipView {
     /// Merges the entry of one node, and returns true if the view has changed. The later
     /// incarnation wins. For the same incarnation, the later membership state wins, and so does the
     /// later boot with its address. The latest removed incarnation is kept in any case.
-    pub fn merge(&mut self, entry: &ViewEntry) -> bool {
+    pub(crate) fn merge(&mut self, entry: &ViewEntry) -> bool {
         match self.nodes.get_mut(&entry.node) {
             None => {
                 self.nodes.insert(entry.node, entry.clone());
@@ -242,7 +242,7 @@ impl MembershipView {
 
     /// Advances the membership state of a node. Returns false if the node is not in the view, or
     /// already had this state or a later one.
-    pub fn set_state(&mut self, node: u32, state: MemberState) -> bool {
+    pub(crate) fn set_state(&mut self, node: u32, state: MemberState) -> bool {
         match self.nodes.get_mut(&node) {
             Some(entry) if entry.state < state => {
                 if entry.is_member() {
@@ -258,36 +258,36 @@ impl MembershipView {
         }
     }
 
-    pub fn get(&self, node: u32) -> Option<&ViewEntry> {
+    pub(crate) fn get(&self, node: u32) -> Option<&ViewEntry> {
         self.nodes.get(&node)
     }
 
     /// Whether a node is a member.
-    pub fn is_member(&self, node: u32) -> bool {
+    pub(crate) fn is_member(&self, node: u32) -> bool {
         self.get(node).is_some_and(ViewEntry::is_member)
     }
 
     /// The members, in the order of their ids.
-    pub fn members(&self) -> impl Iterator<Item = &ViewEntry> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = &ViewEntry> {
         self.nodes.values().filter(|entry| entry.is_member())
     }
 
     /// The members except this node.
-    pub fn others(&self) -> impl Iterator<Item = &ViewEntry> {
+    pub(crate) fn others(&self) -> impl Iterator<Item = &ViewEntry> {
         self.members().filter(|entry| entry.node != self.me)
     }
 
     /// Number of known nodes, including this one and those that have been removed.
-    pub fn count_known(&self) -> usize {
+    pub(crate) fn count_known(&self) -> usize {
         self.nodes.len()
     }
 
-    pub fn entries(&self) -> Vec<ViewEntry> {
+    pub(crate) fn entries(&self) -> Vec<ViewEntry> {
         self.nodes.values().cloned().collect()
     }
 
     /// Records that an incarnation of a node was removed. Returns true if that was not known.
-    pub fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
+    pub(crate) fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
         let Some(entry) = self.nodes.get_mut(&node) else { return false };
         let is_new = incarnation > entry.removed;
         entry.removed = entry.removed.max(incarnation);
@@ -296,7 +296,7 @@ impl MembershipView {
 
     /// Returns the entries of all members, and of the `others_max` former members with the latest
     /// incarnations. The latter come without their addresses.
-    pub fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
+    pub(crate) fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
         let (mut brief, mut others): (Vec<ViewEntry>, Vec<ViewEntry>) =
             self.nodes.values().cloned().partition(ViewEntry::is_member);
         others.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.incarnation));
@@ -307,12 +307,12 @@ impl MembershipView {
 
     /// Hash of the membership and the slot map. It leaves out addresses and boot ids, which do not
     /// matter for confirmations.
-    pub fn hash(&self) -> u64 {
+    pub(crate) fn hash(&self) -> u64 {
         self.hash_of_members() ^ self.slot_map.hash()
     }
 
     /// Hash of the membership alone.
-    pub fn hash_of_members(&self) -> u64 {
+    pub(crate) fn hash_of_members(&self) -> u64 {
         let mut bytes = Vec::new();
         for entry in self.nodes.values() {
             bytes.extend(entry.node.to_le_bytes());

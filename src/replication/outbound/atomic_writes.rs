@@ -35,7 +35,7 @@ struct AtomicWrite {
 
 /// The atomic writes of other nodes that some member has not confirmed.
 #[derive(Debug, Default)]
-pub struct AtomicWrites {
+pub(crate) struct AtomicWrites {
     writes: VecDeque<AtomicWrite>,
     /// For each key, the number of atomic writes that contain it.
     keys: HashMap<DbKey, u32, FixedState>,
@@ -45,7 +45,7 @@ pub struct AtomicWrites {
 impl AtomicWrites {
     /// Records deltas that were merged atomically, from a frame of `bytes`. `within` is their upper
     /// bound, and `nodes` is the number of nodes that they can have passed.
-    pub fn note(
+    pub(crate) fn note(
         &mut self,
         within: VersionVector,
         mut deltas: Vec<Marked>,
@@ -71,12 +71,12 @@ impl AtomicWrites {
     }
 
     /// Whether this key is part of an atomic write that some member may lack.
-    pub fn concerns(&self, db: u16, name: &[u8]) -> bool {
+    pub(crate) fn concerns(&self, db: u16, name: &[u8]) -> bool {
         !self.keys.is_empty() && self.keys.contains_key(&(db, Name::from_slice(name)))
     }
 
     /// Discards the oldest atomic writes, as long as `is_known` says that all members have them.
-    pub fn discard_confirmed(&mut self, is_known: impl Fn(&VersionVector) -> bool) {
+    pub(crate) fn discard_confirmed(&mut self, is_known: impl Fn(&VersionVector) -> bool) {
         while self.writes.front().is_some_and(|write| is_known(&write.within)) {
             self.drop_first();
         }
@@ -85,7 +85,7 @@ impl AtomicWrites {
     /// Removes the atomic writes that have to be sent with the keys `written`: those that contain
     /// one of the keys, and transitively those that share a key with them. Returns the merged state
     /// for each key and each hop count that it will have.
-    pub fn take_with(
+    pub(crate) fn take_with(
         &mut self,
         written: impl Iterator<Item = DbKey>,
     ) -> BTreeMap<(DbKey, u8), Key> {

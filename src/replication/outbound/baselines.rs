@@ -9,7 +9,7 @@ use headcount_store::Baseline;
 /// The baselines of a batch. They are packed, because under load a batch has 100,000 of them, which
 /// are nearly always dropped unread.
 #[derive(Debug, Default)]
-pub struct Baselines {
+pub(crate) struct Baselines {
     packed: Vec<u8>,
     len: usize,
     /// The contributions that are not plain integers, in the order of their keys.
@@ -17,7 +17,7 @@ pub struct Baselines {
 }
 
 impl Baselines {
-    pub fn note(&mut self, db: u16, name: &[u8], before: Baseline) {
+    pub(crate) fn note(&mut self, db: u16, name: &[u8], before: Baseline) {
         let Baseline { own, since } = before;
         let packed = &mut self.packed;
         put_varint(packed, db.into());
@@ -36,18 +36,18 @@ impl Baselines {
     }
 
     /// Number of keys.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
     /// The keys and their baselines, in the order in which they were recorded.
-    pub fn iter(&self) -> impl Iterator<Item = (DbKey, Baseline)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (DbKey, Baseline)> {
         let (mut reader, mut others) = (Reader::new(&self.packed), self.others.iter());
         std::iter::from_fn(move || read(&mut reader, &mut others).ok())
     }
 
     /// Approximate heap bytes.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let others = self.others.iter();
         let others = others.map(|own| size_of::<LocalContribution>() + own.members_bytes());
         self.packed.capacity() + others.sum::<usize>()

@@ -30,8 +30,8 @@ struct RetainedBatch {
 #[derive(Debug)]
 pub(super) struct BatchFrames {
     /// Announces which keys of the batch were written atomically (see `atomic_writes`).
-    pub marks: Option<EncodedFrame>,
-    pub batch: EncodedFrame,
+    pub(crate) marks: Option<EncodedFrame>,
+    pub(crate) batch: EncodedFrame,
 }
 
 impl BatchFrames {
@@ -42,7 +42,7 @@ impl BatchFrames {
 
 /// The kind of node to which a batch is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum BatchAudience {
+pub(crate) enum BatchAudience {
     /// A node of this node's group, which gets the whole batch.
     #[default]
     OwnGroup,
@@ -52,7 +52,7 @@ pub enum BatchAudience {
 
 /// A prefix of a batch log that all members have confirmed at some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct ConfirmedPrefix {
+pub(crate) struct ConfirmedPrefix {
     seq: u64,
     /// Every write up to this stamp is in batch `seq` or an earlier one.
     upto: Stamp,
@@ -61,24 +61,24 @@ pub struct ConfirmedPrefix {
 impl ConfirmedPrefix {
     /// Returns a stamp up to which a peer has all writes, given that it has acknowledged batch
     /// `held`. It is [`Stamp::NEVER`] if no such stamp is known.
-    pub fn upto(&self, held: u64) -> Stamp {
+    pub(crate) fn upto(&self, held: u64) -> Stamp {
         if self.is_within(held) { self.upto } else { Stamp::NEVER }
     }
 
     /// The last batch of this prefix.
-    pub fn last(&self) -> u64 {
+    pub(crate) fn last(&self) -> u64 {
         self.seq
     }
 
     /// Whether a peer that has acknowledged batch `held` has all of this prefix.
-    pub fn is_within(&self, held: u64) -> bool {
+    pub(crate) fn is_within(&self, held: u64) -> bool {
         held >= self.seq
     }
 }
 
 /// This node's contribution to a key as of some batch, as far as it is known.
 #[derive(Clone, Debug, PartialEq)]
-pub enum AsOf {
+pub(crate) enum AsOf {
     /// The node has contributed nothing since that batch.
     Unchanged,
     Was(LocalContribution),
@@ -88,17 +88,17 @@ pub enum AsOf {
 
 /// The batches that a peer has not confirmed.
 #[derive(Clone, Copy, Debug)]
-pub struct Unconfirmed {
-    pub batches: u64,
+pub(crate) struct Unconfirmed {
+    pub(crate) batches: u64,
     /// Number of deltas in the batches.
-    pub deltas: u64,
+    pub(crate) deltas: u64,
     /// When the oldest of the batches was drained (monotonic ms).
-    pub since_ms: Option<u64>,
+    pub(crate) since_ms: Option<u64>,
 }
 
 /// The window of batches that members may still need.
 #[derive(Debug, Default)]
-pub struct BatchLog {
+pub(crate) struct BatchLog {
     /// Number of the last batch that an earlier boot wrote.
     before: u64,
     last: u64,
@@ -117,36 +117,36 @@ pub struct BatchLog {
 
 impl BatchLog {
     /// Creates a batch log that continues after batch `last` of an earlier boot.
-    pub fn after_batch(last: u64, confirmed: ConfirmedPrefix) -> BatchLog {
+    pub(crate) fn after_batch(last: u64, confirmed: ConfirmedPrefix) -> BatchLog {
         BatchLog { before: last, last, confirmed, ..BatchLog::default() }
     }
 
     /// Number of the last batch.
-    pub fn last(&self) -> u64 {
+    pub(crate) fn last(&self) -> u64 {
         self.last
     }
 
     /// The last batch of which any other node may have a part.
-    pub fn sent(&self) -> u64 {
+    pub(crate) fn sent(&self) -> u64 {
         self.sent
     }
 
     /// Records that the batches up to `seq`, or states that contain them, were sent.
-    pub fn note_sent(&mut self, seq: u64) {
+    pub(crate) fn note_sent(&mut self, seq: u64) {
         self.sent = self.sent.max(seq);
     }
 
     /// The first batch that can still be sent.
-    pub fn first_kept(&self) -> u64 {
+    pub(crate) fn first_kept(&self) -> u64 {
         self.kept.front().map_or(self.last + 1, |kept| kept.seq)
     }
 
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// The prefix of this batch log that all members have confirmed.
-    pub fn confirmed(&self) -> ConfirmedPrefix {
+    pub(crate) fn confirmed(&self) -> ConfirmedPrefix {
         self.confirmed
     }
 
@@ -169,29 +169,29 @@ impl BatchLog {
     }
 
     /// Number of the last drain that has finished.
-    pub fn finished(&self) -> u64 {
+    pub(crate) fn finished(&self) -> u64 {
         self.finished
     }
 
-    pub fn finish_drain(&mut self, drain: u64) {
+    pub(crate) fn finish_drain(&mut self, drain: u64) {
         self.finished = drain;
     }
 
     /// The frame of a batch, if the batch is still in the window.
-    pub fn frame(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
+    pub(crate) fn frame(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
     /// The frame with the marks of a batch, which has to precede it; `None` if the batch has no
     /// marks.
-    pub fn marks(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
+    pub(crate) fn marks(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
     /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. Each
     /// member's copy of this batch log ends within one of the ranges `possible_ends`. The baselines
     /// of dropped batches are kept for at most `notes_max` keys and collection members.
-    pub fn trim(
+    pub(crate) fn trim(
         &mut self,
         possible_ends: &[RangeInclusive<u64>],
         max_bytes: usize,
@@ -218,7 +218,7 @@ impl BatchLog {
 
     /// Records that all members hold the batch log up to batch `seq`, including batches that had
     /// left the window and that they have pulled by anti-entropy.
-    pub fn note_held_by_all(&mut self, seq: u64) {
+    pub(crate) fn note_held_by_all(&mut self, seq: u64) {
         for prefix in self.dropped_unconfirmed.into_iter().filter(|prefix| prefix.is_within(seq)) {
             self.confirmed = self.confirmed.max(prefix);
             self.dropped_unconfirmed[0] = self.dropped_unconfirmed[1];
@@ -226,7 +226,7 @@ impl BatchLog {
     }
 
     /// This node's contribution to a key as of batch `seq`.
-    pub fn as_of(&self, db: u16, name: &[u8], seq: u64) -> AsOf {
+    pub(crate) fn as_of(&self, db: u16, name: &[u8], seq: u64) -> AsOf {
         let key = (db, Name::from_slice(name));
         if seq < self.before {
             return AsOf::Unknown;
@@ -247,7 +247,7 @@ impl BatchLog {
     /// This node's contribution to a field of a hash as of batch `seq`; `own` is the contribution
     /// now. The first later batch that changes the key need not change the field, so later
     /// baselines are searched too.
-    pub fn field_as_of(
+    pub(crate) fn field_as_of(
         &self,
         key: &DbKey,
         field: &[u8],
@@ -269,7 +269,7 @@ impl BatchLog {
 
     /// Returns the keys that batches after `seq` change, each with the first such batch and its
     /// baseline.
-    pub fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
+    pub(crate) fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
         let noted = self.dropped_baselines.all_after(seq);
         let mut baselines: BTreeMap<DbKey, (u64, Baseline)> =
             noted.map(|(key, note)| (key.clone(), note)).collect();
@@ -286,12 +286,12 @@ impl BatchLog {
 
     /// The first batch for which [`BatchLog::baselines_after`] may lack keys, or name too late a
     /// batch; `None` if its result is complete.
-    pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
+    pub(crate) fn incomplete_from(&self, seq: u64) -> Option<u64> {
         self.dropped_baselines.incomplete_from(seq)
     }
 
     /// Describes the batches after `seq`, for a peer that has confirmed only those up to `seq`.
-    pub fn unconfirmed(&self, seq: u64) -> Unconfirmed {
+    pub(crate) fn unconfirmed(&self, seq: u64) -> Unconfirmed {
         Unconfirmed {
             batches: self.last.saturating_sub(seq),
             deltas: self.later(seq).map(|kept| kept.baselines.len() as u64).sum(),
@@ -300,7 +300,7 @@ impl BatchLog {
     }
 
     /// The last drain whose writes are all in the batches up to `seq`.
-    pub fn drain_of(&self, seq: u64) -> u64 {
+    pub(crate) fn drain_of(&self, seq: u64) -> u64 {
         if seq >= self.last {
             return self.finished;
         }
@@ -308,7 +308,7 @@ impl BatchLog {
     }
 
     /// The last batch of an earlier boot. The batches up to it have no baselines.
-    pub fn before(&self) -> u64 {
+    pub(crate) fn before(&self) -> u64 {
         self.before
     }
 

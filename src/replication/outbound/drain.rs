@@ -17,29 +17,29 @@ use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 const BATCH_BYTES_MAX: usize = 64 << 20;
 
 /// What is needed to append a batch to this node's batch log.
-pub struct BatchContext<'a> {
-    pub keyspace: &'a Keyspace,
+pub(crate) struct BatchContext<'a> {
+    pub(crate) keyspace: &'a Keyspace,
     /// The replica as which this node writes.
-    pub me: Replica,
+    pub(crate) me: Replica,
     /// Tells which keys other groups need; `None` if they need no batch of their own.
-    pub division: Option<&'a Division>,
+    pub(crate) division: Option<&'a Division>,
     /// Receives the size of the encoder's buffer.
-    pub progress: &'a DrainProgress,
-    pub now: Now,
+    pub(crate) progress: &'a DrainProgress,
+    pub(crate) now: Now,
 }
 
 /// The states of a batch, with marks on those that multi-key commands have changed.
 pub(super) struct MarkedStates {
-    pub deltas: Deltas,
-    pub marks: Marks,
+    pub(crate) deltas: Deltas,
+    pub(crate) marks: Marks,
 }
 
 /// A batch that is being written.
 pub(super) struct Draft<'a> {
-    pub states: MarkedStates,
-    pub baselines: Baselines,
+    pub(crate) states: MarkedStates,
+    pub(crate) baselines: Baselines,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
-    pub remote: Option<(&'a Division, MarkedStates)>,
+    pub(crate) remote: Option<(&'a Division, MarkedStates)>,
 }
 
 impl MarkedStates {
@@ -61,7 +61,7 @@ impl MarkedStates {
 
 impl<'a> Draft<'a> {
     /// Creates a draft that has these deltas, and neither baselines nor marks.
-    pub fn new(deltas: Deltas) -> Draft<'a> {
+    pub(crate) fn new(deltas: Deltas) -> Draft<'a> {
         Draft { states: MarkedStates::new(deltas), baselines: Baselines::default(), remote: None }
     }
 
@@ -92,7 +92,7 @@ impl Outbound {
     /// Drains the store, and returns the frames of the new batches. `may` is the upper bound of
     /// this node's state. Unless `needs_states` is set, because peers or the log read them, the
     /// batches are empty.
-    pub fn drain(
+    pub(crate) fn drain(
         &mut self,
         context: &BatchContext<'_>,
         extent: DrainExtent,
@@ -167,12 +167,12 @@ impl Outbound {
     }
 
     /// Frees the buffers for encoding batches. The engine calls this when nothing was written.
-    pub fn free_buffers(&mut self) {
+    pub(crate) fn free_buffers(&mut self) {
         self.buffers.free();
     }
 
     /// Capacity of the buffers for encoding batches, in bytes.
-    pub fn buffer_bytes(&self) -> usize {
+    pub(crate) fn buffer_bytes(&self) -> usize {
         self.buffers.bytes()
     }
 }

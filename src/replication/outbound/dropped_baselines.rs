@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 /// The baselines of dropped batches: for each key, a list in ascending order of batch numbers.
 #[derive(Debug, Default)]
-pub struct DroppedBaselines {
+pub(crate) struct DroppedBaselines {
     notes: BTreeMap<DbKey, Vec<(u64, Baseline)>>,
     /// Number of baselines, counting both keys and collection members.
     count: usize,
@@ -25,7 +25,7 @@ impl DroppedBaselines {
     /// member's copy of the batch log ends within one of the ranges `possible_ends`, so a baseline
     /// is needed only if a copy may end between the key's previous baseline and this one. Recording
     /// stops with the key that reaches `notes_max` baselines.
-    pub fn note(
+    pub(crate) fn note(
         &mut self,
         seq: u64,
         baselines: &Baselines,
@@ -67,26 +67,26 @@ impl DroppedBaselines {
     }
 
     /// Discards all baselines if none is of a batch after `all_have`, which all members have.
-    pub fn discard_if_confirmed(&mut self, all_have: u64) {
+    pub(crate) fn discard_if_confirmed(&mut self, all_have: u64) {
         if all_have >= self.last {
             *self = DroppedBaselines::default();
         }
     }
 
     /// The first recorded batch after `seq` that changes a key, and the baseline before it.
-    pub fn first_after(&self, key: &DbKey, seq: u64) -> Option<&(u64, Baseline)> {
+    pub(crate) fn first_after(&self, key: &DbKey, seq: u64) -> Option<&(u64, Baseline)> {
         first_after(self.notes.get(key)?, seq)
     }
 
     /// All baselines of a key from batches after `seq`, in the order of the batches.
-    pub fn after(&self, key: &DbKey, seq: u64) -> impl Iterator<Item = &Baseline> {
+    pub(crate) fn after(&self, key: &DbKey, seq: u64) -> impl Iterator<Item = &Baseline> {
         let notes = self.notes.get(key).into_iter().flatten();
         notes.filter(move |(noted, _)| *noted > seq).map(|(_, before)| before)
     }
 
     /// For each key, the first recorded batch after `seq` and the baseline before it. The baseline
     /// includes members that only later batches change.
-    pub fn all_after(&self, seq: u64) -> impl Iterator<Item = (&DbKey, (u64, Baseline))> {
+    pub(crate) fn all_after(&self, seq: u64) -> impl Iterator<Item = (&DbKey, (u64, Baseline))> {
         self.notes.iter().filter_map(move |(key, notes)| {
             let mut later = notes.iter().filter(|(noted, _)| *noted > seq);
             let (noted, mut before) = later.next()?.clone();
@@ -96,17 +96,17 @@ impl DroppedBaselines {
     }
 
     /// Whether baselines of batches after `seq` may be missing.
-    pub fn is_incomplete_after(&self, seq: u64) -> bool {
+    pub(crate) fn is_incomplete_after(&self, seq: u64) -> bool {
         seq < self.lost_until
     }
 
     /// The first batch whose baselines may be missing; `None` if none is missing after `seq`.
-    pub fn incomplete_from(&self, seq: u64) -> Option<u64> {
+    pub(crate) fn incomplete_from(&self, seq: u64) -> Option<u64> {
         self.is_incomplete_after(seq).then_some(self.lost_from)
     }
 
     #[cfg(test)]
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.count
     }
 }

@@ -21,12 +21,12 @@ use drain::{Draft, MarkedStates};
 use headcount_base::Stamp;
 use std::ops::RangeInclusive;
 
-pub use batch_log::{AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed};
-pub use drain::BatchContext;
+pub(crate) use batch_log::{AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed};
+pub(crate) use drain::BatchContext;
 
 /// This node's batch log, and what is needed to write it.
 #[derive(Debug, Default)]
-pub struct Outbound {
+pub(crate) struct Outbound {
     batch_log: BatchLog,
     /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
@@ -34,29 +34,29 @@ pub struct Outbound {
 }
 
 impl Outbound {
-    pub fn batch_log(&self) -> &BatchLog {
+    pub(crate) fn batch_log(&self) -> &BatchLog {
         &self.batch_log
     }
 
     /// Begins a new batch log, or continues that of an earlier boot after its batch `last`. All
     /// members have the prefix `confirmed` of it.
-    pub fn restart(&mut self, last: u64, confirmed: ConfirmedPrefix) {
+    pub(crate) fn restart(&mut self, last: u64, confirmed: ConfirmedPrefix) {
         self.batch_log = BatchLog::after_batch(last, confirmed);
     }
 
     /// Records that the batches up to `seq`, or states that contain them, were sent.
-    pub fn note_sent(&mut self, seq: u64) {
+    pub(crate) fn note_sent(&mut self, seq: u64) {
         self.batch_log.note_sent(seq);
     }
 
     /// Records that the batch log has every write that was made before this drain began.
-    pub fn finish_drain(&mut self, drain: u64) {
+    pub(crate) fn finish_drain(&mut self, drain: u64) {
         self.batch_log.finish_drain(drain);
     }
 
     /// Drops batches that are no longer needed; see [`BatchLog::trim`]. All members durably have
     /// the batch log up to batch `all_hold`.
-    pub fn trim(
+    pub(crate) fn trim(
         &mut self,
         possible_ends: &[RangeInclusive<u64>],
         all_hold: u64,
@@ -68,12 +68,12 @@ impl Outbound {
     }
 
     /// Discards the atomic writes of other nodes that all members have confirmed.
-    pub fn discard_confirmed(&mut self, all_hold: impl Fn(&VersionVector) -> bool) {
+    pub(crate) fn discard_confirmed(&mut self, all_hold: impl Fn(&VersionVector) -> bool) {
         self.atomic_writes.discard_confirmed(all_hold);
     }
 
     /// Remembers states of other nodes that were merged atomically; see [`AtomicWrites::note`].
-    pub fn note_atomic_write(
+    pub(crate) fn note_atomic_write(
         &mut self,
         within: VersionVector,
         states: Vec<Marked>,
@@ -85,7 +85,11 @@ impl Outbound {
 
     /// Appends a batch without baselines, and returns its frame. All of its states are marked as
     /// written atomically.
-    pub fn append_atomic(&mut self, context: &BatchContext<'_>, deltas: Deltas) -> EncodedFrame {
+    pub(crate) fn append_atomic(
+        &mut self,
+        context: &BatchContext<'_>,
+        deltas: Deltas,
+    ) -> EncodedFrame {
         let mut draft = Draft::new(deltas);
         let MarkedStates { deltas, marks } = &mut draft.states;
         (0..deltas.count()).for_each(|position| marks.add(position, 0));

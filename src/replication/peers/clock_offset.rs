@@ -80,13 +80,13 @@ impl ClockOffset {
     }
 
     /// Returns the peer's wall clock minus this node's, in milliseconds.
-    pub fn offset_ms(&self) -> Option<i64> {
+    pub(crate) fn offset_ms(&self) -> Option<i64> {
         self.best().map(|(_, offset_ms)| offset_ms)
     }
 
     /// Returns a lower bound of how far the peer's clock is off: the offset minus half of the round
     /// trip.
-    pub fn surely_off_ms(&self) -> Option<u64> {
+    pub(crate) fn surely_off_ms(&self) -> Option<u64> {
         let (round_trip_ms, offset_ms) = self.best()?;
         Some(offset_ms.unsigned_abs().saturating_sub(round_trip_ms / 2))
     }

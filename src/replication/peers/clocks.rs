@@ -14,8 +14,8 @@ use headcount_store::Keyspace;
 
 /// What this node knows of a peer's clock, and what it has logged about it.
 #[derive(Debug, Default)]
-pub struct PeerClock {
-    pub offset: ClockOffset,
+pub(crate) struct PeerClock {
+    pub(crate) offset: ClockOffset,
     /// Whether the clock was off by more than `cluster-clock-warning` when it was last checked.
     is_off: bool,
     /// Whether the peer's latest writes were refused because they were stamped too far ahead.
@@ -23,7 +23,7 @@ pub struct PeerClock {
 }
 
 impl PeerClock {
-    pub fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         self.is_refused
     }
 
@@ -44,7 +44,7 @@ impl PeerClock {
 impl PeerTable {
     /// Limits this node's stamps to the latest clock of any connected peer, plus `slack_ms`. If
     /// this node's wall clock jumps ahead, its stamps then do not follow.
-    pub fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
+    pub(crate) fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
         let connected = self.values().filter(|peer| peer.link_in().is_some());
         let latest_ms = connected.filter_map(|peer| peer.clock.offset.peer_ms(now)).max();
         keyspace.limit_stamps(latest_ms.map_or(u64::MAX, |ms| ms.saturating_add(slack_ms)));
@@ -52,7 +52,7 @@ impl PeerTable {
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// recently.
-    pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
+    pub(crate) fn median_clock(&self, now: Now) -> Option<MedianClock> {
         MedianClock::of(self.clocks_ms(now).chain([now.wall_ms]).collect())
     }
 
@@ -61,7 +61,7 @@ impl PeerTable {
     ///
     /// # Errors
     /// The states must not be merged yet.
-    pub fn check_stamps(
+    pub(crate) fn check_stamps(
         &mut self,
         keyspace: &Keyspace,
         node: u32,
@@ -94,7 +94,7 @@ impl PeerTable {
     }
 
     /// Records that a batch of a peer was accepted, and logs it if earlier ones were refused.
-    pub fn note_accepted(&mut self, node: u32) {
+    pub(crate) fn note_accepted(&mut self, node: u32) {
         if let Some(peer) = self.get_mut(&node)
             && peer.clock.set_refused(false)
         {
@@ -115,7 +115,7 @@ impl PeerTable {
     }
 
     /// Logs once that a peer's clock is off by more than `limit_ms`, and once that it agrees again.
-    pub fn warn_of_clocks(&mut self, limit_ms: u64) {
+    pub(crate) fn warn_of_clocks(&mut self, limit_ms: u64) {
         for (node, peer) in self.iter_mut() {
             let Some(offset_ms) = peer.clock.check(limit_ms) else { continue };
             let address = peer.address().escape_debug();

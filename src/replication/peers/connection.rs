@@ -21,7 +21,7 @@ const DUPLICATE_MS: u64 = 2_000;
 
 /// A connection that this node dialled. The node sends on it.
 #[derive(Debug)]
-pub struct OutgoingLink {
+pub(crate) struct OutgoingLink {
     link: LinkId,
     /// The address that was dialled.
     address: String,
@@ -40,7 +40,7 @@ pub struct OutgoingLink {
 
 /// A connection that the peer dialled. The peer sends on it.
 #[derive(Clone, Debug)]
-pub struct IncomingLink {
+pub(crate) struct IncomingLink {
     link: LinkId,
     replica: Replica,
     /// When the connection was accepted (monotonic ms).
@@ -73,7 +73,7 @@ enum QueuedKind {
 }
 
 impl IncomingLink {
-    pub fn new(link: LinkId, replica: Replica, now: Now) -> IncomingLink {
+    pub(crate) fn new(link: LinkId, replica: Replica, now: Now) -> IncomingLink {
         let since_ms = now.mono_ms;
         IncomingLink {
             link,
@@ -86,48 +86,48 @@ impl IncomingLink {
         }
     }
 
-    pub fn link(&self) -> LinkId {
+    pub(crate) fn link(&self) -> LinkId {
         self.link
     }
 
     /// The replica that the peer writes as on this connection.
-    pub fn replica(&self) -> Replica {
+    pub(crate) fn replica(&self) -> Replica {
         self.replica
     }
 
-    pub fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> u64 {
         self.since_ms
     }
 
     /// Whether a frame has arrived, so the peer knows that it was admitted.
-    pub fn is_used(&self) -> bool {
+    pub(crate) fn is_used(&self) -> bool {
         self.is_used
     }
 
     /// Records that a whole frame has arrived.
-    pub fn note_frame(&mut self) {
+    pub(crate) fn note_frame(&mut self) {
         (self.is_used, self.pieces) = (true, 0);
     }
 
-    pub fn marked(&mut self, marks: Marks) {
+    pub(crate) fn marked(&mut self, marks: Marks) {
         self.marks = Some(marks);
     }
 
     /// Takes the marks of batch `seq`, if there are any.
-    pub fn take_marks(&mut self, seq: u64) -> Option<Marks> {
+    pub(crate) fn take_marks(&mut self, seq: u64) -> Option<Marks> {
         self.marks.take_if(|marks| marks.are_of(seq))
     }
 
     /// Records that bytes have arrived. Returns true if they continue a frame that is still
     /// incomplete.
-    pub fn note_bytes(&mut self) -> bool {
+    pub(crate) fn note_bytes(&mut self) -> bool {
         self.pieces += 1;
         self.pieces > 1
     }
 
     /// Refuses another process that tries to connect as the same node. `heard_ms` is when the peer
     /// was last heard.
-    pub fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> PeerRefusal {
+    pub(crate) fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> PeerRefusal {
         let since_ms = *self.duplicate_ms.get_or_insert(now.mono_ms);
         let is_alive = heard_ms.is_some_and(|heard_ms| heard_ms > since_ms + DUPLICATE_MS);
         if is_alive { PeerRefusal::SameId } else { PeerRefusal::Superseded }
@@ -135,7 +135,7 @@ impl IncomingLink {
 }
 
 impl OutgoingLink {
-    pub fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> OutgoingLink {
+    pub(crate) fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> OutgoingLink {
         OutgoingLink {
             link,
             address: address.to_owned(),
@@ -149,35 +149,35 @@ impl OutgoingLink {
         }
     }
 
-    pub fn link(&self) -> LinkId {
+    pub(crate) fn link(&self) -> LinkId {
         self.link
     }
 
-    pub fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> u64 {
         self.since_ms
     }
 
     /// Ends the connection, and returns the address that was dialled.
-    pub fn into_address(self) -> String {
+    pub(crate) fn into_address(self) -> String {
         self.address
     }
 
     /// Number of the last batch that was sent, 0 for none.
-    pub fn sent(&self) -> u64 {
+    pub(crate) fn sent(&self) -> u64 {
         self.sent
     }
 
-    pub fn push(&mut self, frame: EncodedFrame) {
+    pub(crate) fn push(&mut self, frame: EncodedFrame) {
         self.push_after(0, frame);
     }
 
     /// Queues a frame that is to be sent after the batches up to `after_seq`.
-    pub fn push_after(&mut self, after_seq: u64, frame: EncodedFrame) {
+    pub(crate) fn push_after(&mut self, after_seq: u64, frame: EncodedFrame) {
         self.queue.push_back(QueuedFrame { after_seq, frame, kind: QueuedKind::Other });
     }
 
     /// Queues a frame that may be lost, unless the queue is full.
-    pub fn push_if_room(&mut self, frame: EncodedFrame) {
+    pub(crate) fn push_if_room(&mut self, frame: EncodedFrame) {
         if self.queue.len() < QUEUE_MAX {
             self.push(frame);
         }
@@ -186,7 +186,7 @@ impl OutgoingLink {
     /// Takes the next frame to send. Queued frames go before batches, except those that have to
     /// follow one. Batches after `last` are held back, and so are the frames that have to follow
     /// them. Other frames overtake them, because the peer would otherwise get no heartbeats.
-    pub fn next_frame(
+    pub(crate) fn next_frame(
         &mut self,
         (batch_log, reader): (&BatchLog, BatchAudience),
         last: u64,
@@ -217,19 +217,19 @@ impl OutgoingLink {
         Some(frame)
     }
 
-    pub fn ack_soon(&mut self) {
+    pub(crate) fn ack_soon(&mut self) {
         self.ack_due = true;
     }
 
     /// Whether an acknowledgement is due.
-    pub fn is_ack_due(&self, now: Now) -> bool {
+    pub(crate) fn is_ack_due(&self, now: Now) -> bool {
         self.ack_due || now.mono_ms >= self.acked_ms + HEARTBEAT_MS
     }
 
     /// Queues an acknowledgement and a version report, each unless an earlier one is still queued.
     /// While a version report is queued, perhaps because it waits for the disk, acknowledgements
     /// are sent as heartbeats only.
-    pub fn push_ack(&mut self, ack: Ack, holds: &VersionReport, last_seq: u64, now: Now) {
+    pub(crate) fn push_ack(&mut self, ack: Ack, holds: &VersionReport, last_seq: u64, now: Now) {
         let waits = |kind: QueuedKind| self.queue.iter().any(|queued| queued.kind == kind);
         let (ack_waits, report_waits) = (waits(QueuedKind::Ack), waits(QueuedKind::VersionReport));
         self.ack_due = ack_waits || report_waits;

@@ -24,19 +24,19 @@ struct DialTarget {
 
 /// All addresses that this node dials.
 #[derive(Clone, Debug, Default)]
-pub struct DialScheduler {
+pub(crate) struct DialScheduler {
     targets: BTreeMap<String, DialTarget>,
 }
 
 impl DialScheduler {
     /// Adds an address that an operator has named.
-    pub fn add_seed(&mut self, address: &str) {
+    pub(crate) fn add_seed(&mut self, address: &str) {
         self.add(address, None).seed = true;
     }
 
     /// Adds an address named by an operator, to be dialled at once. Returns false if the node that
     /// answers there is already `connected`.
-    pub fn meet(&mut self, address: &str, connected: impl Fn(u32) -> bool) -> bool {
+    pub(crate) fn meet(&mut self, address: &str, connected: impl Fn(u32) -> bool) -> bool {
         let target = self.add(address, None);
         target.seed = true;
         let is_due = !target.node.is_some_and(connected);
@@ -48,7 +48,7 @@ impl DialScheduler {
 
     /// Undoes [`DialScheduler::meet`]. If the address is that of a member (`of_member`), it is
     /// still dialled until that member leaves or moves.
-    pub fn unmeet(&mut self, address: &str, of_member: bool) {
+    pub(crate) fn unmeet(&mut self, address: &str, of_member: bool) {
         match self.targets.get_mut(address).filter(|_| of_member) {
             Some(target) => target.seed = false,
             None => self.remove_address(address),
@@ -56,12 +56,12 @@ impl DialScheduler {
     }
 
     /// Adds the address of a member.
-    pub fn add_member(&mut self, address: &str, node: u32) {
+    pub(crate) fn add_member(&mut self, address: &str, node: u32) {
         self.add(address, Some(node)).node = Some(node);
     }
 
     /// Records that `node` has answered at an address, and resets the address's backoff.
-    pub fn opened(&mut self, address: &str, node: u32) {
+    pub(crate) fn opened(&mut self, address: &str, node: u32) {
         if let Some(target) = self.targets.get_mut(address) {
             target.node = Some(node);
             target.backoff_ms = BACKOFF_MIN_MS;
@@ -70,7 +70,7 @@ impl DialScheduler {
     }
 
     /// Schedules the next attempt at an address that could not be reached or has refused this node.
-    pub fn failed(&mut self, address: &str, now_ms: u64, rng: &mut SmallRng) {
+    pub(crate) fn failed(&mut self, address: &str, now_ms: u64, rng: &mut SmallRng) {
         if let Some(target) = self.targets.get_mut(address) {
             let jitter_ms = rng.random_range(0..=target.backoff_ms / 2);
             target.next_ms = now_ms + target.backoff_ms + jitter_ms;
@@ -80,7 +80,7 @@ impl DialScheduler {
 
     /// Ends the backoff of a node that has proven to be reachable. A dial that is in progress is
     /// left alone.
-    pub fn retry_now(&mut self, node: u32, now_ms: u64) {
+    pub(crate) fn retry_now(&mut self, node: u32, now_ms: u64) {
         let waits = |target: &&mut DialTarget| {
             target.node == Some(node) && target.next_ms <= now_ms + 2 * BACKOFF_MAX_MS
         };
@@ -88,33 +88,33 @@ impl DialScheduler {
     }
 
     /// Whether there are no addresses to dial.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.targets.is_empty()
     }
 
     /// Removes the addresses of a node, except those that an operator has named.
-    pub fn remove_node(&mut self, node: u32) {
+    pub(crate) fn remove_node(&mut self, node: u32) {
         self.targets.retain(|_, target| target.seed || target.node != Some(node));
     }
 
     /// Removes the former address of a node that has moved, unless an operator has named it.
-    pub fn remove_member(&mut self, address: &str, node: u32) {
+    pub(crate) fn remove_member(&mut self, address: &str, node: u32) {
         self.targets
             .retain(|known, target| target.seed || target.node != Some(node) || known != address);
     }
 
     /// Removes all addresses, including those that an operator has named.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.targets.clear();
     }
 
     /// Removes an address that turned out to be this node's own.
-    pub fn remove_address(&mut self, address: &str) {
+    pub(crate) fn remove_address(&mut self, address: &str) {
         self.targets.remove(address);
     }
 
     /// Returns the addresses to dial now, except those of nodes that are `connected`.
-    pub fn due(&mut self, now_ms: u64, connected: impl Fn(u32) -> bool) -> Vec<String> {
+    pub(crate) fn due(&mut self, now_ms: u64, connected: impl Fn(u32) -> bool) -> Vec<String> {
         let mut due = Vec::new();
         for (address, target) in &mut self.targets {
             if target.next_ms <= now_ms && !target.node.is_some_and(&connected) {

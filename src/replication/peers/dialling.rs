@@ -9,61 +9,61 @@ use std::collections::BTreeMap;
 
 impl PeerTable {
     /// Adds an address that the configuration names.
-    pub fn add_seed(&mut self, address: &str) {
+    pub(crate) fn add_seed(&mut self, address: &str) {
         self.dials.add_seed(address);
     }
 
     /// Adds an address named by an operator, to be dialled at once. Returns false if the node that
     /// answers there is connected already.
-    pub fn meet(&mut self, address: &str) -> bool {
+    pub(crate) fn meet(&mut self, address: &str) -> bool {
         let of_nodes = &self.of_nodes;
         self.dials.meet(address, |node| is_dialled(of_nodes, node))
     }
 
     /// Undoes [`PeerTable::meet`]. The address is still dialled if a member announces it.
-    pub fn unmeet(&mut self, address: &str) {
+    pub(crate) fn unmeet(&mut self, address: &str) {
         let of_member = self.values().any(|peer| peer.address() == address);
         self.dials.unmeet(address, of_member);
     }
 
     /// Whether there is any address to dial.
-    pub fn has_addresses(&self) -> bool {
+    pub(crate) fn has_addresses(&self) -> bool {
         !self.dials.is_empty()
     }
 
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection
     /// to it is open.
-    pub fn take_dials(&mut self, now: Now) -> Vec<Dial> {
+    pub(crate) fn take_dials(&mut self, now: Now) -> Vec<Dial> {
         let of_nodes = &self.of_nodes;
         let due = self.dials.due(now.mono_ms, |node| is_dialled(of_nodes, node));
         due.into_iter().map(|address| Dial { address }).collect()
     }
 
     /// Stops dialling all addresses.
-    pub fn remove_addresses(&mut self) {
+    pub(crate) fn remove_addresses(&mut self) {
         self.dials.clear();
     }
 
     /// Removes an address that turned out to be this node's own.
-    pub fn remove_address(&mut self, address: &str) {
+    pub(crate) fn remove_address(&mut self, address: &str) {
         self.dials.remove_address(address);
     }
 
     /// Schedules the next attempt at an address where no node has answered, or one has refused.
-    pub fn not_reached(&mut self, address: &str, now: Now, rng: &mut SmallRng) {
+    pub(crate) fn not_reached(&mut self, address: &str, now: Now, rng: &mut SmallRng) {
         self.dials.failed(address, now.mono_ms, rng);
     }
 
     /// Records that a connection has closed. An address that this node had dialled is dialled
     /// again.
-    pub fn closed(&mut self, link: LinkId, now: Now, rng: &mut SmallRng) {
+    pub(crate) fn closed(&mut self, link: LinkId, now: Now, rng: &mut SmallRng) {
         let dialled = self.values_mut().filter_map(|peer| peer.closed(link)).next();
         dialled.into_iter().for_each(|address| self.not_reached(&address, now, rng));
     }
 
     /// Applies the greeting of a node that has just connected, and closes the connections of its
     /// earlier boot.
-    pub fn greeted(&mut self, greeting: &Greeting, now: Now) {
+    pub(crate) fn greeted(&mut self, greeting: &Greeting, now: Now) {
         let links = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
         self.close(links, "the peer has restarted");
         self.dials.add_member(&greeting.address, greeting.node);
@@ -74,14 +74,14 @@ impl PeerTable {
     ///
     /// The peer keeps the same connection: it compares the connection numbers in the greetings,
     /// which rise together with the link ids.
-    pub fn answered(&mut self, address: &str, node: u32, link: LinkId) -> bool {
+    pub(crate) fn answered(&mut self, address: &str, node: u32, link: LinkId) -> bool {
         self.dials.opened(address, node);
         self.get(&node).and_then(PeerState::link_out).is_none_or(|known| known <= link)
     }
 
     /// Registers a connection that this node has dialled, and sends `first` on it. The peer has
     /// merged this node's batch log up to batch `delivered`.
-    pub fn opened(
+    pub(crate) fn opened(
         &mut self,
         node: u32,
         link: LinkId,
@@ -97,7 +97,7 @@ impl PeerTable {
     }
 
     /// Registers a connection that a peer has dialled.
-    pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) {
+    pub(crate) fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) {
         let Some(peer) = self.get_mut(&greeting.node) else { return };
         let old = peer.accepted(link, greeting, now);
         self.close(old, "a newer connection of the same peer");
@@ -108,7 +108,13 @@ impl PeerTable {
 
     /// Applies a change of a node's entry in the membership view. `sent` is this node's last batch
     /// of which any other node may have a part.
-    pub fn follow(&mut self, before: Option<&ViewEntry>, after: &ViewEntry, sent: u64, now: Now) {
+    pub(crate) fn follow(
+        &mut self,
+        before: Option<&ViewEntry>,
+        after: &ViewEntry,
+        sent: u64,
+        now: Now,
+    ) {
         let node = after.node;
         let is_new = before.is_none_or(|before| before.incarnation < after.incarnation);
         // Version reports of an earlier incarnation, or of a boot that began with less on disk, are

@@ -16,7 +16,7 @@ mod rounds;
 
 pub use clock_offset::ClockOffset;
 pub use known_types::KnownTypes;
-pub use peer::{ArrivedReport, PeerState};
+pub(crate) use peer::{ArrivedReport, PeerState};
 
 use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
@@ -30,7 +30,7 @@ const SILENT: &str = "the peer is silent";
 
 /// All peers, by node id.
 #[derive(Debug, Default)]
-pub struct PeerTable {
+pub(crate) struct PeerTable {
     of_nodes: BTreeMap<u32, PeerState>,
     /// The addresses to dial.
     dials: DialScheduler,
@@ -42,23 +42,23 @@ pub struct PeerTable {
 
 /// Statistics for INFO.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PeerCounts {
+pub(crate) struct PeerCounts {
     /// Number of anti-entropy rounds that have begun.
-    pub rounds: u64,
+    pub(crate) rounds: u64,
     /// Number of rounds that have pulled the whole state.
-    pub full_resyncs: u64,
+    pub(crate) full_resyncs: u64,
     /// Number of keys that were pulled in rounds.
-    pub keys_pulled: u64,
+    pub(crate) keys_pulled: u64,
     /// Number of frames that were refused because their stamps were too far ahead.
-    pub refused_stamps: u64,
+    pub(crate) refused_stamps: u64,
 }
 
 impl PeerTable {
-    pub fn get(&self, node: &u32) -> Option<&PeerState> {
+    pub(crate) fn get(&self, node: &u32) -> Option<&PeerState> {
         self.of_nodes.get(node)
     }
 
-    pub fn get_mut(&mut self, node: &u32) -> Option<&mut PeerState> {
+    pub(crate) fn get_mut(&mut self, node: &u32) -> Option<&mut PeerState> {
         self.of_nodes.get_mut(node)
     }
 
@@ -67,40 +67,40 @@ impl PeerTable {
         self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&u32, &PeerState)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&u32, &PeerState)> {
         self.of_nodes.iter()
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut PeerState)> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut PeerState)> {
         self.of_nodes.iter_mut()
     }
 
-    pub fn values(&self) -> impl Iterator<Item = &PeerState> + Clone {
+    pub(crate) fn values(&self) -> impl Iterator<Item = &PeerState> + Clone {
         self.of_nodes.values()
     }
 
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut PeerState> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut PeerState> {
         self.of_nodes.values_mut()
     }
 
     /// The node ids of all peers.
-    pub fn nodes(&self) -> Vec<u32> {
+    pub(crate) fn nodes(&self) -> Vec<u32> {
         self.of_nodes.keys().copied().collect()
     }
 
     /// Iterates over the connections on which this node sends, each with the node id of its peer.
-    pub fn links_out(&self) -> impl Iterator<Item = (u32, LinkId)> {
+    pub(crate) fn links_out(&self) -> impl Iterator<Item = (u32, LinkId)> {
         self.iter().filter_map(|(node, peer)| Some((*node, peer.link_out()?)))
     }
 
     /// The peers that have a connection to this node, each with the random mark of its boot.
-    pub fn met(&self) -> Vec<(u32, u64)> {
+    pub(crate) fn met(&self) -> Vec<(u32, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
     }
 
     /// The `members` that have no connection to this node.
-    pub fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
+    pub(crate) fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
         let parted = members.filter_map(|entry| {
             let peer = self.get(&entry.node)?;
             let connection = peer.connection_of(entry.boot_id);
@@ -111,76 +111,76 @@ impl PeerTable {
     }
 
     /// Whether a connection that this node has dialled to the peer is open.
-    pub fn is_dialled(&self, node: u32) -> bool {
+    pub(crate) fn is_dialled(&self, node: u32) -> bool {
         self.get(&node).is_some_and(|peer| peer.link_out().is_some())
     }
 
     /// A handle by which commands learn which data types all peers know.
-    pub fn known_types(&self) -> Arc<KnownTypes> {
+    pub(crate) fn known_types(&self) -> Arc<KnownTypes> {
         self.known_types.clone()
     }
 
     /// Publishes to `known_types` from now on, because commands hold that handle already.
-    pub fn publish_types_to(&mut self, known_types: Arc<KnownTypes>) {
+    pub(crate) fn publish_types_to(&mut self, known_types: Arc<KnownTypes>) {
         self.known_types = known_types;
         self.publish_types();
     }
 
     /// Publishes which data types all peers know.
-    pub fn publish_types(&self) {
+    pub(crate) fn publish_types(&self) {
         // A peer that was not met yet counts as up to date.
         let types = |(node, peer): (&u32, &PeerState)| (*node, peer.types.unwrap_or(u8::MAX));
         self.known_types.publish(self.iter().map(types));
     }
 
     /// The peers' recent health reports, by node id.
-    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
+    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
         let health_report =
             |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
         self.iter().filter_map(health_report).collect()
     }
 
     /// Whether an anti-entropy round with any peer is in progress.
-    pub fn are_syncing(&self) -> bool {
+    pub(crate) fn are_syncing(&self) -> bool {
         self.values().any(|peer| peer.sync.is_pulling())
     }
 
     /// Sends a frame to every connected peer.
-    pub fn send_to_all(&mut self, frame: &EncodedFrame) {
+    pub(crate) fn send_to_all(&mut self, frame: &EncodedFrame) {
         self.values_mut().for_each(|peer| peer.send(frame.clone()));
     }
 
     /// Sends a frame to every connected peer, after the batches up to `seq`.
-    pub fn send_to_all_after(&mut self, seq: u64, frame: &EncodedFrame) {
+    pub(crate) fn send_to_all_after(&mut self, seq: u64, frame: &EncodedFrame) {
         self.values_mut().for_each(|peer| peer.send_after(seq, frame.clone()));
     }
 
     /// Schedules an acknowledgement to every connected peer.
-    pub fn ack_all_soon(&mut self) {
+    pub(crate) fn ack_all_soon(&mut self) {
         self.values_mut().for_each(PeerState::ack_soon);
     }
 
     /// Schedules an anti-entropy round with every peer.
-    pub fn compare_with_all(&mut self) {
+    pub(crate) fn compare_with_all(&mut self) {
         self.values_mut().for_each(|peer| peer.sync.request_round());
     }
 
-    pub fn counts(&self) -> PeerCounts {
+    pub(crate) fn counts(&self) -> PeerCounts {
         self.counts
     }
 
     /// Asks the owner of the sockets to close these connections.
-    pub fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
+    pub(crate) fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
         self.closings.extend(links.into_iter().map(|link| (link, why.to_owned())));
     }
 
     /// Returns the connections to close, each with the reason for the log.
-    pub fn take_closings(&mut self) -> Vec<(LinkId, String)> {
+    pub(crate) fn take_closings(&mut self) -> Vec<(LinkId, String)> {
         std::mem::take(&mut self.closings)
     }
 
     /// Closes the connections with a node and discards its version report.
-    pub fn hang_up(&mut self, node: u32, why: &str) {
+    pub(crate) fn hang_up(&mut self, node: u32, why: &str) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         peer.discard_report();
         let links = peer.hang_up();
@@ -188,7 +188,7 @@ impl PeerTable {
     }
 
     /// Closes the connections with a node that is no longer a member, and discards its state.
-    pub fn remove(&mut self, node: u32, why: &str) {
+    pub(crate) fn remove(&mut self, node: u32, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
         self.publish_types();
@@ -199,7 +199,7 @@ impl PeerTable {
     }
 
     /// Closes all connections, and discards the state of all peers except their addresses.
-    pub fn start_from_scratch(&mut self) {
+    pub(crate) fn start_from_scratch(&mut self) {
         for node in self.nodes() {
             let address = self.get(&node).map(|peer| peer.address().to_owned());
             self.remove(node, "is disconnected, because this node has a new incarnation");
@@ -209,19 +209,19 @@ impl PeerTable {
 
     /// Records that this node begins a new batch log, of which no peer has anything, and closes all
     /// connections.
-    pub fn note_new_batch_log(&mut self) {
+    pub(crate) fn note_new_batch_log(&mut self) {
         self.values_mut().for_each(PeerState::note_new_batch_log);
         self.hang_up_all("this node writes in a new epoch");
     }
 
     /// Closes all connections and discards all version reports.
-    pub fn hang_up_all(&mut self, why: &str) {
+    pub(crate) fn hang_up_all(&mut self, why: &str) {
         self.nodes().into_iter().for_each(|node| self.hang_up(node, why));
     }
 
     /// Records keys that had expired and were revived by a merge, for peers that are comparing
     /// themselves with this node.
-    pub fn note_revived(&mut self, keys: &[(u16, Name)]) {
+    pub(crate) fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if !keys.is_empty() {
             self.values_mut().for_each(|peer| peer.sync.server().note_revived(keys));
         }
@@ -229,7 +229,7 @@ impl PeerTable {
 
     /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
     /// `woke_ms`, when this node itself was stalled, does not count.
-    pub fn close_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) {
+    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) {
         let links: Vec<LinkId> =
             self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();
         self.close(links, SILENT);
@@ -237,12 +237,12 @@ impl PeerTable {
 
     /// Records that a whole frame has arrived on a connection that a peer has dialled. Returns the
     /// peer's node id and the replica that it writes as; `None` if the connection was replaced.
-    pub fn heard(&mut self, link: LinkId, now: Now) -> Option<(u32, Replica)> {
+    pub(crate) fn heard(&mut self, link: LinkId, now: Now) -> Option<(u32, Replica)> {
         self.iter_mut().find_map(|(node, peer)| Some((*node, peer.heard(link, now)?)))
     }
 
     /// Counts bytes that were sent or received on a connection.
-    pub fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
+    pub(crate) fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
         self.values_mut().for_each(|peer| peer.transferred(link, bytes, now));
     }
 }

@@ -22,7 +22,7 @@ const HEALTH_REPORT_MS: u64 = 20_000;
 
 /// Another node of the cluster.
 #[derive(Debug, Default)]
-pub struct PeerState {
+pub(crate) struct PeerState {
     address: String,
     /// Where clients reach the peer, by its latest notice.
     clients: ClientAddress,
@@ -30,7 +30,7 @@ pub struct PeerState {
     /// releases never do.
     service: Option<Service>,
     /// Number of data types that the peer knows; `None` until it has sent anything.
-    pub types: Option<u8>,
+    pub(crate) types: Option<u8>,
     /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(HealthReport, u64)>,
     /// The replica that the peer writes as; `None` until the peer was met.
@@ -45,71 +45,71 @@ pub struct PeerState {
     connection: u64,
     /// The incarnations that the peer has met, according to its greeting. They are kept until its
     /// view arrives.
-    pub met: Vec<(u32, u64)>,
-    pub has_sent_view: bool,
+    pub(crate) met: Vec<(u32, u64)>,
+    pub(crate) has_sent_view: bool,
     position: PeerPosition,
     version_report: Option<ArrivedReport>,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.
     has_reported_collected: bool,
-    pub clock: PeerClock,
+    pub(crate) clock: PeerClock,
     /// When the peer was last heard (monotonic ms).
     heard_ms: Option<u64>,
     /// When this node first knew of the peer (monotonic ms). The absence of a peer that was never
     /// heard is counted from then.
     known_ms: u64,
     /// Anti-entropy with the peer.
-    pub sync: PeerSync,
+    pub(crate) sync: PeerSync,
     bytes_in: u64,
     bytes_out: u64,
 }
 
 /// A peer's latest version report.
 #[derive(Debug)]
-pub struct ArrivedReport {
-    pub report: VersionReport,
+pub(crate) struct ArrivedReport {
+    pub(crate) report: VersionReport,
     /// When the report arrived (monotonic ms).
-    pub at_ms: u64,
+    pub(crate) at_ms: u64,
 }
 
 /// Identity and connections.
 impl PeerState {
-    pub fn new(address: &str, now: Now) -> PeerState {
+    pub(crate) fn new(address: &str, now: Now) -> PeerState {
         PeerState { address: address.to_owned(), known_ms: now.mono_ms, ..PeerState::default() }
     }
 
-    pub fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
     /// The replica that the peer writes as; `None` until the peer was met.
-    pub fn replica(&self) -> Option<Replica> {
+    pub(crate) fn replica(&self) -> Option<Replica> {
         self.replica
     }
 
     /// The peer's boot id at the last handshake.
-    pub fn boot_id(&self) -> BootId {
+    pub(crate) fn boot_id(&self) -> BootId {
         self.boot_id
     }
 
     /// The connection that this node has dialled, and on which it sends.
-    pub fn link_out(&self) -> Option<LinkId> {
+    pub(crate) fn link_out(&self) -> Option<LinkId> {
         self.out.as_ref().map(OutgoingLink::link)
     }
 
     /// The connection that the peer has dialled, and on which it sends.
-    pub fn link_in(&self) -> Option<LinkId> {
+    pub(crate) fn link_in(&self) -> Option<LinkId> {
         self.incoming.as_ref().map(IncomingLink::link)
     }
 
     /// Whether any connection with the peer is open.
-    pub fn is_connected(&self) -> bool {
+    pub(crate) fn is_connected(&self) -> bool {
         self.out.is_some() || self.incoming.is_some()
     }
 
     /// Whether both connections are open and the peer knows it. Before that, the peer cannot answer
     /// questions.
-    pub fn is_up(&self) -> bool {
+    pub(crate) fn is_up(&self) -> bool {
         self.out.is_some() && self.has_sent_frame()
     }
 
@@ -119,7 +119,7 @@ impl PeerState {
 
     /// Updates the peer from its entry in the membership view. The peer's own greeting takes
     /// precedence: older releases may spread the address of an earlier boot.
-    pub fn note_entry(&mut self, entry: &ViewEntry) {
+    pub(crate) fn note_entry(&mut self, entry: &ViewEntry) {
         if self.replica.is_none() || self.boot_id != entry.boot_id {
             self.address.clone_from(&entry.address);
         }
@@ -127,35 +127,35 @@ impl PeerState {
 
     /// Records that the peer has become a member. At that time no other node had any of this node's
     /// batches after `last`.
-    pub fn note_joined(&mut self, last: u64) {
+    pub(crate) fn note_joined(&mut self, last: u64) {
         self.position.note_joined(last);
     }
 
     /// Records that the peer has lost its data, and with it the records that it had reported as
     /// durable.
-    pub fn note_lost_data(&mut self) {
+    pub(crate) fn note_lost_data(&mut self) {
         self.kept = 0;
     }
 
     /// Whether the connected boot of the peer started from an older disk than `boot_id` has left
     /// behind.
-    pub fn is_outdated_by(&self, boot_id: BootId) -> bool {
+    pub(crate) fn is_outdated_by(&self, boot_id: BootId) -> bool {
         self.replica.is_some() && self.boot_id.is_outdated_by(boot_id)
     }
 
     /// Whether an earlier boot of the peer had reported more durable records than the greeting's
     /// boot began with.
-    pub fn had_more_than(&self, greeting: &Greeting) -> bool {
+    pub(crate) fn had_more_than(&self, greeting: &Greeting) -> bool {
         self.boot_id != greeting.boot_id && self.kept > greeting.kept
     }
 
     /// Number of the latest connection that a boot of the peer has dialled, 0 for none.
-    pub fn connection_of(&self, boot_id: BootId) -> u64 {
+    pub(crate) fn connection_of(&self, boot_id: BootId) -> u64 {
         if self.boot_id == boot_id { self.connection } else { 0 }
     }
 
     /// Whether the peer has dialled a later connection than the one of this greeting.
-    pub fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
+    pub(crate) fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
         self.replica == Some(greeting.replica())
             && self.boot_id == greeting.boot_id
             && self.connection >= greeting.connection
@@ -164,14 +164,14 @@ impl PeerState {
     /// Refuses a process if another process of the same node is connected. The new one may have
     /// been started on a copy of the node's directory, and would take the node's place. A node that
     /// has restarted is admitted once the connection of its previous boot is closed.
-    pub fn check_duplicate(&mut self, boot_id: BootId, now: Now) -> Result<(), PeerRefusal> {
+    pub(crate) fn check_duplicate(&mut self, boot_id: BootId, now: Now) -> Result<(), PeerRefusal> {
         let other = self.incoming.as_mut().filter(|_| self.boot_id != boot_id);
         other.map_or(Ok(()), |incoming| Err(incoming.refuse_duplicate(self.heard_ms, now)))
     }
 
     /// Applies the peer's greeting. If the peer has restarted, the reports of its previous boot are
     /// discarded, and that boot's connections are returned for closing.
-    pub fn greeted(&mut self, greeting: &Greeting) -> Vec<LinkId> {
+    pub(crate) fn greeted(&mut self, greeting: &Greeting) -> Vec<LinkId> {
         self.address.clone_from(&greeting.address);
         // The notice that follows has the port for TLS. Until then, it is assumed to be the same.
         let tls_port = self.clients.tls_port;
@@ -190,7 +190,7 @@ impl PeerState {
 
     /// Registers a connection that this node has dialled, and returns the one that it replaces. The
     /// peer has merged this node's batch log up to batch `delivered`.
-    pub fn opened(
+    pub(crate) fn opened(
         &mut self,
         link: LinkId,
         address: &str,
@@ -206,7 +206,12 @@ impl PeerState {
     }
 
     /// Registers a connection that the peer has dialled, and returns the one that it replaces.
-    pub fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) -> Option<LinkId> {
+    pub(crate) fn accepted(
+        &mut self,
+        link: LinkId,
+        greeting: &Greeting,
+        now: Now,
+    ) -> Option<LinkId> {
         let old = self.incoming.replace(IncomingLink::new(link, greeting.replica(), now));
         self.connection = greeting.connection;
         self.met.clone_from(&greeting.met);
@@ -218,7 +223,7 @@ impl PeerState {
 
     /// Records that a connection has closed, if it is one with this peer. Returns the address if
     /// this node had dialled the connection.
-    pub fn closed(&mut self, link: LinkId) -> Option<String> {
+    pub(crate) fn closed(&mut self, link: LinkId) -> Option<String> {
         let out = self.out.take_if(|out| out.link() == link);
         let incoming = self.incoming.take_if(|incoming| incoming.link() == link);
         if out.is_some() || incoming.is_some() {
@@ -228,25 +233,25 @@ impl PeerState {
     }
 
     /// Detaches both connections with the peer, and returns them for closing.
-    pub fn hang_up(&mut self) -> Vec<LinkId> {
+    pub(crate) fn hang_up(&mut self) -> Vec<LinkId> {
         self.sync.interrupt();
         let out = self.out.take().map(|out| out.link());
         out.into_iter().chain(self.incoming.take().map(|incoming| incoming.link())).collect()
     }
 
     /// Records that this node begins another batch log, of which no peer has anything.
-    pub fn note_new_batch_log(&mut self) {
+    pub(crate) fn note_new_batch_log(&mut self) {
         self.position = PeerPosition::default();
     }
 
     /// Discards the peer's version report, which no longer describes its state.
-    pub fn discard_report(&mut self) {
+    pub(crate) fn discard_report(&mut self) {
         (self.version_report, self.has_reported_collected) = (None, false);
     }
 
     /// Detaches and returns the connections on which the peer was silent for longer than
     /// `silent_ms`. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub fn take_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) -> Vec<LinkId> {
+    pub(crate) fn take_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) -> Vec<LinkId> {
         let heard_ms = self.last_sign_ms().max(woke_ms);
         let is_silent =
             |since_ms: u64| now.mono_ms.saturating_sub(heard_ms.max(since_ms)) > silent_ms;
@@ -265,7 +270,7 @@ impl PeerState {
 impl PeerState {
     /// Records that a whole frame has arrived on a connection, and returns the replica that has
     /// sent it; `None` if the connection is not the peer's current one.
-    pub fn heard(&mut self, link: LinkId, now: Now) -> Option<Replica> {
+    pub(crate) fn heard(&mut self, link: LinkId, now: Now) -> Option<Replica> {
         let incoming = self.incoming.as_mut().filter(|incoming| incoming.link() == link)?;
         incoming.note_frame();
         self.heard_ms = Some(now.mono_ms);
@@ -274,7 +279,7 @@ impl PeerState {
 
     /// Counts bytes that were sent or received on a connection. Received bytes are a sign of life,
     /// even while a large frame is still incomplete.
-    pub fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
+    pub(crate) fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
         if self.link_out() == Some(link) {
             self.bytes_out += bytes;
         }
@@ -290,14 +295,14 @@ impl PeerState {
 
     /// Handles an acknowledgement. Returns true if the peer now has more of this node's batch log,
     /// whose epoch is `epoch`.
-    pub fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
+    pub(crate) fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
         self.clock.offset.note(ack, now);
         ack.epoch == epoch && self.position.acknowledged(ack)
     }
 
     /// Handles a version report. Returns true if it is the first one under this node's membership
     /// view, which has the hash `view`.
-    pub fn reported(&mut self, report: VersionReport, view: u64, now: Now) -> bool {
+    pub(crate) fn reported(&mut self, report: VersionReport, view: u64, now: Now) -> bool {
         let is_first = !self.has_reported_collected && report.view == view;
         self.has_reported_collected |= is_first;
         self.kept = self.kept.max(report.kept);
@@ -308,53 +313,53 @@ impl PeerState {
     }
 
     /// Keeps the marks of a batch that is about to arrive.
-    pub fn marked(&mut self, marks: Marks) {
+    pub(crate) fn marked(&mut self, marks: Marks) {
         self.incoming.iter_mut().for_each(|incoming| incoming.marked(marks.clone()));
     }
 
     /// Takes the marks of batch `seq`, if there are any.
-    pub fn take_marks(&mut self, seq: u64) -> Option<Marks> {
+    pub(crate) fn take_marks(&mut self, seq: u64) -> Option<Marks> {
         self.incoming.as_mut()?.take_marks(seq)
     }
 
-    pub fn noticed(&mut self, notice: Notice, types: u8) {
+    pub(crate) fn noticed(&mut self, notice: Notice, types: u8) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
         self.types = Some(types);
     }
 
-    pub fn set_health_report(&mut self, health_report: HealthReport, now: Now) {
+    pub(crate) fn set_health_report(&mut self, health_report: HealthReport, now: Now) {
         self.health_report = Some((health_report, now.mono_ms));
     }
 
     /// The peer's health report; `None` if it has sent none recently.
-    pub fn health_report(&self, now: Now) -> Option<&HealthReport> {
+    pub(crate) fn health_report(&self, now: Now) -> Option<&HealthReport> {
         let (health_report, at_ms) = self.health_report.as_ref()?;
         (now.mono_ms.saturating_sub(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
     }
 
     /// Whether the peer has reported what it had collected before it needed this node's consent.
-    pub fn has_reported_collected(&self) -> bool {
+    pub(crate) fn has_reported_collected(&self) -> bool {
         self.has_reported_collected
     }
 
     /// The latest version report; `None` if the current boot of the peer has sent none yet.
-    pub fn version_report(&self) -> Option<&ArrivedReport> {
+    pub(crate) fn version_report(&self) -> Option<&ArrivedReport> {
         self.version_report.as_ref()
     }
 
     /// Whether the peer has sent a service notice, which older releases never do.
-    pub fn announces_service(&self) -> bool {
+    pub(crate) fn announces_service(&self) -> bool {
         self.service.is_some()
     }
 
     /// Handles an answer without states, and asks the next questions.
-    pub fn answered(&mut self, answer: SyncResponse, keyspace: &Keyspace, now: Now) {
+    pub(crate) fn answered(&mut self, answer: SyncResponse, keyspace: &Keyspace, now: Now) {
         let questions = self.sync.answered(answer, keyspace, now);
         questions.into_iter().for_each(|question| self.send(question));
     }
 
     /// Requests the whole states of keys whose delta had a causal gap.
-    pub fn request_gap_keys(&mut self) {
+    pub(crate) fn request_gap_keys(&mut self) {
         if self.is_up()
             && let Some(request) = self.sync.request_gap_keys()
         {
@@ -363,7 +368,7 @@ impl PeerState {
     }
 
     /// Answers a question of the peer; `None` if it belongs to another round.
-    pub fn answer(
+    pub(crate) fn answer(
         &mut self,
         ask: &SyncRequest,
         known: AnswerContext<'_>,
@@ -373,7 +378,7 @@ impl PeerState {
     }
 
     /// How long the peer has been silent.
-    pub fn away_ms(&self, now: Now) -> u64 {
+    pub(crate) fn away_ms(&self, now: Now) -> u64 {
         now.mono_ms.saturating_sub(self.last_sign_ms())
     }
 
@@ -383,26 +388,26 @@ impl PeerState {
     }
 
     /// When the peer was last heard (monotonic ms).
-    pub fn heard_ms(&self) -> Option<u64> {
+    pub(crate) fn heard_ms(&self) -> Option<u64> {
         self.heard_ms
     }
 }
 
 /// What this node sends, and how much of its batch log the peer has.
 impl PeerState {
-    pub fn send(&mut self, frame: EncodedFrame) {
+    pub(crate) fn send(&mut self, frame: EncodedFrame) {
         self.send_after(0, frame);
     }
 
     /// Sends a frame after the batches up to `seq`.
-    pub fn send_after(&mut self, seq: u64, frame: EncodedFrame) {
+    pub(crate) fn send_after(&mut self, seq: u64, frame: EncodedFrame) {
         if let Some(out) = &mut self.out {
             out.push_after(seq, frame);
         }
     }
 
     /// Sends a frame that may be lost, unless too many frames are waiting.
-    pub fn send_if_room(&mut self, frame: EncodedFrame) {
+    pub(crate) fn send_if_room(&mut self, frame: EncodedFrame) {
         if let Some(out) = &mut self.out {
             out.push_if_room(frame);
         }
@@ -410,20 +415,20 @@ impl PeerState {
 
     /// Sends digests. If they equal the peer's own, the peer holds this node's batch log up to
     /// batch `seq`.
-    pub fn send_digests(&mut self, seq: u64, frame: EncodedFrame) {
+    pub(crate) fn send_digests(&mut self, seq: u64, frame: EncodedFrame) {
         self.position.note_sent(seq);
         self.send(frame);
     }
 
     /// Sends states that contain writes up to batch `seq`, after that batch.
-    pub fn send_states(&mut self, seq: u64, frame: EncodedFrame) {
+    pub(crate) fn send_states(&mut self, seq: u64, frame: EncodedFrame) {
         self.position.note_sent_states(seq);
         self.send_after(seq, frame);
     }
 
     /// Takes the next frame to write to the connection that this node has dialled. No batch after
     /// `last` is sent.
-    pub fn next_frame(
+    pub(crate) fn next_frame(
         &mut self,
         from: (&BatchLog, BatchAudience),
         last: u64,
@@ -435,23 +440,23 @@ impl PeerState {
     }
 
     /// Number of the last batch that was sent on the current connection, 0 for none.
-    pub fn last_sent(&self) -> u64 {
+    pub(crate) fn last_sent(&self) -> u64 {
         self.out.as_ref().map_or(0, OutgoingLink::sent)
     }
 
     /// Schedules an acknowledgement.
-    pub fn ack_soon(&mut self) {
+    pub(crate) fn ack_soon(&mut self) {
         self.out.iter_mut().for_each(OutgoingLink::ack_soon);
     }
 
-    pub fn is_ack_due(&self, now: Now) -> bool {
+    pub(crate) fn is_ack_due(&self, now: Now) -> bool {
         self.out.as_ref().is_some_and(|out| out.is_ack_due(now))
     }
 
     /// Sends an acknowledgement of the peer's batch log, and queues a version report after this
     /// node's batch `last`. For a replica, `arrived` returns the last batch that this node has
     /// merged, and the batch up to which it has no gap.
-    pub fn acknowledge(
+    pub(crate) fn acknowledge(
         &mut self,
         arrived: impl Fn(Replica) -> (u64, u64),
         report: &VersionReport,
@@ -467,18 +472,18 @@ impl PeerState {
     }
 
     /// The last batch of this node's batch log `me` that the peer is known to hold durably.
-    pub fn holds(&self, me: Replica) -> u64 {
+    pub(crate) fn holds(&self, me: Replica) -> u64 {
         let arrived = self.version_report.as_ref();
         arrived.and_then(|arrived| arrived.report.holds.get(&me)).copied().unwrap_or(0)
     }
 
     /// The batch up to which the peer has all of this node's batch log `me`, at least in memory.
-    pub fn has(&self, me: Replica) -> u64 {
+    pub(crate) fn has(&self, me: Replica) -> u64 {
         self.position.has(self.holds(me))
     }
 
     /// The ranges in which the peer's copy of this node's batch log `me` may end.
-    pub fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
+    pub(crate) fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
         self.position.possible_ends(self.holds(me))
     }
 }

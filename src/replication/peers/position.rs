@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 /// A peer's position in this node's batch log, as far as acknowledgements and sent frames tell.
 #[derive(Debug, Default)]
-pub struct PeerPosition {
+pub(crate) struct PeerPosition {
     /// The last batch that the peer has merged, with or without gaps.
     delivered: u64,
     /// The batch up to which the peer has the whole batch log, at least in memory.
@@ -23,7 +23,7 @@ pub struct PeerPosition {
 impl PeerPosition {
     /// Records that the peer has become a member. At that time no other node had any batch after
     /// `last`.
-    pub fn note_joined(&mut self, last: u64) {
+    pub(crate) fn note_joined(&mut self, last: u64) {
         self.joined_after = last;
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::OldBatchesSent) {
@@ -32,19 +32,19 @@ impl PeerPosition {
     }
 
     /// Discards what an earlier boot of the peer has acknowledged.
-    pub fn note_restart(&mut self) {
+    pub(crate) fn note_restart(&mut self) {
         (self.delivered, self.has) = (0, 0);
     }
 
     /// Records that the peer has merged the batch log up to batch `delivered`, and returns the
     /// number of the next batch to send.
-    pub fn resume(&mut self, delivered: u64) -> u64 {
+    pub(crate) fn resume(&mut self, delivered: u64) -> u64 {
         self.delivered = delivered;
         delivered.max(self.joined_after) + 1
     }
 
     /// Handles an acknowledgement. Returns true if the peer has more than before.
-    pub fn acknowledged(&mut self, ack: &Ack) -> bool {
+    pub(crate) fn acknowledged(&mut self, ack: &Ack) -> bool {
         self.delivered = self.delivered.max(ack.delivered);
         let has_more = ack.held > self.has;
         self.has = self.has.max(ack.held);
@@ -52,24 +52,24 @@ impl PeerPosition {
     }
 
     /// Records that batches up to `seq` were sent.
-    pub fn note_sent(&mut self, seq: u64) {
+    pub(crate) fn note_sent(&mut self, seq: u64) {
         self.sent = self.sent.max(seq);
     }
 
     /// Records that states were sent which contain everything up to the current last batch.
-    pub fn note_sent_states(&mut self, last: u64) {
+    pub(crate) fn note_sent_states(&mut self, last: u64) {
         self.sent = last;
     }
 
     /// The batch up to which the peer has the whole batch log, at least in memory. `held` is that
     /// batch according to the peer's latest version report.
-    pub fn has(&self, held: u64) -> u64 {
+    pub(crate) fn has(&self, held: u64) -> u64 {
         self.has.max(held)
     }
 
     /// The ranges in which the peer's copy may end: at `held`, according to its latest version
     /// report, or among the batches that were delivered and sent since.
-    pub fn possible_ends(&self, held: u64) -> [RangeInclusive<u64>; 2] {
+    pub(crate) fn possible_ends(&self, held: u64) -> [RangeInclusive<u64>; 2] {
         [held..=held, self.delivered..=self.sent.max(self.delivered)]
     }
 }

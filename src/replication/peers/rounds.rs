@@ -10,7 +10,7 @@ use headcount_store::Keyspace;
 impl PeerTable {
     /// Begins a round with the peer whose turn it is, if none is in progress. Two rounds at once
     /// would pull the same states twice. `holds` is what this node has of each batch log.
-    pub fn begin_round(&mut self, holds: &VersionVector, interval_ms: u64, now: Now) {
+    pub(crate) fn begin_round(&mut self, holds: &VersionVector, interval_ms: u64, now: Now) {
         if self.are_syncing() {
             return;
         }
@@ -24,7 +24,7 @@ impl PeerTable {
 
     /// Records that the states of a peer's answer are merged, and asks the next questions. If this
     /// ends the round, returns what the peer held when it began: this node holds it now.
-    pub fn states_merged(
+    pub(crate) fn states_merged(
         &mut self,
         node: u32,
         head: &StatesHead,
@@ -43,7 +43,7 @@ impl PeerTable {
     }
 
     /// Takes those steps of rounds that need no answer.
-    pub fn advance_rounds(&mut self, keyspace: &Keyspace, now: Now) {
+    pub(crate) fn advance_rounds(&mut self, keyspace: &Keyspace, now: Now) {
         for peer in self.values_mut() {
             let questions = peer.sync.advance(keyspace, now);
             questions.into_iter().for_each(|question| peer.send(question));
@@ -52,7 +52,7 @@ impl PeerTable {
 
     /// Gives up stalled rounds, and returns false if there are none. Time before `woke_ms`, when
     /// this node itself was stalled, does not count.
-    pub fn give_up_stalled_rounds(&mut self, woke_ms: u64) -> bool {
+    pub(crate) fn give_up_stalled_rounds(&mut self, woke_ms: u64) -> bool {
         self.values_mut().fold(false, |any, peer| {
             let heard_ms = peer.heard_ms();
             any | peer.sync.give_up_if_stalled(heard_ms, woke_ms)

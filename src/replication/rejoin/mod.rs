@@ -21,17 +21,17 @@ use headcount_store::{Keyspace, is_hidden};
 use std::collections::BTreeMap;
 use unreplicated::UnreplicatedKey;
 
-pub use own_logs::OwnBatchLogs;
-pub use refusal::check;
-pub use refused::RejoinMode;
-pub use unreplicated::UnreplicatedKeys;
+pub(crate) use own_logs::OwnBatchLogs;
+pub(crate) use refusal::check;
+pub(crate) use refused::RejoinMode;
+pub(crate) use unreplicated::UnreplicatedKeys;
 
 /// Size at which a batch of undelivered writes is cut.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// What a node that was removed still has to do.
 #[derive(Debug, Default)]
-pub struct Rejoining {
+pub(crate) struct Rejoining {
     /// The writes that the members may lack.
     unreplicated: UnreplicatedKeys,
     /// Number of keys in `unreplicated` whose writes were not sent yet.
@@ -48,17 +48,21 @@ pub struct Rejoining {
 
 /// How much of the members' data a rejoining node has fetched, beyond a finished round with its own
 /// group.
-pub struct Fetched<'a> {
-    pub reports: VersionReports<'a>,
+pub(crate) struct Fetched<'a> {
+    pub(crate) reports: VersionReports<'a>,
     /// Tells which keys other groups keep; `None` if all nodes keep all keys.
-    pub division: Option<&'a Division>,
+    pub(crate) division: Option<&'a Division>,
     /// Whether all members of other groups have sent the keys that they were asked for.
-    pub has_all_remote: bool,
+    pub(crate) has_all_remote: bool,
 }
 
 impl Rejoining {
     /// Continues a rejoin that an earlier boot of `node` has begun. `holds` is what that boot had.
-    pub fn restored(unreplicated: UnreplicatedKeys, node: u32, holds: &VersionVector) -> Rejoining {
+    pub(crate) fn restored(
+        unreplicated: UnreplicatedKeys,
+        node: u32,
+        holds: &VersionVector,
+    ) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
         sent.retain(|batch_log, _| batch_log.node == node && waiting < unreplicated.all().len());
@@ -66,29 +70,29 @@ impl Rejoining {
     }
 
     /// The writes that the members may lack.
-    pub fn unreplicated(&self) -> &UnreplicatedKeys {
+    pub(crate) fn unreplicated(&self) -> &UnreplicatedKeys {
         &self.unreplicated
     }
 
     /// Number of keys whose writes were not sent yet.
-    pub fn waiting(&self) -> usize {
+    pub(crate) fn waiting(&self) -> usize {
         self.waiting
     }
 
     /// Whether a member that has the batches of `me` up to `seq` also has all of this node's writes
     /// from before its removal.
-    pub fn is_delivered_by(&self, me: Replica, seq: u64) -> bool {
+    pub(crate) fn is_delivered_by(&self, me: Replica, seq: u64) -> bool {
         self.waiting == 0 && self.sent.get(&me).is_none_or(|sent| seq >= *sent)
     }
 
     /// The members that have to be back before this node can rejoin after its removal.
-    pub fn awaited(&self) -> &[u32] {
+    pub(crate) fn awaited(&self) -> &[u32] {
         &self.awaited
     }
 
     /// Empties the store, which continues as the replica `new`. What the members may lack is kept
     /// for [`Rejoining::merge_due`].
-    pub fn set_aside(
+    pub(crate) fn set_aside(
         &mut self,
         keyspace: &Keyspace,
         old: OwnBatchLogs<'_>,
@@ -117,7 +121,7 @@ impl Rejoining {
     /// Makes the store continue as the replica `new` after CLUSTER RESET, and returns what it
     /// keeps: the writes that `old` does not list as known. Deletions are left out, because they
     /// must not remove anything in a cluster that the node joins later.
-    pub fn reset(
+    pub(crate) fn reset(
         &mut self,
         keyspace: &Keyspace,
         old: OwnBatchLogs<'_>,
@@ -143,7 +147,7 @@ impl Rejoining {
 
     /// Asks the members of other groups for the waiting keys that have moved or are moving, and
     /// returns whether all have answered. Rounds bring only the keys that this node keeps.
-    pub fn fetch_remote(
+    pub(crate) fn fetch_remote(
         &mut self,
         view: &MembershipView,
         division: &Division,
@@ -164,7 +168,7 @@ impl Rejoining {
 
     /// Merges the waiting writes of each key for which the members' data is completely fetched. The
     /// caller sends the results as the batches after `last`.
-    pub fn merge_due(
+    pub(crate) fn merge_due(
         &mut self,
         keyspace: &Keyspace,
         fetched: &Fetched<'_>,
@@ -201,7 +205,7 @@ impl Rejoining {
     }
 
     /// Drops the writes that were sent, once all members hold them.
-    pub fn drop_held(&mut self, reports: VersionReports<'_>) {
+    pub(crate) fn drop_held(&mut self, reports: VersionReports<'_>) {
         if !self.sent.is_empty() && reports.all_hold(&self.sent) {
             self.sent.clear();
             let keys = self.unreplicated.all_mut();

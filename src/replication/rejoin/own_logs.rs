@@ -13,13 +13,13 @@ use std::collections::BTreeMap;
 
 /// The batch logs of the incarnation that this node gives up.
 #[derive(Clone, Copy)]
-pub struct OwnBatchLogs<'a> {
-    pub identity: &'a ReplicaIdentity,
-    pub versions: &'a Versions,
+pub(crate) struct OwnBatchLogs<'a> {
+    pub(crate) identity: &'a ReplicaIdentity,
+    pub(crate) versions: &'a Versions,
     /// The batch log of the current boot.
-    pub present: &'a BatchLog,
+    pub(crate) present: &'a BatchLog,
     /// What other nodes have of the batch logs.
-    pub known: &'a [KnownBatchLog],
+    pub(crate) known: &'a [KnownBatchLog],
 }
 
 impl OwnBatchLogs<'_> {

@@ -23,7 +23,7 @@ const BRIEF_MAX: usize = 1_000;
 ///
 /// # Errors
 /// The node is refused, and has to be sent the reason.
-pub fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
+pub(crate) fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
     let VersionReports { identity, view, peers, .. } = reports;
     if peer.node == identity.settings().node {
         // A process on a copy of this node's directory has the same id, but another boot id.

@@ -12,7 +12,7 @@ const UNKNOWN_NODES_WAIT_MS: u64 = 10_000;
 
 /// How a node that was removed becomes a member again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RejoinMode {
+pub(crate) enum RejoinMode {
     /// The node fetches the members' data, and merges its undelivered writes.
     FromScratch,
     /// The node keeps its data, because no member is known to have it. Its group may have no other
@@ -25,7 +25,7 @@ impl Rejoining {
     /// Decides whether and how this node may rejoin, after the peer at `address` has refused it as
     /// removed. `away` are the members that the others cannot reach. If the node cannot rejoin, the
     /// reason is logged.
-    pub fn may_rejoin(
+    pub(crate) fn may_rejoin(
         &mut self,
         VersionReports { identity, view, .. }: VersionReports<'_>,
         address: &str,

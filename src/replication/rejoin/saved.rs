@@ -9,25 +9,25 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Encodes the name of a key.
-pub mod name {
+pub(crate) mod name {
     use headcount_base::Name;
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub fn serialize<S: Serializer>(name: &Name, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(name: &Name, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(name)
     }
 
-    pub fn deserialize<'d, D: Deserializer<'d>>(deserializer: D) -> Result<Name, D::Error> {
+    pub(crate) fn deserialize<'d, D: Deserializer<'d>>(deserializer: D) -> Result<Name, D::Error> {
         Ok(Name::from_slice(<&[u8]>::deserialize(deserializer)?))
     }
 }
 
 /// The state of a key in its encoded form, which takes a tenth of the memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EncodedKey(Box<[u8]>);
+pub(crate) struct EncodedKey(Box<[u8]>);
 
 impl EncodedKey {
-    pub fn of(key: &Key) -> EncodedKey {
+    pub(crate) fn of(key: &Key) -> EncodedKey {
         let mut encoder = Encoder::new(Stamp::NEVER);
         encoder.key(key);
         EncodedKey(encoder.finish().into())
@@ -35,7 +35,7 @@ impl EncodedKey {
 
     /// # Errors
     /// The bytes are damaged. This cannot happen after deserializing, which checks them.
-    pub fn decode(&self) -> Result<Key, Malformed> {
+    pub(crate) fn decode(&self) -> Result<Key, Malformed> {
         Decoder::new(&self.0)?.key()
     }
 }
@@ -55,11 +55,11 @@ impl<'d> Deserialize<'d> for EncodedKey {
 }
 
 /// Encodes a shared value as the value itself.
-pub mod shared {
+pub(crate) mod shared {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use std::sync::Arc;
 
-    pub fn serialize<T, S>(value: &Arc<T>, serializer: S) -> Result<S::Ok, S::Error>
+    pub(crate) fn serialize<T, S>(value: &Arc<T>, serializer: S) -> Result<S::Ok, S::Error>
     where
         T: Serialize,
         S: Serializer,
@@ -67,7 +67,7 @@ pub mod shared {
         T::serialize(value, serializer)
     }
 
-    pub fn deserialize<'d, T, D>(deserializer: D) -> Result<Arc<T>, D::Error>
+    pub(crate) fn deserialize<'d, T, D>(deserializer: D) -> Result<Arc<T>, D::Error>
     where
         T: Deserialize<'d>,
         D: Deserializer<'d>,

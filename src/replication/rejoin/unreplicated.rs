@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// One replica's writes to a key that the members may lack, together with the key's tombstones.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct UnreplicatedKey {
+pub(crate) struct UnreplicatedKey {
     pub(super) db: u16,
     #[serde(with = "saved::name")]
     pub(super) name: Name,
@@ -78,7 +78,7 @@ impl UnreplicatedKey {
 /// The keys whose writes wait, or were sent and are not held by all members yet. Each record group
 /// takes a copy of this list, so copies share it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct UnreplicatedKeys(#[serde(with = "saved::shared")] Arc<Vec<UnreplicatedKey>>);
+pub(crate) struct UnreplicatedKeys(#[serde(with = "saved::shared")] Arc<Vec<UnreplicatedKey>>);
 
 impl PartialEq for UnreplicatedKeys {
     fn eq(&self, other: &UnreplicatedKeys) -> bool {
@@ -87,7 +87,7 @@ impl PartialEq for UnreplicatedKeys {
 }
 
 impl UnreplicatedKeys {
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

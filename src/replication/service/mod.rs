@@ -3,5 +3,6 @@
 mod notices;
 mod readiness;
 
-pub use notices::ServiceNotices;
-pub use readiness::{Gate, Readiness};
+pub(crate) use notices::ServiceNotices;
+pub(crate) use readiness::Gate;
+pub use readiness::Readiness;

@@ -5,38 +5,38 @@ use crate::wire::{ClientAddress, EncodedFrame, Notice, Service};
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
-pub struct ServiceNotices {
+pub(crate) struct ServiceNotices {
     notice: Notice,
     is_due: bool,
 }
 
 impl ServiceNotices {
     /// The current notice.
-    pub fn latest(&self) -> &Notice {
+    pub(crate) fn latest(&self) -> &Notice {
         &self.notice
     }
 
     /// Returns the same notice with nothing left to send, for an engine without connections. Each
     /// new connection begins with the notice anyway.
-    pub fn unconnected(self) -> ServiceNotices {
+    pub(crate) fn unconnected(self) -> ServiceNotices {
         ServiceNotices { is_due: false, ..self }
     }
 
     /// Records that clients reach this node at `address`.
-    pub fn set_clients(&mut self, address: ClientAddress) {
+    pub(crate) fn set_clients(&mut self, address: ClientAddress) {
         self.is_due |= self.notice.clients != address;
         self.notice.clients = address;
     }
 
     /// Records that the node is about to stop serving clients because it shuts down.
-    pub fn end_service(&mut self) {
+    pub(crate) fn end_service(&mut self) {
         self.notice.service = Service::Ending;
         self.is_due = true;
     }
 
     /// Updates the notice, and returns it if it has changed since the last call. `is_open`
     /// indicates whether clients are served.
-    pub fn take_changed(&mut self, is_open: bool, now: Now) -> Option<EncodedFrame> {
+    pub(crate) fn take_changed(&mut self, is_open: bool, now: Now) -> Option<EncodedFrame> {
         let service = match (self.notice.service, is_open) {
             (Service::Ending, _) => Service::Ending,
             (_, false) => Service::Loading,

@@ -32,7 +32,7 @@ impl Readiness {
 
 /// Decides whether clients are served, and publishes that as [`Readiness`].
 #[derive(Debug)]
-pub struct Gate {
+pub(crate) struct Gate {
     published: Arc<Readiness>,
     /// Since when clients are refused (monotonic ms); `None` if they are served.
     closed_ms: Option<u64>,
@@ -46,12 +46,12 @@ pub struct Gate {
 
 impl Gate {
     /// A handle by which other threads learn whether clients are served.
-    pub fn published(&self) -> Arc<Readiness> {
+    pub(crate) fn published(&self) -> Arc<Readiness> {
         self.published.clone()
     }
 
     /// Creates the closed gate of a node that has just started.
-    pub fn closed(now: Now) -> Gate {
+    pub(crate) fn closed(now: Now) -> Gate {
         Gate {
             published: Arc::default(),
             closed_ms: Some(now.mono_ms),
@@ -62,13 +62,13 @@ impl Gate {
     }
 
     /// Whether clients are served.
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.closed_ms.is_none()
     }
 
     /// Refuses clients. Closing a closed gate does not make the wait longer. `has_state` indicates
     /// whether the node lacks only what other nodes have written meanwhile.
-    pub fn close(&mut self, has_state: bool, now: Now) {
+    pub(crate) fn close(&mut self, has_state: bool, now: Now) {
         self.published.is_ready.store(false, Ordering::Relaxed);
         self.closed_ms.get_or_insert(now.mono_ms);
         (self.has_state, self.held_reason) = (has_state, None);
@@ -76,18 +76,18 @@ impl Gate {
 
     /// Restarts the wait of a closed gate. The node itself was busy, for example with a large merge
     /// or with loading its data, and that time must not count as time without an answer from peers.
-    pub fn restart_wait(&mut self, now: Now) {
+    pub(crate) fn restart_wait(&mut self, now: Now) {
         self.closed_ms = self.closed_ms.map(|_| now.mono_ms);
     }
 
     /// Keeps the gate closed until [`Gate::release`]. A node does this while it asks the members
     /// whether it may continue in its epoch, because until then it must not write.
-    pub fn hold(&mut self) {
+    pub(crate) fn hold(&mut self) {
         self.is_held = true;
     }
 
     /// Ends [`Gate::hold`]. The gate opens at once if there was a reason to open it meanwhile.
-    pub fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         self.is_held = false;
         if let Some(why) = self.held_reason.take() {
             self.open(why);
@@ -95,7 +95,7 @@ impl Gate {
     }
 
     /// Starts serving clients, unless the gate is held. `why` is for the log.
-    pub fn open(&mut self, why: &'static str) {
+    pub(crate) fn open(&mut self, why: &'static str) {
         if self.is_held {
             self.held_reason = Some(why);
             return;
@@ -110,7 +110,7 @@ impl Gate {
 
     /// Serves clients if the node knows no other (`is_alone`), or has reached none in time. A node
     /// that lacks its state waits longer while it compares itself with a peer (`is_syncing`).
-    pub fn open_without_peers(
+    pub(crate) fn open_without_peers(
         &mut self,
         is_alone: bool,
         is_syncing: bool,
@@ -126,7 +126,7 @@ impl Gate {
 
     /// Serves clients if they have been refused for the longest time allowed, which is `timeout_ms`
     /// or less.
-    pub fn open_if_overdue(&mut self, why: &'static str, timeout_ms: u64, now: Now) {
+    pub(crate) fn open_if_overdue(&mut self, why: &'static str, timeout_ms: u64, now: Now) {
         let wait_ms = if self.has_state { timeout_ms.min(COMPARED_WITHIN_MS) } else { timeout_ms };
         if self.closed_ms.is_some_and(|closed_ms| now.mono_ms >= closed_ms.saturating_add(wait_ms))
         {

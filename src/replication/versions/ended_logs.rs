@@ -24,14 +24,18 @@ struct BatchLogGap {
 
 /// The known gaps in batch logs that have ended.
 #[derive(Debug, Default)]
-pub struct EndedBatchLogs {
+pub(crate) struct EndedBatchLogs {
     gaps: BTreeMap<Replica, BatchLogGap>,
 }
 
 impl EndedBatchLogs {
     /// Looks for gaps. Returns the batch logs whose gaps may be closed, each with its last batch.
     /// The flag says whether there are new gaps, which need a round with every peer.
-    pub fn check(&mut self, reports: &VersionReports<'_>, now: Now) -> (Vec<(Replica, u64)>, bool) {
+    pub(crate) fn check(
+        &mut self,
+        reports: &VersionReports<'_>,
+        now: Now,
+    ) -> (Vec<(Replica, u64)>, bool) {
         let gaps = self.present(reports, now);
         let (closed, open): (Vec<_>, Vec<_>) =
             gaps.iter().partition(|(_, gap)| reports.has_compared_since(gap.since_ms));

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The latest contiguous range of batches that have arrived from one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Inbound {
+pub(crate) struct Inbound {
     /// The last batch that was merged.
     delivered: u64,
     /// The first batch of the latest sequence without a gap.
@@ -18,18 +18,18 @@ impl Default for Inbound {
 }
 
 impl Inbound {
-    pub fn delivered(&self) -> u64 {
+    pub(crate) fn delivered(&self) -> u64 {
         self.delivered
     }
 
     /// Whether batch `seq` was not merged before.
-    pub fn is_new(&self, seq: u64) -> bool {
+    pub(crate) fn is_new(&self, seq: u64) -> bool {
         seq > self.delivered
     }
 
     /// Records that batch `seq` is merged. `incomplete` means that a delta had a causal gap.
     /// Returns true if this node now lacks something of the batch log.
-    pub fn merged(&mut self, seq: u64, incomplete: bool) -> bool {
+    pub(crate) fn merged(&mut self, seq: u64, incomplete: bool) -> bool {
         let gap = seq != self.delivered.saturating_add(1);
         if gap {
             self.contiguous_from = seq;
@@ -43,7 +43,7 @@ impl Inbound {
 
     /// Extends `held`, up to which this node had all batches, by the contiguous batches that have
     /// arrived since.
-    pub fn held(&self, held: u64) -> u64 {
+    pub(crate) fn held(&self, held: u64) -> u64 {
         if held.saturating_add(1) >= self.contiguous_from { held.max(self.delivered) } else { held }
     }
 }

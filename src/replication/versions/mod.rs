@@ -5,9 +5,9 @@ mod ended_logs;
 mod inbound;
 mod reports;
 
-pub use ended_logs::EndedBatchLogs;
-pub use inbound::Inbound;
-pub use reports::VersionReports;
+pub(crate) use ended_logs::EndedBatchLogs;
+pub(crate) use inbound::Inbound;
+pub(crate) use reports::VersionReports;
 
 use super::wire::{VersionVector, vector};
 use headcount_base::Replica;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// Lower and upper bounds of what this node has of each batch log.
 #[derive(Debug, Default)]
-pub struct Versions {
+pub(crate) struct Versions {
     /// For each replica, the batch up to which this node has all batches in memory.
     holds: VersionVector,
     /// What this node would still have after a crash.
@@ -30,7 +30,7 @@ pub struct Versions {
 
 impl Versions {
     /// Creates the versions of a state that was read from disk, and so is durable.
-    pub fn restored(
+    pub(crate) fn restored(
         holds: VersionVector,
         may: VersionVector,
         inbound: BTreeMap<Replica, Inbound>,
@@ -40,68 +40,68 @@ impl Versions {
     }
 
     /// What this node has in memory.
-    pub fn holds(&self) -> &VersionVector {
+    pub(crate) fn holds(&self) -> &VersionVector {
         &self.holds
     }
 
     /// The batch up to which this node has all of a batch log in memory.
-    pub fn held(&self, batch_log: Replica) -> u64 {
+    pub(crate) fn held(&self, batch_log: Replica) -> u64 {
         self.holds.get(&batch_log).copied().unwrap_or(0)
     }
 
     /// What this node may confirm: the durable batches if its state `survives` a crash, and
     /// otherwise those in memory.
-    pub fn certain(&self, survives: bool) -> &VersionVector {
+    pub(crate) fn certain(&self, survives: bool) -> &VersionVector {
         if survives { &self.durable } else { &self.holds }
     }
 
     /// Upper bound of this node's state.
-    pub fn may(&self) -> &VersionVector {
+    pub(crate) fn may(&self) -> &VersionVector {
         &self.may
     }
 
     /// The last batch of a replica of which this node may have a part.
-    pub fn last_of(&self, batch_log: Replica) -> u64 {
+    pub(crate) fn last_of(&self, batch_log: Replica) -> u64 {
         self.may.get(&batch_log).max(self.holds.get(&batch_log)).copied().unwrap_or(0)
     }
 
     /// For each replica, the batches that have arrived from it.
-    pub fn inbound(&self) -> &BTreeMap<Replica, Inbound> {
+    pub(crate) fn inbound(&self) -> &BTreeMap<Replica, Inbound> {
         &self.inbound
     }
 
     /// The last batch that was merged from a replica.
-    pub fn delivered(&self, batch_log: Replica) -> u64 {
+    pub(crate) fn delivered(&self, batch_log: Replica) -> u64 {
         self.inbound.get(&batch_log).map_or(0, Inbound::delivered)
     }
 
     /// How far this node held the batch logs of former members when they ended.
-    pub fn ends(&self) -> &VersionVector {
+    pub(crate) fn ends(&self) -> &VersionVector {
         &self.ends
     }
 
     /// Records that this node has added a batch to its own batch log.
-    pub fn wrote(&mut self, me: Replica, seq: u64) {
+    pub(crate) fn wrote(&mut self, me: Replica, seq: u64) {
         vector::raise(&mut self.holds, me, seq);
         vector::raise(&mut self.may, me, seq);
     }
 
     /// Whether this batch of a replica has not been merged before.
-    pub fn is_new(&mut self, batch_log: Replica, seq: u64) -> bool {
+    pub(crate) fn is_new(&mut self, batch_log: Replica, seq: u64) -> bool {
         self.inbound.entry(batch_log).or_default().is_new(seq)
     }
 
     /// Whether this node has all batches that `node` has written, according to that node's version
     /// report. A report follows the batches that it covers, so any that are missing have left the
     /// sender's window and will not come.
-    pub fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
+    pub(crate) fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
         let mut own = reported.iter().filter(|(batch_log, _)| batch_log.node == node);
         own.all(|(batch_log, seq)| self.held(*batch_log) >= *seq)
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that a delta had a causal gap.
     /// Returns true if this node now lacks something of the batch log.
-    pub fn received(&mut self, batch_log: Replica, seq: u64, incomplete: bool) -> bool {
+    pub(crate) fn received(&mut self, batch_log: Replica, seq: u64, incomplete: bool) -> bool {
         let inbound = self.inbound.entry(batch_log).or_default();
         let gap = inbound.merged(seq, incomplete);
         let held = self.holds.entry(batch_log).or_default();
@@ -111,12 +111,12 @@ impl Versions {
     }
 
     /// Raises the upper bound, before states that `may` covers enter the store.
-    pub fn expect(&mut self, may: &VersionVector) {
+    pub(crate) fn expect(&mut self, may: &VersionVector) {
         vector::join(&mut self.may, may);
     }
 
     /// Records that this node has everything that a peer held, which may have closed gaps.
-    pub fn joined(&mut self, held: &VersionVector) {
+    pub(crate) fn joined(&mut self, held: &VersionVector) {
         vector::join(&mut self.holds, held);
         for (batch_log, inbound) in &self.inbound {
             let held = self.holds.entry(*batch_log).or_default();
@@ -126,17 +126,17 @@ impl Versions {
 
     /// Records that this node has all that is left of an ended batch log, whose last batch is
     /// `upto`.
-    pub fn close_gap(&mut self, batch_log: Replica, upto: u64) {
+    pub(crate) fn close_gap(&mut self, batch_log: Replica, upto: u64) {
         vector::raise(&mut self.holds, batch_log, upto);
     }
 
     /// Records what would survive a crash.
-    pub fn persisted(&mut self, holds: VersionVector) {
+    pub(crate) fn persisted(&mut self, holds: VersionVector) {
         self.durable = holds;
     }
 
     /// Records how much this node holds of each batch log of a node that has ceased to be a member.
-    pub fn note_ends_of(&mut self, node: u32) {
+    pub(crate) fn note_ends_of(&mut self, node: u32) {
         let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node == node);
         batch_logs
             .collect::<Vec<_>>()
@@ -146,19 +146,19 @@ impl Versions {
 
     /// Records how much this node holds of a former member's batch log, unless that is recorded
     /// already. The former member brings the rest if it rejoins.
-    pub fn note_end_of(&mut self, batch_log: Replica) {
+    pub(crate) fn note_end_of(&mut self, batch_log: Replica) {
         let held = self.held(batch_log);
         self.ends.entry(batch_log).or_insert(held);
     }
 
     /// Records how much another node held of a batch log when it ended.
-    pub fn learn_end(&mut self, batch_log: Replica, held: u64) {
+    pub(crate) fn learn_end(&mut self, batch_log: Replica, held: u64) {
         vector::raise(&mut self.ends, batch_log, held);
     }
 
     /// Discards the ends of a node's batch logs when the node is a member again. It has rejoined as
     /// another incarnation, so nobody will ask for them.
-    pub fn discard_ends(&mut self, node: u32) {
+    pub(crate) fn discard_ends(&mut self, node: u32) {
         self.ends.retain(|batch_log, _| batch_log.node != node);
     }
 }

@@ -12,53 +12,53 @@ use headcount_base::Replica;
 
 /// The latest version reports of the other members, together with this node's own state.
 #[derive(Clone, Copy)]
-pub struct VersionReports<'a> {
-    pub identity: &'a ReplicaIdentity,
-    pub versions: &'a Versions,
-    pub view: &'a MembershipView,
-    pub peers: &'a PeerTable,
+pub(crate) struct VersionReports<'a> {
+    pub(crate) identity: &'a ReplicaIdentity,
+    pub(crate) versions: &'a Versions,
+    pub(crate) view: &'a MembershipView,
+    pub(crate) peers: &'a PeerTable,
 }
 
 impl<'a> VersionReports<'a> {
     /// Iterates over the latest reports of the other members; `None` for a member that has sent
     /// none.
-    pub fn members(&self) -> impl Iterator<Item = Option<&ArrivedReport>> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = Option<&ArrivedReport>> {
         self.others().map(|node| self.peers.get(&node)?.version_report())
     }
 
     /// Iterates over the latest reports of those other members that have sent one.
-    pub fn arrived(&self) -> impl Iterator<Item = &VersionReport> {
+    pub(crate) fn arrived(&self) -> impl Iterator<Item = &VersionReport> {
         self.members().flatten().map(|arrived| &arrived.report)
     }
 
     /// Whether all other members have reported that they hold every batch within a vector.
-    pub fn all_hold(&self, within: &VersionVector) -> bool {
+    pub(crate) fn all_hold(&self, within: &VersionVector) -> bool {
         let holds = |arrived: &ArrivedReport| covers(&arrived.report.holds, within);
         self.members().all(|arrived| arrived.is_some_and(holds))
     }
 
     /// Whether all members have reported under this node's membership view.
-    pub fn agreed(&self) -> bool {
+    pub(crate) fn agreed(&self) -> bool {
         let view = self.view.hash();
         self.members().all(|arrived| arrived.is_some_and(|arrived| arrived.report.view == view))
     }
 
     /// Whether all members agree on the view, and each is connected with the current boot of every
     /// other one. Nothing that an earlier boot had sent can then still be in flight.
-    pub fn settled(&self) -> bool {
+    pub(crate) fn settled(&self) -> bool {
         self.agreed()
             && self.others().all(|node| self.has_met(node, |other| self.boot_mark_of(other)))
     }
 
     /// Whether all other members have reported at least this progress in the current step of the
     /// move protocol.
-    pub fn have_moved(&self, progress: MoveProgress) -> bool {
+    pub(crate) fn have_moved(&self, progress: MoveProgress) -> bool {
         self.all(|arrived| arrived.report.move_progress.0 >= progress)
     }
 
     /// Whether a member has reported at least this progress in the current step of the move
     /// protocol.
-    pub fn has_moved(&self, node: u32, progress: MoveProgress) -> bool {
+    pub(crate) fn has_moved(&self, node: u32, progress: MoveProgress) -> bool {
         let view = self.view.hash();
         self.of(node).is_some_and(|it| it.view == view && it.move_progress.0 >= progress)
     }
@@ -66,7 +66,7 @@ impl<'a> VersionReports<'a> {
     /// Returns the members that no other member can reach. Returns `None` unless all remaining
     /// members are [settled](Self::settled) and none is connected with `node`, whose incarnation is
     /// being refused.
-    pub fn away_without(&self, node: u32) -> Option<Vec<u32>> {
+    pub(crate) fn away_without(&self, node: u32) -> Option<Vec<u32>> {
         let view = self.view.hash();
         let is_here = |other: &u32| self.peers.get(other).is_some_and(PeerState::is_connected);
         let others = self.others().filter(|other| *other != node);
@@ -84,7 +84,7 @@ impl<'a> VersionReports<'a> {
 
     /// The number of the last connection that a boot of `node` has dialled to the member `to`, if
     /// that member has reported it.
-    pub fn last_connection(&self, node: u32, boot_id: BootId, to: u32) -> Option<u64> {
+    pub(crate) fn last_connection(&self, node: u32, boot_id: BootId, to: u32) -> Option<u64> {
         let parted = &self.of(to)?.parted.0;
         let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
         known.map(|parted| parted.connection)
@@ -99,24 +99,24 @@ impl<'a> VersionReports<'a> {
     }
 
     /// What this node holds and may confirm, because a crash would not undo it.
-    pub fn certain(&self) -> &'a VersionVector {
+    pub(crate) fn certain(&self) -> &'a VersionVector {
         self.versions.certain(self.identity.settings().survives)
     }
 
     /// Whether this node durably has as much of a batch log as any member reports to have.
-    pub fn has_all_of(&self, batch_log: Replica) -> bool {
+    pub(crate) fn has_all_of(&self, batch_log: Replica) -> bool {
         self.certain().get(&batch_log).copied().unwrap_or(0) >= self.furthest(batch_log)
     }
 
     /// Returns the last batch of a replica of which any member may have a part.
-    pub fn furthest(&self, batch_log: Replica) -> u64 {
+    pub(crate) fn furthest(&self, batch_log: Replica) -> u64 {
         let of = |vector: &VersionVector| vector.get(&batch_log).copied().unwrap_or(0);
         let reported = self.arrived().map(|report| of(&report.may).max(of(&report.holds)));
         reported.fold(of(self.versions.may()), u64::max)
     }
 
     /// Returns, for each replica, the last batch of which any member may have a part.
-    pub fn upper_bound(&self) -> VersionVector {
+    pub(crate) fn upper_bound(&self) -> VersionVector {
         let mut upto = self.versions.may().clone();
         for VersionReport { holds, may, .. } in self.arrived() {
             join(&mut upto, holds);
@@ -129,7 +129,7 @@ impl<'a> VersionReports<'a> {
     /// gaps were closed (R7). No tombstone of a later batch can have been collected. Members of
     /// other groups count as holding nothing, because they get batches without the keys. Returns
     /// `None` if the position is no longer known, because the writer has rejoined since.
-    pub fn held_at_end(&self, batch_log: Replica) -> Option<u64> {
+    pub(crate) fn held_at_end(&self, batch_log: Replica) -> Option<u64> {
         let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
         let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
         let own = (self.identity.settings().node, self.versions.ends(), self.certain());
@@ -142,7 +142,7 @@ impl<'a> VersionReports<'a> {
 
     /// Whether a batch log has ended, because its node is not a member or writes in another epoch.
     /// Only members that have batches of an ended batch log can still forward them.
-    pub fn has_ended(&self, batch_log: Replica) -> bool {
+    pub(crate) fn has_ended(&self, batch_log: Replica) -> bool {
         if self.is_me(batch_log.node) {
             return batch_log != self.identity.replica();
         }
@@ -152,12 +152,12 @@ impl<'a> VersionReports<'a> {
     }
 
     /// Whether this node has finished a round that began after `since_ms` with every other member.
-    pub fn has_compared_since(&self, since_ms: u64) -> bool {
+    pub(crate) fn has_compared_since(&self, since_ms: u64) -> bool {
         self.others().all(|node| self.has_compared_with(node, since_ms))
     }
 
     /// Whether this node has finished a round that began after `since_ms` with this member.
-    pub fn has_compared_with(&self, node: u32, since_ms: u64) -> bool {
+    pub(crate) fn has_compared_with(&self, node: u32, since_ms: u64) -> bool {
         let compared_ms = self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
         compared_ms.is_some_and(|began_ms| began_ms > since_ms)
     }

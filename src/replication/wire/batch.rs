@@ -23,7 +23,7 @@ pub struct BatchHead {
     pub epoch: u32,
     pub seq: u64,
     /// No stamp in the batch is later than this one.
-    pub stamp: Stamp,
+    pub(crate) stamp: Stamp,
     pub deltas: u32,
 }
 
@@ -52,20 +52,20 @@ pub enum AnswerKind {
 /// The state of a key as received from a peer.
 #[derive(Debug)]
 pub struct ReceivedState {
-    pub db: u16,
+    pub(crate) db: u16,
     pub name: Name,
     pub state: Key,
 }
 
 impl ReceivedState {
     /// The database, and the name of the key.
-    pub fn key(&self) -> DbKey {
+    pub(crate) fn key(&self) -> DbKey {
         (self.db, self.name.clone())
     }
 
     /// Moves the state into the result, and leaves only the key's name here.
     #[must_use]
-    pub fn take_state(&mut self) -> ReceivedState {
+    pub(crate) fn take_state(&mut self) -> ReceivedState {
         let (name, state) = (self.name.clone(), std::mem::take(&mut self.state));
         ReceivedState { db: self.db, name, state }
     }
@@ -91,7 +91,7 @@ impl Deltas {
     }
 
     /// Appends the delta of a key. The limit of [`Deltas::push`] applies.
-    pub fn push_delta(&mut self, db: u16, name: &[u8], delta: &Delta<'_>) {
+    pub(crate) fn push_delta(&mut self, db: u16, name: &[u8], delta: &Delta<'_>) {
         self.write(db, name, |encoder| encoder.delta(delta));
     }
 
@@ -128,7 +128,7 @@ impl Deltas {
         Ok(())
     }
 
-    pub fn count(&self) -> u32 {
+    pub(crate) fn count(&self) -> u32 {
         self.count
     }
 
@@ -158,22 +158,27 @@ pub struct BatchBuffers {
 
 impl BatchBuffers {
     /// Starts a frame like [`Deltas::new`], in the reused buffer.
-    pub fn begin(&mut self, stamp: Stamp) -> Deltas {
+    pub(crate) fn begin(&mut self, stamp: Stamp) -> Deltas {
         Deltas { encoder: Encoder::reusing(stamp, std::mem::take(&mut self.states)), count: 0 }
     }
 
     /// Encodes the frame with `head` and the states.
-    pub fn encode(&mut self, kind: u8, deltas: Deltas, head: &impl Serialize) -> EncodedFrame {
+    pub(crate) fn encode(
+        &mut self,
+        kind: u8,
+        deltas: Deltas,
+        head: &impl Serialize,
+    ) -> EncodedFrame {
         self.states = deltas.finish(head);
         EncodedFrame::copied(kind, &self.states, &mut self.compressed)
     }
 
-    pub fn free(&mut self) {
+    pub(crate) fn free(&mut self) {
         *self = BatchBuffers::default();
     }
 
     /// Capacity of the buffers, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.states.capacity() + self.compressed.capacity()
     }
 }
@@ -225,7 +230,7 @@ pub fn read_answer(
 ///
 /// # Errors
 /// The payload has no valid header.
-pub fn split_answer(payload: &[u8]) -> Result<(StatesHead, EncodedStates<'_>), InputFault> {
+pub(crate) fn split_answer(payload: &[u8]) -> Result<(StatesHead, EncodedStates<'_>), InputFault> {
     let (head, bytes) = take_head::<StatesHead>(payload)?;
     let count = head.states;
     Ok((head, EncodedStates { bytes, count }))
@@ -254,7 +259,7 @@ impl<'a> EncodedStates<'a> {
     ///
     /// # Errors
     /// The bytes are not `count` states, or `read` has failed.
-    pub fn each(
+    pub(crate) fn each(
         self,
         mut read: impl FnMut(u16, &'a [u8], &mut Decoder<'a>) -> Result<(), Malformed>,
     ) -> Result<(), InputFault> {

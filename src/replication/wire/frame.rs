@@ -55,7 +55,7 @@ impl EncodedFrame {
     /// Encodes a message like [`EncodedFrame::new`], and uses `buffer` as scratch space for
     /// compression.
     #[must_use]
-    pub fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> EncodedFrame {
+    pub(crate) fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> EncodedFrame {
         match compress(payload, buffer) {
             Some(compressed) => {
                 EncodedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
@@ -93,7 +93,7 @@ impl EncodedFrame {
     }
 
     /// Whether the payload is compressed.
-    pub fn is_compressed(&self) -> bool {
+    pub(crate) fn is_compressed(&self) -> bool {
         self.flags & LZ4 != 0
     }
 
@@ -295,7 +295,7 @@ impl FrameReader {
 ///
 /// # Errors
 /// The payload is damaged, or longer than `limit_bytes` when decompressed.
-pub fn decompress(payload: &[u8], limit_bytes: usize) -> Result<Vec<u8>, FrameError> {
+pub(crate) fn decompress(payload: &[u8], limit_bytes: usize) -> Result<Vec<u8>, FrameError> {
     let damaged = |_| FrameError::Damaged;
     let (len, block) = lz4_flex::block::uncompressed_size(payload).map_err(damaged)?;
     check_len(len, limit_bytes)?;

@@ -33,7 +33,7 @@ pub struct Greeting {
 }
 
 impl Greeting {
-    pub fn replica(&self) -> Replica {
+    pub(crate) fn replica(&self) -> Replica {
         Replica { node: self.node, epoch: self.epoch }
     }
 }
@@ -103,8 +103,8 @@ pub enum PeerRefusal {
 /// waits if it needs the data of one of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Awaiting {
-    pub refusal: RemovalNotice,
-    pub away: Vec<Away>,
+    pub(crate) refusal: RemovalNotice,
+    pub(crate) away: Vec<Away>,
 }
 
 impl Awaiting {
@@ -118,13 +118,13 @@ impl Awaiting {
 
 /// A member that no other member can reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Away {
-    pub node: u32,
+pub(crate) struct Away {
+    pub(crate) node: u32,
     /// The member's latest boot.
-    pub boot_id: BootId,
+    pub(crate) boot_id: BootId,
     /// Number of the last connection that the refused node had dialled to the member when the
     /// member sent its last version report. That connection had ended. `None` if it is not known.
-    pub last_connection: Option<u64>,
+    pub(crate) last_connection: Option<u64>,
 }
 
 /// What the members have of a batch log whose incarnation was removed.

@@ -49,14 +49,14 @@ const SECRET_BYTES_MIN: usize = 16;
 
 /// Frame kinds of the handshake, which no later message uses.
 mod kind {
-    pub const HELLO: u8 = 0xF0;
-    pub const CHALLENGE: u8 = 0xF1;
-    pub const PROOF: u8 = 0xF2;
-    pub const WELCOME: u8 = 0xF3;
-    pub const REFUSAL: u8 = 0xF4;
-    pub const SESSION: u8 = 0xF5;
-    pub const ADMITTED: u8 = 0xF6;
-    pub const LINK: u8 = 0xF7;
+    pub(crate) const HELLO: u8 = 0xF0;
+    pub(crate) const CHALLENGE: u8 = 0xF1;
+    pub(crate) const PROOF: u8 = 0xF2;
+    pub(crate) const WELCOME: u8 = 0xF3;
+    pub(crate) const REFUSAL: u8 = 0xF4;
+    pub(crate) const SESSION: u8 = 0xF5;
+    pub(crate) const ADMITTED: u8 = 0xF6;
+    pub(crate) const LINK: u8 = 0xF7;
 }
 
 /// Why a handshake has failed.

@@ -81,7 +81,7 @@ pub struct WorstProblem {
 
 impl HealthReport {
     /// Encodes the report as a frame.
-    pub fn to_frame(&self) -> EncodedFrame {
+    pub(crate) fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
         let health_report = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
@@ -89,7 +89,7 @@ impl HealthReport {
 
     /// Decodes the health report in a gossip packet; `None` if the packet has none. Later releases
     /// may append fields.
-    pub fn read(packet: &[u8]) -> Option<HealthReport> {
+    pub(crate) fn read(packet: &[u8]) -> Option<HealthReport> {
         let health_report = packet.strip_prefix(&MARK)?;
         let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
         let details = postcard::take_from_bytes(appended).map_or(None, |(details, _)| details);

@@ -18,13 +18,13 @@ const MARKED_MAX: usize = 10_000;
 
 /// Which keys of a batch were changed by multi-key commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Marks {
+pub(crate) struct Marks {
     /// Number of the batch.
     seq: u64,
     /// Positions of the keys in the batch.
     positions: Vec<u32>,
     /// Upper bound of the states that the batch forwards for other nodes.
-    pub may: VersionVector,
+    pub(crate) may: VersionVector,
     /// For each position, how many nodes have forwarded the state, including the sender. The list
     /// follows the other fields unless it is all zeros. Older releases never send it.
     #[serde(skip)]
@@ -33,22 +33,22 @@ pub struct Marks {
 
 /// A state that was written atomically with others.
 #[derive(Debug)]
-pub struct Marked {
-    pub delta: ReceivedState,
+pub(crate) struct Marked {
+    pub(crate) delta: ReceivedState,
     /// How many nodes have forwarded the state since it was written or pulled.
-    pub hops: u8,
+    pub(crate) hops: u8,
 }
 
 impl Marks {
     /// Marks the delta at a position of the batch.
-    pub fn add(&mut self, position: u32, hops: u8) {
+    pub(crate) fn add(&mut self, position: u32, hops: u8) {
         self.positions.push(position);
         self.hops.push(hops);
     }
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
-    pub fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
+    pub(crate) fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
         if !(2..=MARKED_MAX).contains(&self.positions.len()) {
             return None;
         }
@@ -63,19 +63,19 @@ impl Marks {
     }
 
     /// Reads marks; `None` if the packet has none. Later releases may append fields.
-    pub fn read(packet: &[u8]) -> Option<Marks> {
+    pub(crate) fn read(packet: &[u8]) -> Option<Marks> {
         let (marks, rest) = postcard::take_from_bytes(packet.strip_prefix(&MARK)?).ok()?;
         let hops = postcard::take_from_bytes(rest).map(|(hops, _)| hops).unwrap_or_default();
         Some(Marks { hops, ..marks })
     }
 
     /// Whether these are the marks of batch `seq`.
-    pub fn are_of(&self, seq: u64) -> bool {
+    pub(crate) fn are_of(&self, seq: u64) -> bool {
         self.seq == seq
     }
 
     /// Takes the marked deltas out of the batch, but leaves their names.
-    pub fn take_from(&self, batch: &mut [ReceivedState]) -> Vec<Marked> {
+    pub(crate) fn take_from(&self, batch: &mut [ReceivedState]) -> Vec<Marked> {
         let taken = self.positions.iter().enumerate().filter_map(|(at, position)| {
             let delta = batch.get_mut(usize::try_from(*position).ok()?)?.take_state();
             Some(Marked { delta, hops: self.hops.get(at).copied().unwrap_or(0) })

@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 pub struct BootId {
     /// How often this node incarnation was started, this boot included. Two boots have the same
     /// number only if one of them started from an outdated copy of the other's disk.
-    pub start: u64,
+    pub(crate) start: u64,
     /// A random number, drawn at the start, that tells such boots apart.
-    pub mark: u64,
+    pub(crate) mark: u64,
 }
 
 impl BootId {
     /// Whether this boot started from an older disk than the one that `known`, a boot of the same
     /// incarnation, has left behind.
-    pub fn is_outdated_by(&self, known: BootId) -> bool {
+    pub(crate) fn is_outdated_by(&self, known: BootId) -> bool {
         #[cfg(debug_assertions)]
         if planted::is(planted::Bug::RunNotAsked) {
             return false;
@@ -42,18 +42,18 @@ pub enum MemberState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewEntry {
     pub node: u32,
-    pub incarnation: u64,
+    pub(crate) incarnation: u64,
     pub state: MemberState,
     /// The latest incarnation of the node that was removed, 0 for none. The node may have written
     /// again what that incarnation had contributed.
-    pub removed: u64,
+    pub(crate) removed: u64,
     /// The latest boot of the node that any member has met.
-    pub boot_id: BootId,
-    pub address: String,
+    pub(crate) boot_id: BootId,
+    pub(crate) address: String,
 }
 
 impl ViewEntry {
-    pub fn member(node: u32, incarnation: u64, address: &str) -> ViewEntry {
+    pub(crate) fn member(node: u32, incarnation: u64, address: &str) -> ViewEntry {
         ViewEntry {
             node,
             incarnation,
@@ -64,17 +64,17 @@ impl ViewEntry {
         }
     }
 
-    pub fn is_member(&self) -> bool {
+    pub(crate) fn is_member(&self) -> bool {
         self.state == MemberState::Member
     }
 
     /// Whether a member has had a connection with this incarnation, rather than only refused it.
-    pub fn was_connected(&self) -> bool {
+    pub(crate) fn was_connected(&self) -> bool {
         self.boot_id != BootId::default()
     }
 
     /// Returns this entry with its current incarnation removed.
-    pub fn removed(self) -> ViewEntry {
+    pub(crate) fn removed(self) -> ViewEntry {
         ViewEntry { state: MemberState::Removed, removed: self.incarnation, ..self }
     }
 }

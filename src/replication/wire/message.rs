@@ -60,33 +60,33 @@ pub struct Ack {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionReport {
     /// The hash of the membership view under which the report was made.
-    pub view: u64,
+    pub(crate) view: u64,
     /// The batches up to which the sender durably has all of each batch log.
     pub holds: VersionVector,
     /// Upper bound of the sender's state, for those batch logs of which it may have more than
     /// `holds`.
-    pub may: VersionVector,
+    pub(crate) may: VersionVector,
     /// For each batch log of a former member, how much the sender held when it learned that the log
     /// had ended.
-    pub ends: VersionVector,
+    pub(crate) ends: VersionVector,
     /// Every incarnation within this vector that had expired by `swept_ms` is causally stable on
     /// the sender (see `collector`).
-    pub stable: VersionVector,
+    pub(crate) stable: VersionVector,
     /// The sender's wall clock at its last search for expired incarnations whose results are all
     /// causally stable.
-    pub swept_ms: u64,
+    pub(crate) swept_ms: u64,
     /// Upper bound of the state that the sender has collected (see `collected`).
-    pub collected: VersionVector,
+    pub(crate) collected: VersionVector,
     /// How many record groups the sender has made durable. This number only rises.
-    pub kept: u64,
+    pub(crate) kept: u64,
     /// The peers that have a connection to the sender, each with the random mark of its boot.
-    pub met: Vec<(u32, u64)>,
+    pub(crate) met: Vec<(u32, u64)>,
     /// The members that have no connection to the sender.
-    pub parted: TrailingField<Vec<Parted>>,
+    pub(crate) parted: TrailingField<Vec<Parted>>,
     /// The sender's progress in the current step of the move protocol, under the same view.
     pub move_progress: TrailingField<MoveProgress>,
     /// When the sender's group started without any data; `None` if the group may have earlier data.
-    pub empty_start: TrailingField<Option<EmptyStart>>,
+    pub(crate) empty_start: TrailingField<Option<EmptyStart>>,
 }
 
 /// Records that a group's first node has started without data, and has received none from its
@@ -94,8 +94,8 @@ pub struct VersionReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmptyStart {
     /// Unix time in milliseconds.
-    pub at_ms: u64,
-    pub finding: Finding,
+    pub(crate) at_ms: u64,
+    pub(crate) finding: Finding,
 }
 
 /// What an empty start means for the group's data.
@@ -115,7 +115,7 @@ pub enum Finding {
 
 impl EmptyStart {
     /// Combines what two nodes of a group know: the earlier start counts, with its latest finding.
-    pub fn join(self, other: EmptyStart) -> EmptyStart {
+    pub(crate) fn join(self, other: EmptyStart) -> EmptyStart {
         std::cmp::max_by_key(self, other, |start| (Reverse(start.at_ms), start.finding))
     }
 }
@@ -137,11 +137,11 @@ pub enum MoveProgress {
 /// A member that has no connection to the sender of a version report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parted {
-    pub node: u32,
+    pub(crate) node: u32,
     /// The random mark of the member's latest known boot.
-    pub mark: u64,
+    pub(crate) mark: u64,
     /// Number of the last connection that this boot has dialled to the sender, 0 for none.
-    pub connection: u64,
+    pub(crate) connection: u64,
 }
 
 /// A field at the end of a message, which older releases do not send. They ignore what follows the
@@ -183,7 +183,7 @@ pub enum SyncQuestion {
 /// An answer to a [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncResponse {
-    pub round: u64,
+    pub(crate) round: u64,
     pub what: SyncReply,
 }
 

@@ -11,18 +11,20 @@ pub mod message;
 mod notice;
 mod payload;
 mod post;
-pub mod vector;
+pub(crate) mod vector;
 
-pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame, decompress};
-pub use greeting::{
-    Awaiting, Away, ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume,
-};
+pub(crate) use frame::decompress;
+pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
+pub(crate) use greeting::{Awaiting, Away};
+pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume};
 pub use health_report::{
     HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
 };
-pub use marks::{Marked, Marks};
-pub use member::{BootId, MemberState, ViewEntry};
-pub use notice::{FIRST_TYPES, Notice, Service};
+pub(crate) use marks::{Marked, Marks};
+pub use member::BootId;
+pub(crate) use member::{MemberState, ViewEntry};
+pub use notice::Service;
+pub(crate) use notice::{FIRST_TYPES, Notice};
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
-pub use vector::VersionVector;
+pub(crate) use vector::VersionVector;

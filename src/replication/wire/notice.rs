@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 const MARK: [u8; 5] = [0xff; 5];
 
 /// Number of data types that this release knows.
-pub const TYPES: u8 = Kind::ALL.len() as u8;
+pub(crate) const TYPES: u8 = Kind::ALL.len() as u8;
 /// Number of data types in the releases that do not announce that number.
-pub const FIRST_TYPES: u8 = 5;
+pub(crate) const FIRST_TYPES: u8 = 5;
 
 /// Whether a node serves clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,13 +35,13 @@ pub enum Service {
 
 /// Whether and where a node serves clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Notice {
-    pub service: Service,
-    pub clients: ClientAddress,
+pub(crate) struct Notice {
+    pub(crate) service: Service,
+    pub(crate) clients: ClientAddress,
 }
 
 impl Notice {
-    pub fn to_frame(&self) -> EncodedFrame {
+    pub(crate) fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
         let notice = (self, self.clients.tls_port, TYPES);
         let notice = postcard::to_stdvec(&notice).unwrap_or_default();
@@ -50,7 +50,7 @@ impl Notice {
 
     /// Decodes the notice in a gossip packet; `None` if the packet has none. The first releases do
     /// not send the port for TLS, and later ones may append fields.
-    pub fn read(packet: &[u8]) -> Option<Notice> {
+    pub(crate) fn read(packet: &[u8]) -> Option<Notice> {
         let notice = packet.strip_prefix(&MARK)?;
         let (mut notice, appended) = postcard::take_from_bytes::<Notice>(notice).ok()?;
         notice.clients.tls_port = postcard::take_from_bytes(appended).map_or(0, |(port, _)| port);
@@ -58,7 +58,7 @@ impl Notice {
     }
 
     /// Reads from a notice how many data types its sender knows.
-    pub fn types(packet: &[u8]) -> u8 {
+    pub(crate) fn types(packet: &[u8]) -> u8 {
         let notice = packet.strip_prefix(&MARK).unwrap_or_default();
         let notice = postcard::take_from_bytes::<(Notice, u16, u8)>(notice);
         notice.map_or(FIRST_TYPES, |((_, _, types), _)| types)

@@ -4,30 +4,30 @@ use headcount_base::Replica;
 use std::collections::BTreeMap;
 
 /// A batch number for each replica. Every replica writes one batch log.
-pub type VersionVector = BTreeMap<Replica, u64>;
+pub(crate) type VersionVector = BTreeMap<Replica, u64>;
 
 /// Whether `have` is at or past `need` in every batch log.
-pub fn covers(have: &VersionVector, need: &VersionVector) -> bool {
+pub(crate) fn covers(have: &VersionVector, need: &VersionVector) -> bool {
     need.iter()
         .all(|(batch_log, seq)| *seq == 0 || have.get(batch_log).is_some_and(|had| had >= seq))
 }
 
 /// Raises `into` to at least `other` in every batch log.
-pub fn join(into: &mut VersionVector, other: &VersionVector) {
+pub(crate) fn join(into: &mut VersionVector, other: &VersionVector) {
     for (batch_log, seq) in other {
         raise(into, *batch_log, *seq);
     }
 }
 
 /// The entries of `vector` that are beyond `held`.
-pub fn beyond(vector: &VersionVector, held: &VersionVector) -> VersionVector {
+pub(crate) fn beyond(vector: &VersionVector, held: &VersionVector) -> VersionVector {
     let lacks =
         |(batch_log, seq): &(&Replica, &u64)| held.get(batch_log).is_none_or(|had| had < seq);
     vector.iter().filter(lacks).map(|(batch_log, seq)| (*batch_log, *seq)).collect()
 }
 
 /// Raises the number of one batch log to at least `seq`.
-pub fn raise(vector: &mut VersionVector, batch_log: Replica, seq: u64) {
+pub(crate) fn raise(vector: &mut VersionVector, batch_log: Replica, seq: u64) {
     let known = vector.entry(batch_log).or_default();
     *known = seq.max(*known);
 }

@@ -22,7 +22,7 @@ pub enum Edit {
 type Fix = &'static [(&'static str, Edit)];
 
 /// All fixes, in the order in which they are applied.
-pub const FIXES: &[Fix] = &[
+pub(crate) const FIXES: &[Fix] = &[
     KEEP_SOURCE_NAME,
     LIMIT_DELIMITER,
     AVOID_INDEX_OVERFLOW,

@@ -43,7 +43,7 @@ impl Token {
     }
 }
 
-pub struct Decoder<'a> {
+pub(crate) struct Decoder<'a> {
     lua: &'a Lua,
     settings: &'a JsonSettings,
     text: &'a [u8],
@@ -64,11 +64,11 @@ macro_rules! attempt {
 }
 
 impl<'a> Decoder<'a> {
-    pub fn new(lua: &'a Lua, settings: &'a JsonSettings, text: &'a [u8]) -> Decoder<'a> {
+    pub(crate) fn new(lua: &'a Lua, settings: &'a JsonSettings, text: &'a [u8]) -> Decoder<'a> {
         Decoder { lua, settings, text, at: 0, token_at: 0, depth: 0 }
     }
 
-    pub fn decode(mut self) -> Read {
+    pub(crate) fn decode(mut self) -> Read {
         if let [first, second, ..] = self.text
             && (*first == 0 || *second == 0)
         {

@@ -9,7 +9,7 @@ use mlua::{Result, Table, Value};
 /// The outcome of encoding a value: success, or the message of an error.
 type Written = Result<std::result::Result<(), String>>;
 
-pub struct Encoder<'a> {
+pub(crate) struct Encoder<'a> {
     settings: &'a JsonSettings,
     interrupt: Interrupt,
     out: Vec<u8>,
@@ -25,11 +25,11 @@ macro_rules! attempt {
 }
 
 impl<'a> Encoder<'a> {
-    pub fn new(settings: &'a JsonSettings, interrupt: Interrupt) -> Encoder<'a> {
+    pub(crate) fn new(settings: &'a JsonSettings, interrupt: Interrupt) -> Encoder<'a> {
         Encoder { settings, interrupt, out: Vec::new() }
     }
 
-    pub fn encode(mut self, value: &Value) -> Result<std::result::Result<Vec<u8>, String>> {
+    pub(crate) fn encode(mut self, value: &Value) -> Result<std::result::Result<Vec<u8>, String>> {
         Ok(self.value(value, 0)?.map(|()| self.out))
     }
 

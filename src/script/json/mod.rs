@@ -15,7 +15,7 @@ const DEPTH_MAX: u32 = 2000;
 /// The settings that a script can change. They are reset after each script, while Redis keeps them
 /// for all later scripts.
 #[derive(Debug)]
-pub struct JsonSettings {
+pub(crate) struct JsonSettings {
     converts_sparse: Cell<bool>,
     sparse_ratio: Cell<u32>,
     sparse_safe: Cell<u32>,
@@ -53,7 +53,7 @@ impl Default for JsonSettings {
 
 impl JsonSettings {
     /// Restores the default settings.
-    pub fn reset(&self) {
+    pub(crate) fn reset(&self) {
         let JsonSettings {
             converts_sparse,
             sparse_ratio,
@@ -78,7 +78,7 @@ impl JsonSettings {
 }
 
 /// Creates the library's table of functions.
-pub fn library(lua: &Lua, settings: &Rc<JsonSettings>) -> Result<Table> {
+pub(crate) fn library(lua: &Lua, settings: &Rc<JsonSettings>) -> Result<Table> {
     let json = lua.create_table()?;
     json.raw_set("null", Value::LightUserData(LightUserData(std::ptr::null_mut())))?;
     let with = |f: fn(&Lua, &JsonSettings, &MultiValue) -> Result<Outcome>| {

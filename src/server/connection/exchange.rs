@@ -30,8 +30,8 @@ const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The 
 /// A channel on which the client's requests are forwarded. The target keeps the client's state as
 /// long as the channel is open.
 pub(super) struct Handle {
-    pub channel: Rc<Channel>,
-    pub writes: Writes,
+    pub(crate) channel: Rc<Channel>,
+    pub(crate) writes: Writes,
 }
 
 /// Whether a target has executed writes of the client.
@@ -46,10 +46,10 @@ pub(super) enum Writes {
 
 /// A part of a round, and how far it has been answered.
 pub(super) struct Exchange {
-    pub part: Part,
+    pub(crate) part: Part,
     /// The index of the first piece that has not been answered.
-    pub next: usize,
-    pub state: Result<Rc<Channel>, ExchangeFailure>,
+    pub(crate) next: usize,
+    pub(crate) state: Result<Rc<Channel>, ExchangeFailure>,
     /// When the first attempt failed.
     troubled_since: Option<Instant>,
 }
@@ -66,7 +66,7 @@ pub(super) enum ExchangeFailure {
 impl ExchangeFailure {
     /// The error for a client. Some libraries answer CLUSTERDOWN by sending a whole pipeline again,
     /// so only a request that `is_alone` gets that code.
-    pub fn text(&self, is_alone: bool) -> String {
+    pub(crate) fn text(&self, is_alone: bool) -> String {
         match self {
             ExchangeFailure::NotExecuted(why) if is_alone => {
                 format!("{} {why}{NOTHING_DONE}", ErrorCode::ClusterDown)

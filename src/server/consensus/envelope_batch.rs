@@ -12,13 +12,13 @@ const FRAME_BYTES: usize = 1 << 20;
 
 /// Encoded envelopes that have not been sent yet.
 #[derive(Default)]
-pub struct EnvelopeBatch {
+pub(crate) struct EnvelopeBatch {
     /// One frame per peer; `None` means all peers.
     frames: Vec<(Option<PeerId>, Vec<u8>)>,
 }
 
 impl EnvelopeBatch {
-    pub fn add(&mut self, to: Option<PeerId>, envelope: &Envelope, consensus: &Consensus) {
+    pub(crate) fn add(&mut self, to: Option<PeerId>, envelope: &Envelope, consensus: &Consensus) {
         let at = self.frames.iter().position(|(other, _)| *other == to).unwrap_or_else(|| {
             self.frames.push((to, Vec::new()));
             self.frames.len() - 1
@@ -30,7 +30,7 @@ impl EnvelopeBatch {
         }
     }
 
-    pub fn send(&mut self, consensus: &Consensus) {
+    pub(crate) fn send(&mut self, consensus: &Consensus) {
         for (to, frame) in self.frames.drain(..).filter(|(_, frame)| !frame.is_empty()) {
             consensus.send(to, frame);
         }
@@ -41,7 +41,7 @@ impl EnvelopeBatch {
 ///
 /// # Errors
 /// An envelope is malformed. The ones before it have been delivered.
-pub fn open(frame: &[u8], mut read: impl FnMut(Envelope)) -> Result<(), Malformed> {
+pub(crate) fn open(frame: &[u8], mut read: impl FnMut(Envelope)) -> Result<(), Malformed> {
     let mut envelopes = Reader::new(frame);
     while !envelopes.is_empty() {
         read(decode_envelope(envelopes.bytes()?)?);

@@ -131,7 +131,7 @@ fn check_bootstrap_hash(
 }
 
 /// Handle to the running thread.
-pub struct ConsensusThread {
+pub(crate) struct ConsensusThread {
     consensus: Arc<Consensus>,
     thread: JoinHandle<bool>,
 }
@@ -142,7 +142,7 @@ impl ConsensusThread {
     /// # Errors
     /// The log cannot be read or belongs to another configuration, or the system cannot start a
     /// thread.
-    pub fn start(
+    pub(crate) fn start(
         config: &Config,
         consensus: Option<&Arc<Consensus>>,
         address: &str,
@@ -179,7 +179,7 @@ impl ConsensusThread {
     }
 
     /// Stops the thread. Returns false if its log could not be closed.
-    pub fn stop(self) -> bool {
+    pub(crate) fn stop(self) -> bool {
         self.consensus.end();
         self.thread.join().unwrap_or(false)
     }

@@ -9,77 +9,77 @@ use smallvec::SmallVec;
 use std::io;
 
 /// Bytes of replies that the target may send for a round before it needs credit.
-pub const WINDOW_BYTES: usize = 256 << 10;
+pub(crate) const WINDOW_BYTES: usize = 256 << 10;
 
 const HEADER_BYTES: usize = 17;
 
 /// The kinds of frames.
-pub mod kind {
+pub(crate) mod kind {
     /// From the origin: a client begins to use the link.
-    pub const OPEN: u8 = 1;
+    pub(crate) const OPEN: u8 = 1;
     /// From the origin: the client's user from now on, as [`Permissions`](super::Permissions).
-    pub const USER: u8 = 2;
+    pub(crate) const USER: u8 = 2;
     /// From the origin: a script for the target's cache.
-    pub const SCRIPT: u8 = 3;
+    pub(crate) const SCRIPT: u8 = 3;
     /// From the origin: a [`RoundContext`](super::RoundContext), and requests in RESP.
-    pub const ROUND: u8 = 4;
+    pub(crate) const ROUND: u8 = 4;
     /// From the origin: the number of further bytes of replies that the target may send.
-    pub const CREDIT: u8 = 5;
+    pub(crate) const CREDIT: u8 = 5;
     /// From the origin: the round's last request has to stop waiting, as by CLIENT UNBLOCK.
-    pub const CANCEL: u8 = 6;
+    pub(crate) const CANCEL: u8 = 6;
     /// From the origin: the client has disconnected.
-    pub const CLOSE: u8 = 7;
+    pub(crate) const CLOSE: u8 = 7;
     /// The first frame of the origin, which the target echoes once a serving thread has taken the
     /// link over. The target must not begin, or the origin might read that with the handshake.
-    pub const READY: u8 = 15;
+    pub(crate) const READY: u8 = 15;
     /// From the target: the next bytes of the round's replies.
-    pub const REPLIES: u8 = 16;
+    pub(crate) const REPLIES: u8 = 16;
     /// From the target: it lacks one of the round's scripts, and has executed nothing.
-    pub const NEEDS_SCRIPTS: u8 = 17;
+    pub(crate) const NEEDS_SCRIPTS: u8 = 17;
     /// From the target: the round's last request has to block on another node, in this form.
-    pub const RESUME: u8 = 18;
+    pub(crate) const RESUME: u8 = 18;
     /// From the target: the channel is closed, and unanswered requests were not executed.
-    pub const CLOSED: u8 = 19;
+    pub(crate) const CLOSED: u8 = 19;
     /// From the target: the channel is closed, and unanswered requests may have been executed.
-    pub const BROKEN: u8 = 20;
+    pub(crate) const BROKEN: u8 = 20;
     /// From the target: it stops. All channels are closed, as by [`CLOSED`].
-    pub const GOODBYE: u8 = 21;
+    pub(crate) const GOODBYE: u8 = 21;
 }
 
 /// All of a client's state that the requests of a round depend on, except for its user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoundContext {
-    pub db: u16,
-    pub is_resp3: bool,
-    pub no_touch: bool,
+pub(crate) struct RoundContext {
+    pub(crate) db: u16,
+    pub(crate) is_resp3: bool,
+    pub(crate) no_touch: bool,
     /// Whether the client still watches the keys that it has watched on this channel.
-    pub keeps_watch: bool,
+    pub(crate) keeps_watch: bool,
     /// How often the requests have been forwarded, including this time.
-    pub hops: u8,
+    pub(crate) hops: u8,
 }
 
 /// The digests of the scripts that a round needs, one after the other. They follow its context.
-pub type Digests = SmallVec<[u8; 2 * size_of::<Digest>()]>;
+pub(crate) type Digests = SmallVec<[u8; 2 * size_of::<Digest>()]>;
 
 /// The name and permissions of a client's user, as they are sent to the target.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Permissions {
-    pub name: Vec<u8>,
+pub(crate) struct Permissions {
+    pub(crate) name: Vec<u8>,
     /// The rules in the syntax of ACL SETUSER; `None` if the user may do everything.
-    pub rules: Option<Vec<Vec<u8>>>,
+    pub(crate) rules: Option<Vec<Vec<u8>>>,
 }
 
 /// A frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
-pub struct LinkFrame<'a> {
-    pub kind: u8,
-    pub channel: u64,
-    pub payload: &'a [u8],
+pub(crate) struct LinkFrame<'a> {
+    pub(crate) kind: u8,
+    pub(crate) channel: u64,
+    pub(crate) payload: &'a [u8],
 }
 
 impl<'a> LinkFrame<'a> {
     /// Takes the frame at the start of `bytes`; `None` if it is incomplete.
-    pub fn take(bytes: &mut &'a [u8]) -> Option<LinkFrame<'a>> {
+    pub(crate) fn take(bytes: &mut &'a [u8]) -> Option<LinkFrame<'a>> {
         let (&kind, rest) = bytes.split_first()?;
         let (channel, rest) = rest.split_first_chunk()?;
         let (length, rest) = rest.split_first_chunk()?;
@@ -93,18 +93,24 @@ impl<'a> LinkFrame<'a> {
     ///
     /// # Errors
     /// The payload is invalid.
-    pub fn decode<T: Deserialize<'a>>(&self) -> io::Result<(T, &'a [u8])> {
+    pub(crate) fn decode<T: Deserialize<'a>>(&self) -> io::Result<(T, &'a [u8])> {
         postcard::take_from_bytes(self.payload).map_err(|_| self.invalid())
     }
 
     /// Returns the error that ends a link on which this frame is invalid.
-    pub fn invalid(&self) -> io::Error {
+    pub(crate) fn invalid(&self) -> io::Error {
         io::Error::other(format!("an invalid frame of kind {}", self.kind))
     }
 }
 
 /// Appends a frame whose payload is the encoding of `head`, followed by `tail`.
-pub fn append(out: &mut Vec<u8>, kind: u8, channel: u64, head: &impl Serialize, tail: &[u8]) {
+pub(crate) fn append(
+    out: &mut Vec<u8>,
+    kind: u8,
+    channel: u64,
+    head: &impl Serialize,
+    tail: &[u8],
+) {
     out.push(kind);
     out.extend_from_slice(&channel.to_le_bytes());
     out.extend_from_slice(&[0; HEADER_BYTES - 9]);

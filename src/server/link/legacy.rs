@@ -33,7 +33,7 @@ const REFUSAL: &[u8] =
 const READ_BYTES: usize = 16 << 10;
 
 /// Returns an executor that has the node at this address execute the requests.
-pub fn executor(node: Arc<Node>, address: String) -> Executor {
+pub(crate) fn executor(node: Arc<Node>, address: String) -> Executor {
     Rc::new(move |mut channel| {
         let (node, address) = (node.clone(), address.clone());
         Box::pin(async move {

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
-pub const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long after its last node went offline a group still counts as recovering. Meanwhile its
 /// requests wait, for connections between nodes may end and come back at any time.
 const RECOVERY_MS: u64 = 1000;
@@ -26,7 +26,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const DUPLEX_BYTES: usize = 64 << 10;
 
 /// The links that a thread has opened.
-pub struct Links {
+pub(crate) struct Links {
     node: Arc<Node>,
     /// Executes requests on this node.
     executor: Executor,
@@ -45,13 +45,13 @@ enum TargetChoice {
 }
 
 impl Links {
-    pub fn new(node: Arc<Node>, executor: Executor) -> Links {
+    pub(crate) fn new(node: Arc<Node>, executor: Executor) -> Links {
         Links { node, executor, links: RefCell::default(), tasks: RefCell::default() }
     }
 
     /// Returns the link to the target for a group if it is open already. `origin` is the node that
     /// has forwarded the requests to this one, if any has.
-    pub fn find(
+    pub(crate) fn find(
         &self,
         owners: &Owners,
         group: usize,
@@ -73,7 +73,7 @@ impl Links {
     ///
     /// # Errors
     /// Returns the reason why the group has no reachable target.
-    pub async fn reach(
+    pub(crate) async fn reach(
         &self,
         owners: &Owners,
         group: usize,
@@ -109,7 +109,7 @@ impl Links {
 
     /// Executes what the node `origin` forwards on a link, until the link ends or the failure
     /// detector declares that node down. Its blocked requests must not pop elements for nobody.
-    pub async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
+    pub(crate) async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
         let Some(cluster) = &self.node.cluster else { return };
         let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
         let goes_down = async {

@@ -25,9 +25,9 @@ thread_local! {
 }
 
 /// A link to one target.
-pub struct ForwardingLink {
+pub(crate) struct ForwardingLink {
     /// The target's node id; `None` if it is this node.
-    pub target: Option<u32>,
+    pub(crate) target: Option<u32>,
     pipe: Pipe,
     channels: RefCell<HashMap<u64, Weak<Channel>, foldhash::fast::FixedState>>,
     /// Whether the target has said that it serves the link. A node that is stopping may complete
@@ -38,9 +38,9 @@ pub struct ForwardingLink {
 }
 
 /// One client's channel in a link. Dropping it releases the client's state on the target.
-pub struct Channel {
-    pub id: u64,
-    pub link: Rc<ForwardingLink>,
+pub(crate) struct Channel {
+    pub(crate) id: u64,
+    pub(crate) link: Rc<ForwardingLink>,
     /// The rules of the user as the target knows them.
     user: RefCell<Option<Arc<User>>>,
     inbox: RefCell<ChannelInbox>,
@@ -64,7 +64,7 @@ struct ChannelInbox {
 }
 
 /// The result of [`Channel::receive`].
-pub enum ChannelEvent {
+pub(crate) enum ChannelEvent {
     Reply,
     /// The target has executed nothing of the round, because it lacks a script.
     NeedsScripts,
@@ -75,7 +75,7 @@ pub enum ChannelEvent {
 
 /// How a channel has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChannelEnd {
+pub(crate) enum ChannelEnd {
     /// Unanswered requests were not executed.
     Closed,
     /// Unanswered requests may have been executed.
@@ -88,7 +88,7 @@ impl ForwardingLink {
         Rc::new(ForwardingLink { target, pipe, channels, is_connected, changed: Notify::new() })
     }
 
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.is_connected.get() && !self.is_closed()
     }
 
@@ -159,7 +159,7 @@ impl ChannelInbox {
 
 impl Channel {
     /// Opens a channel on a link, which has to be open.
-    pub fn open(link: &Rc<ForwardingLink>) -> Rc<Channel> {
+    pub(crate) fn open(link: &Rc<ForwardingLink>) -> Rc<Channel> {
         LAST_CHANNEL.set(LAST_CHANNEL.get() + 1);
         let (id, link, (user, inbox)) = (LAST_CHANNEL.get(), link.clone(), Default::default());
         let channel = Rc::new(Channel { id, link, user, inbox });
@@ -168,13 +168,13 @@ impl Channel {
         channel
     }
 
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.inbox.borrow().ending.is_none()
     }
 
     /// Sends the client's user, unless the target has the user's current rules. Returns whether
     /// anything was sent.
-    pub fn send_user(&self, account: &Account) -> bool {
+    pub(crate) fn send_user(&self, account: &Account) -> bool {
         let user = account.user();
         if self.user.borrow().as_ref().is_some_and(|known| Arc::ptr_eq(known, &user)) {
             return false;
@@ -187,7 +187,7 @@ impl Channel {
     }
 
     /// Keeps the target informed of the user's rules while a request waits there. Never returns.
-    pub async fn follow_user(&self, account: &Account) -> std::convert::Infallible {
+    pub(crate) async fn follow_user(&self, account: &Account) -> std::convert::Infallible {
         loop {
             let changed = account.changed.notified();
             if self.send_user(account) {
@@ -198,20 +198,25 @@ impl Channel {
         }
     }
 
-    pub fn send_script(&self, script: &Script) {
+    pub(crate) fn send_script(&self, script: &Script) {
         self.link.pipe.send(kind::SCRIPT, self.id, &(), &script.body);
     }
 
     /// Sends requests, which the target executes if it has all `scripts`. The last round has to be
     /// over.
-    pub fn send_round(&self, context: &RoundContext, scripts: &[Arc<Script>], requests: &[u8]) {
+    pub(crate) fn send_round(
+        &self,
+        context: &RoundContext,
+        scripts: &[Arc<Script>],
+        requests: &[u8],
+    ) {
         let digests: Digests = scripts.iter().flat_map(|script| script.digest).collect();
         self.link.pipe.send(kind::ROUND, self.id, &(context, &digests[..]), requests);
         self.end_round();
     }
 
     /// Releases the replies of the last round.
-    pub fn end_round(&self) {
+    pub(crate) fn end_round(&self) {
         let inbox = &mut *self.inbox.borrow_mut();
         inbox.bytes.clear();
         inbox.bytes.shrink_to(KEPT_BYTES);
@@ -219,12 +224,12 @@ impl Channel {
     }
 
     /// Unblocks the round's last request. The target still answers it.
-    pub fn cancel(&self) {
+    pub(crate) fn cancel(&self) {
         self.link.pipe.send(kind::CANCEL, self.id, &(), &[]);
     }
 
     /// Ends the channel without waiting for the replies to its round.
-    pub fn abandon(&self) {
+    pub(crate) fn abandon(&self) {
         self.inbox.borrow_mut().ending.get_or_insert(ChannelEnd::Broken);
         self.link.channels.borrow_mut().remove(&self.id);
         self.link.pipe.send(kind::CLOSE, self.id, &(), &[]);
@@ -232,7 +237,7 @@ impl Channel {
 
     /// Appends the next reply to `out`, or returns what has come instead. If nothing has, the
     /// caller waits for [`Channel::poll_more`].
-    pub fn receive(&self, out: &mut Vec<u8>) -> Option<ChannelEvent> {
+    pub(crate) fn receive(&self, out: &mut Vec<u8>) -> Option<ChannelEvent> {
         let inbox = &mut *self.inbox.borrow_mut();
         let rest = inbox.bytes.get(inbox.start..).unwrap_or_default();
         if let Some(length) = inbox.scanner.find_end(rest) {
@@ -252,7 +257,7 @@ impl Channel {
     }
 
     /// Becomes ready when something has arrived since [`Channel::receive`] has returned `None`.
-    pub fn poll_more(&self, context: &mut task::Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_more(&self, context: &mut task::Context<'_>) -> Poll<()> {
         let inbox = &mut *self.inbox.borrow_mut();
         if inbox.has_more {
             return Poll::Ready(());
@@ -262,7 +267,7 @@ impl Channel {
     }
 
     /// Returns the number of bytes that have arrived and have not been consumed.
-    pub fn received_bytes(&self) -> usize {
+    pub(crate) fn received_bytes(&self) -> usize {
         let inbox = self.inbox.borrow();
         inbox.bytes.len() - inbox.start
     }

@@ -18,13 +18,13 @@ const READ_BYTES: usize = 64 << 10;
 const KEPT_BYTES: usize = 256 << 10;
 
 /// A socket, or a connection within this thread.
-pub trait Duplex: AsyncRead + AsyncWrite {}
+pub(crate) trait Duplex: AsyncRead + AsyncWrite {}
 
 impl<T: AsyncRead + AsyncWrite> Duplex for T {}
 
 /// One end of a link, as a sequence of frames.
 #[derive(Default)]
-pub struct Pipe {
+pub(crate) struct Pipe {
     /// The connection, while [`Pipe::run`] runs.
     stream: RefCell<Option<Pin<Box<dyn Duplex>>>>,
     /// Frames to send. Each client has at most one round or one window of replies here.
@@ -38,7 +38,7 @@ pub struct Pipe {
 
 impl Pipe {
     /// Queues a frame; see [`frame::append`].
-    pub fn send(&self, kind: u8, channel: u64, head: &impl Serialize, tail: &[u8]) {
+    pub(crate) fn send(&self, kind: u8, channel: u64, head: &impl Serialize, tail: &[u8]) {
         if !self.is_closed.get() {
             frame::append(&mut self.outbox.borrow_mut(), kind, channel, head, tail);
             self.waker.take().into_iter().for_each(Waker::wake);
@@ -46,24 +46,24 @@ impl Pipe {
     }
 
     /// Sends the queued frames now, as far as the socket accepts them.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         // The link's task has been woken. It sends the rest, and meets any error again.
         let _ = self.poll_send(&mut Context::from_waker(Waker::noop()));
     }
 
     /// Closes the connection, and drops all frames from now on.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.is_closed.set(true);
         self.stream.take();
         self.outbox.take();
     }
 
-    pub fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.is_closed.get()
     }
 
     /// Sends frames, and calls `receive` with those that arrive. Returns why the link has ended.
-    pub async fn run(
+    pub(crate) async fn run(
         &self,
         stream: impl Duplex + 'static,
         mut receive: impl FnMut(LinkFrame<'_>) -> io::Result<()>,

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 const KEPT_BYTES: usize = 4 << 10;
 
 /// Executes the requests that arrive on a channel, until the channel ends.
-pub type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output = ()>>>>;
+pub(crate) type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output = ()>>>>;
 
 /// A link as its target sees it.
 pub(super) struct LinkTarget {
@@ -52,26 +52,26 @@ struct ChannelState {
 }
 
 /// A channel as its executor sees it: it reads requests, and writes replies.
-pub struct ServedChannel {
+pub(crate) struct ServedChannel {
     id: u64,
     state: Rc<ChannelState>,
     pipe: Rc<Pipe>,
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node.
-    pub origin: Option<u32>,
+    pub(crate) origin: Option<u32>,
     /// Whether everything that was executed has been answered. The executor sets this before it
     /// drops the channel.
-    pub is_clean: bool,
+    pub(crate) is_clean: bool,
 }
 
 impl LinkTarget {
-    pub fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> LinkTarget {
+    pub(crate) fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> LinkTarget {
         let (pipe, channels, tasks) = Default::default();
         LinkTarget { node, origin, executor, pipe, channels, tasks }
     }
 
     /// Serves the link, and returns why it has ended. Its channels end when `self` is dropped.
-    pub async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
+    pub(crate) async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
         let error = tokio::select! {
             biased;
             error = self.pipe.run(stream, |frame| self.receive(&frame)) => error,
@@ -182,18 +182,18 @@ fn account_of(Permissions { name, rules }: Permissions) -> Arc<Account> {
 
 impl ServedChannel {
     /// The client as this node lists it.
-    pub fn client(&self) -> &Arc<ClientHandle> {
+    pub(crate) fn client(&self) -> &Arc<ClientHandle> {
         &self.state.client
     }
 
     /// Takes the context of a round whose first bytes have just been read, and the client's user if
     /// that has changed.
-    pub fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
+    pub(crate) fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
         Some((self.state.context.take()?, self.state.account.take()))
     }
 
     /// Whether the round's last request has to stop waiting.
-    pub fn is_cancelled(&self) -> bool {
+    pub(crate) fn is_cancelled(&self) -> bool {
         self.state.is_cancelled.get()
     }
 
@@ -214,7 +214,7 @@ impl ServedChannel {
     }
 
     /// Tells the origin that the round's last request has to block on another node, as `request`.
-    pub fn resume(&self, request: &[u8]) {
+    pub(crate) fn resume(&self, request: &[u8]) {
         self.pipe.send(kind::RESUME, self.id, &(), request);
     }
 
@@ -222,7 +222,7 @@ impl ServedChannel {
     ///
     /// # Errors
     /// [`io::ErrorKind::WouldBlock`] if there is no credit.
-    pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
+    pub(crate) fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         let count = bytes.len().min(self.state.credit.get());
         if count == 0 {
             return Err(io::ErrorKind::WouldBlock.into());

@@ -44,14 +44,14 @@ pub enum Increment {
 /// An increment, its key, and its position in the counter cell of the replica that applied it.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Count {
-    pub db: u16,
-    pub key: Name,
-    pub amount: Increment,
+    pub(crate) db: u16,
+    pub(crate) key: Name,
+    pub(crate) amount: Increment,
     /// When the writer's counter cell was opened; `Stamp::NEVER` if it has none.
-    pub opened: Stamp,
+    pub(crate) opened: Stamp,
     /// The total of the counter cell after the increment. A deletion resets a cell up to such a
     /// total, so comparing the two tells whether the increment still counts.
-    pub position: u128,
+    pub(crate) position: u128,
 }
 
 /// The record, in a token's hash, of an increment that one replica has applied under the token.
@@ -66,8 +66,8 @@ pub(super) struct Note {
 
 /// An increment that has to be cancelled, because its command ran again later.
 pub(super) struct Repeat {
-    pub slot: RepeatedCell,
-    pub count: Count,
+    pub(crate) slot: RepeatedCell,
+    pub(crate) count: Count,
 }
 
 impl Count {
@@ -107,7 +107,7 @@ impl Count {
 
 impl Note {
     /// Parses a field of a token's hash. Returns `None` unless it is a note in a known format.
-    pub fn read(name: &[u8], field: &Field, expires_at_ms: u64) -> Option<Note> {
+    pub(crate) fn read(name: &[u8], field: &Field, expires_at_ms: u64) -> Option<Note> {
         let counter = field.to_counter();
         let (tag, string) = counter.base().get()?;
         let mut user = name.strip_prefix(&[0])?.get(size_of::<u32>()..)?;
@@ -122,7 +122,7 @@ impl Note {
     }
 
     /// Whether `other` is the note of a later execution of the same command.
-    pub fn is_repeated_by(&self, other: &Note) -> bool {
+    pub(crate) fn is_repeated_by(&self, other: &Note) -> bool {
         let (mine, theirs) = (&self.count, &other.count);
         let is_same =
             (mine.db, &mine.key, &mine.amount) == (theirs.db, &theirs.key, &theirs.amount);
@@ -131,7 +131,7 @@ impl Note {
 
     /// The increment to cancel for a note that has a later duplicate; `None` if the node `me` has
     /// nothing to cancel.
-    pub fn to_repeat(&self, me: Replica) -> Option<Repeat> {
+    pub(crate) fn to_repeat(&self, me: Replica) -> Option<Repeat> {
         let is_left_to_writer =
             self.format == CANCELLED_BY_WRITER && self.tag.replica.node != me.node;
         let has_counted = self.count.opened != Stamp::NEVER;
@@ -143,13 +143,13 @@ impl Note {
 
 impl Repeat {
     /// The time until which all nodes keep this record, and keep the increment cancelled.
-    pub fn expires_at_ms(&self) -> u64 {
+    pub(crate) fn expires_at_ms(&self) -> u64 {
         self.slot.period.saturating_add(1).saturating_mul(PERIOD_MS).saturating_add(MARGIN_MS)
     }
 
     /// Encodes the record as a member of the set of duplicate increments. Every node computes the
     /// same bytes.
-    pub fn to_member(&self, token: &[u8]) -> Vec<u8> {
+    pub(crate) fn to_member(&self, token: &[u8]) -> Vec<u8> {
         let RepeatedCell { writer, period, .. } = self.slot;
         let mut member = Vec::new();
         for number in [period, writer.node.into(), writer.epoch.into()] {
@@ -161,7 +161,7 @@ impl Repeat {
         member
     }
 
-    pub fn of_member(member: &[u8]) -> Result<Repeat, Malformed> {
+    pub(crate) fn of_member(member: &[u8]) -> Result<Repeat, Malformed> {
         let mut reader = Reader::new(member);
         let period = reader.varint()?;
         let writer = Replica { node: reader.varint()? as u32, epoch: reader.varint()? as u32 };

@@ -4,7 +4,13 @@ use headcount_base::Replica;
 use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
 
 /// Adds an element at a position of the list, for an external writer.
-pub fn put_element(list: &mut List, write: &Write, me: Replica, position: &[u8], element: &[u8]) {
+pub(crate) fn put_element(
+    list: &mut List,
+    write: &Write,
+    me: Replica,
+    position: &[u8],
+    element: &[u8],
+) {
     list.put_external(write, me, position, MemberDeadline::Keep, |item: &mut ListElement| {
         item.write(element)
     });
@@ -13,7 +19,7 @@ pub fn put_element(list: &mut List, write: &Write, me: Replica, position: &[u8],
 /// Removes the elements that an external writer has popped. Each is compared with the writer's
 /// outermost element here. If they differ, a client here has already popped it, and nothing is
 /// removed.
-pub fn pop(
+pub(crate) fn pop(
     list: &mut Collection<ListElement>,
     write: &Write,
     me: Replica,
@@ -41,7 +47,7 @@ pub fn pop(
 /// Replaces the external writer's elements `removed` by `inserted`. The first one to remove follows
 /// `skipped` of that writer's elements. If clients here have removed some of those, it is the
 /// nearest equal element before that position.
-pub fn splice(
+pub(crate) fn splice(
     list: &mut Collection<ListElement>,
     write: &Write,
     me: Replica,

@@ -55,7 +55,7 @@ impl Keys<'_> {
 
 impl Entry {
     /// Visits the names and values of the fields, if the entry is a hash.
-    pub fn for_each_field(&self, now_ms: u64, mut visit: impl FnMut(&[u8], &[u8])) {
+    pub(crate) fn for_each_field(&self, now_ms: u64, mut visit: impl FnMut(&[u8], &[u8])) {
         if let Ok(Some(hash)) = self.members::<Field>(now_ms) {
             hash.fields().for_each(|(name, value)| visit(name, &value));
         }

@@ -12,10 +12,10 @@ use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Reservation};
 use headcount_crdt::{HeldAmounts, LimitHolder, MemberDeadline, Packed, Write};
 
 /// A limit as a reader sees it.
-pub type LimitView<'a> = MembersView<'a, HeldAmounts>;
+pub(crate) type LimitView<'a> = MembersView<'a, HeldAmounts>;
 
 /// A limit being changed.
-pub type LimitEdit<'e> = MembersEdit<'e, HeldAmounts>;
+pub(crate) type LimitEdit<'e> = MembersEdit<'e, HeldAmounts>;
 
 /// The reservations of a limit, summed up by node and by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct LimitReport {
 
 impl Keys<'_> {
     /// The visible limit.
-    pub fn limit(&self, key: KeyRef<'_>) -> Result<Option<LimitView<'_>>, AccessError> {
+    pub(crate) fn limit(&self, key: KeyRef<'_>) -> Result<Option<LimitView<'_>>, AccessError> {
         self.members(key)
     }
 

@@ -215,7 +215,7 @@ impl ListEdit<'_> {
     }
 
     /// The list in its current state.
-    pub fn view(&self) -> ListView<'_> {
+    pub(crate) fn view(&self) -> ListView<'_> {
         let now_ms = self.writer.write().now_ms;
         match &self.target {
             ListTarget::List(state) => {

@@ -17,7 +17,7 @@ pub enum ListView<'a> {
 
 impl Entry {
     /// The visible list of an entry whose expired data has been purged.
-    pub fn list(&self, now_ms: u64) -> Result<Option<ListView<'_>>, AccessError> {
+    pub(crate) fn list(&self, now_ms: u64) -> Result<Option<ListView<'_>>, AccessError> {
         match (self.kind(now_ms), &*self.state) {
             (None, _) => Ok(None),
             (Some(Kind::List), State::Whole(whole)) => Ok(Some(view(&whole.key, now_ms))),
@@ -27,7 +27,7 @@ impl Entry {
 }
 
 /// The visible list of a key.
-pub fn view(key: &Key, now_ms: u64) -> ListView<'_> {
+pub(crate) fn view(key: &Key, now_ms: u64) -> ListView<'_> {
     let mut lists = key.members::<ListElement>(now_ms);
     match (lists.next(), lists.next()) {
         (Some(only), None) => ListView::One(only),
@@ -55,7 +55,7 @@ impl<'a> ListView<'a> {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 

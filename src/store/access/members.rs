@@ -30,20 +30,20 @@ pub enum MembersView<'a, V: Value> {
 
 /// A collection being changed.
 pub struct MembersEdit<'e, V: Value> {
-    pub target: EditTarget<'e, V>,
+    pub(crate) target: EditTarget<'e, V>,
     pub write: Write,
-    pub changed: bool,
+    pub(crate) changed: bool,
     removals: &'e mut LoggedRemovals,
 }
 
-pub enum EditTarget<'e, V: Value> {
+pub(crate) enum EditTarget<'e, V: Value> {
     Members(&'e mut Compact<V>),
     Whole(&'e mut Key),
 }
 
 impl Keys<'_> {
     /// The visible collection.
-    pub fn members<V: StoredType>(
+    pub(crate) fn members<V: StoredType>(
         &self,
         key: KeyRef<'_>,
     ) -> Result<Option<MembersView<'_, V>>, AccessError> {
@@ -55,7 +55,7 @@ impl Keys<'_> {
 
     /// Runs `edit` on the collection. Returns `None` if it is missing and `missing` forbids
     /// creating it. A collection that is empty afterwards is removed.
-    pub fn edit_members<V: StoredType, R>(
+    pub(crate) fn edit_members<V: StoredType, R>(
         &mut self,
         key: KeyRef<'_>,
         missing: Missing,
@@ -105,7 +105,7 @@ impl Keys<'_> {
 
 impl Entry {
     /// The visible collection of an entry whose expired data has been purged.
-    pub fn members<V: StoredType>(
+    pub(crate) fn members<V: StoredType>(
         &self,
         now_ms: u64,
     ) -> Result<Option<MembersView<'_, V>>, AccessError> {
@@ -166,7 +166,7 @@ fn reading_at(now_ms: u64) -> Write {
 }
 
 impl<'a, V: Value> MembersView<'a, V> {
-    pub fn of(members: &'a Compact<V>) -> MembersView<'a, V> {
+    pub(crate) fn of(members: &'a Compact<V>) -> MembersView<'a, V> {
         match members {
             Compact::Packed(packed) => MembersView::Packed(packed, OnceCell::new()),
             Compact::Full(full) => MembersView::One(full),
@@ -174,7 +174,7 @@ impl<'a, V: Value> MembersView<'a, V> {
     }
 
     /// The collection in the form in which it is stored: packed or full.
-    pub fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
+    pub(crate) fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
         match self {
             MembersView::Packed(packed, _) => Left(packed),
             MembersView::One(_) | MembersView::Joined(_) => Right(self.all()),
@@ -205,12 +205,12 @@ impl<'a, V: Value> MembersView<'a, V> {
     }
 
     /// The value of a member; `None` if there is no such member.
-    pub fn value(&self, member: &[u8]) -> Option<V> {
+    pub(crate) fn value(&self, member: &[u8]) -> Option<V> {
         either!(self.either(), members => members.get(member))
     }
 
     /// Whether the collection has a member that the replica `by` has added.
-    pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
+    pub(crate) fn has_added(&self, member: &[u8], by: Replica) -> bool {
         either!(self.either(), members => members.has_added(member, by))
     }
 
@@ -221,7 +221,7 @@ impl<'a, V: Value> MembersView<'a, V> {
     }
 
     /// Whether any member may have a deadline. If not, the caller need not look up each member's.
-    pub fn has_deadlines(&self) -> bool {
+    pub(crate) fn has_deadlines(&self) -> bool {
         either!(self.either(), members => members.next_expiry_ms()).is_some()
     }
 }
@@ -270,7 +270,11 @@ impl<V: Value> MembersEdit<'_, V> {
     /// needs no tombstone for those increments, and stays packed. Returns the deadline with which
     /// to add the member again. Returns `None`, and changes nothing, if the member has no
     /// increments or the log cannot record removals by name.
-    pub fn drop_counts(&mut self, name: &[u8], deadline: MemberDeadline) -> Option<MemberDeadline> {
+    pub(crate) fn drop_counts(
+        &mut self,
+        name: &[u8],
+        deadline: MemberDeadline,
+    ) -> Option<MemberDeadline> {
         let EditTarget::Members(members) = &mut self.target else { return None };
         let Compact::Packed(packed) = &**members else { return None };
         if !self.removals.is_allowed || !packed.value(name)?.is_counted() {
@@ -297,7 +301,12 @@ impl<V: Value> MembersEdit<'_, V> {
     }
 
     /// Adds a member, or changes its value; returns whether it is new.
-    pub fn change(&mut self, name: &[u8], deadline: MemberDeadline, edit: impl Fn(&mut V)) -> bool {
+    pub(crate) fn change(
+        &mut self,
+        name: &[u8],
+        deadline: MemberDeadline,
+        edit: impl Fn(&mut V),
+    ) -> bool {
         self.changed = true;
         match &mut self.target {
             EditTarget::Members(members) => members.change(&self.write, name, deadline, edit),

@@ -36,7 +36,6 @@ mod value_elements;
 mod value_snapshot;
 
 pub use count_note::Increment;
-pub use databases::ScanPage;
 pub use digest::Digest;
 pub use direct::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 pub use eviction::Room;
@@ -51,5 +50,4 @@ pub use retries::Retries;
 pub use set::{SetEdit, SetView};
 pub use sorted_set::{AnySet, SortedEdit, SortedView};
 pub use stream::{EntryIds, StreamEdit, StreamView};
-pub use stream_value::{StreamBuilder, stream_elements};
 pub use value_snapshot::Value;

@@ -83,7 +83,7 @@ impl Keys<'_> {
 
 impl Entry {
     /// The visible set or sorted set of an entry whose expired data has been purged.
-    pub fn any_set(&self, now_ms: u64) -> Result<Option<AnySet<'_>>, AccessError> {
+    pub(crate) fn any_set(&self, now_ms: u64) -> Result<Option<AnySet<'_>>, AccessError> {
         match self.kind(now_ms) {
             Some(Kind::Set) => Ok(self.members::<()>(now_ms)?.map(AnySet::Set)),
             _ => Ok(self.members::<Score>(now_ms)?.map(AnySet::Sorted)),

@@ -46,13 +46,13 @@ pub(super) fn write_parts_external(
 
 /// Builds a stream from the elements of an RDB file.
 #[derive(Debug, Default)]
-pub struct StreamBuilder {
+pub(crate) struct StreamBuilder {
     parts: Vec<PlainPart>,
     entries: u64,
 }
 
 impl StreamBuilder {
-    pub fn add(&mut self, element: StreamElement<'_>) {
+    pub(crate) fn add(&mut self, element: StreamElement<'_>) {
         let mut at_ms = None;
         let (name, body) = match element {
             StreamElement::Entry { id, fields } => {
@@ -90,13 +90,13 @@ impl StreamBuilder {
         self.parts.push((name.to_name().to_vec(), body, at_ms));
     }
 
-    pub fn finish(self) -> Value {
+    pub(crate) fn finish(self) -> Value {
         Value::Stream(self.parts)
     }
 }
 
 /// Converts the parts of a stream to the elements of an RDB file.
-pub fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElement<'_>> {
+pub(crate) fn stream_elements(parts: &[PlainPart]) -> impl Iterator<Item = StreamElement<'_>> {
     let (mut entries, mut top) = (0u64, EntryId::MIN);
     parts.iter().filter_map(move |(name, body, at_ms)| {
         Some(match PartName::of(name)? {

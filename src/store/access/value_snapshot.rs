@@ -9,7 +9,7 @@ use headcount_base::Replica;
 use headcount_crdt::{Deadline, Key, PlainPart, Tombstones};
 
 /// A visible value and its deadline.
-pub struct ValueSnapshot {
+pub(crate) struct ValueSnapshot {
     value: Value,
     expires_at_ms: Option<u64>,
     encoding: StringEncoding,

@@ -214,7 +214,7 @@ impl Keyspace {
 
 impl Entry {
     /// The deadline tags of the entry's expired incarnations.
-    pub fn expired_deadlines(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
         match self.key() {
             Some(key) => {
                 let past =

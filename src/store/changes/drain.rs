@@ -296,7 +296,7 @@ impl Entry {
     }
 
     /// The fingerprint of the live state, computed without copying collections.
-    pub fn fingerprint_now(&mut self, me: Replica, now_ms: u64) -> u64 {
+    pub(crate) fn fingerprint_now(&mut self, me: Replica, now_ms: u64) -> u64 {
         if self.is_past(now_ms) {
             return 0;
         }

@@ -23,11 +23,11 @@ pub struct MergeOutcome {
     /// Whether the key has live values of two types.
     pub conflict: bool,
     /// Whether the live state has changed.
-    pub has_changed: bool,
+    pub(crate) has_changed: bool,
     /// Whether expired data is live again, because its deadline was replaced.
     pub revived: bool,
     /// Whether this node has removed duplicate stream entries, which it has to send to its peers.
-    pub has_removed: bool,
+    pub(crate) has_removed: bool,
 }
 
 impl MergeOutcome {
@@ -339,7 +339,7 @@ impl Entry {
 }
 
 /// Whether the incarnation is causally stable: all members know that it has expired.
-pub fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
+pub(crate) fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
     stable.contains(&incarnation.deadline().tag())
 }
 

@@ -14,5 +14,5 @@ pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
 pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};
 pub use load::{LoadPartition, LoadedState};
-pub use merge::{MergeOutcome, MultiKeyBlocked, Readers};
+pub use merge::Readers;
 pub use restore::NotMerged;

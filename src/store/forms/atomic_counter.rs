@@ -8,9 +8,9 @@ use headcount_crdt::CounterCell;
 
 /// Above this sum, increments are refused under a shared lock, and take the exclusive path with its
 /// 128-bit sums. The limit is so far below 2⁶⁴ that concurrent increments cannot wrap around.
-pub const SHARED_SUM_MAX: u64 = 1 << 62;
+pub(crate) const SHARED_SUM_MAX: u64 = 1 << 62;
 /// The largest increment that can be applied under a shared lock.
-pub const SHARED_STEP_MAX: u64 = 1 << 48;
+pub(crate) const SHARED_STEP_MAX: u64 = 1 << 48;
 
 /// A counter that only this replica changes: its visible value, and the sum of its decrements.
 ///
@@ -87,7 +87,7 @@ impl AtomicCounter {
 }
 
 /// A counter that can be incremented under a shared lock.
-pub enum SharedCounter<'a> {
+pub(crate) enum SharedCounter<'a> {
     Rising(&'a RisingCounter),
     Any(&'a AtomicCounter),
 }
@@ -95,7 +95,7 @@ pub enum SharedCounter<'a> {
 impl SharedCounter<'_> {
     /// As [`AtomicCounter::add`].
     #[inline]
-    pub fn add(&self, by: i64) -> Result<i64, AccessError> {
+    pub(crate) fn add(&self, by: i64) -> Result<i64, AccessError> {
         match self {
             SharedCounter::Rising(counter) => counter.add(by),
             SharedCounter::Any(counter) => counter.add(by),

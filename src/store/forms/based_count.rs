@@ -9,11 +9,11 @@ use headcount_crdt::{Counter, CounterCell, LocalContribution};
 use std::hint::black_box;
 
 #[derive(Debug)]
-pub struct BasedCount {
-    pub atomic_counter: AtomicCounter,
-    pub base: i64,
-    pub base_stamp: Stamp,
-    pub cell_opened: Stamp,
+pub(crate) struct BasedCount {
+    pub(crate) atomic_counter: AtomicCounter,
+    pub(crate) base: i64,
+    pub(crate) base_stamp: Stamp,
+    pub(crate) cell_opened: Stamp,
 }
 
 impl BasedCount {

@@ -7,7 +7,7 @@ const UNKNOWN: u64 = u64::MAX;
 /// The result of PFCOUNT for a HyperLogLog that has overlay cells. Redis caches it in the string,
 /// but a replicated string has to be the same on every node.
 #[derive(Debug)]
-pub struct CachedCardinality(AtomicU64);
+pub(crate) struct CachedCardinality(AtomicU64);
 
 impl Default for CachedCardinality {
     fn default() -> Self {
@@ -18,7 +18,7 @@ impl Default for CachedCardinality {
 impl CachedCardinality {
     /// Returns the cached cardinality, or computes it by `find` and caches it. A shared lock on the
     /// shard is enough.
-    pub fn get_or_find(&self, find: impl FnOnce() -> Option<u64>) -> Option<u64> {
+    pub(crate) fn get_or_find(&self, find: impl FnOnce() -> Option<u64>) -> Option<u64> {
         let known = self.0.load(Ordering::Relaxed);
         if known != UNKNOWN {
             return Some(known);

@@ -12,7 +12,7 @@ const PATCH_BYTES: usize = 32;
 const JOINED_MIN: usize = 64;
 
 #[derive(Debug)]
-pub struct ChangedParts {
+pub(crate) struct ChangedParts {
     /// Stamp of the string at the last drain.
     from: Stamp,
     /// Stamp of the key's deadline at that drain.
@@ -27,12 +27,12 @@ pub struct ChangedParts {
 }
 
 impl ChangedParts {
-    pub fn new(from: Stamp, deadline_stamp: Stamp) -> ChangedParts {
+    pub(crate) fn new(from: Stamp, deadline_stamp: Stamp) -> ChangedParts {
         ChangedParts { from, deadline_stamp, parts: SmallVec::new() }
     }
 
     /// Records that the write with this stamp has changed a range. Each write changes only one.
-    pub fn note(&mut self, part: Range<usize>, stamp: Stamp) {
+    pub(crate) fn note(&mut self, part: Range<usize>, stamp: Stamp) {
         if self.parts.len() >= JOINED_MIN && self.parts.len() == self.parts.capacity() {
             self.join();
             // Doubling the capacity keeps the amortised cost of joining low, however many ranges
@@ -48,7 +48,7 @@ impl ChangedParts {
     }
 
     /// Bytes of heap, including this struct.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let spilled = if self.parts.spilled() { self.parts.capacity() } else { 0 };
         size_of::<ChangedParts>() + spilled * size_of::<(Range<usize>, Stamp)>()
     }
@@ -68,7 +68,7 @@ impl ChangedParts {
 
     /// The patches for the log; `None` if the deadline has changed, too, or if logging the whole
     /// `string` takes hardly more space. `deadline_stamp` is the stamp of the key's deadline.
-    pub fn into_patches(
+    pub(crate) fn into_patches(
         mut self,
         string: &[u8],
         me: Replica,

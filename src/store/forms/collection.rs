@@ -7,7 +7,7 @@ use headcount_crdt::{Collections, Compact, Kind, Members, Value};
 use std::hint::black_box;
 
 /// A collection with more members than this takes long to free.
-pub const LARGE: usize = 64;
+pub(crate) const LARGE: usize = 64;
 
 impl<V: Value> Form for Compact<V> {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {

@@ -11,15 +11,15 @@ use headcount_crdt::{Key, Kind, LocalContribution, Visible};
 use std::hint::black_box;
 
 #[derive(Debug)]
-pub struct Counted {
-    pub atomic_counter: AtomicCounter,
-    pub start: i64,
-    pub whole: Whole,
+pub(crate) struct Counted {
+    pub(crate) atomic_counter: AtomicCounter,
+    pub(crate) start: i64,
+    pub(crate) whole: Whole,
 }
 
 impl Counted {
     /// Wraps a whole key whose visible value is `start` (see [`countable`]).
-    pub fn new(start: i64, whole: Whole) -> Counted {
+    pub(crate) fn new(start: i64, whole: Whole) -> Counted {
         Counted { atomic_counter: AtomicCounter::new(start, 0), start, whole }
     }
 
@@ -29,20 +29,20 @@ impl Counted {
     }
 
     /// Moves the key out, with the atomic counter's increments folded in.
-    pub fn take_key(&mut self, me: Replica) -> Key {
+    pub(crate) fn take_key(&mut self, me: Replica) -> Key {
         self.fold_into_key(me);
         std::mem::take(&mut self.whole.key)
     }
 
     /// A copy of the key, with the atomic counter's increments folded in.
-    pub fn to_key(&self, me: Replica) -> Key {
+    pub(crate) fn to_key(&self, me: Replica) -> Key {
         let (mut key, (added, subtracted)) = (self.whole.key.clone(), self.since());
         key.count(me, added as i128, subtracted as i128);
         key
     }
 
     /// Folds the atomic counter's increments into the key, and restarts that counter.
-    pub fn fold_into_key(&mut self, me: Replica) {
+    pub(crate) fn fold_into_key(&mut self, me: Replica) {
         let (added, subtracted) = self.since();
         self.whole.key.count(me, added as i128, subtracted as i128);
         self.start = self.atomic_counter.value();
@@ -90,7 +90,7 @@ impl Form for Counted {
 }
 
 /// The key's visible value, if it is an integer and this replica has a live cell in the counter.
-pub fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
+pub(crate) fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
     let newest = key.newest().filter(|incarnation| !incarnation.is_past(now_ms))?;
     newest.counter().cell(me).filter(|cell| !cell.is_reset())?;
     match key.string(now_ms)? {

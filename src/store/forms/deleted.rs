@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The tombstone of a counter that only one replica had incremented.
 #[derive(Debug)]
-pub struct DeletedCount {
+pub(crate) struct DeletedCount {
     created: ShortStamp,
     /// The sum of the increments. As bytes it needs no alignment, which leaves room for an enum's
     /// tag.
@@ -19,19 +19,19 @@ pub struct DeletedCount {
 
 /// The tombstone of a string that was set and never incremented.
 #[derive(Debug)]
-pub struct DeletedWrite {
-    pub stamp: Stamp,
+pub(crate) struct DeletedWrite {
+    pub(crate) stamp: Stamp,
 }
 
 /// The tombstone of any other string, such as a counter of several replicas, encoded as for the
 /// log.
 #[derive(Debug)]
-pub struct DeletedString(SlimBytes);
+pub(crate) struct DeletedString(SlimBytes);
 
 impl State {
     /// The tombstone that deleting this state leaves; `None` unless the state has one of the two
     /// commonest forms.
-    pub fn deleted(&self) -> Option<State> {
+    pub(crate) fn deleted(&self) -> Option<State> {
         #[cfg(debug_assertions)]
         if planted::is(Bug::DelWritesBase) {
             return None;
@@ -50,7 +50,7 @@ impl State {
 }
 
 /// The inline tombstone of a fully reset counter or string; `None` if it needs a larger form.
-pub fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
+pub(crate) fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
     if counter.has_value() {
         return None;
     }
@@ -95,7 +95,7 @@ impl DeletedWrite {
 impl DeletedString {
     /// Encodes a fully reset string. Returns `None` if it has a value or overlay cells, or has no
     /// tombstones.
-    pub fn of(counter: &Counter) -> Option<DeletedString> {
+    pub(crate) fn of(counter: &Counter) -> Option<DeletedString> {
         if counter.has_value() || counter.has_overlays() || !counter.has_tombstones() {
             return None;
         }

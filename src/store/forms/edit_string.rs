@@ -14,7 +14,7 @@ impl Entry {
     /// The deadline stays. If no other node has the key (`is_unshared`) and the string was set
     /// without a deadline, the edit counts as a new SET without one. The deadline then needs no
     /// stamp of its own.
-    pub fn edit_string<R>(
+    pub(crate) fn edit_string<R>(
         &mut self,
         stamp: Stamp,
         is_unshared: bool,
@@ -45,7 +45,7 @@ impl Entry {
     }
 
     /// Starts to record which ranges of a long string change, before its first edit after a drain.
-    pub fn note_parts(&mut self) {
+    pub(crate) fn note_parts(&mut self) {
         let deadline_stamp = self.deadline_stamp();
         if let State::Growing(growing) = &mut *self.state {
             growing.note_parts(deadline_stamp);
@@ -54,7 +54,7 @@ impl Entry {
 
     /// Takes the key's name and the patches since the last drain; `None` if the whole key has to be
     /// logged.
-    pub fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<StringPatch<'_>>)> {
+    pub(crate) fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<StringPatch<'_>>)> {
         let deadline_stamp = self.deadline_stamp();
         match &mut *self.state {
             State::Growing(growing) => {

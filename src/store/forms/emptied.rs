@@ -10,7 +10,7 @@ use headcount_crdt::{Collections, Kind, Members};
 use std::fmt;
 
 /// An emptied collection of any type.
-pub struct EmptiedMembers(pub Box<dyn Members + Send + Sync>);
+pub(crate) struct EmptiedMembers(pub Box<dyn Members + Send + Sync>);
 
 impl fmt::Debug for EmptiedMembers {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -21,7 +21,7 @@ impl fmt::Debug for EmptiedMembers {
 impl State {
     /// Number of members that deleting the key would remove, as an argument for
     /// [`State::shrink_emptied`].
-    pub fn removable(&self) -> usize {
+    pub(crate) fn removable(&self) -> usize {
         match self {
             State::Whole(whole) => {
                 whole.key.newest().and_then(|it| it.collections().only()).map_or(0, Members::len)
@@ -34,7 +34,7 @@ impl State {
     /// takes time for each tombstone, and so does decoding at the next write. So a large collection
     /// is encoded only if the caller has just spent about as long on it, by processing `handled`
     /// members.
-    pub fn shrink_emptied(&mut self, handled: usize) {
+    pub(crate) fn shrink_emptied(&mut self, handled: usize) {
         let max = handled.saturating_mul(2).saturating_add(LARGE / 2);
         if let Some(emptied) = self.to_emptied(max) {
             *self = State::Emptied(Box::new(emptied));

@@ -14,7 +14,7 @@ use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 use std::hint::black_box;
 
 /// The expiry time of what never expires.
-pub const NEVER_EXPIRES: u64 = u64::MAX;
+pub(crate) const NEVER_EXPIRES: u64 = u64::MAX;
 
 /// A key and its state.
 ///
@@ -22,17 +22,17 @@ pub const NEVER_EXPIRES: u64 = u64::MAX;
 /// convert between them, and a test compares every shortcut on a compact form with the same
 /// operation on the whole key.
 #[derive(Debug)]
-pub struct Entry {
-    pub name: Name,
-    pub usage: AccessStats,
+pub(crate) struct Entry {
+    pub(crate) name: Name,
+    pub(crate) usage: AccessStats,
     /// How the string was written, which OBJECT ENCODING shows. Local to this node, never merged.
-    pub encoding: StringEncoding,
-    pub flags: EntryFlags,
+    pub(crate) encoding: StringEncoding,
+    pub(crate) flags: EntryFlags,
     /// The replica that wrote the state, if the form [has only one writer](State::has_one_writer),
     /// and otherwise the replica that wrote the deadline. `None` means this node. Unused for whole
     /// keys, which name their writers themselves.
-    pub writer: Option<ReplicaIndex>,
-    pub state: StateAndExtras,
+    pub(crate) writer: Option<ReplicaIndex>,
+    pub(crate) state: StateAndExtras,
 }
 
 /// How a string was written, which decides what OBJECT ENCODING replies.
@@ -53,7 +53,7 @@ impl Named for Entry {
 }
 
 impl Entry {
-    pub fn new(name: &[u8], state: State) -> Entry {
+    pub(crate) fn new(name: &[u8], state: State) -> Entry {
         Entry {
             name: Name::from_slice(name),
             usage: AccessStats::default(),
@@ -65,25 +65,25 @@ impl Entry {
     }
 
     /// An entry that holds nothing yet.
-    pub fn empty(name: &[u8]) -> Entry {
+    pub(crate) fn empty(name: &[u8]) -> Entry {
         Entry::new(name, State::whole(Key::default()))
     }
 
     /// Prefetches both cache lines of the entry, by reading the fields at its two ends.
     #[inline]
-    pub fn load(&self) {
+    pub(crate) fn load(&self) {
         black_box((self.encoding, self.state.is_boxed()));
     }
 
     /// Prefetches what the entry points to, once [`Entry::load`] has loaded the entry.
-    pub fn load_state(&self) {
+    pub(crate) fn load_state(&self) {
         black_box(self.name.first().copied());
         with_form!(&*self.state, form => form.load());
         black_box(self.expires_at_ms());
     }
 
     /// Prefetches the contributions to a counter, once [`Entry::load_state`] has loaded its key.
-    pub fn load_parts(&self) {
+    pub(crate) fn load_parts(&self) {
         let newest = self.key().and_then(Key::newest);
         for (_, cell) in newest.into_iter().flat_map(|incarnation| incarnation.counter().cells()) {
             black_box((cell.opened(), cell.added(), cell.subtracted()));
@@ -92,12 +92,12 @@ impl Entry {
 
     /// The earliest time at which the key or one of its members may expire. Until then the entry
     /// can be read without a purge.
-    pub fn first_expiry_ms(&self) -> u64 {
+    pub(crate) fn first_expiry_ms(&self) -> u64 {
         with_form!(&*self.state, form => form.first_expiry_ms(self.expires_at_ms()))
     }
 
     /// When the visible key expires.
-    pub fn deadline_ms(&self, now_ms: u64) -> Option<u64> {
+    pub(crate) fn deadline_ms(&self, now_ms: u64) -> Option<u64> {
         match self.key() {
             Some(key) => key.deadline_ms(now_ms),
             None => (self.expires_at_ms() != NEVER_EXPIRES).then_some(self.expires_at_ms()),
@@ -105,7 +105,7 @@ impl Entry {
     }
 
     /// The visible type, or `None` if nothing is visible. Expired members must have been purged.
-    pub fn kind(&self, now_ms: u64) -> Option<Kind> {
+    pub(crate) fn kind(&self, now_ms: u64) -> Option<Kind> {
         match self.is_past(now_ms) {
             true => None,
             false => with_form!(&*self.state, form => form.kind(now_ms)),
@@ -113,7 +113,7 @@ impl Entry {
     }
 
     /// The visible type of an entry that may still hold expired data.
-    pub fn seen(&self, me: Replica, now_ms: u64) -> Option<Kind> {
+    pub(crate) fn seen(&self, me: Replica, now_ms: u64) -> Option<Kind> {
         if self.first_expiry_ms() > now_ms {
             return self.kind(now_ms);
         }
@@ -130,7 +130,7 @@ impl Entry {
     }
 
     /// The visible string.
-    pub fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
+    pub(crate) fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         if self.is_past(now_ms) {
             return Ok(None);
         }
@@ -139,7 +139,7 @@ impl Entry {
 
     /// The atomic counter of an integer that this replica can increment under a shared lock.
     /// Returns `None` for other forms, and if anything in the entry has expired.
-    pub fn atomic_counter(&self, now_ms: u64) -> Option<SharedCounter<'_>> {
+    pub(crate) fn atomic_counter(&self, now_ms: u64) -> Option<SharedCounter<'_>> {
         // An increment resets the string's encoding, which needs exclusive access. So does clearing
         // the flag [`EXPIRED`] after the clock was set back.
         let is_to_be_noted = self.first_expiry_ms() <= now_ms || self.flags.has(EXPIRED);
@@ -150,7 +150,7 @@ impl Entry {
     }
 
     /// A copy of the entry without its expired data.
-    pub fn purged(&self, me: Replica, now_ms: u64) -> Entry {
+    pub(crate) fn purged(&self, me: Replica, now_ms: u64) -> Entry {
         let mut entry = Entry::empty(&self.name);
         entry.encoding = self.encoding;
         let mut key = self.to_key(me);
@@ -160,17 +160,17 @@ impl Entry {
     }
 
     /// Resolves the field [`writer`](Entry#structfield.writer) to a replica. `me` is this node's.
-    pub fn writer(&self, me: Replica) -> Replica {
+    pub(crate) fn writer(&self, me: Replica) -> Replica {
         self.writer.map_or(me, ReplicaIndex::replica)
     }
 
     /// Whether another replica wrote the whole state.
-    pub fn is_of_another(&self) -> bool {
+    pub(crate) fn is_of_another(&self) -> bool {
         self.writer.is_some() && self.state.has_one_writer()
     }
 
     /// Applies the deadline option of SET to a compact form.
-    pub fn write_deadline(&mut self, write: &Write, deadline: Deadline) {
+    pub(crate) fn write_deadline(&mut self, write: &Write, deadline: Deadline) {
         match deadline {
             Deadline::Keep => {}
             Deadline::Clear => self.set_deadline(write.stamp(), None),
@@ -179,17 +179,17 @@ impl Entry {
     }
 
     /// Whether the deadline is stored in the entry itself, not in a whole key.
-    pub fn is_compact(&self) -> bool {
+    pub(crate) fn is_compact(&self) -> bool {
         !matches!(*self.state, State::Counted(_) | State::Whole(_))
     }
 
     /// Whether the entry has a compact form whose deadline has passed.
-    pub fn is_past(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_past(&self, now_ms: u64) -> bool {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
     /// As [`Entry::purge_members`], but purges at most `max` members of a collection.
-    pub fn purge_some_members(
+    pub(crate) fn purge_some_members(
         &mut self,
         me: Replica,
         now_ms: u64,
@@ -204,20 +204,25 @@ impl Entry {
 
     /// Whether all members have expired and left no tombstones, so that neither peers nor the log
     /// need the entry.
-    pub fn is_fully_expired(&self) -> bool {
+    pub(crate) fn is_fully_expired(&self) -> bool {
         self.expires_at_ms() == NEVER_EXPIRES
             && self.state.members().is_some_and(|members| members.is_fully_expired())
     }
 
     /// Whether the key is live, but may have expired members that are not purged yet.
-    pub fn has_expired_members(&self, now_ms: u64) -> bool {
+    pub(crate) fn has_expired_members(&self, now_ms: u64) -> bool {
         self.state.members().is_some()
             && self.expires_at_ms() > now_ms
             && self.first_expiry_ms() <= now_ms
     }
 
     /// Purges expired members and returns their number.
-    pub fn purge_members(&mut self, me: Replica, now_ms: u64, tombstones: Tombstones) -> usize {
+    pub(crate) fn purge_members(
+        &mut self,
+        me: Replica,
+        now_ms: u64,
+        tombstones: Tombstones,
+    ) -> usize {
         if let Some(members) = self.state.members_mut() {
             return members.purge_expired(now_ms, tombstones);
         }
@@ -234,18 +239,18 @@ impl Entry {
     }
 
     /// Whether the entry takes long to free.
-    pub fn is_large(&self) -> bool {
+    pub(crate) fn is_large(&self) -> bool {
         with_form!(&*self.state, form => form.is_large())
     }
 
     /// Bytes of heap that this entry holds, including the entry itself.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let form_bytes = with_form!(&*self.state, form => form.heap_bytes());
         size_of::<Entry>() + self.name.heap_bytes() + self.state.heap_bytes() + form_bytes
     }
 
     /// Updates the digest of the tombstones in a whole key.
-    pub fn mark_tombstones(&mut self, now_ms: u64) {
+    pub(crate) fn mark_tombstones(&mut self, now_ms: u64) {
         self.state.as_whole_mut().into_iter().for_each(|whole| whole.mark_tombstones(now_ms));
     }
 }

@@ -18,7 +18,7 @@ struct Extras {
 
 /// The replica that wrote the deadline of a compact form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DeadlineWriter {
+pub(crate) enum DeadlineWriter {
     /// The deadline was written by the replica that [`Entry::writer`] returns.
     #[default]
     Writer,
@@ -49,7 +49,7 @@ impl Default for StampedDeadline {
 /// The state of an entry and its [`Extras`]; dereferences to the state. If all extras have their
 /// default values, the state is stored inline. Otherwise, a box holds both.
 #[derive(Debug)]
-pub struct StateAndExtras(StateStorage);
+pub(crate) struct StateAndExtras(StateStorage);
 
 #[derive(Debug)]
 enum StateStorage {
@@ -77,12 +77,12 @@ impl StateStorage {
 }
 
 impl StateAndExtras {
-    pub fn new(state: State) -> StateAndExtras {
+    pub(crate) fn new(state: State) -> StateAndExtras {
         StateAndExtras(StateStorage::Inline(state))
     }
 
     /// Drops the extras and returns the state.
-    pub fn into_state(self) -> State {
+    pub(crate) fn into_state(self) -> State {
         match self.0 {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => boxed.1,
@@ -117,12 +117,12 @@ impl StateAndExtras {
     }
 
     /// Whether the state is in a box. This does not read the box.
-    pub fn is_boxed(&self) -> bool {
+    pub(crate) fn is_boxed(&self) -> bool {
         !matches!(self.0, StateStorage::Inline(_))
     }
 
     /// Heap bytes of the box.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match &self.0 {
             StateStorage::Inline(_) => 0,
             StateStorage::WithDeadline(_) => size_of::<(StampedDeadline, State)>(),
@@ -156,12 +156,12 @@ impl DerefMut for StateAndExtras {
 impl Entry {
     /// When the visible key expires, or [`NEVER_EXPIRES`]. For a whole key, this is the deadline as
     /// of its last change.
-    pub fn expires_at_ms(&self) -> u64 {
+    pub(crate) fn expires_at_ms(&self) -> u64 {
         self.state.extras().deadline.ms
     }
 
     /// The stamp of the write that set the deadline of a compact form. It is unused for whole keys.
-    pub fn deadline_stamp(&self) -> Stamp {
+    pub(crate) fn deadline_stamp(&self) -> Stamp {
         match self.string_stamp().filter(|_| self.flags.has(SHARES_STRING_STAMP)) {
             Some(stamp) => stamp,
             None => self.state.extras().deadline.stamp,
@@ -180,7 +180,7 @@ impl Entry {
     }
 
     /// The replica that wrote the deadline of a compact form.
-    pub fn deadline_writer(&self, me: Replica) -> Replica {
+    pub(crate) fn deadline_writer(&self, me: Replica) -> Replica {
         match self.state.extras().deadline_writer {
             DeadlineWriter::Writer => self.writer(me),
             DeadlineWriter::Me => me,
@@ -189,12 +189,12 @@ impl Entry {
     }
 
     /// Sets the deadline of a compact form, as a write of [`Entry::writer`].
-    pub fn set_deadline(&mut self, stamp: Stamp, expires_at_ms: Option<u64>) {
+    pub(crate) fn set_deadline(&mut self, stamp: Stamp, expires_at_ms: Option<u64>) {
         self.set_deadline_of(DeadlineWriter::Writer, stamp, expires_at_ms);
     }
 
     /// Sets the deadline of a compact form, as a write of `writer`.
-    pub fn set_deadline_of(
+    pub(crate) fn set_deadline_of(
         &mut self,
         writer: DeadlineWriter,
         stamp: Stamp,
@@ -212,7 +212,7 @@ impl Entry {
     }
 
     /// Sets the deadline of a compact form, keeping the stamp and the writer of the given register.
-    pub fn attribute_deadline(&mut self, deadline: &DeadlineRegister, me: Replica) {
+    pub(crate) fn attribute_deadline(&mut self, deadline: &DeadlineRegister, me: Replica) {
         if let Some(writer) = named_writer(deadline.tag().replica, me) {
             let writer = writer.map_or(DeadlineWriter::Me, DeadlineWriter::Other);
             self.set_deadline_of(writer, deadline.tag().stamp, deadline.at_ms());
@@ -221,7 +221,7 @@ impl Entry {
 
     /// Gives the deadline its own copy of a stamp that it shares with the string. Call this before
     /// replacing the string.
-    pub fn store_deadline_stamp(&mut self) {
+    pub(crate) fn store_deadline_stamp(&mut self) {
         if self.flags.has(SHARES_STRING_STAMP) {
             let stamp = self.deadline_stamp();
             self.flags.lower(SHARES_STRING_STAMP);
@@ -232,27 +232,27 @@ impl Entry {
     /// Clears the old deadline of an emptied collection that has just got members again, without a
     /// new stamp. If the collection is still empty, the deadline stays, for members that other
     /// nodes may have added.
-    pub fn clear_deadline_if_filled(&mut self) {
+    pub(crate) fn clear_deadline_if_filled(&mut self) {
         if self.state.members().is_some_and(|members| !members.is_empty()) {
             self.state.change(|extras| extras.deadline.ms = NEVER_EXPIRES);
         }
     }
 
     /// The GC epoch in which the key was last queued for garbage collection.
-    pub fn noted(&self) -> u32 {
+    pub(crate) fn noted(&self) -> u32 {
         self.state.extras().tombstones.noted
     }
 
-    pub fn set_noted(&mut self, gc_epoch: u32) {
+    pub(crate) fn set_noted(&mut self, gc_epoch: u32) {
         self.state.change(|extras| extras.tombstones.noted = gc_epoch);
     }
 
     /// The GC epoch of the key's latest tombstone, not counting the tombstones of members.
-    pub fn renewed(&self) -> u32 {
+    pub(crate) fn renewed(&self) -> u32 {
         self.state.extras().tombstones.renewed
     }
 
-    pub fn set_renewed(&mut self, gc_epoch: u32) {
+    pub(crate) fn set_renewed(&mut self, gc_epoch: u32) {
         self.state.change(|extras| extras.tombstones.renewed = gc_epoch);
     }
 }

@@ -5,38 +5,38 @@ use crate::locks::sync::{AtomicU8, Ordering};
 /// The flags of an entry. A thread that holds the shard shared may set [`DIRTY`]; all other changes
 /// need the shard exclusively.
 #[derive(Debug, Default)]
-pub struct EntryFlags(AtomicU8);
+pub(crate) struct EntryFlags(AtomicU8);
 
 /// The entry has changed since the last drain, and is in its shard's dirty list.
-pub const DIRTY: u8 = 1;
+pub(crate) const DIRTY: u8 = 1;
 /// A command on several keys has changed the entry since the last drain, and it is in the
 /// keyspace's list of such entries.
-pub const GROUPED: u8 = 2;
+pub(crate) const GROUPED: u8 = 2;
 /// The entry counts as a visible key. An expired key keeps this flag until expiry has processed it.
-pub const VISIBLE: u8 = 4;
+pub(crate) const VISIBLE: u8 = 4;
 /// The entry has a compact form, and its expiry has been processed.
-pub const EXPIRED: u8 = 8;
+pub(crate) const EXPIRED: u8 = 8;
 /// The shard counts the entry among those that hold tombstones.
-pub const HAS_TOMBSTONES: u8 = 16;
+pub(crate) const HAS_TOMBSTONES: u8 = 16;
 /// The SET that wrote the entry's string also cleared the deadline, as it does without options. The
 /// deadline then has the string's stamp, and need not store its own.
-pub const SHARES_STRING_STAMP: u8 = 32;
+pub(crate) const SHARES_STRING_STAMP: u8 = 32;
 
 impl EntryFlags {
     /// Whether a flag is set. If so, all writes to memory that preceded setting it are visible.
-    pub fn has(&self, flag: u8) -> bool {
+    pub(crate) fn has(&self, flag: u8) -> bool {
         self.0.load(Ordering::Acquire) & flag != 0
     }
 
-    pub fn raise(&self, flag: u8) {
+    pub(crate) fn raise(&self, flag: u8) {
         self.0.fetch_or(flag, Ordering::Release);
     }
 
-    pub fn lower(&mut self, flag: u8) {
+    pub(crate) fn lower(&mut self, flag: u8) {
         *self.0.get_mut() &= !flag;
     }
 
-    pub fn put(&mut self, flag: u8, raised: bool) {
+    pub(crate) fn put(&mut self, flag: u8, raised: bool) {
         match raised {
             true => *self.0.get_mut() |= flag,
             false => self.lower(flag),

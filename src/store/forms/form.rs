@@ -12,7 +12,7 @@ use headcount_crdt::{
 ///
 /// Each form has a file, which implements this trait. [`State`](super::state::State) lists all
 /// forms, and `with_form!` calls the methods of the one that an entry has.
-pub trait Form {
+pub(crate) trait Form {
     /// The visible type. The caller has checked that the entry's deadline has not passed.
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         Some(Kind::String)
@@ -79,17 +79,17 @@ pub trait Form {
 
 /// What a form needs from its entry, because it has no room to store it.
 #[derive(Clone, Copy, Debug)]
-pub struct FormContext {
+pub(crate) struct FormContext {
     /// This node's replica.
-    pub me: Replica,
+    pub(crate) me: Replica,
     /// The only replica that wrote the state, if [there is one](super::State::has_one_writer).
-    pub writer: Replica,
+    pub(crate) writer: Replica,
     /// When the counter was created, if the form has no room for that.
-    pub created: Stamp,
+    pub(crate) created: Stamp,
 }
 
 /// The contribution of a replica that has only this counter cell.
-pub fn own_of(cell: &CounterCell) -> LocalContribution {
+pub(crate) fn own_of(cell: &CounterCell) -> LocalContribution {
     LocalContribution {
         opened: cell.opened(),
         added: cell.added(),
@@ -99,7 +99,7 @@ pub fn own_of(cell: &CounterCell) -> LocalContribution {
 }
 
 /// Builds a plain state whose writer and deadline the entry still has to fill in.
-pub fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainCell>) -> Plain<'_> {
+pub(crate) fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainCell>) -> Plain<'_> {
     let (deadline, replica) = (DeadlineRegister::default(), Replica::default());
     Plain { deadline, replica, created, base, counted }
 }

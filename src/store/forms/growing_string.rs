@@ -14,7 +14,7 @@ const DOUBLED_MAX_BYTES: usize = 1 << 20;
 
 /// A string with spare capacity, and the ranges of it that have changed since the last drain.
 #[derive(Debug)]
-pub struct GrowingString {
+pub(crate) struct GrowingString {
     stamp: Stamp,
     string: Vec<u8>,
     /// `None` if nothing has changed since the last drain, or if the whole string has to be logged.
@@ -22,38 +22,38 @@ pub struct GrowingString {
 }
 
 /// What an edit of a string has changed.
-pub enum StringChange {
+pub(crate) enum StringChange {
     Nothing,
     Part(Range<usize>),
     All,
 }
 
 impl GrowingString {
-    pub fn new(stamp: Stamp, string: Vec<u8>) -> GrowingString {
+    pub(crate) fn new(stamp: Stamp, string: Vec<u8>) -> GrowingString {
         GrowingString { stamp, string, changed: None }
     }
 
-    pub fn stamp(&self) -> Stamp {
+    pub(crate) fn stamp(&self) -> Stamp {
         self.stamp
     }
 
-    pub fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         &self.string
     }
 
     /// Starts to record changed ranges, before the first edit after a drain. `deadline_stamp` is
     /// the stamp of the key's deadline.
-    pub fn note_parts(&mut self, deadline_stamp: Stamp) {
+    pub(crate) fn note_parts(&mut self, deadline_stamp: Stamp) {
         self.changed = Some(Box::new(ChangedParts::new(self.stamp, deadline_stamp)));
     }
 
     /// Makes the next drain log the whole string.
-    pub fn log_whole(&mut self) {
+    pub(crate) fn log_whole(&mut self) {
         self.changed = None;
     }
 
     /// Edits the string, as the write with this stamp.
-    pub fn edit<R>(
+    pub(crate) fn edit<R>(
         &mut self,
         stamp: Stamp,
         edit: impl FnOnce(&mut Vec<u8>) -> (R, StringChange),
@@ -72,7 +72,7 @@ impl GrowingString {
 
     /// Takes the patches since the last drain; `None` if the whole string has to be logged.
     /// `deadline_stamp` is the stamp of the key's deadline.
-    pub fn take_patches(
+    pub(crate) fn take_patches(
         &mut self,
         me: Replica,
         deadline_stamp: Stamp,
@@ -83,7 +83,7 @@ impl GrowingString {
 
 /// Extends a string with zero bytes to this length, unless it is longer. If its memory has to grow,
 /// later appends get room as well, because a long string takes milliseconds to move.
-pub fn extend(string: &mut Vec<u8>, len: usize) {
+pub(crate) fn extend(string: &mut Vec<u8>, len: usize) {
     if string.capacity() < len {
         let spare = if len <= DOUBLED_MAX_BYTES { len } else { len / 4 };
         string.reserve_exact(len + spare - string.len());

@@ -8,7 +8,7 @@ use std::hint::black_box;
 
 impl State {
     /// Converts a packed list that has outgrown its block to the chunked form.
-    pub fn lengthen_list(&mut self) {
+    pub(crate) fn lengthen_list(&mut self) {
         if let State::List(Compact::Packed(packed)) = self
             && let Some(long) = LongList::of_packed(packed)
         {
@@ -17,7 +17,7 @@ impl State {
     }
 
     /// Converts a loaded or merged list to the chunked form, if it has no tombstones.
-    pub fn compact_list(&mut self) {
+    pub(crate) fn compact_list(&mut self) {
         if let State::List(Compact::Full(full)) = self
             && let Some(long) = LongList::of(full)
         {
@@ -26,7 +26,7 @@ impl State {
     }
 
     /// Converts a chunked list to the packed form, if it has become short.
-    pub fn shorten_list(&mut self) {
+    pub(crate) fn shorten_list(&mut self) {
         if let State::LongList(long) = self
             && let Some(packed) = long.to_packed()
         {
@@ -35,7 +35,7 @@ impl State {
     }
 
     /// Converts a chunked list to the full form, which has room for tombstones.
-    pub fn fill_list(&mut self) {
+    pub(crate) fn fill_list(&mut self) {
         if let State::LongList(long) = self {
             *self = State::List(Box::new(long.to_collection()).into());
         }

@@ -13,7 +13,7 @@ use std::hint::black_box;
 /// A counter that was never set or reset. It holds the cells of all replicas as of the last merge,
 /// and an atomic counter for this replica's increments since.
 #[derive(Debug)]
-pub struct MergedCount {
+pub(crate) struct MergedCount {
     atomic_counter: AtomicCounter,
     contributions: Contributions,
 }
@@ -31,11 +31,11 @@ enum Contributions {
 }
 
 /// The cells of a counter, ordered by replica. Most clusters have only a few nodes.
-pub type Cells = SmallVec<[(Replica, CounterCell); 4]>;
+pub(crate) type Cells = SmallVec<[(Replica, CounterCell); 4]>;
 
 impl MergedCount {
     /// Packs a counter. Returns `None` if it needs a more general form.
-    pub fn of(counter: &Counter, me: Replica) -> Option<MergedCount> {
+    pub(crate) fn of(counter: &Counter, me: Replica) -> Option<MergedCount> {
         if !has_only_cells(counter) {
             return None;
         }
@@ -65,7 +65,7 @@ impl MergedCount {
 
     /// Merges another state of the counter, and returns the merged cells. Returns `None`, and
     /// changes nothing, if the result needs a more general form.
-    pub fn merge(&mut self, created: Stamp, theirs: &Counter, me: Replica) -> Option<Cells> {
+    pub(crate) fn merge(&mut self, created: Stamp, theirs: &Counter, me: Replica) -> Option<Cells> {
         if !has_only_cells(theirs) || theirs.created() != created {
             return None;
         }

@@ -9,9 +9,9 @@ use headcount_crdt::{Counter, LocalContribution, Plain, PlainCell};
 use std::hint::black_box;
 
 #[derive(Debug)]
-pub struct OwnCount {
-    pub atomic_counter: AtomicCounter,
-    pub created: Stamp,
+pub(crate) struct OwnCount {
+    pub(crate) atomic_counter: AtomicCounter,
+    pub(crate) created: Stamp,
 }
 
 impl Form for OwnCount {

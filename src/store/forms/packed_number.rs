@@ -23,12 +23,12 @@ const LENGTHS_BYTES: usize = 2;
 /// The formatted value, this replica's float cell, and the encoded rest of the counter, in one
 /// allocation.
 #[derive(Debug)]
-pub struct PackedNumber(SlimBytes);
+pub(crate) struct PackedNumber(SlimBytes);
 
 impl PackedNumber {
     /// Packs a counter with float increments. Returns `None` if its value is not a number, or if it
     /// has tombstones.
-    pub fn of(counter: &Counter, me: Replica) -> Option<PackedNumber> {
+    pub(crate) fn of(counter: &Counter, me: Replica) -> Option<PackedNumber> {
         if !counter.has_floats() || counter.has_overlays() || counter.has_tombstones() {
             return None;
         }
@@ -60,7 +60,7 @@ impl PackedNumber {
 
     /// Increments the number so that it becomes `to`. Returns false, and changes nothing, if this
     /// replica has no cell in it yet.
-    pub fn move_to(&mut self, to: &Decimal, formatted: &str) -> bool {
+    pub(crate) fn move_to(&mut self, to: &Decimal, formatted: &str) -> bool {
         let (string, mut own, rest) = self.parts();
         let Some(from) = Decimal::parse(string).filter(|_| own.opened != Stamp::NEVER) else {
             return false;
@@ -91,7 +91,7 @@ impl PackedNumber {
     }
 
     /// The stamp of the SET on which the increments are based, if that SET made the key a string.
-    pub fn base_stamp(&self) -> Option<Stamp> {
+    pub(crate) fn base_stamp(&self) -> Option<Stamp> {
         Counter::base_stamp_in(self.encoded().2).ok().flatten()
     }
 }
@@ -99,7 +99,12 @@ impl PackedNumber {
 impl Entry {
     /// Increments a packed number so that it becomes `to`. Returns false, and changes nothing, if
     /// that needs the whole key.
-    pub fn move_packed_number(&mut self, to: &Decimal, formatted: &str, now_ms: u64) -> bool {
+    pub(crate) fn move_packed_number(
+        &mut self,
+        to: &Decimal,
+        formatted: &str,
+        now_ms: u64,
+    ) -> bool {
         let is_past = self.is_past(now_ms);
         match &mut *self.state {
             State::Packed(number) if !is_past => number.move_to(to, formatted),

@@ -11,20 +11,20 @@ use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainCell};
 /// A counter that only this replica has changed, and only by increments, so that its value is their
 /// sum.
 #[derive(Debug)]
-pub struct RisingCounter(AtomicI64);
+pub(crate) struct RisingCounter(AtomicI64);
 
 impl RisingCounter {
-    pub fn new(value: i64) -> RisingCounter {
+    pub(crate) fn new(value: i64) -> RisingCounter {
         RisingCounter(AtomicI64::new(value))
     }
 
-    pub fn value(&self) -> i64 {
+    pub(crate) fn value(&self) -> i64 {
         self.0.load(Ordering::Relaxed)
     }
 
     /// As [`AtomicCounter::add`]. A decrement needs an exclusive lock, which turns this counter
     /// into an [`AtomicCounter`].
-    pub fn add(&self, by: i64) -> Result<i64, AccessError> {
+    pub(crate) fn add(&self, by: i64) -> Result<i64, AccessError> {
         let is_shared = (0..=SHARED_STEP_MAX as i64).contains(&by);
         if !is_shared || self.value().unsigned_abs() > SHARED_SUM_MAX {
             return Err(AccessError::NeedsExclusive);

@@ -15,15 +15,15 @@ use headcount_base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
 use headcount_crdt::{Collections, Counter, CounterCell, DeadlineRegister, Key, Plain, PlainCell};
 
 /// A key in its smallest form, as entries hold it.
-pub struct Compacted {
-    pub state: State,
-    pub deadline: DeadlineRegister,
-    pub writer: Option<ReplicaIndex>,
-    pub deadline_writer: DeadlineWriter,
+pub(crate) struct Compacted {
+    pub(crate) state: State,
+    pub(crate) deadline: DeadlineRegister,
+    pub(crate) writer: Option<ReplicaIndex>,
+    pub(crate) deadline_writer: DeadlineWriter,
 }
 
 /// Converts a key to its compact form, if it has one. In that case its collections are moved out.
-pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
+pub(crate) fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
     let incarnation = key.only_first_incarnation()?;
     let (deadline, counter) = (*incarnation.deadline(), incarnation.counter());
     if !is_field(&deadline) {
@@ -64,7 +64,7 @@ pub fn compact(key: &mut Key, me: Replica) -> Option<Compacted> {
 
 /// The value of [`Entry::writer`](super::Entry#structfield.writer) for a replica: `Some(None)` for
 /// this node's own. Returns `None` if the table of replica indexes is full.
-pub fn named_writer(writer: Replica, me: Replica) -> Option<Option<ReplicaIndex>> {
+pub(crate) fn named_writer(writer: Replica, me: Replica) -> Option<Option<ReplicaIndex>> {
     if writer == me { Some(None) } else { ReplicaIndex::of(writer).map(Some) }
 }
 
@@ -81,7 +81,7 @@ fn is_field(deadline: &DeadlineRegister) -> bool {
 
 impl State {
     /// The form of a counter that was never set, created at `created`.
-    pub fn counted(atomic_counter: AtomicCounter, created: Stamp) -> State {
+    pub(crate) fn counted(atomic_counter: AtomicCounter, created: Stamp) -> State {
         match (atomic_counter.subtracted(), ShortStamp::new(created)) {
             (0, Some(created)) => {
                 State::Rising { counter: RisingCounter::new(atomic_counter.value()), created }
@@ -91,7 +91,7 @@ impl State {
     }
 
     /// The compact form of a plain state, if it has one.
-    pub fn of_plain(plain: &Plain<'_>) -> Option<State> {
+    pub(crate) fn of_plain(plain: &Plain<'_>) -> Option<State> {
         let deadline = &plain.deadline;
         let is_same =
             *deadline == DeadlineRegister::default() || deadline.tag().replica == plain.replica;
@@ -168,7 +168,7 @@ fn whole_atomic_counter(cell: &CounterCell, base: i64) -> Option<AtomicCounter> 
 }
 
 /// The atomic counter with these sums of increments and decrements on top of `base`.
-pub fn atomic_counter_of(added: u128, subtracted: u128, base: i64) -> Option<AtomicCounter> {
+pub(crate) fn atomic_counter_of(added: u128, subtracted: u128, base: i64) -> Option<AtomicCounter> {
     let sums = i128::try_from(added).ok()? - i128::try_from(subtracted).ok()?;
     let value = i64::try_from(i128::from(base).checked_add(sums)?).ok()?;
     Some(AtomicCounter::new(value, u64::try_from(subtracted).ok()?))

@@ -12,25 +12,25 @@ const STAMP_BYTES: usize = 8;
 /// A stamp followed by a string of up to [`StampedString::MAX_LEN`] bytes. They share an allocation
 /// so that the form fits into 12 bytes.
 #[derive(Debug)]
-pub struct StampedString(SlimBytes);
+pub(crate) struct StampedString(SlimBytes);
 
 impl StampedString {
     /// Maximum length in bytes. Longer strings are held in buffers that can grow, because copying
     /// one at each edit would take too long.
-    pub const MAX_LEN: usize = 4 << 10;
+    pub(crate) const MAX_LEN: usize = 4 << 10;
 
-    pub fn new(stamp: Stamp, string: &[u8]) -> StampedString {
+    pub(crate) fn new(stamp: Stamp, string: &[u8]) -> StampedString {
         let mut bytes = Vec::with_capacity(STAMP_BYTES + string.len());
         bytes.extend(stamp.0.to_le_bytes());
         bytes.extend_from_slice(string);
         StampedString(SlimBytes::new(bytes.into()))
     }
 
-    pub fn stamp(&self) -> Stamp {
+    pub(crate) fn stamp(&self) -> Stamp {
         self.0.first_chunk().map_or(Stamp::NEVER, |bytes| Stamp(u64::from_le_bytes(*bytes)))
     }
 
-    pub fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         self.0.get(STAMP_BYTES..).unwrap_or_default()
     }
 }

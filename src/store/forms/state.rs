@@ -23,7 +23,7 @@ use headcount_crdt::{
 const COPIED_MAX_BYTES: usize = 256;
 
 /// The types whose collections an entry can hold without a whole [`Key`].
-pub trait StoredType: Value {
+pub(crate) trait StoredType: Value {
     /// The collection in a state; `None` unless the state holds only a collection of this type.
     fn of(state: &State) -> Option<&Compact<Self>>;
 
@@ -37,7 +37,7 @@ macro_rules! state {
         /// The state of a key, in one of the forms. All but the last two are compact: they can hold
         /// only the key's first incarnation.
         #[derive(Debug)]
-        pub enum State {
+        pub(crate) enum State {
             Rising { counter: RisingCounter, created: ShortStamp },
             OwnCount(Box<OwnCount>),
             Merged { count: Box<MergedCount>, created: ShortStamp },
@@ -83,7 +83,7 @@ macro_rules! state {
         pub(super) use with_form;
 
         impl State {
-            pub fn members(&self) -> Option<&dyn Members> {
+            pub(crate) fn members(&self) -> Option<&dyn Members> {
                 match self {
                     $($(#[$only])* State::$kind(members) => Some(members),)*
                     State::LongList(list) => Some(&**list),
@@ -92,7 +92,7 @@ macro_rules! state {
                 }
             }
 
-            pub fn members_mut(&mut self) -> Option<&mut dyn Members> {
+            pub(crate) fn members_mut(&mut self) -> Option<&mut dyn Members> {
                 match self {
                     $($(#[$only])* State::$kind(members) => Some(members),)*
                     State::LongList(list) => Some(&mut **list),
@@ -112,7 +112,7 @@ macro_rules! state {
             }
 
             /// The compact form of a key that holds only members of one type.
-            pub fn of_members(kind: Kind, mut collections: Collections) -> Option<State> {
+            pub(crate) fn of_members(kind: Kind, mut collections: Collections) -> Option<State> {
                 match kind {
                     Kind::String => None,
                     $($(#[$only])* Kind::$kind => {
@@ -123,7 +123,7 @@ macro_rules! state {
             }
 
             /// A new state with the visible members of a key, as if `write` had added them.
-            pub fn joined(key: &Key, write: &Write) -> Option<State> {
+            pub(crate) fn joined(key: &Key, write: &Write) -> Option<State> {
                 match key.kind(write.now_ms)? {
                     Kind::String => None,
                     $($(#[$only])* Kind::$kind => {
@@ -137,7 +137,7 @@ macro_rules! state {
             }
 
             /// Adds the visible members of `from` to the key `to`, as `write`.
-            pub fn add_joined(from: &Key, to: &mut Key, write: &Write) {
+            pub(crate) fn add_joined(from: &Key, to: &mut Key, write: &Write) {
                 match from.kind(write.now_ms) {
                     None | Some(Kind::String) => {}
                     $($(#[$only])* Some(Kind::$kind) => {
@@ -152,7 +152,7 @@ macro_rules! state {
 
             /// Moves the collection out of a state that holds nothing else. Returns any other state
             /// as the error.
-            pub fn into_members(self) -> Result<Collections, State> {
+            pub(crate) fn into_members(self) -> Result<Collections, State> {
                 match self {
                     $($(#[$only])* State::$kind(members) => Ok(members.into()),)*
                     State::LongList(list) => Ok(Members::to_collections(&*list)),
@@ -199,10 +199,10 @@ fn for_each_joined<V: Value>(
 
 impl State {
     /// A placeholder for a state that was moved out.
-    pub const NOTHING: State = State::DeletedWrite(DeletedWrite { stamp: Stamp::NEVER });
+    pub(crate) const NOTHING: State = State::DeletedWrite(DeletedWrite { stamp: Stamp::NEVER });
 
     /// The form of a string that was set.
-    pub fn string(stamp: Stamp, string: &[u8]) -> State {
+    pub(crate) fn string(stamp: Stamp, string: &[u8]) -> State {
         match string.len() <= StampedString::MAX_LEN {
             true => State::String(StampedString::new(stamp, string)),
             false => State::Growing(Box::new(GrowingString::new(stamp, string.to_vec()))),
@@ -210,7 +210,7 @@ impl State {
     }
 
     /// The form of a string that was edited in place, and will probably be edited again.
-    pub fn edited(stamp: Stamp, string: Vec<u8>) -> State {
+    pub(crate) fn edited(stamp: Stamp, string: Vec<u8>) -> State {
         match string.len() <= COPIED_MAX_BYTES {
             true => State::string(stamp, &string),
             false => State::Growing(Box::new(GrowingString::new(stamp, string))),
@@ -218,12 +218,12 @@ impl State {
     }
 
     /// Wraps a key without looking for a compact form, and without computing when it expires.
-    pub fn whole(key: Key) -> State {
+    pub(crate) fn whole(key: Key) -> State {
         State::Whole(Box::new(Whole::new(key, NEVER_EXPIRES)))
     }
 
     /// The stamp at which the counter was created, for forms that store it in the enum variant.
-    pub fn created(&self) -> Stamp {
+    pub(crate) fn created(&self) -> Stamp {
         match self {
             State::Rising { created, .. } | State::Merged { created, .. } => created.stamp(),
             _ => Stamp::NEVER,
@@ -231,7 +231,7 @@ impl State {
     }
 
     /// The bytes of a plain string, which has neither increments nor overlay cells.
-    pub fn only_string(&self) -> Option<&[u8]> {
+    pub(crate) fn only_string(&self) -> Option<&[u8]> {
         match self {
             State::String(string) => Some(string.bytes()),
             State::Growing(string) => Some(string.bytes()),
@@ -240,7 +240,7 @@ impl State {
     }
 
     /// The whole key, if the state holds one. It may lack this replica's latest increments.
-    pub fn as_whole(&self) -> Option<&Whole> {
+    pub(crate) fn as_whole(&self) -> Option<&Whole> {
         match self {
             State::Counted(counted) => Some(&counted.whole),
             State::Whole(whole) => Some(whole),
@@ -248,7 +248,7 @@ impl State {
         }
     }
 
-    pub fn as_whole_mut(&mut self) -> Option<&mut Whole> {
+    pub(crate) fn as_whole_mut(&mut self) -> Option<&mut Whole> {
         match self {
             State::Counted(counted) => Some(&mut counted.whole),
             State::Whole(whole) => Some(whole),
@@ -257,12 +257,12 @@ impl State {
     }
 
     /// A digest of the state's tombstones; see [`Form::tombstones`].
-    pub fn tombstones(&self) -> u64 {
+    pub(crate) fn tombstones(&self) -> u64 {
         with_form!(self, form => form.tombstones())
     }
 
     /// Whether a single replica wrote everything in the form. The entry records which one.
-    pub fn has_one_writer(&self) -> bool {
+    pub(crate) fn has_one_writer(&self) -> bool {
         matches!(
             self,
             State::Rising { .. }

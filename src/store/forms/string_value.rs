@@ -20,7 +20,7 @@ pub struct Digits {
 impl<'a> StringValue<'a> {
     /// The substring that `window` selects, given the length in bytes; empty if the range is out of
     /// bounds.
-    pub fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> StringValue<'a> {
+    pub(crate) fn part(self, window: impl FnOnce(usize) -> Range<usize>) -> StringValue<'a> {
         let range = window(self.len());
         match self {
             StringValue::Borrowed(bytes) => {
@@ -32,7 +32,7 @@ impl<'a> StringValue<'a> {
 }
 
 impl StringValue<'_> {
-    pub fn of_integer(value: i64) -> StringValue<'static> {
+    pub(crate) fn of_integer(value: i64) -> StringValue<'static> {
         let mut buffer = itoa::Buffer::new();
         let string = buffer.format(value).as_bytes();
         let mut digits = Digits { bytes: [0; 20], len: string.len() as u8 };
@@ -41,7 +41,7 @@ impl StringValue<'_> {
     }
 
     /// The value, if it is stored as a number rather than as a string that could be parsed.
-    pub fn held_integer(&self) -> Option<i64> {
+    pub(crate) fn held_integer(&self) -> Option<i64> {
         match self {
             StringValue::Integer(value, _) => Some(*value),
             _ => None,

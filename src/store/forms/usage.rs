@@ -27,7 +27,7 @@ struct Lfu {
 
 /// The time of an access in tenths of a second, and the LFU settings, if accesses are counted.
 #[derive(Clone, Copy, Debug)]
-pub struct AccessTime {
+pub(crate) struct AccessTime {
     tenths: u32,
     lfu: Option<Lfu>,
 }
@@ -56,7 +56,7 @@ fn raised(frequency: u8, log_factor: u32, random: f64) -> u8 {
 
 /// When and how often an entry was used.
 #[derive(Debug)]
-pub struct AccessStats(AtomicU32);
+pub(crate) struct AccessStats(AtomicU32);
 
 impl Default for AccessStats {
     fn default() -> AccessStats {
@@ -66,13 +66,13 @@ impl Default for AccessStats {
 
 impl AccessStats {
     /// Initialises the word of a new key.
-    pub fn begin(&self, now: AccessTime) {
+    pub(crate) fn begin(&self, now: AccessTime) {
         self.set(if now.lfu.is_some() { now.word(FREQUENCY_OF_NEW) } else { now.tenths });
     }
 
     /// Records an access. The word is written only if it changes, which spares other cores a cache
     /// miss.
-    pub fn note(&self, now: AccessTime) {
+    pub(crate) fn note(&self, now: AccessTime) {
         self.set(match now.lfu {
             None => now.tenths,
             Some(lfu) => {
@@ -89,25 +89,25 @@ impl AccessStats {
     }
 
     /// RESTORE … IDLETIME: has no effect under an LFU policy, as in Redis.
-    pub fn set_time(&self, then: AccessTime) {
+    pub(crate) fn set_time(&self, then: AccessTime) {
         if then.lfu.is_none() {
             self.set(then.tenths);
         }
     }
 
     /// RESTORE … FREQ: has no effect without an LFU policy.
-    pub fn set_frequency(&self, frequency: u8, now: AccessTime) {
+    pub(crate) fn set_frequency(&self, frequency: u8, now: AccessTime) {
         if now.lfu.is_some() {
             self.set(now.word(frequency));
         }
     }
 
-    pub fn frequency(&self, now: AccessTime) -> u8 {
+    pub(crate) fn frequency(&self, now: AccessTime) -> u8 {
         now.frequency(self.0.load(Ordering::Relaxed))
     }
 
     /// Tenths of a second since the last access.
-    pub fn idle_tenths(&self, now: AccessTime) -> u32 {
+    pub(crate) fn idle_tenths(&self, now: AccessTime) -> u32 {
         now.tenths.saturating_sub(self.0.load(Ordering::Relaxed))
     }
 }

@@ -8,23 +8,23 @@ use headcount_crdt::{Key, Kind, LocalContribution};
 use std::hint::black_box;
 
 #[derive(Debug)]
-pub struct Whole {
-    pub key: Key,
+pub(crate) struct Whole {
+    pub(crate) key: Key,
     /// The earliest time at which one of the key's incarnations or members expires.
-    pub first_expiry_ms: u64,
+    pub(crate) first_expiry_ms: u64,
     /// The cardinality, if the key is a HyperLogLog. Each change of the key makes a new `Whole`.
-    pub cardinality: CachedCardinality,
+    pub(crate) cardinality: CachedCardinality,
     /// The digest of the key's tombstones as of its last change ([`Key::tombstones_hash`]).
-    pub tombstones: u64,
+    pub(crate) tombstones: u64,
 }
 
 impl Whole {
-    pub fn new(key: Key, first_expiry_ms: u64) -> Whole {
+    pub(crate) fn new(key: Key, first_expiry_ms: u64) -> Whole {
         Whole { key, first_expiry_ms, cardinality: CachedCardinality::default(), tombstones: 0 }
     }
 
     /// Updates [`Whole::tombstones`].
-    pub fn mark_tombstones(&mut self, now_ms: u64) {
+    pub(crate) fn mark_tombstones(&mut self, now_ms: u64) {
         self.tombstones = match self.key.incarnations().is_empty() {
             // Nothing is left, and the entry only waits to be collected.
             true => 1,

@@ -12,7 +12,7 @@ use headcount_crdt::{Counter, DeadlineRegister, Key, LocalContribution, Plain, T
 
 impl Entry {
     /// The whole state of the key, as it is sent to peers.
-    pub fn to_key(&self, me: Replica) -> Key {
+    pub(crate) fn to_key(&self, me: Replica) -> Key {
         match &*self.state {
             State::Counted(counted) => counted.to_key(me),
             State::Whole(whole) => whole.key.clone(),
@@ -31,7 +31,7 @@ impl Entry {
 
     /// As [`Entry::to_key`], but moves members out instead of copying them. The caller must give
     /// the entry a state again.
-    pub fn take_key(&mut self, me: Replica) -> Key {
+    pub(crate) fn take_key(&mut self, me: Replica) -> Key {
         match std::mem::replace(&mut *self.state, State::NOTHING) {
             State::Counted(mut counted) => counted.take_key(me),
             State::Whole(whole) => whole.key,
@@ -48,14 +48,14 @@ impl Entry {
     }
 
     /// The state, borrowed without allocation; `None` unless its form is one of the commonest.
-    pub fn plain(&self, me: Replica) -> Option<Plain<'_>> {
+    pub(crate) fn plain(&self, me: Replica) -> Option<Plain<'_>> {
         let plain = with_form!(&*self.state, form => form.plain(self.state.created()))?;
         Some(Plain { deadline: self.deadline(me), replica: self.writer(me), ..plain })
     }
 
     /// Takes the delta for the next batch. Of a collection, it has only the members that this node
     /// has changed since the last call.
-    pub fn take_delta(&mut self, me: Replica) -> Key {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Key {
         let deadline = self.deadline(me);
         if let Some(members) = self.state.members_mut() {
             return Key::first_incarnation(deadline, Counter::default(), members.take_delta(me));
@@ -72,7 +72,7 @@ impl Entry {
 
     /// Takes a part of the next delta, if the entry is a collection with more than `max` changed
     /// members.
-    pub fn take_part(&mut self, me: Replica, max: usize) -> Option<Key> {
+    pub(crate) fn take_part(&mut self, me: Replica, max: usize) -> Option<Key> {
         let part = self.state.members_mut()?.take_part(max)?;
         Some(Key::first_incarnation(self.deadline(me), Counter::default(), part))
     }
@@ -81,14 +81,19 @@ impl Entry {
     /// ([`Members::part_from`]).
     ///
     /// [`Members::part_from`]: headcount_crdt::Members::part_from
-    pub fn part_from(&self, cursor: Option<u64>, count: usize, me: Replica) -> Option<(Key, u64)> {
+    pub(crate) fn part_from(
+        &self,
+        cursor: Option<u64>,
+        count: usize,
+        me: Replica,
+    ) -> Option<(Key, u64)> {
         let members = self.state.members().filter(|members| members.len() > count)?;
         let (part, next) = members.part_from(cursor, count)?;
         Some((Key::first_incarnation(self.deadline(me), Counter::default(), part), next))
     }
 
     /// The current state of those parts of the key that `delta` has changed ([`Key::part`]).
-    pub fn part(&self, delta: &Key, me: Replica) -> Key {
+    pub(crate) fn part(&self, delta: &Key, me: Replica) -> Key {
         if let Some(members) = self.state.members() {
             let first = delta.incarnations().iter().find(|delta| delta.id() == Tag::NEVER);
             let part = first.map(|delta| members.part(delta.collections()));
@@ -103,7 +108,7 @@ impl Entry {
     }
 
     /// This replica's increments of the key.
-    pub fn own(&self, me: Replica) -> LocalContribution {
+    pub(crate) fn own(&self, me: Replica) -> LocalContribution {
         match self.is_of_another() {
             true => LocalContribution::default(),
             false => with_form!(&*self.state, form => form.own(&self.context(me))),
@@ -112,7 +117,7 @@ impl Entry {
 
     /// Adds to `own` the baselines of the members that this replica has changed: its increments of
     /// them as of the last drain.
-    pub fn note_baselines(&self, own: &mut LocalContribution) {
+    pub(crate) fn note_baselines(&self, own: &mut LocalContribution) {
         match (self.state.members(), self.key()) {
             (Some(members), _) => members.note_baselines(own),
             (None, Some(key)) => key.note_baselines(own),
@@ -121,7 +126,7 @@ impl Entry {
     }
 
     /// A copy of the key's tombstones, without its live state.
-    pub fn only_tombstones(&self, me: Replica, now_ms: u64) -> Key {
+    pub(crate) fn only_tombstones(&self, me: Replica, now_ms: u64) -> Key {
         match self.key() {
             Some(key) => key.only_tombstones(now_ms),
             None => self.to_key(me).only_tombstones(now_ms),
@@ -129,12 +134,12 @@ impl Entry {
     }
 
     /// The whole key, if the entry holds one. It may lack this replica's latest increments.
-    pub fn key(&self) -> Option<&Key> {
+    pub(crate) fn key(&self) -> Option<&Key> {
         self.state.as_whole().map(|whole| &whole.key)
     }
 
     /// The deadline register of a compact form.
-    pub fn deadline(&self, me: Replica) -> DeadlineRegister {
+    pub(crate) fn deadline(&self, me: Replica) -> DeadlineRegister {
         if self.deadline_stamp() == Stamp::NEVER {
             return DeadlineRegister::default();
         }
@@ -144,7 +149,7 @@ impl Entry {
 
     /// Merges a later state of the same counter cell into an entry that has not expired. Returns
     /// false, and changes nothing, if `theirs` differs in anything but the cell's sums.
-    pub fn catch_up(&mut self, theirs: &Plain<'_>, me: Replica) -> bool {
+    pub(crate) fn catch_up(&mut self, theirs: &Plain<'_>, me: Replica) -> bool {
         let Some(mine) = self.plain(me) else { return false };
         let (Some(own), Some(other)) = (mine.counted, theirs.counted) else { return false };
         let is_same =
@@ -156,7 +161,7 @@ impl Entry {
     }
 
     /// DEL: resets everything that this node has seen of the key.
-    pub fn delete(&mut self, me: Replica, write: &Write) {
+    pub(crate) fn delete(&mut self, me: Replica, write: &Write) {
         // The inline tombstones can only keep a deadline that this replica has written.
         let is_own = !self.is_past(write.now_ms) && self.deadline_writer(me) == me;
         if let Some(state) = self.state.deleted().filter(|_| is_own) {
@@ -171,7 +176,7 @@ impl Entry {
 
     /// Renames the entry. The log knows nothing under the new name, so the next delta is the whole
     /// key.
-    pub fn rename(&mut self, name: &[u8], tombstones: Tombstones) {
+    pub(crate) fn rename(&mut self, name: &[u8], tombstones: Tombstones) {
         self.name = Name::from_slice(name);
         self.flags.lower(DIRTY | GROUPED);
         self.set_noted(0);
@@ -190,7 +195,7 @@ impl Entry {
     }
 
     /// Replaces the state by a whole key, in the smallest form that holds it.
-    pub fn set_key(&mut self, key: Key, me: Replica, now_ms: u64) {
+    pub(crate) fn set_key(&mut self, key: Key, me: Replica, now_ms: u64) {
         self.set_key_in_use(key, me, now_ms);
         if let Some(members) = self.state.members_mut() {
             members.shrink();
@@ -199,7 +204,7 @@ impl Entry {
 
     /// As [`Entry::set_key`], but does not pack a collection, which will probably be merged again
     /// soon: merging one member into a packed collection takes time for all of its members.
-    pub fn set_key_in_use(&mut self, mut key: Key, me: Replica, now_ms: u64) {
+    pub(crate) fn set_key_in_use(&mut self, mut key: Key, me: Replica, now_ms: u64) {
         match compact(&mut key, me) {
             Some(Compacted { state, deadline, writer, deadline_writer }) => {
                 (*self.state, self.writer) = (state, writer);
@@ -211,7 +216,7 @@ impl Entry {
 
     /// Prepares an entry for a change by this replica. A compact form that another replica has
     /// written is converted to a whole key.
-    pub fn make_changeable(&mut self, me: Replica, now_ms: u64) {
+    pub(crate) fn make_changeable(&mut self, me: Replica, now_ms: u64) {
         if self.is_of_another() {
             let key = self.take_key(me);
             self.set_whole(key, me, now_ms);
@@ -234,7 +239,7 @@ impl Entry {
 
     /// Runs `edit` on the state as a whole key, and then stores it in the smallest form. The key
     /// stays in the entry during the edit, so that no data is lost if `edit` panics.
-    pub fn edit_key<R>(
+    pub(crate) fn edit_key<R>(
         &mut self,
         me: Replica,
         write: &Write,

@@ -60,14 +60,14 @@ pub struct ScriptsBlocked<'k> {
 }
 
 /// A scope's guard of the script lock.
-pub enum ScriptLockGuard<'k> {
+pub(crate) enum ScriptLockGuard<'k> {
     Shared { _held: ScriptsBlocked<'k> },
     Exclusive { _held: RwLockWriteGuard<'k, ()> },
 }
 
 /// How long a thread waits for a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WaitPolicy {
+pub(crate) enum WaitPolicy {
     Endless,
     UntilBusy,
     /// The thread serves other clients too, so it gives up after [`BRIEF`] and retries after their

@@ -3,7 +3,8 @@
 
 mod lock_manager;
 mod overrun;
-pub mod sync;
+pub(crate) mod sync;
 
-pub use lock_manager::{LockManager, ScriptLockGuard, ScriptsBlocked, WaitPolicy};
+pub use lock_manager::ScriptsBlocked;
+pub(crate) use lock_manager::{LockManager, ScriptLockGuard, WaitPolicy};
 pub use overrun::Overrun;

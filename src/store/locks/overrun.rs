@@ -46,7 +46,7 @@ impl Overrun {
 
     /// Identifies the script that has exceeded its limit; `None` if there is none.
     #[inline]
-    pub fn raised_by(&self) -> Option<u64> {
+    pub(crate) fn raised_by(&self) -> Option<u64> {
         Some(self.limit_word.load(Ordering::Acquire)).filter(|limit_word| limit_word & RAISED != 0)
     }
 

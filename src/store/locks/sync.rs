@@ -3,18 +3,18 @@
 //! scheduler.
 
 #[cfg(not(feature = "model"))]
-pub use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+pub(crate) use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 #[cfg(not(feature = "model"))]
-pub use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
+pub(crate) use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
 #[cfg(not(feature = "model"))]
-pub use timed::{leave_to_others, read_for, write_for};
+pub(crate) use timed::{leave_to_others, read_for, write_for};
 
 #[cfg(feature = "model")]
-pub use model::{Mutex, RwLock, leave_to_others, read_for, write_for};
+pub(crate) use model::{Mutex, RwLock, leave_to_others, read_for, write_for};
 #[cfg(feature = "model")]
-pub use shuttle::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
+pub(crate) use shuttle::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
 #[cfg(feature = "model")]
-pub use shuttle::sync::{RwLockReadGuard, RwLockWriteGuard};
+pub(crate) use shuttle::sync::{RwLockReadGuard, RwLockWriteGuard};
 
 #[cfg(not(feature = "model"))]
 mod timed {
@@ -22,18 +22,21 @@ mod timed {
     use std::time::Duration;
 
     /// Locks shared, waiting for at most `wait`.
-    pub fn read_for<T>(lock: &RwLock<T>, wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
+    pub(crate) fn read_for<T>(lock: &RwLock<T>, wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
         lock.try_read_for(wait)
     }
 
     /// Locks exclusively, waiting for at most `wait`.
-    pub fn write_for<T>(lock: &RwLock<T>, wait: Duration) -> Option<RwLockWriteGuard<'_, T>> {
+    pub(crate) fn write_for<T>(
+        lock: &RwLock<T>,
+        wait: Duration,
+    ) -> Option<RwLockWriteGuard<'_, T>> {
         lock.try_write_for(wait)
     }
 
     /// Unlocks fairly, so that waiting threads get the lock before this thread can take it again.
     /// Also yields, because they may be waiting for this thread's core.
-    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
+    pub(crate) fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         RwLockWriteGuard::unlock_fair(held);
         std::thread::yield_now();
     }
@@ -47,60 +50,63 @@ mod model {
     use std::time::Duration;
 
     /// Locks shared. The model checker has no clock, so this waits without limit.
-    pub fn read_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
+    pub(crate) fn read_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockReadGuard<'_, T>> {
         Some(lock.read())
     }
 
     /// Locks exclusively. The model checker has no clock, so this waits without limit.
-    pub fn write_for<T>(lock: &RwLock<T>, _wait: Duration) -> Option<RwLockWriteGuard<'_, T>> {
+    pub(crate) fn write_for<T>(
+        lock: &RwLock<T>,
+        _wait: Duration,
+    ) -> Option<RwLockWriteGuard<'_, T>> {
         Some(lock.write())
     }
 
     /// Unlocks. The model checker's scheduler decides which thread runs next.
-    pub fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
+    pub(crate) fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         drop(held);
     }
 
     /// The model checker's lock, with the interface of `parking_lot`, which has no poisoning.
     #[derive(Debug, Default)]
-    pub struct RwLock<T>(shuttle::sync::RwLock<T>);
+    pub(crate) struct RwLock<T>(shuttle::sync::RwLock<T>);
 
     impl<T> RwLock<T> {
-        pub fn new(value: T) -> RwLock<T> {
+        pub(crate) fn new(value: T) -> RwLock<T> {
             RwLock(shuttle::sync::RwLock::new(value))
         }
 
-        pub fn read(&self) -> RwLockReadGuard<'_, T> {
+        pub(crate) fn read(&self) -> RwLockReadGuard<'_, T> {
             self.0.read().unwrap_or_else(PoisonError::into_inner)
         }
 
-        pub fn write(&self) -> RwLockWriteGuard<'_, T> {
+        pub(crate) fn write(&self) -> RwLockWriteGuard<'_, T> {
             self.0.write().unwrap_or_else(PoisonError::into_inner)
         }
 
-        pub fn try_read(&self) -> Option<RwLockReadGuard<'_, T>> {
+        pub(crate) fn try_read(&self) -> Option<RwLockReadGuard<'_, T>> {
             self.0.try_read().ok()
         }
 
-        pub fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
+        pub(crate) fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
             self.0.try_write().ok()
         }
 
-        pub fn is_locked(&self) -> bool {
+        pub(crate) fn is_locked(&self) -> bool {
             self.0.try_write().is_err()
         }
     }
 
     /// The model checker's mutex, with the interface of `parking_lot`.
     #[derive(Debug, Default)]
-    pub struct Mutex<T>(shuttle::sync::Mutex<T>);
+    pub(crate) struct Mutex<T>(shuttle::sync::Mutex<T>);
 
     impl<T> Mutex<T> {
-        pub fn lock(&self) -> MutexGuard<'_, T> {
+        pub(crate) fn lock(&self) -> MutexGuard<'_, T> {
             self.0.lock().unwrap_or_else(PoisonError::into_inner)
         }
 
-        pub fn get_mut(&mut self) -> &mut T {
+        pub(crate) fn get_mut(&mut self) -> &mut T {
             self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
         }
     }

@@ -6,7 +6,7 @@ use crate::locks::sync::{RwLockReadGuard, RwLockWriteGuard};
 use crate::table::{Keyspace, Shard};
 
 /// A locked shard.
-pub enum Guard<'k> {
+pub(crate) enum Guard<'k> {
     Shared(RwLockReadGuard<'k, Shard>),
     Exclusive(RwLockWriteGuard<'k, Shard>),
 }
@@ -22,7 +22,7 @@ impl<'k> Guard<'k> {
         }
     }
 
-    pub fn shard(&self) -> &Shard {
+    pub(crate) fn shard(&self) -> &Shard {
         match self {
             Guard::Shared(guard) => guard,
             Guard::Exclusive(guard) => guard,
@@ -32,19 +32,19 @@ impl<'k> Guard<'k> {
 
 /// The locked shards of a scope, by lock number. Nearly every command has one key, which has its
 /// own variant to avoid a search.
-pub enum Guards<'k> {
+pub(crate) enum Guards<'k> {
     One(u32, Guard<'k>),
     /// Sorted by lock number.
     Many(Vec<(u32, Guard<'k>)>),
 }
 
 impl<'k> Guards<'k> {
-    pub fn none() -> Guards<'k> {
+    pub(crate) fn none() -> Guards<'k> {
         Guards::Many(Vec::new())
     }
 
     #[inline]
-    pub fn one(
+    pub(crate) fn one(
         keyspace: &'k Keyspace,
         lock: u32,
         mode: Mode,
@@ -55,7 +55,7 @@ impl<'k> Guards<'k> {
 
     /// Takes `locks` in the given order, which must be ascending: otherwise two scopes could
     /// deadlock.
-    pub fn many(
+    pub(crate) fn many(
         keyspace: &'k Keyspace,
         locks: impl Iterator<Item = u32>,
         mode: Mode,
@@ -70,7 +70,7 @@ impl<'k> Guards<'k> {
 
     /// Locks one more shard exclusively, for a scope that holds the script lock exclusively. The
     /// order does not matter then, because no other scope waits for a second shard.
-    pub fn add(&mut self, keyspace: &'k Keyspace, lock: u32) {
+    pub(crate) fn add(&mut self, keyspace: &'k Keyspace, lock: u32) {
         let held = match self {
             // Most scripts touch one shard.
             Guards::Many(held) if held.is_empty() => {
@@ -94,7 +94,7 @@ impl<'k> Guards<'k> {
 
     /// The shard with this lock number, if it is held.
     #[inline]
-    pub fn get(&self, lock: u32) -> Option<&Guard<'k>> {
+    pub(crate) fn get(&self, lock: u32) -> Option<&Guard<'k>> {
         match self {
             Guards::One(only, guard) => (*only == lock).then_some(guard),
             Guards::Many(guards) => {
@@ -105,7 +105,7 @@ impl<'k> Guards<'k> {
     }
 
     #[inline]
-    pub fn get_mut(&mut self, lock: u32) -> Option<&mut Guard<'k>> {
+    pub(crate) fn get_mut(&mut self, lock: u32) -> Option<&mut Guard<'k>> {
         match self {
             Guards::One(only, guard) => (*only == lock).then_some(guard),
             Guards::Many(guards) => {
@@ -116,7 +116,7 @@ impl<'k> Guards<'k> {
     }
 
     /// The lock numbers held, in ascending order.
-    pub fn locks(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn locks(&self) -> impl Iterator<Item = u32> {
         let (one, many) = match self {
             Guards::One(lock, _) => (Some(*lock), &[][..]),
             Guards::Many(guards) => (None, &guards[..]),
@@ -124,12 +124,12 @@ impl<'k> Guards<'k> {
         one.into_iter().chain(many.iter().map(|(lock, _)| *lock))
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         matches!(self, Guards::Many(guards) if guards.is_empty())
     }
 
     /// Whether the shards are held exclusively. All shards of a scope are locked in one mode.
-    pub fn are_exclusive(&self) -> bool {
+    pub(crate) fn are_exclusive(&self) -> bool {
         let first = match self {
             Guards::One(_, guard) => Some(guard),
             Guards::Many(guards) => guards.first().map(|(_, guard)| guard),
@@ -138,7 +138,7 @@ impl<'k> Guards<'k> {
     }
 
     /// Releases all locks.
-    pub fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         *self = Guards::none();
     }
 }

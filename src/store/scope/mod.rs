@@ -9,8 +9,8 @@ mod outcome;
 mod removal;
 mod watching;
 
-pub use guards::Guards;
+pub(crate) use guards::Guards;
 pub use keys::{Keys, Mode};
 pub use open::Scope;
-pub use outcome::{ChangeOutcome, Edited};
-pub use removal::LoggedRemovals;
+pub(crate) use outcome::{ChangeOutcome, Edited};
+pub(crate) use removal::LoggedRemovals;

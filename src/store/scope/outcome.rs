@@ -1,14 +1,14 @@
 //! Whether an operation has changed what users see.
 
 /// The result of an operation on an entry, which tells whether users see a change.
-pub trait ChangeOutcome {
+pub(crate) trait ChangeOutcome {
     fn has_changed(&self) -> bool;
 }
 
 /// The result of a caller's edit, and whether the edit has changed anything.
-pub struct Edited<R> {
-    pub result: R,
-    pub changed: bool,
+pub(crate) struct Edited<R> {
+    pub(crate) result: R,
+    pub(crate) changed: bool,
 }
 
 impl<R> ChangeOutcome for Edited<R> {

@@ -11,19 +11,19 @@ use smallvec::SmallVec;
 
 /// The members that an edit has removed without tombstones, which the log has to record by name.
 #[derive(Debug, Default)]
-pub struct LoggedRemovals {
+pub(crate) struct LoggedRemovals {
     /// Whether the history policy allows removals without tombstones that the log records by name.
-    pub is_allowed: bool,
+    pub(crate) is_allowed: bool,
     /// Members that were removed.
-    pub members: SmallVec<[Name; 1]>,
+    pub(crate) members: SmallVec<[Name; 1]>,
     /// Whether the log has to record the removal of the whole key, followed by its complete new
     /// state.
-    pub is_rewritten: bool,
+    pub(crate) is_rewritten: bool,
 }
 
 impl LoggedRemovals {
     /// Removes a member; returns whether it existed.
-    pub fn remove<V: Value>(
+    pub(crate) fn remove<V: Value>(
         &mut self,
         members: &mut Compact<V>,
         name: &[u8],
@@ -36,7 +36,7 @@ impl LoggedRemovals {
     }
 
     /// Records the result of removing a member; returns whether it existed.
-    pub fn note(&mut self, removal: MemberRemoval, name: &[u8]) -> bool {
+    pub(crate) fn note(&mut self, removal: MemberRemoval, name: &[u8]) -> bool {
         match removal {
             MemberRemoval::Absent | MemberRemoval::Done => {}
             MemberRemoval::Logged => self.members.push(Name::from_slice(name)),

@@ -69,7 +69,7 @@ impl Entry {
     /// A digest of the entry's tombstones and expired state, as of the last [`Keyspace::account`];
     /// 0 if it has none. Tombstones of members are left out, because they carry their own GC
     /// epochs.
-    pub fn tombstones_noted(&self) -> u64 {
+    pub(crate) fn tombstones_noted(&self) -> u64 {
         let is_past = self.flags.has(EXPIRED) && self.is_compact();
         let past = if is_past { self.deadline_stamp().0 << 1 | 1 } else { 0 };
         // Resetting the deadline of a deleted key is one more change that peers have to confirm.

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Data that was removed from the keyspace and only has to be freed.
 #[expect(dead_code, reason = "held to be dropped")]
-pub enum Garbage {
+pub(crate) enum Garbage {
     Shard(Box<Shard>),
     Entry(Entry),
 }

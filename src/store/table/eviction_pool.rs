@@ -7,16 +7,16 @@ use std::sync::atomic::AtomicU64;
 
 /// A key that may be evicted.
 #[derive(Debug)]
-pub struct Candidate {
-    pub db: u16,
-    pub name: Name,
+pub(crate) struct Candidate {
+    pub(crate) db: u16,
+    pub(crate) name: Name,
     /// The candidate with the highest rank is evicted first.
-    pub rank: u64,
+    pub(crate) rank: u64,
 }
 
 /// What eviction remembers from one call to the next.
 #[derive(Debug, Default)]
-pub struct EvictionState {
+pub(crate) struct EvictionState {
     pub(crate) pool: Mutex<Pool>,
     /// When eviction last found no candidate, and under which policy, packed into one word; 0 after
     /// a success.
@@ -26,7 +26,7 @@ pub struct EvictionState {
 /// The best candidates of all samples so far, as in Redis: the best of one small sample is a poor
 /// choice, but the best of many samples is nearly the best of all keys.
 #[derive(Debug, Default)]
-pub struct Pool {
+pub(crate) struct Pool {
     policy: Option<MaxmemoryPolicy>,
     /// Sorted by rank; the best is last.
     candidates: Vec<Candidate>,
@@ -37,13 +37,13 @@ impl Pool {
     const SIZE: usize = 16;
 
     /// Clears the pool if the policy has changed, since ranks of different policies do not compare.
-    pub fn begin(&mut self, policy: MaxmemoryPolicy) {
+    pub(crate) fn begin(&mut self, policy: MaxmemoryPolicy) {
         if self.policy.replace(policy) != Some(policy) {
             self.candidates.clear();
         }
     }
 
-    pub fn put(&mut self, seen: Candidate) {
+    pub(crate) fn put(&mut self, seen: Candidate) {
         self.candidates.retain(|known| (known.db, &known.name) != (seen.db, &seen.name));
         let at = self.candidates.partition_point(|known| known.rank <= seen.rank);
         self.candidates.insert(at, seen);
@@ -52,7 +52,7 @@ impl Pool {
         }
     }
 
-    pub fn take_best(&mut self) -> Option<Candidate> {
+    pub(crate) fn take_best(&mut self) -> Option<Candidate> {
         self.candidates.pop()
     }
 }

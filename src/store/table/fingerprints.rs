@@ -3,16 +3,16 @@
 /// The fingerprints of a shard's entries, by their positions in the table. They are stored outside
 /// the entries, so that they take no memory on a node without peers.
 #[derive(Debug, Default)]
-pub struct Fingerprints(Vec<u64>);
+pub(crate) struct Fingerprints(Vec<u64>);
 
 impl Fingerprints {
     /// The fingerprint of the entry at `position`; 0 if it has none.
-    pub fn get(&self, position: usize) -> u64 {
+    pub(crate) fn get(&self, position: usize) -> u64 {
         self.0.get(position).copied().unwrap_or(0)
     }
 
     /// Replaces the fingerprint of the entry at `position` and returns the previous one.
-    pub fn replace(&mut self, position: usize, fingerprint: u64) -> u64 {
+    pub(crate) fn replace(&mut self, position: usize, fingerprint: u64) -> u64 {
         let needed = position + 1;
         if fingerprint != 0 && self.0.len() < needed {
             if self.0.capacity() < needed {
@@ -24,7 +24,7 @@ impl Fingerprints {
     }
 
     /// Mirrors a removal from the table, which has moved the entry at `last` to `position`.
-    pub fn remove(&mut self, position: usize, last: usize) {
+    pub(crate) fn remove(&mut self, position: usize, last: usize) {
         let moved = self.get(last);
         self.0.truncate(last);
         if position != last {

@@ -46,71 +46,71 @@ pub(crate) struct HistoryPolicy {
 }
 
 impl HistoryPolicy {
-    pub fn new(history: ChangeHistory) -> HistoryPolicy {
+    pub(crate) fn new(history: ChangeHistory) -> HistoryPolicy {
         HistoryPolicy { regime: AtomicU8::new(history as u8), merged_backup_ms: AtomicU64::new(0) }
     }
 
     /// Starts to track changes for a log. The caller holds all shards exclusively.
-    pub fn start_logging(&self) {
+    pub(crate) fn start_logging(&self) {
         self.regime.fetch_or(LOG, Relaxed);
     }
 
     /// Makes deletions leave tombstones for the next [`MERGING_MS`].
-    pub fn note_merged_backup(&self, now_ms: u64) {
+    pub(crate) fn note_merged_backup(&self, now_ms: u64) {
         self.merged_backup_ms.store(now_ms, Relaxed);
     }
 
     /// Whether changed and removed keys have to be recorded for the next drain.
     #[inline(always)]
-    pub fn tracks_changes(&self) -> bool {
+    pub(crate) fn tracks_changes(&self) -> bool {
         self.regime.load(Relaxed) & LOG != 0
     }
 
     /// Whether a deleted or expired key may stay in the table, invisible, for its tombstones.
     #[inline(always)]
-    pub fn keeps_invisible_entries(&self) -> bool {
+    pub(crate) fn keeps_invisible_entries(&self) -> bool {
         self.tracks_changes()
     }
 
     /// Whether the node has peers, or may get some without a restart.
     #[inline(always)]
-    pub fn has_peers(&self) -> bool {
+    pub(crate) fn has_peers(&self) -> bool {
         self.regime.load(Relaxed) & PEERS != 0
     }
 
     /// Whether keys have fingerprints and hash slots have digests, which anti-entropy compares.
     #[inline(always)]
-    pub fn keeps_digests(&self) -> bool {
+    pub(crate) fn keeps_digests(&self) -> bool {
         self.has_peers()
     }
 
     /// Whether a dirty key remembers this replica's counts as of the last drain, for a rejoin.
     #[inline(always)]
-    pub fn keeps_baselines(&self) -> bool {
+    pub(crate) fn keeps_baselines(&self) -> bool {
         self.has_peers()
     }
 
     /// Whether a drain may report only the changed ranges of a long string. Peers need all of it.
     #[inline(always)]
-    pub fn drains_patches(&self) -> bool {
+    pub(crate) fn drains_patches(&self) -> bool {
         !self.has_peers()
     }
 
     /// Whether merged and loaded lists take the chunked form, which has no room for tombstones.
     #[inline(always)]
-    pub fn chunks_lists(&self) -> bool {
+    pub(crate) fn chunks_lists(&self) -> bool {
         !self.has_peers()
     }
 
     /// Whether bits and HyperLogLog registers are stored as overlay cells, which merge one by one,
     /// because other nodes may have the data.
-    pub fn merges_overlay_cells(&self) -> bool {
+    pub(crate) fn merges_overlay_cells(&self) -> bool {
         self.tracks_changes() && self.regime.load(Relaxed) != LOG | UNSHARED
     }
 
     /// Whether a deletion leaves no tombstone, and the log records the deleted name instead.
     #[inline(always)]
-    pub fn logs_deletions_by_name(&self, now_ms: u64) -> bool {
+    pub(crate) fn logs_deletions_by_name(&self, now_ms: u64) -> bool {
         let merged_ms = self.merged_backup_ms.load(Relaxed);
         self.regime.load(Relaxed) == LOG | UNSHARED
             && (merged_ms == 0 || now_ms >= merged_ms.saturating_add(MERGING_MS))
@@ -118,20 +118,20 @@ impl HistoryPolicy {
 
     /// Whether a deletion may remove the whole entry, because nobody needs a tombstone.
     #[inline(always)]
-    pub fn deletes_without_tombstones(&self, now_ms: u64) -> bool {
+    pub(crate) fn deletes_without_tombstones(&self, now_ms: u64) -> bool {
         !self.tracks_changes() || self.logs_deletions_by_name(now_ms)
     }
 
     /// Whether eviction removes the whole entry and the log records its name, even if other nodes
     /// may have the key. A tombstone would take the memory that eviction has to free.
-    pub fn logs_evictions_by_name(&self) -> bool {
+    pub(crate) fn logs_evictions_by_name(&self) -> bool {
         self.tracks_changes() && !self.has_peers()
     }
 
     /// Whether a command on several keys takes the multi-key lock. A write does, so that one drain
     /// takes all of it. With peers a read does too, so that it never sees half of a merged batch.
     #[inline(always)]
-    pub fn takes_multi_key_lock(&self, is_write: bool) -> bool {
+    pub(crate) fn takes_multi_key_lock(&self, is_write: bool) -> bool {
         self.has_peers() || is_write && self.tracks_changes()
     }
 }

@@ -26,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 /// Number of shards in a database. Shards are small, so that a growing table, a SCAN or an expiry
 /// step blocks few keys. The model checker needs fewer, to try all interleavings. Simulators and
 /// debug builds have fewer because they create and sweep many databases.
-pub const SHARDS: usize = match () {
+pub(crate) const SHARDS: usize = match () {
     () if cfg!(feature = "model") => 4,
     () if cfg!(feature = "few-shards") => 8,
     () if cfg!(debug_assertions) => 128,
@@ -39,10 +39,10 @@ const SHARD_SHIFT: u32 = 44;
 type Shards = Box<[CachePadded<RwLock<Shard>>]>;
 
 /// A database that has been written to.
-pub struct Database {
-    pub shards: Shards,
-    pub dirty: DirtyShards,
-    pub digests: SlotDigests,
+pub(crate) struct Database {
+    pub(crate) shards: Shards,
+    pub(crate) dirty: DirtyShards,
+    pub(crate) digests: SlotDigests,
 }
 
 /// The sharded store of all databases. `lock_manager` explains the order in which locks are taken.
@@ -95,7 +95,7 @@ pub struct Keyspace {
     /// Large removed values that a background thread frees.
     pub deferred_frees: DeferredFrees,
     /// The pool of eviction candidates.
-    pub eviction: EvictionState,
+    pub(crate) eviction: EvictionState,
     /// The time of accesses, by which eviction chooses keys.
     pub access_clock: AccessClock,
     /// Keys that have changed while clients were blocked on them.
@@ -325,12 +325,12 @@ impl Keyspace {
 }
 
 /// Lock number of a shard.
-pub fn lock_number(db: u16, shard: u32) -> u32 {
+pub(crate) fn lock_number(db: u16, shard: u32) -> u32 {
     u32::from(db) * SHARDS as u32 + shard
 }
 
 /// The database to which a lock number belongs.
-pub fn db_of(lock: u32) -> u16 {
+pub(crate) fn db_of(lock: u32) -> u16 {
     (lock as usize / SHARDS) as u16
 }
 

@@ -38,12 +38,12 @@ struct Noted {
 }
 
 /// Whether a record has a large reply.
-pub fn is_large_record(record: &[u8]) -> bool {
+pub(crate) fn is_large_record(record: &[u8]) -> bool {
     record.len() > RECORD_HEAD_BYTES + SMALL_REPLY_BYTES
 }
 
 /// Whether a field in a token's hash is a user's record, and not the note of an increment.
-pub fn is_record_field(name: &[u8]) -> bool {
+pub(crate) fn is_record_field(name: &[u8]) -> bool {
     name.first() != Some(&0)
 }
 

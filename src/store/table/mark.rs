@@ -13,31 +13,31 @@ use headcount_crdt::LocalContribution;
 
 /// An entry to be drained.
 #[derive(Debug)]
-pub struct Dirty {
-    pub hash: u64,
+pub(crate) struct Dirty {
+    pub(crate) hash: u64,
     /// This replica's increments of the key as of the last drain.
-    pub baseline: LocalContribution,
+    pub(crate) baseline: LocalContribution,
     /// A stamp that separates this replica's drained writes (at or before it) from its later ones.
-    pub since: Stamp,
+    pub(crate) since: Stamp,
 }
 
 /// The dirty entries of a shard, in the order in which they were marked.
-pub type DirtyList = Mutex<DirtyEntries>;
+pub(crate) type DirtyList = Mutex<DirtyEntries>;
 
 /// The hashes of dirty entries, and their baselines if the history policy keeps those.
 #[derive(Debug, Default)]
-pub struct DirtyEntries {
+pub(crate) struct DirtyEntries {
     hashes: Vec<u64>,
     baselines: Vec<(LocalContribution, Stamp)>,
 }
 
 impl DirtyEntries {
-    pub fn hashes(&self) -> &[u64] {
+    pub(crate) fn hashes(&self) -> &[u64] {
         &self.hashes
     }
 
     /// Takes the entries out, with their baselines.
-    pub fn drain(&mut self) -> impl Iterator<Item = Dirty> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = Dirty> {
         let mut baselines = self.baselines.drain(..);
         self.hashes.drain(..).map(move |hash| {
             let (baseline, since) = baselines.next().unwrap_or_default();
@@ -46,13 +46,13 @@ impl DirtyEntries {
     }
 
     /// Frees the memory of a drained list that had many entries.
-    pub fn free_excess(&mut self) {
+    pub(crate) fn free_excess(&mut self) {
         self.hashes.shrink_to(KEPT);
         self.baselines.shrink_to(KEPT);
     }
 
     /// Adds entries back to the list that a drain has left dirty.
-    pub fn keep(&mut self, hashes: Vec<u64>) {
+    pub(crate) fn keep(&mut self, hashes: Vec<u64>) {
         self.hashes.extend(hashes);
     }
 
@@ -63,13 +63,13 @@ impl DirtyEntries {
 }
 
 /// The capacity to which a shard's lists shrink after a drain.
-pub const KEPT: usize = 16;
+pub(crate) const KEPT: usize = 16;
 
 const WORDS: usize = SHARDS.div_ceil(64);
 
 /// The shards of a database that have dirty entries, one bit each.
 #[derive(Debug)]
-pub struct DirtyShards([AtomicU64; WORDS]);
+pub(crate) struct DirtyShards([AtomicU64; WORDS]);
 
 impl Default for DirtyShards {
     fn default() -> Self {
@@ -88,21 +88,21 @@ impl DirtyShards {
     }
 
     /// Clears the bit of a shard. The caller holds the shard exclusively, and drains it.
-    pub fn lower(&self, shard: usize) {
+    pub(crate) fn lower(&self, shard: usize) {
         self.0[shard / 64].fetch_and(!(1 << (shard % 64)), Ordering::SeqCst);
     }
 
-    pub fn any(&self) -> bool {
+    pub(crate) fn any(&self) -> bool {
         self.0.iter().any(|word| word.load(Ordering::SeqCst) != 0)
     }
 
     /// The shards with dirty entries, in ascending order.
-    pub fn iter(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().flat_map(|(at, word)| bits(at, word.load(Ordering::SeqCst)))
     }
 
     /// As [`DirtyShards::iter`], and clears their bits.
-    pub fn take(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn take(&self) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().flat_map(|(at, word)| bits(at, word.swap(0, Ordering::SeqCst)))
     }
 }

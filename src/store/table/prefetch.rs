@@ -9,11 +9,11 @@ use smallvec::SmallVec;
 use std::hint::black_box;
 
 /// Number of keys that are prefetched together. More would not overlap more cache misses.
-pub const AT_ONCE: usize = 16;
+pub(crate) const AT_ONCE: usize = 16;
 
 /// Prefetches entries, each given by its shard and the hash of its name, and returns them. Each
 /// loop does one step for all of them, so that their cache misses overlap.
-pub fn load_entries<'s>(
+pub(crate) fn load_entries<'s>(
     keys: impl Iterator<Item = (&'s Shard, u64)> + Clone,
 ) -> SmallVec<[&'s Entry; AT_ONCE]> {
     keys.clone().for_each(|(shard, hash)| shard.load_bucket(hash));

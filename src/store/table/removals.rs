@@ -19,10 +19,10 @@ const REMOVAL_BYTES: u64 = 3 * size_of::<Removal>() as u64 / 2;
 
 /// A removal without a tombstone that a log has to record.
 #[derive(Debug)]
-pub struct Removal {
-    pub key: Name,
+pub(crate) struct Removal {
+    pub(crate) key: Name,
     /// The member of the key that was removed; `None` if it was the key itself.
-    pub member: Option<Name>,
+    pub(crate) member: Option<Name>,
 }
 
 impl Removal {

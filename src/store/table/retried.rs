@@ -9,14 +9,14 @@ const MAX: usize = 100_000;
 
 /// The names of the token keys that merges have changed.
 #[derive(Debug, Default)]
-pub struct Retried {
+pub(crate) struct Retried {
     names: Vec<Name>,
     /// Whether names were left out because the list was full.
     has_missed: bool,
 }
 
 impl Retried {
-    pub fn note(&mut self, name: &[u8]) {
+    pub(crate) fn note(&mut self, name: &[u8]) {
         match self.names.len() < MAX {
             true => self.names.push(Name::from_slice(name)),
             false => self.has_missed = true,
@@ -26,7 +26,7 @@ impl Retried {
 
 /// Whether merging `theirs` into a key in the database of tokens may reveal that a command has run
 /// twice. `is_new` means that the key had no entry; a single note then reveals nothing.
-pub fn may_show_retry(theirs: &Key, is_new: bool) -> bool {
+pub(crate) fn may_show_retry(theirs: &Key, is_new: bool) -> bool {
     theirs.incarnations().iter().any(|incarnation| {
         let notes = incarnation.members::<Field>();
         incarnation.set().is_some() || notes.is_some_and(|notes| !is_new || notes.len() > 1)

@@ -21,7 +21,7 @@ use std::hint::black_box;
 /// `repr(C)` keeps the table first, in the same cache line as the lock.
 #[derive(Debug, Default)]
 #[repr(C)]
-pub struct Shard {
+pub(crate) struct Shard {
     table: NameTable<Entry>,
     expiry_queue: ExpiryQueue,
     visible: usize,
@@ -29,54 +29,58 @@ pub struct Shard {
     key_tombstones: usize,
     dirty: DirtyList,
     /// Fingerprints of the live states as peers know them: as of the last drain, merge or expiry.
-    pub fingerprints: Fingerprints,
+    pub(crate) fingerprints: Fingerprints,
     /// Removals without tombstones since the last drain, if a log has to record them.
-    pub removed: Vec<Removal>,
+    pub(crate) removed: Vec<Removal>,
     /// The former contents of the shard, once for each FLUSHDB since the last drain.
-    pub flushed: Vec<Shard>,
+    pub(crate) flushed: Vec<Shard>,
     /// The deadlines of incarnations whose expiry is causally stable (known to all nodes), by the
     /// hash of the key's name.
-    pub stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
+    pub(crate) stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
     /// [`watch`](crate::watchers::watch).
-    pub watched: Option<Box<WatchTable>>,
+    pub(crate) watched: Option<Box<WatchTable>>,
     /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
-    pub collected: GcEpoch,
+    pub(crate) collected: GcEpoch,
 }
 
 impl Shard {
-    pub fn find(&self, hash: u64, name: &[u8]) -> Option<&Entry> {
+    pub(crate) fn find(&self, hash: u64, name: &[u8]) -> Option<&Entry> {
         self.table.find(hash, name)
     }
 
-    pub fn find_mut(&mut self, hash: u64, name: &[u8]) -> Option<&mut Entry> {
+    pub(crate) fn find_mut(&mut self, hash: u64, name: &[u8]) -> Option<&mut Entry> {
         self.table.find_mut(hash, name)
     }
 
     /// Finds an entry that is about to be changed, and returns it with the shard's dirty list.
-    pub fn find_to_change(&mut self, hash: u64, name: &[u8]) -> Option<(&mut Entry, &DirtyList)> {
+    pub(crate) fn find_to_change(
+        &mut self,
+        hash: u64,
+        name: &[u8],
+    ) -> Option<(&mut Entry, &DirtyList)> {
         Some((self.table.find_mut(hash, name)?, &self.dirty))
     }
 
     /// The position of an entry in the table. Positions change with every removal.
-    pub fn position(&self, hash: u64, name: &[u8]) -> Option<usize> {
+    pub(crate) fn position(&self, hash: u64, name: &[u8]) -> Option<usize> {
         self.table.position(hash, |entry| *entry.name == *name)
     }
 
     /// The position of an entry that is marked as dirty, found by its hash alone.
-    pub fn dirty_position(&self, hash: u64) -> Option<usize> {
+    pub(crate) fn dirty_position(&self, hash: u64) -> Option<usize> {
         let is_it = |entry: &Entry| entry.flags.has(DIRTY) && hash_name(&entry.name) == hash;
         self.table.position(hash, is_it)
     }
 
     /// The entry at a position, to be changed.
-    pub fn at_mut(&mut self, position: usize) -> Option<&mut Entry> {
+    pub(crate) fn at_mut(&mut self, position: usize) -> Option<&mut Entry> {
         self.table.at_mut(position)
     }
 
     /// Prefetches several entries at once, so that their cache misses overlap.
-    pub fn load(&self, hashes: &[u64]) {
+    pub(crate) fn load(&self, hashes: &[u64]) {
         let mut entries: SmallVec<[&Entry; 16]> = SmallVec::new();
         entries.extend(hashes.iter().filter_map(|hash| self.probe(*hash)));
         entries.iter().for_each(|entry| entry.load());
@@ -84,12 +88,12 @@ impl Shard {
     }
 
     /// The list of entries changed since the last drain.
-    pub fn dirty(&self) -> &DirtyList {
+    pub(crate) fn dirty(&self) -> &DirtyList {
         &self.dirty
     }
 
     /// Passes each entry that changed since the last drain to `drain`, which must not mark others.
-    pub fn drain_dirty(&mut self, mut drain: impl FnMut(&mut Shard, Dirty)) {
+    pub(crate) fn drain_dirty(&mut self, mut drain: impl FnMut(&mut Shard, Dirty)) {
         let mut dirty = std::mem::take(self.dirty.get_mut());
         for hashes in dirty.hashes().chunks(AT_ONCE) {
             self.load(hashes);
@@ -101,22 +105,22 @@ impl Shard {
 
     /// Makes the next drain visit entries that are still marked as dirty. They have no baselines,
     /// because only nodes without peers drain an entry in several steps.
-    pub fn keep_dirty(&mut self, hashes: Vec<u64>) {
+    pub(crate) fn keep_dirty(&mut self, hashes: Vec<u64>) {
         self.dirty.get_mut().keep(hashes);
     }
 
-    pub fn dirty_len(&self) -> u64 {
+    pub(crate) fn dirty_len(&self) -> u64 {
         self.dirty.lock().hashes().len() as u64
     }
 
     /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
-    pub fn stable_deadlines_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
+    pub(crate) fn stable_deadlines_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
         self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
     }
 
     /// Drops those of a key's causally stable deadlines that are not in `held`, because their
     /// incarnations are gone.
-    pub fn retain_stable_deadlines(&mut self, hash: u64, held: &[Tag]) {
+    pub(crate) fn retain_stable_deadlines(&mut self, hash: u64, held: &[Tag]) {
         if let Some(stable_deadlines) = self.stable_deadlines.get_mut(&hash) {
             stable_deadlines.retain(|tag| held.contains(tag));
             if stable_deadlines.is_empty() {
@@ -126,31 +130,31 @@ impl Shard {
     }
 
     /// The first entry whose hash may match, which is nearly always the right one.
-    pub fn probe(&self, hash: u64) -> Option<&Entry> {
+    pub(crate) fn probe(&self, hash: u64) -> Option<&Entry> {
         self.table.iter_hash(hash).next()
     }
 
     /// Prefetches the bucket where the search for an entry begins.
-    pub fn load_bucket(&self, hash: u64) {
+    pub(crate) fn load_bucket(&self, hash: u64) {
         self.table.load_bucket(hash);
     }
 
     /// Looks up an entry so that a later lookup finds the table in the cache.
-    pub fn touch(&self, hash: u64) {
+    pub(crate) fn touch(&self, hash: u64) {
         black_box(self.probe(hash).is_some());
     }
 
     /// Reserves capacity for this number of entries in total.
-    pub fn reserve(&mut self, entries: usize) {
+    pub(crate) fn reserve(&mut self, entries: usize) {
         self.table.reserve(entries);
     }
 
     /// Inserts an entry; the table must not have one of the same name.
-    pub fn insert(&mut self, hash: u64, entry: Entry) {
+    pub(crate) fn insert(&mut self, hash: u64, entry: Entry) {
         self.table.insert(hash, entry);
     }
 
-    pub fn remove(&mut self, hash: u64, name: &[u8]) -> Option<Entry> {
+    pub(crate) fn remove(&mut self, hash: u64, name: &[u8]) -> Option<Entry> {
         let position = self.position(hash, name)?;
         let entry = self.table.take(hash, position)?;
         self.fingerprints.remove(position, self.table.len());
@@ -167,46 +171,46 @@ impl Shard {
     }
 
     /// Number of entries, including invisible ones.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.table.len()
     }
 
     /// Number of keys that DBSIZE counts, including expired ones that are not reclaimed yet.
-    pub fn visible(&self) -> usize {
+    pub(crate) fn visible(&self) -> usize {
         self.visible
     }
 
     /// Number of visible keys with a deadline.
-    pub fn with_deadline(&self) -> usize {
+    pub(crate) fn with_deadline(&self) -> usize {
         self.with_deadline
     }
 
     /// Number of entries that hold tombstones.
-    pub fn key_tombstones(&self) -> usize {
+    pub(crate) fn key_tombstones(&self) -> usize {
         self.key_tombstones
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Entry> {
         self.table.iter()
     }
 
     /// All entries with their fingerprints.
-    pub fn iter_fingerprints(&self) -> impl Iterator<Item = (&Entry, u64)> {
+    pub(crate) fn iter_fingerprints(&self) -> impl Iterator<Item = (&Entry, u64)> {
         self.iter().enumerate().map(|(at, entry)| (entry, self.fingerprints.get(at)))
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
         self.table.iter_mut()
     }
 
     /// The entries that DBSIZE counts. The iteration stops at the last of them.
-    pub fn iter_visible(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn iter_visible(&self) -> impl Iterator<Item = &Entry> {
         self.table.iter().filter(|entry| entry.flags.has(VISIBLE)).take(self.visible)
     }
 
     /// The first entry that `wanted` accepts, from the position `start` on, wrapping around. Only
     /// entries that DBSIZE counts are considered.
-    pub fn sample(&self, start: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
+    pub(crate) fn sample(&self, start: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
         if self.visible == 0 {
             return None;
         }
@@ -216,48 +220,48 @@ impl Shard {
     }
 
     /// Bytes of heap that the expiry queue holds.
-    pub fn expiry_queue_bytes(&self) -> usize {
+    pub(crate) fn expiry_queue_bytes(&self) -> usize {
         self.expiry_queue.heap_bytes()
     }
 
     /// Takes all entries out of the shard. Watchers stay, and are notified.
-    pub fn take_all(&mut self) -> Shard {
+    pub(crate) fn take_all(&mut self) -> Shard {
         self.notify_all_watchers();
         let watched = self.watched.take();
         std::mem::replace(self, Shard { watched, ..Shard::default() })
     }
 
     /// Replaces the entries by those taken out of another shard. Watchers stay, and are notified.
-    pub fn put_all(&mut self, other: Shard) {
+    pub(crate) fn put_all(&mut self, other: Shard) {
         let watched = self.watched.take();
         *self = Shard { watched, ..other };
         self.notify_all_watchers();
     }
 
     /// The entries whose hashes may match this one.
-    pub fn iter_hash(&self, hash: u64) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn iter_hash(&self, hash: u64) -> impl Iterator<Item = &Entry> {
         self.table.iter_hash(hash)
     }
 
     /// The earliest time at which anything in the shard may expire.
-    pub fn next_expiry_ms(&self) -> Option<u64> {
+    pub(crate) fn next_expiry_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
     }
 
     /// Pops the hash of an entry that may have expired at `now_ms` from the expiry queue.
-    pub fn pop_expired(&mut self, now_ms: u64) -> Option<u64> {
+    pub(crate) fn pop_expired(&mut self, now_ms: u64) -> Option<u64> {
         self.expiry_queue.pop_expired(now_ms)
     }
 
     /// Finds an entry by its hash alone; returns its name, and when something in it may expire.
-    pub fn next_expiry_of(&self, hash: u64) -> Option<(Name, u64)> {
+    pub(crate) fn next_expiry_of(&self, hash: u64) -> Option<(Name, u64)> {
         let position = self.table.position(hash, |entry| hash_name(&entry.name) == hash)?;
         let entry = self.table.at(position)?;
         Some((entry.name.clone(), entry.first_expiry_ms()))
     }
 
     /// Puts an entry back into the expiry queue, for example because its deadline was extended.
-    pub fn note_again(&mut self, hash: u64, first_expiry_ms: u64) {
+    pub(crate) fn note_again(&mut self, hash: u64, first_expiry_ms: u64) {
         if first_expiry_ms != NEVER_EXPIRES {
             self.expiry_queue.note(first_expiry_ms, hash);
         }
@@ -267,7 +271,7 @@ impl Shard {
     ///
     /// The queue lists each entry at its expiry time or earlier. An expired entry that is kept only
     /// as a tombstone need not be queued again.
-    pub fn note_change(
+    pub(crate) fn note_change(
         &mut self,
         hash: u64,
         before: EntrySummary,
@@ -306,20 +310,20 @@ impl Shard {
 /// What a shard's counts and expiry queue need to know about an entry. Callers take one summary
 /// before a change, and one after it.
 #[derive(Clone, Copy, Debug)]
-pub struct EntrySummary {
-    pub first_expiry_ms: u64,
-    pub visible: bool,
+pub(crate) struct EntrySummary {
+    pub(crate) first_expiry_ms: u64,
+    pub(crate) visible: bool,
     /// Whether the key is visible and has a deadline.
-    pub has_deadline: bool,
-    pub key_tombstones: bool,
-    pub expired: bool,
+    pub(crate) has_deadline: bool,
+    pub(crate) key_tombstones: bool,
+    pub(crate) expired: bool,
     /// The digest of the entry's tombstones, which changes with each new one.
-    pub tombstones: u64,
+    pub(crate) tombstones: u64,
 }
 
 impl EntrySummary {
     /// The summary of a key that has no entry.
-    pub const NOTHING: EntrySummary = EntrySummary {
+    pub(crate) const NOTHING: EntrySummary = EntrySummary {
         first_expiry_ms: NEVER_EXPIRES,
         visible: false,
         has_deadline: false,
@@ -329,7 +333,7 @@ impl EntrySummary {
     };
 
     /// The summary of an entry as of the last `Keyspace::account`.
-    pub fn of(entry: &Entry) -> EntrySummary {
+    pub(crate) fn of(entry: &Entry) -> EntrySummary {
         let visible = entry.flags.has(VISIBLE);
         EntrySummary {
             first_expiry_ms: entry.first_expiry_ms(),

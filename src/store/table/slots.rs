@@ -84,7 +84,7 @@ impl FromIterator<RangeInclusive<u16>> for SlotSet {
 
 /// Sums of the fingerprints of a database's keys: one per slot, and one over all.
 #[derive(Debug, Default)]
-pub struct SlotDigests {
+pub(crate) struct SlotDigests {
     slots: OnceLock<Box<[AtomicU64]>>,
     /// One bit for each slot that has ever had a key, so that the others need not be read.
     used: OnceLock<Box<[AtomicU64]>>,
@@ -104,7 +104,7 @@ impl SlotDigests {
     }
 
     /// Resets the digests to those of an empty database.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         let slots = self.slots.get().into_iter().flatten();
         slots.chain([&self.all]).for_each(|digest| digest.store(0, Ordering::Relaxed));
     }

@@ -4,20 +4,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Counts of the keys and members that expiry and eviction have removed.
 #[derive(Debug, Default)]
-pub struct RemovalCounts {
-    pub expired_keys: AtomicU64,
-    pub expired_members: AtomicU64,
-    pub evicted_keys: AtomicU64,
+pub(crate) struct RemovalCounts {
+    pub(crate) expired_keys: AtomicU64,
+    pub(crate) expired_members: AtomicU64,
+    pub(crate) evicted_keys: AtomicU64,
 }
 
 impl RemovalCounts {
-    pub fn add(counter: &AtomicU64, by: usize) {
+    pub(crate) fn add(counter: &AtomicU64, by: usize) {
         if by > 0 {
             counter.fetch_add(by as u64, Ordering::Relaxed);
         }
     }
 
-    pub fn reset(&self) {
+    pub(crate) fn reset(&self) {
         for counter in [&self.expired_keys, &self.expired_members, &self.evicted_keys] {
             counter.store(0, Ordering::Relaxed);
         }

@@ -18,7 +18,7 @@ impl Shard {
     }
 
     /// Notifies the watchers of all keys that exist.
-    pub fn notify_all_watchers(&self) {
+    pub(crate) fn notify_all_watchers(&self) {
         let Some(watched) = &self.watched else { return };
         let is_there = |hash: &&u64| {
             let known = self.iter_hash(**hash).filter(|entry| hash_name(&entry.name) == **hash);
@@ -28,12 +28,12 @@ impl Shard {
     }
 
     /// The hashes of the keys that are watched.
-    pub fn watched_hashes(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn watched_hashes(&self) -> impl Iterator<Item = u64> {
         self.watched.iter().flat_map(|watched| watched.hashes().copied())
     }
 
     /// Removes a watcher from the table.
-    pub fn remove_watcher(&mut self, hash: u64, watcher: &Watcher) {
+    pub(crate) fn remove_watcher(&mut self, hash: u64, watcher: &Watcher) {
         let Some(watched) = &mut self.watched else { return };
         watched.remove(hash, watcher);
         if watched.is_empty() {

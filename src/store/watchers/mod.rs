@@ -6,9 +6,11 @@ mod blocked;
 mod observer;
 mod watch;
 
+pub(crate) use blocked::Wakeups;
 pub use blocked::{
     BlockedConsumer, BlockedOperation, BlockedRead, Requester, ScoreEnd, Served, WaitState, Waiter,
-    Wakeups,
 };
-pub use observer::{Observed, Observer};
-pub use watch::{StaleWatchers, Watch, WatchTable, WatchedKey, Watcher};
+pub(crate) use observer::Observed;
+pub use observer::Observer;
+pub(crate) use watch::{StaleWatchers, WatchTable, Watcher};
+pub use watch::{Watch, WatchedKey};

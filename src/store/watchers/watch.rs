@@ -54,7 +54,7 @@ impl WatchedKey {
 
 /// One entry of a [`WatchTable`].
 #[derive(Debug)]
-pub enum Watcher {
+pub(crate) enum Watcher {
     Watches(Arc<Watch>),
     /// A blocked client, by its number.
     Waits(u64),
@@ -62,11 +62,11 @@ pub enum Watcher {
 
 /// Watchers that still have to be removed, because a script held their shards for too long. Each
 /// comes with its shard's lock number and its key's hash.
-pub type StaleWatchers = Mutex<Vec<(u32, u64, Watcher)>>;
+pub(crate) type StaleWatchers = Mutex<Vec<(u32, u64, Watcher)>>;
 
 /// The clients that watch keys of a shard or are blocked on them, by the hashes of the keys' names.
 #[derive(Debug, Default)]
-pub struct WatchTable(HashMap<u64, Watchers, foldhash::fast::FixedState>);
+pub(crate) struct WatchTable(HashMap<u64, Watchers, foldhash::fast::FixedState>);
 
 /// The watchers of all keys with one hash.
 #[derive(Debug, Default)]
@@ -78,14 +78,14 @@ struct Watchers {
 
 impl WatchTable {
     /// Notifies the watchers of a key, and the first client that is blocked on it.
-    pub fn notify(&self, hash: u64) {
+    pub(crate) fn notify(&self, hash: u64) {
         let Some(watchers) = self.0.get(&hash) else { return };
         watchers.watches.iter().for_each(|watch| watch.changed.store(true, Ordering::Relaxed));
         watchers.waiters.values().next().inspect(|waiter| waiter.wake(hash));
     }
 
     /// Registers a WATCH of a key. Returns false if the client watches the key already.
-    pub fn add(&mut self, hash: u64, watch: &Arc<Watch>) -> bool {
+    pub(crate) fn add(&mut self, hash: u64, watch: &Arc<Watch>) -> bool {
         let watches = &mut self.0.entry(hash).or_default().watches;
         let is_new = !watches.iter().any(|known| Arc::ptr_eq(known, watch));
         if is_new {
@@ -94,32 +94,32 @@ impl WatchTable {
         is_new
     }
 
-    pub fn wait(&mut self, hash: u64, waiter: &Arc<Waiter>) {
+    pub(crate) fn wait(&mut self, hash: u64, waiter: &Arc<Waiter>) {
         self.0.entry(hash).or_default().waiters.insert(waiter.number(), waiter.clone());
     }
 
     /// The first client blocked on a key whose number is above `last`.
-    pub fn next_waiter(&self, key: KeyRef<'_>, last: u64) -> Option<Arc<Waiter>> {
+    pub(crate) fn next_waiter(&self, key: KeyRef<'_>, last: u64) -> Option<Arc<Waiter>> {
         let later = (Bound::Excluded(last), Bound::Unbounded);
         let mut waiters = self.0.get(&key.hash)?.waiters.range(later).map(|(_, waiter)| waiter);
         waiters.find(|waiter| waiter.awaits(key)).cloned()
     }
 
     /// The hashes of all keys with watchers.
-    pub fn hashes(&self) -> impl Iterator<Item = &u64> {
+    pub(crate) fn hashes(&self) -> impl Iterator<Item = &u64> {
         self.0.keys()
     }
 
     /// All blocked clients.
-    pub fn waiters(&self) -> impl Iterator<Item = &Arc<Waiter>> {
+    pub(crate) fn waiters(&self) -> impl Iterator<Item = &Arc<Waiter>> {
         self.0.values().flat_map(|watchers| watchers.waiters.values())
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn remove(&mut self, hash: u64, watcher: &Watcher) {
+    pub(crate) fn remove(&mut self, hash: u64, watcher: &Watcher) {
         let Some(watchers) = self.0.get_mut(&hash) else { return };
         match watcher {
             Watcher::Watches(watch) => {

@@ -19,27 +19,27 @@ const BLOCK_BYTES: usize = 256 << 10;
 
 /// A key in a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BackupKey<'a> {
-    pub db: u64,
-    pub name: &'a [u8],
+pub(crate) struct BackupKey<'a> {
+    pub(crate) db: u64,
+    pub(crate) name: &'a [u8],
     /// The key's value as returned by DUMP.
-    pub payload: &'a [u8],
+    pub(crate) payload: &'a [u8],
 }
 
 /// Writer of a backup.
-pub struct BackupWriter<W: Write> {
+pub(crate) struct BackupWriter<W: Write> {
     archive: ArchiveWriter<W>,
     block: Vec<u8>,
     entries: u32,
 }
 
 impl<W: Write> BackupWriter<W> {
-    pub fn begin(out: W, header: &FileHeader) -> Result<BackupWriter<W>, BackupError> {
+    pub(crate) fn begin(out: W, header: &FileHeader) -> Result<BackupWriter<W>, BackupError> {
         let archive = ArchiveWriter::begin(out, header).map_err(BackupError::Write)?;
         Ok(BackupWriter { archive, block: Vec::new(), entries: 0 })
     }
 
-    pub fn add(&mut self, key: BackupKey<'_>) -> Result<(), BackupError> {
+    pub(crate) fn add(&mut self, key: BackupKey<'_>) -> Result<(), BackupError> {
         put_varint(&mut self.block, key.db);
         put_bytes(&mut self.block, key.name);
         put_bytes(&mut self.block, key.payload);
@@ -51,11 +51,11 @@ impl<W: Write> BackupWriter<W> {
     }
 
     /// Returns the number of bytes written so far.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.archive.bytes()
     }
 
-    pub fn finish(mut self) -> Result<SnapshotTotals, BackupError> {
+    pub(crate) fn finish(mut self) -> Result<SnapshotTotals, BackupError> {
         if self.entries > 0 {
             self.end_block("What is left")?;
         }
@@ -71,14 +71,14 @@ impl<W: Write> BackupWriter<W> {
 }
 
 /// Reader of a backup.
-pub struct BackupReader<R: Read> {
+pub(crate) struct BackupReader<R: Read> {
     name: String,
     archive: ArchiveReader<R>,
 }
 
 impl<R: Read> BackupReader<R> {
     /// Opens a backup. `name` is the file's name for error messages.
-    pub fn open(name: &str, input: R) -> Result<BackupReader<R>, BackupError> {
+    pub(crate) fn open(name: &str, input: R) -> Result<BackupReader<R>, BackupError> {
         let name = name.to_owned();
         match ArchiveReader::open(input) {
             Ok(archive) => Ok(BackupReader { name, archive }),
@@ -89,17 +89,17 @@ impl<R: Read> BackupReader<R> {
         }
     }
 
-    pub fn header(&self) -> FileHeader {
+    pub(crate) fn header(&self) -> FileHeader {
         self.archive.header()
     }
 
     /// Returns the number of bytes read so far.
-    pub fn offset(&self) -> u64 {
+    pub(crate) fn offset(&self) -> u64 {
         self.archive.offset()
     }
 
     /// Calls `take` for each remaining key, with the position in the file after the key's block.
-    pub fn each<E: From<BackupError>>(
+    pub(crate) fn each<E: From<BackupError>>(
         &mut self,
         mut take: impl FnMut(BackupKey<'_>, u64) -> Result<(), E>,
     ) -> Result<SnapshotTotals, E> {
@@ -128,15 +128,15 @@ fn read_key<'a>(reader: &mut Reader<'a>) -> Result<BackupKey<'a>, Malformed> {
 }
 
 /// A backup that is to be read, from a file or from standard input.
-pub struct BackupInput {
-    pub name: String,
-    pub file: File,
+pub(crate) struct BackupInput {
+    pub(crate) name: String,
+    pub(crate) file: File,
     /// Length of the file, or 0 if it is unknown, as for a pipe.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 impl BackupInput {
-    pub fn open(path: Option<&Path>) -> Result<BackupInput, BackupError> {
+    pub(crate) fn open(path: Option<&Path>) -> Result<BackupInput, BackupError> {
         let (name, opened) = match path {
             Some(path) => (path.display().to_string(), File::open(path)),
             None => ("Standard input".to_owned(), standard_input()),
@@ -153,7 +153,7 @@ impl BackupInput {
 
     /// Verifies the whole file before any key is restored. A pipe cannot be read twice, so there a
     /// missing end is noticed only when the restore reaches it.
-    pub fn verify(&mut self) -> Result<(), BackupError> {
+    pub(crate) fn verify(&mut self) -> Result<(), BackupError> {
         if self.bytes == 0 {
             return Ok(());
         }

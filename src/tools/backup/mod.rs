@@ -6,5 +6,5 @@ mod error;
 mod file;
 
 pub use check::check;
-pub use error::BackupError;
-pub use file::{BackupInput, BackupKey, BackupReader, BackupWriter};
+pub(crate) use error::BackupError;
+pub(crate) use file::{BackupInput, BackupKey, BackupReader, BackupWriter};

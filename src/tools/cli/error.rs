@@ -8,7 +8,7 @@ use headcount_config::Line;
 
 /// Origin of a line of configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConfigSource {
+pub(crate) enum ConfigSource {
     /// The file named on the command line.
     File,
     Included(PathBuf),
@@ -53,13 +53,13 @@ pub enum CliError {
     line = self.location.line
 )]
 pub struct BadLine {
-    pub location: LocatedLine,
-    pub reason: String,
+    pub(crate) location: LocatedLine,
+    pub(crate) reason: String,
 }
 
 /// A line of configuration and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LocatedLine {
+pub(crate) struct LocatedLine {
     source: ConfigSource,
     /// Line number, starting from 1.
     number: usize,
@@ -68,11 +68,11 @@ pub struct LocatedLine {
 }
 
 impl LocatedLine {
-    pub fn of(source: &ConfigSource, line: &Line<'_>, shown: String) -> LocatedLine {
+    pub(crate) fn of(source: &ConfigSource, line: &Line<'_>, shown: String) -> LocatedLine {
         LocatedLine { source: source.clone(), number: line.number, line: shown }
     }
 
-    pub fn refuse(self, reason: String) -> CliError {
+    pub(crate) fn refuse(self, reason: String) -> CliError {
         CliError::Line(Box::new(BadLine { location: self, reason }))
     }
 }

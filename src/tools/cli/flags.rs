@@ -9,11 +9,11 @@ use headcount_config::{quote, split_words};
 /// Sources of configuration, in the order in which they are read: the file, standard input, the
 /// lines.
 #[derive(Debug, Default, PartialEq)]
-pub struct ServerArguments<'a> {
-    pub file: Option<&'a Path>,
-    pub reads_stdin: bool,
+pub(crate) struct ServerArguments<'a> {
+    pub(crate) file: Option<&'a Path>,
+    pub(crate) reads_stdin: bool,
     /// The flags as lines of redis.conf.
-    pub lines: String,
+    pub(crate) lines: String,
 }
 
 /// Interprets the arguments as redis-server does.
@@ -22,7 +22,7 @@ pub struct ServerArguments<'a> {
 /// sets a password). After that, the next `--name` is a new flag. `--save` without a value means
 /// `--save ""`. `-` stands for standard input if it is the first or the last argument. Unlike
 /// redis-server, this also reads `--name=value`.
-pub fn interpret<'a>(arguments: &[&'a [u8]]) -> ServerArguments<'a> {
+pub(crate) fn interpret<'a>(arguments: &[&'a [u8]]) -> ServerArguments<'a> {
     let mut server = ServerArguments::default();
     let rest = match arguments {
         [first, rest @ ..] if !first.starts_with(b"-") => {

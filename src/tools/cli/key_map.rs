@@ -12,40 +12,35 @@ use std::os::unix::ffi::OsStringExt;
 
 /// Which keys of a source are copied, and where they go.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KeyMap {
+pub(crate) struct KeyMap {
     /// Maps databases of the source to databases of the target. All others keep their numbers.
-    pub databases: BTreeMap<u64, u64>,
+    pub(crate) databases: BTreeMap<u64, u64>,
     /// Pattern of the names that are copied, or `None` for all.
-    pub pattern: Option<Vec<u8>>,
+    pub(crate) pattern: Option<Vec<u8>>,
     /// Prefix that is added to each name in the target.
-    pub prefix: Vec<u8>,
+    pub(crate) prefix: Vec<u8>,
 }
 
 impl KeyMap {
     /// Returns the target's database for a database of the source.
-    pub fn database(&self, source: u64) -> u64 {
+    pub(crate) fn database(&self, source: u64) -> u64 {
         self.databases.get(&source).copied().unwrap_or(source)
     }
 
     /// Returns the source's database for a database of the target, if any maps to it.
-    pub fn source_database(&self, target: u64) -> Option<u64> {
+    pub(crate) fn source_database(&self, target: u64) -> Option<u64> {
         let mapped = self.databases.iter().find(|(_, mapped)| **mapped == target);
         let is_free = !self.databases.contains_key(&target);
         mapped.map(|(source, _)| *source).or(is_free.then_some(target))
     }
 
-    /// Whether all keys are copied under their own names.
-    pub fn keeps_names(&self) -> bool {
-        self.pattern.is_none() && self.prefix.is_empty()
-    }
-
     /// Whether a key of the source is copied.
-    pub fn takes(&self, name: &[u8]) -> bool {
+    pub(crate) fn takes(&self, name: &[u8]) -> bool {
         self.pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, name, false))
     }
 
     /// Returns the name that a key has in the target.
-    pub fn name<'n>(&self, source: &'n [u8]) -> Cow<'n, [u8]> {
+    pub(crate) fn name<'n>(&self, source: &'n [u8]) -> Cow<'n, [u8]> {
         match self.prefix.as_slice() {
             [] => source.into(),
             prefix => [prefix, source].concat().into(),
@@ -53,7 +48,7 @@ impl KeyMap {
     }
 
     /// Returns the name that a key of the target has in the source, if it is copied from there.
-    pub fn source_name<'n>(&self, target: &'n [u8]) -> Option<&'n [u8]> {
+    pub(crate) fn source_name<'n>(&self, target: &'n [u8]) -> Option<&'n [u8]> {
         target.strip_prefix(self.prefix.as_slice()).filter(|name| self.takes(name))
     }
 }
@@ -90,7 +85,7 @@ pub(super) struct KeyMapArgs {
 
 impl KeyMapArgs {
     /// Returns the map, or a message if options contradict each other.
-    pub fn check(mut self) -> Result<KeyMap, String> {
+    pub(crate) fn check(mut self) -> Result<KeyMap, String> {
         if self.pattern.iter().any(|pattern| pattern.is_empty()) {
             return Err("--pattern needs a value".to_owned());
         }

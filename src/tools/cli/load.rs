@@ -17,7 +17,7 @@ const MAX_INCLUDE_DEPTH: usize = 16;
 
 /// Loads configuration from several sources. The last value of a directive wins.
 #[derive(Default)]
-pub struct Loader {
+pub(crate) struct Loader {
     config: Config,
     /// Location of each directive, for errors that are detected only after everything has been
     /// read.
@@ -26,14 +26,14 @@ pub struct Loader {
 
 impl Loader {
     /// Loads the file named on the command line.
-    pub fn load_file(&mut self, path: &Path) -> Result<(), CliError> {
+    pub(crate) fn load_file(&mut self, path: &Path) -> Result<(), CliError> {
         let open = |error| CliError::Open { path: path.to_owned(), error };
         let text = plain_text(fs::read(path).map_err(open)?);
         self.load_text(&text, &ConfigSource::File)
     }
 
     /// Applies all lines of a text.
-    pub fn load_text(&mut self, text: &[u8], source: &ConfigSource) -> Result<(), CliError> {
+    pub(crate) fn load_text(&mut self, text: &[u8], source: &ConfigSource) -> Result<(), CliError> {
         self.load_at_depth(text, source, 0)
     }
 
@@ -41,7 +41,7 @@ impl Loader {
     ///
     /// # Errors
     /// Fails if the server cannot start with this combination of directives.
-    pub fn finish(self) -> Result<Config, CliError> {
+    pub(crate) fn finish(self) -> Result<Config, CliError> {
         if let Err((number, reason)) = registry::check_names(&self.config.renamed_commands) {
             let location = self.locations_of("rename-command").nth(number).cloned();
             return Err(refused(location, reason.to_owned()));

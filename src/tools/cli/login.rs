@@ -82,12 +82,12 @@ pub(super) struct LoginArgs {
 
 impl LoginArgs {
     /// Returns whether `--host` or `--socket` is present.
-    pub fn names_host(&self) -> bool {
+    pub(crate) fn names_host(&self) -> bool {
         self.host.is_some() || self.socket.is_some()
     }
 
     /// Returns the login, or a message if an option lacks another one that it needs.
-    pub fn check(self) -> Result<Login, String> {
+    pub(crate) fn check(self) -> Result<Login, String> {
         let [user, password] = [self.user, self.pass].map(|word| word.map(OsString::into_vec));
         if user.as_ref().is_some_and(Vec::is_empty) {
             return Err("--user needs a value".to_owned());

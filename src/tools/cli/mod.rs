@@ -20,10 +20,11 @@ use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-pub use error::{CliError, ConfigSource};
-pub use key_map::KeyMap;
+pub use error::CliError;
+pub(crate) use error::ConfigSource;
+pub(crate) use key_map::KeyMap;
 pub use login::{Login, ServerAddress};
-pub use options::{
+pub(crate) use options::{
     ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
     ScaleOptions, ScalePhase, StatusOptions,
 };

@@ -43,7 +43,7 @@ pub(super) struct SourceArgs {
 
 impl SourceArgs {
     /// Returns the login for Redis, or a message if its address does not allow the TLS options.
-    pub fn check(self) -> Result<Login, String> {
+    pub(crate) fn check(self) -> Result<Login, String> {
         let tls = ClientTls {
             ca_cert_file: self.source_cacert,
             ca_cert_dir: self.source_cacertdir,

@@ -217,7 +217,7 @@ impl Subcommand {
     ///
     /// # Errors
     /// Returns a message if options contradict each other.
-    pub fn into_invocation(self) -> Result<Invocation, String> {
+    pub(crate) fn into_invocation(self) -> Result<Invocation, String> {
         Ok(match self {
             Subcommand::Status { watch, json, login } => {
                 Invocation::Status(Box::new(StatusOptions { login: login.check()?, watch, json }))

@@ -17,7 +17,7 @@ pub fn command() -> Command {
 }
 
 /// Returns the help of the subcommand that `words` name.
-pub fn help(words: &[&[u8]]) -> Result<Invocation, CliError> {
+pub(crate) fn help(words: &[&[u8]]) -> Result<Invocation, CliError> {
     let (mut command, name) = (command(), words.join(&b' ').escape_ascii().to_string());
     if let Some(subcommand) = command.find_subcommand_mut(&name) {
         return Ok(Invocation::Help(subcommand.render_help().to_string()));
@@ -28,7 +28,7 @@ pub fn help(words: &[&[u8]]) -> Result<Invocation, CliError> {
 }
 
 /// Parses the arguments that follow the name of a subcommand.
-pub fn parse(name: &str, words: &[&[u8]]) -> Result<Invocation, CliError> {
+pub(crate) fn parse(name: &str, words: &[&[u8]]) -> Result<Invocation, CliError> {
     let mut command = command();
     let subcommand = command.find_subcommand_mut(name);
     // With a value, `-h` names a host.

@@ -8,34 +8,34 @@ use std::time::Duration;
 /// Largest weight of a group.
 const WEIGHT_MAX: u64 = 1_000_000;
 
-pub fn port(value: &str) -> Result<u16, &'static str> {
+pub(crate) fn port(value: &str) -> Result<u16, &'static str> {
     value.parse().ok().filter(|port| *port != 0).ok_or("--port takes a number from 1 to 65535")
 }
 
-pub fn memory(value: &str) -> Result<u64, &'static str> {
+pub(crate) fn memory(value: &str) -> Result<u64, &'static str> {
     parse_memory(value.as_bytes()).ok_or("--memory takes a size such as 500mb")
 }
 
-pub fn sample(value: &str) -> Result<u64, &'static str> {
+pub(crate) fn sample(value: &str) -> Result<u64, &'static str> {
     number(value).filter(|count| *count > 0).ok_or("--sample takes a number of keys, at least 1")
 }
 
-pub fn timeout(value: &str) -> Result<Duration, &'static str> {
+pub(crate) fn timeout(value: &str) -> Result<Duration, &'static str> {
     number(value).map(Duration::from_secs).ok_or("--timeout takes a number of seconds")
 }
 
-pub fn standard_output(file: &str) -> Result<(), &'static str> {
+pub(crate) fn standard_output(file: &str) -> Result<(), &'static str> {
     (file == "-").then_some(()).ok_or("dump takes no file: it writes all keys to standard output")
 }
 
 /// Parses `FROM:TO`.
-pub fn database_pair(value: &str) -> Result<(u64, u64), &'static str> {
+pub(crate) fn database_pair(value: &str) -> Result<(u64, u64), &'static str> {
     let pair = value.split_once(':').and_then(|(from, to)| number(from).zip(number(to)));
     pair.ok_or("--db-map takes two numbers, as in 0:3")
 }
 
 /// Parses `GROUP=NUMBER`.
-pub fn weight(value: &str) -> Result<(String, u64), String> {
+pub(crate) fn weight(value: &str) -> Result<(String, u64), String> {
     value
         .split_once('=')
         .and_then(|(group, weight)| Some((group.to_owned(), number(weight)?)))
@@ -44,7 +44,7 @@ pub fn weight(value: &str) -> Result<(String, u64), String> {
 }
 
 /// Parses a list such as `main=a:7379,b=c:7379`.
-pub fn nodes(list: &str) -> Result<Vec<PlannedNode>, String> {
+pub(crate) fn nodes(list: &str) -> Result<Vec<PlannedNode>, String> {
     let node = |word: &str| {
         let (group, address) = word.split_once('=')?;
         let (host, port) = address.rsplit_once(':')?;

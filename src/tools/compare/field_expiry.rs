@@ -11,16 +11,16 @@ use std::collections::BTreeSet;
 const FIELDS_AT_ONCE: usize = 10_000;
 
 /// A hash that has the same fields and values on both servers.
-pub struct HashPair<'n> {
-    pub in_source: &'n [u8],
-    pub in_target: &'n [u8],
+pub(crate) struct HashPair<'n> {
+    pub(crate) in_source: &'n [u8],
+    pub(crate) in_target: &'n [u8],
     /// Number of its fields.
-    pub fields: usize,
+    pub(crate) fields: usize,
 }
 
 /// Returns the source's names of the hashes in which a field expires at different times. There are
 /// none if fields cannot expire in the source, as before Redis 7.4 and Valkey 9.
-pub fn differing<'n>(
+pub(crate) fn differing<'n>(
     source: &mut dyn Link,
     target: &mut dyn Link,
     hashes: &[HashPair<'n>],

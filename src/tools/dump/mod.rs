@@ -45,7 +45,7 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
 ///
 /// # Errors
 /// Fails if the server or `out` ended the backup, which then lacks its footer.
-pub fn write_backup<W: Write>(
+pub(crate) fn write_backup<W: Write>(
     all: &mut AllKeys,
     out: W,
     mut progress: impl FnMut(u64, u64),

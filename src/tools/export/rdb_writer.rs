@@ -14,7 +14,7 @@ const END: u8 = 0xFF;
 /// The version of a file. Redis refuses files that are newer than itself, so a file has the oldest
 /// one that suffices for its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RdbVersion {
+pub(crate) enum RdbVersion {
     /// Redis 5 and all later ones read it, and Valkey.
     Plain = 9,
     /// Since Redis 7.0.
@@ -23,38 +23,43 @@ pub enum RdbVersion {
     WithFieldDeadlines = 12,
 }
 
-pub struct RdbWriter<W> {
+pub(crate) struct RdbWriter<W> {
     out: W,
     digest: Digest<'static, u64, Table<16>>,
     bytes: u64,
 }
 
 impl<W: Write> RdbWriter<W> {
-    pub fn begin(out: W, version: RdbVersion) -> io::Result<RdbWriter<W>> {
+    pub(crate) fn begin(out: W, version: RdbVersion) -> io::Result<RdbWriter<W>> {
         let mut writer = RdbWriter { out, digest: CHECKSUM.digest(), bytes: 0 };
         writer.write(format!("REDIS{:04}", version as u8).as_bytes())?;
         Ok(writer)
     }
 
     /// Returns the number of bytes written so far.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
     /// Writes the source code of a function library.
-    pub fn library(&mut self, code: &[u8]) -> io::Result<()> {
+    pub(crate) fn library(&mut self, code: &[u8]) -> io::Result<()> {
         self.head(LIBRARY, code.len())?;
         self.write(code)
     }
 
-    pub fn select(&mut self, db: u64) -> io::Result<()> {
+    pub(crate) fn select(&mut self, db: u64) -> io::Result<()> {
         let mut entry = vec![SELECT];
         write_length(db, &mut entry);
         self.write(&entry)
     }
 
     /// Writes a key. `value` is encoded as in a payload: the type and then the value.
-    pub fn key(&mut self, name: &[u8], deadline_ms: Option<u64>, value: &[u8]) -> io::Result<()> {
+    pub(crate) fn key(
+        &mut self,
+        name: &[u8],
+        deadline_ms: Option<u64>,
+        value: &[u8],
+    ) -> io::Result<()> {
         let Some((of, value)) = value.split_first() else { return Ok(()) };
         if let Some(deadline_ms) = deadline_ms {
             self.write(&[EXPIRES_MS])?;
@@ -65,7 +70,7 @@ impl<W: Write> RdbWriter<W> {
         self.write(value)
     }
 
-    pub fn finish(mut self) -> io::Result<()> {
+    pub(crate) fn finish(mut self) -> io::Result<()> {
         self.write(&[END])?;
         let checksum = self.digest.finalize();
         self.out.write_all(&checksum.to_le_bytes())?;

@@ -11,33 +11,33 @@ use headcount_client::Reply;
 
 /// A position in the source's replication stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReplicationOffset {
+pub(crate) struct ReplicationOffset {
     /// Redis's replication id, which names a history of the data.
-    pub id: String,
+    pub(crate) id: String,
     /// Number of bytes of the stream before the position.
-    pub offset: u64,
+    pub(crate) offset: u64,
     /// The database that the next command concerns. Redis names it only when it changes.
-    pub db: u64,
+    pub(crate) db: u64,
 }
 
 /// The point up to which Headcount has the changes of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Checkpoint {
+pub(crate) struct Checkpoint {
     /// The position in the source's stream.
-    pub source: ReplicationOffset,
+    pub(crate) source: ReplicationOffset,
     /// The id of the external writer under which Headcount merges what the source writes.
-    pub external_id: u32,
+    pub(crate) external_id: u32,
     /// The id of the spool that has the copy of the source's data.
-    pub copy: u64,
+    pub(crate) copy: u64,
     /// The position in the segments of that spool.
-    pub spool_offset: SpoolOffset,
+    pub(crate) spool_offset: SpoolOffset,
     /// A lower bound (Unix ms) for when the source made the changes after the checkpoint, or 0.
-    pub made_after_ms: u64,
+    pub(crate) made_after_ms: u64,
 }
 
 /// The content of a checkpoint's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StoredCheckpoint {
+pub(crate) enum StoredCheckpoint {
     Nothing,
     /// The key was written by a release that kept no copy of the source's data.
     EarlierRelease,
@@ -46,7 +46,7 @@ pub enum StoredCheckpoint {
 
 impl StoredCheckpoint {
     /// Returns the id of the spool to which the checkpoint belongs, once the full sync is complete.
-    pub fn copy(&self) -> Option<u64> {
+    pub(crate) fn copy(&self) -> Option<u64> {
         match self {
             StoredCheckpoint::Current(checkpoint) if checkpoint.spool_offset.segment > 0 => {
                 Some(checkpoint.copy)
@@ -57,12 +57,12 @@ impl StoredCheckpoint {
 }
 
 /// Returns the name of the checkpoint's key. Each source and selection of keys has its own.
-pub fn key_of(source: &ServerAddress, map: &KeyMap) -> Vec<u8> {
+pub(crate) fn key_of(source: &ServerAddress, map: &KeyMap) -> Vec<u8> {
     format!("{CHECKPOINT_PREFIX}{source}{map}").into_bytes()
 }
 
 /// Reads the checkpoint that an earlier process or connection has stored.
-pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
+pub(crate) fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     Ok(match call(link, &[b"GET", key])? {
         Reply::Bulk(text) => Checkpoint::decode(&String::from_utf8_lossy(&text))
@@ -72,7 +72,7 @@ pub fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteE
 }
 
 /// Reads the checkpoint, and watches its key until the next transaction.
-pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
+pub(crate) fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
     call(link, &[b"SELECT", b"0"])?;
     call(link, &[b"WATCH", key])?;
     read(link, key)
@@ -81,7 +81,7 @@ pub fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, Remote
 impl Checkpoint {
     /// Returns the value of the checkpoint's key. It begins with the replication offset, which is
     /// all that earlier releases read.
-    pub fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let Checkpoint {
             source: ReplicationOffset { id, offset: at, db }, external_id, copy, ..
         } = self;

@@ -23,44 +23,44 @@ const NO_DEADLINE: &[u8] = b"-1";
 const NEARLY_MS: u64 = 2_000;
 
 /// Commands for Headcount.
-pub type WriteBatch = CommandBatch<WriteTag>;
+pub(crate) type WriteBatch = CommandBatch<WriteTag>;
 
 /// The database and the label of a command in a [`WriteBatch`].
 #[derive(Clone, Copy)]
-pub struct WriteTag {
+pub(crate) struct WriteTag {
     /// The database of Headcount.
-    pub db: u64,
+    pub(crate) db: u64,
     /// Name of the command in messages to the user.
-    pub label: &'static str,
+    pub(crate) label: &'static str,
 }
 
 /// The changes of GUEST that add, remove and expire the members of one type.
 #[derive(Clone, Copy)]
-pub struct MemberChanges {
-    pub add: &'static str,
-    pub remove: &'static str,
-    pub expire: &'static str,
+pub(crate) struct MemberChanges {
+    pub(crate) add: &'static str,
+    pub(crate) remove: &'static str,
+    pub(crate) expire: &'static str,
 }
 
 impl MemberChanges {
-    pub const SET: MemberChanges =
+    pub(crate) const SET: MemberChanges =
         MemberChanges { add: "sadd", remove: "srem", expire: "sexpireat" };
-    pub const HASH: MemberChanges =
+    pub(crate) const HASH: MemberChanges =
         MemberChanges { add: "hset", remove: "hdel", expire: "hexpireat" };
-    pub const SORTED_SET: MemberChanges =
+    pub(crate) const SORTED_SET: MemberChanges =
         MemberChanges { add: "zadd", remove: "zrem", expire: "zexpireat" };
 }
 
 /// A key of the source, and its present deadline there.
 #[derive(Clone, Copy)]
-pub struct SourceKey<'k> {
-    pub db: u64,
-    pub name: &'k [u8],
-    pub expires_at_ms: Option<u64>,
+pub(crate) struct SourceKey<'k> {
+    pub(crate) db: u64,
+    pub(crate) name: &'k [u8],
+    pub(crate) expires_at_ms: Option<u64>,
 }
 
-pub struct ExternalWrites<'m> {
-    pub map: &'m KeyMap,
+pub(crate) struct ExternalWrites<'m> {
+    pub(crate) map: &'m KeyMap,
     /// The id of the external writer, as a command argument.
     external_id: String,
     /// How long ago the source may have made the changes, as a command argument.
@@ -69,41 +69,41 @@ pub struct ExternalWrites<'m> {
     batch: WriteBatch,
 }
 
-pub fn has_nearly_expired(at_ms: u64, now_ms: u64) -> bool {
+pub(crate) fn has_nearly_expired(at_ms: u64, now_ms: u64) -> bool {
     at_ms <= now_ms.saturating_add(NEARLY_MS)
 }
 
 /// Returns the difference of two integers as a word of a command. A missing integer counts as 0.
-pub fn increment_of(before: Option<&[u8]>, after: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn increment_of(before: Option<&[u8]>, after: &[u8]) -> Option<Vec<u8>> {
     Some(parse_i64(after)?.checked_sub(before.map_or(Some(0), parse_i64)?)?.to_string().into())
 }
 
 /// Formats a deadline as a command argument.
-pub fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
+pub(crate) fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
     at_ms.map_or_else(|| NO_DEADLINE.to_vec(), |at_ms| at_ms.to_string().into_bytes())
 }
 
 impl<'m> ExternalWrites<'m> {
-    pub fn new(map: &'m KeyMap, external_id: u32, age_ms: u64) -> ExternalWrites<'m> {
+    pub(crate) fn new(map: &'m KeyMap, external_id: u32, age_ms: u64) -> ExternalWrites<'m> {
         let (external_id, age_ms) = (external_id.to_string(), age_ms.to_string());
         ExternalWrites { map, external_id, age_ms, now_ms: unix_ms(), batch: WriteBatch::default() }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.batch.is_empty()
     }
 
     /// Number of bytes of all commands.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.batch.bytes().len()
     }
 
-    pub fn take(&mut self) -> WriteBatch {
+    pub(crate) fn take(&mut self) -> WriteBatch {
         std::mem::take(&mut self.batch)
     }
 
     /// Adds a change of a key, unless the key is not copied.
-    pub fn change(&mut self, key: SourceKey<'_>, change: &'static str, words: &[&[u8]]) {
+    pub(crate) fn change(&mut self, key: SourceKey<'_>, change: &'static str, words: &[&[u8]]) {
         if !self.map.takes(key.name) {
             return;
         }
@@ -117,17 +117,17 @@ impl<'m> ExternalWrites<'m> {
     }
 
     /// Adds a command unchanged.
-    pub fn plain(&mut self, db: u64, label: &'static str, words: &[&[u8]]) {
+    pub(crate) fn plain(&mut self, db: u64, label: &'static str, words: &[&[u8]]) {
         self.batch.push(WriteTag { db, label }, words);
     }
 
     /// Deletes what the source has written in a key that it no longer has.
-    pub fn delete_own(&mut self, db: u64, name: &[u8]) {
+    pub(crate) fn delete_own(&mut self, db: u64, name: &[u8]) {
         self.change(SourceKey { db, name, expires_at_ms: None }, "del", &[]);
     }
 
     /// Deletes a key of Headcount, no matter who has written it.
-    pub fn delete(&mut self, key: SourceKey<'_>) {
+    pub(crate) fn delete(&mut self, key: SourceKey<'_>) {
         if self.map.takes(key.name) {
             self.plain(self.map.database(key.db), "del", &[b"DEL", &self.map.name(key.name)]);
         }
@@ -135,7 +135,7 @@ impl<'m> ExternalWrites<'m> {
 
     /// Adds the changes that turn one value of the source into another. A changed integer is sent
     /// as an increment, so that increments by clients of Headcount are kept.
-    pub fn difference(&mut self, key: SourceKey<'_>, before: Option<&Value>, after: &Value) {
+    pub(crate) fn difference(&mut self, key: SourceKey<'_>, before: Option<&Value>, after: &Value) {
         if before.is_some_and(|before| discriminant(before) != discriminant(after)) {
             self.change(key, "del", &[]);
             return self.difference(key, None, after);
@@ -308,7 +308,12 @@ impl<'m> ExternalWrites<'m> {
     }
 
     /// Adds a change of many elements, in commands of limited length.
-    pub fn chunks(&mut self, key: SourceKey<'_>, change: &'static str, words: &[impl AsRef<[u8]>]) {
+    pub(crate) fn chunks(
+        &mut self,
+        key: SourceKey<'_>,
+        change: &'static str,
+        words: &[impl AsRef<[u8]>],
+    ) {
         for words in words.chunks(CHUNK) {
             self.change(key, change, &words.iter().map(AsRef::as_ref).collect::<Vec<_>>());
         }

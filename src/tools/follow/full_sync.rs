@@ -32,7 +32,7 @@ const REPORT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// Fails if the file is damaged, or if its data takes more memory than allowed.
-pub fn load(
+pub(crate) fn load(
     file: &Path,
     selection: &KeyMap,
     memory_max_bytes: Option<u64>,
@@ -48,7 +48,7 @@ pub fn load(
 
 /// What happens to keys that Headcount has already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExistingKeys {
+pub(crate) enum ExistingKeys {
     /// Headcount has no keys.
     None,
     Replaced,
@@ -58,7 +58,7 @@ pub enum ExistingKeys {
 
 /// Writes all data to Headcount, and deletes what an earlier sync has written in other keys.
 /// Returns `false` if Headcount has lost a part meanwhile, so that the sync has to be repeated.
-pub fn write_all_data(
+pub(crate) fn write_all_data(
     writer: &mut TransactionWriter<'_>,
     copy: &mut LocalClient,
     options: &MigrateOptions,
@@ -192,16 +192,16 @@ fn deadline(copy: &LocalClient, db: u64, name: &[u8]) -> Option<Option<u64>> {
 
 /// How the new data of a source differs from the earlier.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SyncDifference {
+pub(crate) struct SyncDifference {
     /// Number of keys that differ.
-    pub keys: u64,
+    pub(crate) keys: u64,
     /// Number of keys that are missing now although they had not expired, out of `looked`.
-    pub missing: u64,
-    pub looked: u64,
+    pub(crate) missing: u64,
+    pub(crate) looked: u64,
 }
 
 /// Writes commands that turn the earlier data into the new.
-pub fn write_difference(
+pub(crate) fn write_difference(
     before: &mut LocalClient,
     after: &mut LocalClient,
     segment: &SpoolSegment,
@@ -252,7 +252,7 @@ pub fn write_difference(
 }
 
 /// Writes commands that create all data of a copy, and select the same database as it has.
-pub fn write_all(copy: &mut LocalClient, segment: &SpoolSegment) -> Result<(), FollowError> {
+pub(crate) fn write_all(copy: &mut LocalClient, segment: &SpoolSegment) -> Result<(), FollowError> {
     let selected = copy.db();
     write_difference(&mut LocalClient::scratch(), copy, segment)?;
     let select = CommandBatch::from_iter([[b"SELECT", selected.to_string().as_bytes()]]);

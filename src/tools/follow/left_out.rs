@@ -17,7 +17,7 @@ const OTHERS: &str = "further reasons";
 
 /// A handle to the counts, which its clones share.
 #[derive(Clone, Default)]
-pub struct LeftOut(Arc<Mutex<LeftOutCounts>>);
+pub(crate) struct LeftOut(Arc<Mutex<LeftOutCounts>>);
 
 #[derive(Default)]
 struct LeftOutCounts {
@@ -29,7 +29,7 @@ struct LeftOutCounts {
 
 impl LeftOut {
     /// Keeps the counts in a file from now on, and begins with those that the file already has.
-    pub fn keep_in(&self, file: PathBuf) {
+    pub(crate) fn keep_in(&self, file: PathBuf) {
         let mut counts = self.0.lock();
         for line in fs::read_to_string(&file).unwrap_or_default().lines() {
             // A line that is damaged still says that something is missing.
@@ -41,24 +41,24 @@ impl LeftOut {
     }
 
     /// Counts one write. Returns whether it is the first with this reason.
-    pub fn count(&self, reason: &str) -> bool {
+    pub(crate) fn count(&self, reason: &str) -> bool {
         self.0.lock().update(reason, |count| count.saturating_add(1))
     }
 
     /// Counts one write that does not reach Headcount, and prints each reason once.
-    pub fn report(&self, reason: &str) {
+    pub(crate) fn report(&self, reason: &str) {
         if self.count(reason) {
             eprintln!("Left out: {}", one_line(reason));
         }
     }
 
     /// Records that at least this many keys are missing. Each full sync finds the same keys again.
-    pub fn at_least(&self, reason: &str, keys: u64) {
+    pub(crate) fn at_least(&self, reason: &str, keys: u64) {
         self.0.lock().update(reason, |count| count.max(keys));
     }
 
     /// Begins again at zero, because all data is copied again.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         let mut counts = self.0.lock();
         counts.by_reason.clear();
         counts.is_changed = true;
@@ -66,7 +66,7 @@ impl LeftOut {
 
     /// Writes the counts to their file if they have changed. If that fails, as on a full disk, the
     /// next call tries again.
-    pub fn save(&self) {
+    pub(crate) fn save(&self) {
         let (file, text) = {
             let mut counts = self.0.lock();
             let file = counts.file.clone().filter(|_| counts.is_changed);
@@ -82,7 +82,7 @@ impl LeftOut {
     }
 
     /// Returns the end of a progress line, which is empty as long as nothing is left out.
-    pub fn suffix(&self) -> String {
+    pub(crate) fn suffix(&self) -> String {
         match self.0.lock().total() {
             0 => String::new(),
             total => format!(", {} left out", grouped(total)),
@@ -90,7 +90,7 @@ impl LeftOut {
     }
 
     /// Fails with the list of all reasons if anything was left out.
-    pub fn result(&self) -> Result<(), FollowError> {
+    pub(crate) fn result(&self) -> Result<(), FollowError> {
         let counts = self.0.lock();
         let line =
             |(reason, count): (&String, &u64)| format!("\n{:>12}  {reason}", grouped(*count));

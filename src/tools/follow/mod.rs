@@ -24,5 +24,4 @@ mod transaction_writer;
 mod until_signal;
 
 pub use back::back;
-pub use error::FollowError;
 pub use follower::follow;

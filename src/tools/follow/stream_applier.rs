@@ -22,30 +22,30 @@ const COMMANDS: usize = 500;
 const READ_BYTES: usize = 1 << 20;
 
 /// A copy of the source's data, to which the stream is applied.
-pub struct StreamApplier {
-    pub copy: LocalClient,
+pub(crate) struct StreamApplier {
+    pub(crate) copy: LocalClient,
     /// The position up to which the stream is applied.
-    pub spool_offset: SpoolOffset,
+    pub(crate) spool_offset: SpoolOffset,
     /// Bytes of the stream that were read and not applied yet.
     input: Vec<u8>,
     /// Whether the source has asked for the position.
-    pub is_asked: bool,
+    pub(crate) is_asked: bool,
     /// Whether the source has sent a relative deadline, as Redis up to 6.2 does.
     has_relative_deadlines: bool,
 }
 
 /// Collects what the commands of the stream have changed.
-pub struct CaptureSink<'e, 'm> {
-    pub writes: &'e mut ExternalWrites<'m>,
+pub(crate) struct CaptureSink<'e, 'm> {
+    pub(crate) writes: &'e mut ExternalWrites<'m>,
     /// Whether the source may delete a key to free memory.
-    pub evicts: bool,
+    pub(crate) evicts: bool,
     /// Counts the commands that Headcount cannot run.
-    pub left_out: &'e LeftOut,
+    pub(crate) left_out: &'e LeftOut,
 }
 
 /// The result of [`StreamApplier::step`].
 #[derive(Debug, PartialEq, Eq)]
-pub enum ApplyOutcome {
+pub(crate) enum ApplyOutcome {
     Applied,
     /// Nothing has arrived.
     Idle,
@@ -54,13 +54,13 @@ pub enum ApplyOutcome {
 }
 
 impl StreamApplier {
-    pub fn new(copy: LocalClient) -> StreamApplier {
+    pub(crate) fn new(copy: LocalClient) -> StreamApplier {
         let (spool_offset, input) = (SpoolOffset::default(), Vec::new());
         StreamApplier { copy, spool_offset, input, is_asked: false, has_relative_deadlines: false }
     }
 
     /// Begins with the next segment.
-    pub fn begin(&mut self, segment: &SpoolSegment) {
+    pub(crate) fn begin(&mut self, segment: &SpoolSegment) {
         self.spool_offset = SpoolOffset { segment: segment.number, offset: 0 };
         self.input.clear();
         if let Some(db) = segment.db {
@@ -70,7 +70,7 @@ impl StreamApplier {
 
     /// Applies the next commands of the segment up to `limit`, and waits for a while if there are
     /// none. Without `effects` only the copy changes, because Headcount already has these changes.
-    pub fn step(
+    pub(crate) fn step(
         &mut self,
         segment: &SpoolSegment,
         limit: u64,

@@ -14,20 +14,20 @@ const FULL_DISK: Duration = Duration::from_secs(1);
 
 /// State that the thread which receives the stream shares with the one which applies it.
 #[derive(Default)]
-pub struct ReceiverState {
+pub(crate) struct ReceiverState {
     /// The position in the source's stream up to which Headcount has all changes.
-    pub applied: AtomicU64,
+    pub(crate) applied: AtomicU64,
     /// Whether the source has asked for that position.
-    pub is_asked: AtomicBool,
+    pub(crate) is_asked: AtomicBool,
     /// Whether everything that the source has sent so far is in the segment.
-    pub is_drained: AtomicBool,
+    pub(crate) is_drained: AtomicBool,
     /// Whether the receiving thread has to end.
-    pub must_end: AtomicBool,
+    pub(crate) must_end: AtomicBool,
 }
 
 /// Receives the stream until the connection breaks, and returns the error. Returns `None` if
 /// [`ReceiverState::must_end`] ended it.
-pub fn receive(
+pub(crate) fn receive(
     mut source: ReplicaLink,
     segment: &SpoolSegment,
     shared: &ReceiverState,

@@ -22,18 +22,18 @@ use std::time::Duration;
 /// Time between two attempts to reach the server, or to write while it refuses that.
 const RETRY: Duration = Duration::from_millis(500);
 
-pub struct TransactionWriter<'o> {
+pub(crate) struct TransactionWriter<'o> {
     login: &'o Login,
     client: Client,
     /// The name of the checkpoint's key.
     key: Vec<u8>,
     /// The checkpoint that the server had when it was last read or written.
-    pub stored: StoredCheckpoint,
+    pub(crate) stored: StoredCheckpoint,
     /// Whether the server has a database of this number.
     databases: BTreeMap<u64, bool>,
     /// Counts the writes that the server refuses.
-    pub left_out: LeftOut,
-    pub applied: u64,
+    pub(crate) left_out: LeftOut,
+    pub(crate) applied: u64,
 }
 
 /// Why a transaction was not executed.
@@ -58,7 +58,7 @@ struct QueuedCommand {
 
 /// The result of writing a transaction.
 #[derive(Debug, PartialEq, Eq)]
-pub enum CommitOutcome {
+pub(crate) enum CommitOutcome {
     Done,
     /// The server was restarted with an older state, and lacks the changes since then.
     RolledBack,
@@ -66,7 +66,7 @@ pub enum CommitOutcome {
 
 impl<'o> TransactionWriter<'o> {
     /// Connects to the server and reads its checkpoint.
-    pub fn connect(
+    pub(crate) fn connect(
         options: &'o MigrateOptions,
         left_out: LeftOut,
     ) -> Result<TransactionWriter<'o>, FollowError> {
@@ -87,7 +87,7 @@ impl<'o> TransactionWriter<'o> {
     /// Sends writes in one transaction, which also stores `checkpoint` if there is one. Waits while
     /// the server cannot be reached or refuses writes. After an error `follow` must not go on,
     /// because the server lacks these writes.
-    pub fn write(
+    pub(crate) fn write(
         &mut self,
         writes: &WriteBatch,
         checkpoint: Option<&Checkpoint>,
@@ -253,12 +253,12 @@ impl<'o> TransactionWriter<'o> {
     }
 
     /// Returns the name of the checkpoint's key.
-    pub fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         String::from_utf8_lossy(&self.key).into_owned()
     }
 
     /// Returns the checkpoints of all sources, with the names of their keys.
-    pub fn checkpoints(&mut self) -> Result<Vec<(Vec<u8>, Checkpoint)>, FollowError> {
+    pub(crate) fn checkpoints(&mut self) -> Result<Vec<(Vec<u8>, Checkpoint)>, FollowError> {
         call(&mut self.client, &[b"SELECT", b"0"])?;
         let mut found = Vec::new();
         for key in scan_all(&mut self.client, format!("{CHECKPOINT_PREFIX}*").as_bytes())? {
@@ -271,7 +271,7 @@ impl<'o> TransactionWriter<'o> {
     }
 
     /// Whether the same external writer has also copied another selection of keys.
-    pub fn has_other_copy(&mut self, external_id: u32) -> Result<bool, FollowError> {
+    pub(crate) fn has_other_copy(&mut self, external_id: u32) -> Result<bool, FollowError> {
         let checkpoints = self.checkpoints()?;
         Ok(checkpoints
             .iter()
@@ -279,14 +279,18 @@ impl<'o> TransactionWriter<'o> {
     }
 
     /// Continues from the checkpoint in another key, which is renamed.
-    pub fn take_over(&mut self, key: &[u8], checkpoint: Checkpoint) -> Result<(), FollowError> {
+    pub(crate) fn take_over(
+        &mut self,
+        key: &[u8],
+        checkpoint: Checkpoint,
+    ) -> Result<(), FollowError> {
         call(&mut self.client, &[b"RENAME", key, &self.key])?;
         self.stored = StoredCheckpoint::Current(checkpoint);
         Ok(())
     }
 
     /// Whether the server has no keys at all.
-    pub fn is_empty(&mut self) -> Result<bool, FollowError> {
+    pub(crate) fn is_empty(&mut self) -> Result<bool, FollowError> {
         Ok(databases(&mut self.client)?.is_empty())
     }
 }

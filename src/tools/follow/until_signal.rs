@@ -17,7 +17,7 @@ type Work = fn(&MigrateOptions, &LeftOut) -> Result<Infallible, FollowError>;
 ///
 /// # Errors
 /// Fails if `work` has failed or has left something out.
-pub fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), FollowError> {
+pub(crate) fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), FollowError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     runtime.map_err(FollowError::Start)?.block_on(async {
         let mut interrupt = signal(SignalKind::interrupt()).map_err(FollowError::Start)?;

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 const SELECT: &[u8] = b"select";
 
 /// A replay of append-only files.
-pub struct AofReplay<'a> {
+pub(crate) struct AofReplay<'a> {
     settings: &'a ImportSettings,
     scratch: LocalClient,
     summary: ImportSummary,
@@ -33,14 +33,17 @@ pub struct AofReplay<'a> {
 }
 
 impl<'a> AofReplay<'a> {
-    pub fn new(settings: &'a ImportSettings, progress: &'a mut ProgressMeter) -> AofReplay<'a> {
+    pub(crate) fn new(
+        settings: &'a ImportSettings,
+        progress: &'a mut ProgressMeter,
+    ) -> AofReplay<'a> {
         let (scratch, summary) = (LocalClient::scratch(), ImportSummary::default());
         AofReplay { settings, scratch, summary, progress, transaction: None }
     }
 
     /// Replays all files and writes the resulting keys to `link`. `first` is the first file,
     /// already opened. If a file is damaged, everything before the damage is imported.
-    pub fn run(
+    pub(crate) fn run(
         mut self,
         paths: &[PathBuf],
         first: DataFile<FileSource>,

@@ -16,7 +16,7 @@ const NEEDED: [(Kind, &[u8]); 6] = [
 ];
 
 /// Returns the types that a server supports.
-pub fn supported_kinds(link: &mut dyn Link) -> Result<Vec<Kind>, RemoteError> {
+pub(crate) fn supported_kinds(link: &mut dyn Link) -> Result<Vec<Kind>, RemoteError> {
     let names = NEEDED.map(|(_, name)| name);
     let reply = ask(link, &[&[&b"COMMAND"[..], b"INFO"], &names[..]].concat())?;
     let is_known = |at: &usize| match &reply {

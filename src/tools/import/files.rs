@@ -12,10 +12,10 @@ const MANIFEST: &str = "manifest";
 
 /// The files of an import, in the order in which they have to be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ImportFiles {
-    pub paths: Vec<PathBuf>,
+pub(crate) struct ImportFiles {
+    pub(crate) paths: Vec<PathBuf>,
     /// Whether the files are the parts of an append-only file.
-    pub is_log: bool,
+    pub(crate) is_log: bool,
 }
 
 impl ImportFiles {
@@ -25,7 +25,7 @@ impl ImportFiles {
     /// # Errors
     /// Fails if the path cannot be read, if a directory has no manifest, or if the manifest is
     /// malformed.
-    pub fn find(path: &Path) -> Result<ImportFiles, ImportError> {
+    pub(crate) fn find(path: &Path) -> Result<ImportFiles, ImportError> {
         let open_error = |error| ImportError::Open { file: path.to_owned(), error };
         if fs::metadata(path).map_err(open_error)?.is_dir() {
             let entries = fs::read_dir(path).map_err(open_error)?;
@@ -44,7 +44,7 @@ impl ImportFiles {
     }
 
     /// Returns the total length of all files.
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let bytes = |path| fs::metadata(path).map_or(0, |metadata| metadata.len());
         self.paths.iter().map(bytes).sum()
     }
@@ -54,7 +54,7 @@ impl ImportFiles {
 ///
 /// # Errors
 /// Fails if the file cannot be read or has an unknown format.
-pub fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
+pub(crate) fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
     let file = File::open(path);
     let file = file.map_err(|error| ImportError::Open { file: path.to_owned(), error })?;
     let is_named_log = path.extension().is_some_and(|extension| extension == "aof");
@@ -62,7 +62,7 @@ pub fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
 }
 
 /// A file as a [`ByteSource`].
-pub struct FileSource(File);
+pub(crate) struct FileSource(File);
 
 impl ByteSource for FileSource {
     type Error = io::Error;

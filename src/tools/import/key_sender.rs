@@ -54,9 +54,9 @@ struct KeyOutcome {
     is_imported: bool,
 }
 
-pub struct KeySender<'l> {
-    pub link: &'l mut dyn Link,
-    pub summary: ImportSummary,
+pub(crate) struct KeySender<'l> {
+    pub(crate) link: &'l mut dyn Link,
+    pub(crate) summary: ImportSummary,
     keep_existing: bool,
     pipeline: Pipeline<CommandRole>,
     /// The arguments of the next MSET.
@@ -68,7 +68,7 @@ pub struct KeySender<'l> {
 }
 
 impl KeySender<'_> {
-    pub fn new(link: &mut dyn Link, keep_existing: bool) -> KeySender<'_> {
+    pub(crate) fn new(link: &mut dyn Link, keep_existing: bool) -> KeySender<'_> {
         KeySender {
             link,
             summary: ImportSummary::default(),
@@ -83,7 +83,7 @@ impl KeySender<'_> {
 
     /// Adds commands for a collection, which are sent together. `begins` says that they are the
     /// first for the key.
-    pub fn add(
+    pub(crate) fn add(
         &mut self,
         kind: Kind,
         key: &[u8],
@@ -103,7 +103,7 @@ impl KeySender<'_> {
     }
 
     /// Adds the only command for a string.
-    pub fn add_string(
+    pub(crate) fn add_string(
         &mut self,
         key: &[u8],
         string: &[u8],
@@ -127,27 +127,27 @@ impl KeySender<'_> {
     }
 
     /// Sets the command that is sent if the last added one finds that its stream entry was deleted.
-    pub fn set_fallback(&mut self, command: KeyCommand) {
+    pub(crate) fn set_fallback(&mut self, command: KeyCommand) {
         if let Some(role) = self.pipeline.filling.last_tag() {
             role.fallback = Some(command);
         }
     }
 
     /// Marks the last added command as the last one for its key.
-    pub fn mark_last(&mut self) {
+    pub(crate) fn mark_last(&mut self) {
         if let Some(role) = self.pipeline.filling.last_tag() {
             role.is_last = true;
         }
     }
 
     /// Sends all commands and waits for their replies.
-    pub fn finish(&mut self) -> Result<(), ImportError> {
+    pub(crate) fn finish(&mut self) -> Result<(), ImportError> {
         self.send()?;
         self.settle()
     }
 
     /// Runs a single command after all others have completed.
-    pub fn call(&mut self, command: &[&[u8]]) -> Result<Reply, ImportError> {
+    pub(crate) fn call(&mut self, command: &[&[u8]]) -> Result<Reply, ImportError> {
         self.finish()?;
         Ok(ask(self.link, command)?)
     }

@@ -19,9 +19,9 @@ use headcount_resp::KnownError;
 /// with its deadline by a single SET. A collection is deleted, created with its first elements,
 /// given its deadline, and then filled. Deadlines are sent together with what they belong to, so
 /// that an interrupted import cannot leave a key or a member without its deadline.
-pub struct KeyWriter<'l> {
-    pub sender: KeySender<'l>,
-    pub map: KeyMap,
+pub(crate) struct KeyWriter<'l> {
+    pub(crate) sender: KeySender<'l>,
+    pub(crate) map: KeyMap,
     keep_existing: bool,
     encoder: ValueEncoder,
     /// Whether the current key has had a command.
@@ -29,7 +29,7 @@ pub struct KeyWriter<'l> {
 }
 
 impl KeyWriter<'_> {
-    pub fn new<'l>(link: &'l mut dyn Link, settings: &ImportSettings) -> KeyWriter<'l> {
+    pub(crate) fn new<'l>(link: &'l mut dyn Link, settings: &ImportSettings) -> KeyWriter<'l> {
         KeyWriter {
             sender: KeySender::new(link, settings.keep_existing),
             map: settings.map.clone(),
@@ -39,23 +39,23 @@ impl KeyWriter<'_> {
         }
     }
 
-    pub fn summary(&mut self) -> &mut ImportSummary {
+    pub(crate) fn summary(&mut self) -> &mut ImportSummary {
         &mut self.sender.summary
     }
 
     /// Selects the source's database for all further keys. Returns `false` if the server does not
     /// have the one to which it is mapped.
-    pub fn select(&mut self, database: u64) -> Result<bool, ImportError> {
+    pub(crate) fn select(&mut self, database: u64) -> Result<bool, ImportError> {
         let database = self.map.database(database);
         let reply = self.sender.call(&[b"SELECT", database.to_string().as_bytes()])?;
         Ok(!matches!(reply, Reply::Error(_)))
     }
 
-    pub fn begin(&mut self, key: &Key) {
+    pub(crate) fn begin(&mut self, key: &Key) {
         (self.encoder, self.is_begun) = (ValueEncoder::new(key.kind), false);
     }
 
-    pub fn element(&mut self, key: &Key, element: Element<'_>) -> Result<(), ImportError> {
+    pub(crate) fn element(&mut self, key: &Key, element: Element<'_>) -> Result<(), ImportError> {
         if let Element::Text(string) = element {
             self.is_begun = true;
             return self.sender.add_string(&self.map.name(&key.name), string, key.deadline_ms);
@@ -73,7 +73,7 @@ impl KeyWriter<'_> {
     }
 
     /// Completes the key. Returns `false` if it had no elements.
-    pub fn end(&mut self, key: &Key) -> Result<bool, ImportError> {
+    pub(crate) fn end(&mut self, key: &Key) -> Result<bool, ImportError> {
         let chunk = self.encoder.flush();
         self.write(key, chunk)?;
         if self.is_begun && key.kind != Kind::String {
@@ -83,7 +83,7 @@ impl KeyWriter<'_> {
     }
 
     /// Sets the deadline of a member of the last key.
-    pub fn member_deadline(
+    pub(crate) fn member_deadline(
         &mut self,
         key: &Key,
         member: Vec<u8>,
@@ -94,7 +94,7 @@ impl KeyWriter<'_> {
     }
 
     /// Loads a function library.
-    pub fn library(&mut self, code: &[u8]) -> Result<(), ImportError> {
+    pub(crate) fn library(&mut self, code: &[u8]) -> Result<(), ImportError> {
         let load: [&[u8]; 3] = [b"FUNCTION", b"LOAD", b"REPLACE"];
         let words = if self.keep_existing { &load[..2] } else { &load[..] };
         let reply = self.sender.call(&[words, &[code]].concat())?;

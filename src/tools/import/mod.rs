@@ -19,8 +19,8 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Instant;
 
-pub use at_start::{Importing, StartImport, StartImportError};
-pub use error::ImportError;
+pub use at_start::{Importing, StartImport};
+pub(crate) use error::ImportError;
 
 use crate::cli::{ImportOptions, KeyMap};
 use crate::remote::{self, Link, ProgressMeter};
@@ -34,9 +34,9 @@ use summary::ImportSummary;
 /// Options of an import.
 #[derive(Clone, Debug, Default)]
 pub struct ImportSettings {
-    pub map: KeyMap,
+    pub(crate) map: KeyMap,
     /// Whether keys that already exist on the server are left unchanged.
-    pub keep_existing: bool,
+    pub(crate) keep_existing: bool,
 }
 
 /// Runs `headcount import`. Progress goes to standard error, the summary to standard output.
@@ -66,7 +66,7 @@ pub fn run(options: &ImportOptions) -> Result<(), ImportError> {
 ///
 /// # Errors
 /// Fails if the file is damaged.
-pub fn stream_db(file: &Path) -> Result<u64, ImportError> {
+pub(crate) fn stream_db(file: &Path) -> Result<u64, ImportError> {
     match open(file)? {
         DataFile::Rdb(reader) => Ok(reader.stream_db().unwrap_or_default()),
         DataFile::Log(_) => Err(ImportError::NotRdb { file: file.to_owned() }),
@@ -76,9 +76,9 @@ pub fn stream_db(file: &Path) -> Result<u64, ImportError> {
 /// What [`load_file`] has found.
 pub struct LoadReport {
     /// The summary for the user.
-    pub report: String,
+    pub(crate) report: String,
     /// The number of keys that were not loaded, for each reason.
-    pub missing: Vec<(String, u64)>,
+    pub(crate) missing: Vec<(String, u64)>,
 }
 
 /// Loads an RDB file into a scratch server. Keys whose deadline has passed are loaded, too, because
@@ -86,7 +86,7 @@ pub struct LoadReport {
 ///
 /// # Errors
 /// Fails if the file is damaged.
-pub fn load_file(
+pub(crate) fn load_file(
     file: &Path,
     scratch: &mut LocalClient,
     selection: &KeyMap,

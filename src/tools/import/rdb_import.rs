@@ -16,7 +16,7 @@ use std::path::Path;
 const TOO_LONG: &str = "a part of it is longer than the server's proto-max-bulk-len";
 
 /// Where the keys of an RDB file go.
-pub enum RdbDestination<'a> {
+pub(crate) enum RdbDestination<'a> {
     /// The keys go to the user's server.
     Server(&'a ImportSettings),
     /// All keys go to a scratch server, even expired ones, because later commands may renew them.
@@ -26,7 +26,7 @@ pub enum RdbDestination<'a> {
 
 /// Writes all keys and waits until the server has confirmed them. If the file is damaged, the keys
 /// before the damage are imported.
-pub fn import_rdb(
+pub(crate) fn import_rdb(
     file: &Path,
     reader: &mut Reader<FileSource>,
     link: &mut dyn Link,

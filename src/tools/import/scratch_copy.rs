@@ -9,7 +9,10 @@ use headcount_rdb::{Element, Key, Kind};
 use headcount_store::{KeyRef, Keys, Kind as StoredKind};
 
 /// Writes all function libraries and keys, and waits until the target has confirmed them.
-pub fn copy_all(scratch: &mut LocalClient, writer: &mut KeyWriter<'_>) -> Result<(), ImportError> {
+pub(crate) fn copy_all(
+    scratch: &mut LocalClient,
+    writer: &mut KeyWriter<'_>,
+) -> Result<(), ImportError> {
     for code in libraries(scratch)? {
         writer.library(&code)?;
     }

@@ -15,23 +15,23 @@ const KINDS: usize = 50;
 
 /// Counts of what the server has confirmed and of what was not imported.
 #[derive(Debug, Default)]
-pub struct ImportSummary {
+pub(crate) struct ImportSummary {
     imported: BTreeMap<Kind, ImportedCounts>,
     skipped: BTreeMap<String, u64>,
     /// Number of skipped keys of each type, which `skipped` includes.
     lacking: BTreeMap<Kind, u64>,
     /// Number of keys whose deadline had passed.
-    pub expired: u64,
+    pub(crate) expired: u64,
     /// Number of keys that existed on the server and were left unchanged.
-    pub kept: u64,
+    pub(crate) kept: u64,
     refused: u64,
     refusals: Vec<String>,
     /// Number of imported function libraries.
-    pub libraries: u64,
-    pub kept_libraries: u64,
+    pub(crate) libraries: u64,
+    pub(crate) kept_libraries: u64,
     /// Number of bytes ignored at the end of an append-only file, because they are an incomplete
     /// command or transaction.
-    pub cut_bytes: u64,
+    pub(crate) cut_bytes: u64,
     /// Number of commands of an append-only file that could not be replayed.
     failed: u64,
     failures: Vec<ReplayFailure>,
@@ -56,7 +56,7 @@ struct ImportedCounts {
 
 impl ImportSummary {
     /// Counts an imported key with its members.
-    pub fn import(&mut self, kind: Kind, members: u64) {
+    pub(crate) fn import(&mut self, kind: Kind, members: u64) {
         let imported = self.imported.entry(kind).or_default();
         imported.keys += 1;
         imported.members += members;
@@ -64,7 +64,7 @@ impl ImportSummary {
 
     /// Removes a key that [`ImportSummary::import`] has counted, because a later command for it was
     /// refused.
-    pub fn undo_import(&mut self, kind: Kind, members: u64) {
+    pub(crate) fn undo_import(&mut self, kind: Kind, members: u64) {
         if let Some(imported) = self.imported.get_mut(&kind) {
             imported.keys = imported.keys.saturating_sub(1);
             imported.members = imported.members.saturating_sub(members);
@@ -74,12 +74,12 @@ impl ImportSummary {
         }
     }
 
-    pub fn skip(&mut self, what: String) {
+    pub(crate) fn skip(&mut self, what: String) {
         self.skip_many(what, 1);
     }
 
     /// Counts a key of a type that the server does not have.
-    pub fn skip_key(&mut self, kind: Kind) {
+    pub(crate) fn skip_key(&mut self, kind: Kind) {
         self.skip(kind.to_string());
         if self.lacking.len() < KINDS || self.lacking.contains_key(&kind) {
             *self.lacking.entry(kind).or_default() += 1;
@@ -87,7 +87,7 @@ impl ImportSummary {
     }
 
     /// Returns the number of keys that were skipped or refused, for each reason.
-    pub fn missing(&self) -> Vec<(String, u64)> {
+    pub(crate) fn missing(&self) -> Vec<(String, u64)> {
         let reason = |kind| format!("keys of a type that Headcount lacks: {kind}");
         let lacking = self.lacking.iter().map(|(kind, count)| (reason(kind), *count));
         let first = self.refusals.first();
@@ -101,7 +101,7 @@ impl ImportSummary {
     }
 
     /// Counts a command at an offset of the file that could not be replayed.
-    pub fn fail(&mut self, offset: u64, name: &[u8], key: &[u8], reason: String) {
+    pub(crate) fn fail(&mut self, offset: u64, name: &[u8], key: &[u8], reason: String) {
         self.failed += 1;
         let (name, has_room) = (shown(name), self.failures.len() < KINDS);
         match self.failures.iter_mut().find(|it| it.name == name && it.reason == reason) {
@@ -120,7 +120,7 @@ impl ImportSummary {
     }
 
     /// Adds what was skipped or refused while loading the scratch server.
-    pub fn add_problems(&mut self, other: ImportSummary) {
+    pub(crate) fn add_problems(&mut self, other: ImportSummary) {
         other.skipped.into_iter().for_each(|(what, count)| self.skip_many(what, count));
         self.lacking.extend(other.lacking);
         self.refused += other.refused;
@@ -128,7 +128,7 @@ impl ImportSummary {
         self.refusals.truncate(NAMED);
     }
 
-    pub fn refuse(&mut self, key: &[u8], reason: &str) {
+    pub(crate) fn refuse(&mut self, key: &[u8], reason: &str) {
         self.refused += 1;
         if self.refusals.len() < NAMED {
             self.refusals.push(format!("{}: {reason}", shown(key)));
@@ -136,13 +136,13 @@ impl ImportSummary {
     }
 
     /// Returns the number of imported keys.
-    pub fn keys(&self) -> u64 {
+    pub(crate) fn keys(&self) -> u64 {
         self.imported.values().map(|imported| imported.keys).sum()
     }
 
     /// Returns a short description of the refused keys and failed commands, or `None` if there are
     /// none.
-    pub fn problems(&self) -> Option<String> {
+    pub(crate) fn problems(&self) -> Option<String> {
         let refused = (self.refused > 0).then(|| format!("{} not imported", keys(self.refused)));
         let commands = if self.failed == 1 { "command" } else { "commands" };
         let failed = (self.failed > 0)
@@ -152,7 +152,7 @@ impl ImportSummary {
     }
 
     /// Returns the text that is printed at the end of an import.
-    pub fn report(&self, file_bytes: u64, took: Duration) -> String {
+    pub(crate) fn report(&self, file_bytes: u64, took: Duration) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
         self.write(&mut text, file_bytes, took).ok();

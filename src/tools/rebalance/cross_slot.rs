@@ -27,7 +27,7 @@ struct NodeInfoReport {
 }
 
 /// Returns the warning, which is empty if all nodes say that they have had no such command.
-pub fn warning(client: &mut Client, login: &Login) -> String {
+pub(crate) fn warning(client: &mut Client, login: &Login) -> String {
     let info = replication_info(client).map_err(|error| error.to_string());
     let peers: Vec<String> = numbered(info.as_deref().unwrap_or_default(), "peer")
         .map(|line| part(line, "node").to_owned())

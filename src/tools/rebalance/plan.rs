@@ -2,25 +2,25 @@
 
 /// A group of nodes, as the server describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GroupSlots {
-    pub name: String,
+pub(crate) struct GroupSlots {
+    pub(crate) name: String,
     /// The id of one of the group's nodes, or empty if the group has none.
-    pub node: String,
+    pub(crate) node: String,
     /// The key slots that the group owns.
-    pub slots: Vec<u16>,
+    pub(crate) slots: Vec<u16>,
 }
 
 /// Slots that move from one group to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SlotTransfer {
-    pub from: usize,
-    pub to: usize,
-    pub slots: Vec<u16>,
+pub(crate) struct SlotTransfer {
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+    pub(crate) slots: Vec<u16>,
 }
 
 /// Divides `total` slots among the groups in proportion to their weights, by the largest remainder
 /// method. Returns `None` if all weights are 0.
-pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
+pub(crate) fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
     let (sum, total) = (weights.iter().sum::<u64>(), total as u64);
     if sum == 0 {
         return None;
@@ -35,7 +35,7 @@ pub fn shares(weights: &[u64], total: usize) -> Option<Vec<usize>> {
 
 /// Returns the fewest moves after which each group has its share. Groups give away their last
 /// slots, so that the slots they keep stay contiguous.
-pub fn transfers(groups: &[GroupSlots], shares: &[usize]) -> Vec<SlotTransfer> {
+pub(crate) fn transfers(groups: &[GroupSlots], shares: &[usize]) -> Vec<SlotTransfer> {
     let mut transfers = Vec::new();
     let mut lacking: Vec<usize> = groups
         .iter()
@@ -56,7 +56,7 @@ pub fn transfers(groups: &[GroupSlots], shares: &[usize]) -> Vec<SlotTransfer> {
 }
 
 /// Joins consecutive slots to ranges, each with its first and last slot.
-pub fn ranges(slots: &[u16]) -> Vec<(u16, u16)> {
+pub(crate) fn ranges(slots: &[u16]) -> Vec<(u16, u16)> {
     slots.chunk_by(|one, next| one + 1 == *next).map(|run| (run[0], run[run.len() - 1])).collect()
 }
 

@@ -10,7 +10,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Shows the progress on standard error. Dropping the display clears the bar.
-pub struct MoveProgressDisplay {
+pub(crate) struct MoveProgressDisplay {
     is_terminal: bool,
     shown: Instant,
     /// The explanation of a stall that was printed last.
@@ -18,7 +18,7 @@ pub struct MoveProgressDisplay {
 }
 
 impl MoveProgressDisplay {
-    pub fn begin() -> MoveProgressDisplay {
+    pub(crate) fn begin() -> MoveProgressDisplay {
         MoveProgressDisplay {
             is_terminal: io::stderr().is_terminal(),
             shown: Instant::now(),
@@ -27,12 +27,12 @@ impl MoveProgressDisplay {
     }
 
     /// Whether it is time to show the progress again.
-    pub fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         self.shown.elapsed() >= if self.is_terminal { REDRAW_INTERVAL } else { REPORT_INTERVAL }
     }
 
     /// Shows that `slots` slots are moving. `moves` is empty if the server gives no details.
-    pub fn show(&mut self, slots: u64, moves: &[Move]) {
+    pub(crate) fn show(&mut self, slots: u64, moves: &[Move]) {
         self.shown = Instant::now();
         let (clear, mut text) = (if self.is_terminal { "\r\x1b[K" } else { "" }, String::new());
         let stall = moves.iter().find_map(|it| it.stalled_on.clone());

@@ -9,7 +9,7 @@ use headcount_store::SlotSet;
 use std::collections::BTreeMap;
 
 /// The keys of a cluster, page by page.
-pub struct AllKeys {
+pub(crate) struct AllKeys {
     /// The connection to the server that the user has named.
     first: Box<dyn Link>,
     extent: ListingScope,
@@ -32,7 +32,7 @@ enum ListingScope {
 
 impl AllKeys {
     /// Lists the keys of one server, whether or not other node groups have more.
-    pub fn of(link: impl Link + 'static) -> AllKeys {
+    pub(crate) fn of(link: impl Link + 'static) -> AllKeys {
         let (extent, groups) = (ListingScope::Server, Vec::new());
         AllKeys { first: Box::new(link), extent, groups, group: None, pages: None }
     }
@@ -42,7 +42,7 @@ impl AllKeys {
     ///
     /// # Errors
     /// Fails if the server cannot be used, or reaches no node of some group.
-    pub fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
+    pub(crate) fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
         let mut all = AllKeys::of(connect(login)?);
         if has_all_keys(&mut *all.first)? {
             return Ok(AllKeys { extent: ListingScope::Undivided, ..all });
@@ -59,7 +59,7 @@ impl AllKeys {
     }
 
     /// The connection to the server that the user has named.
-    pub fn link(&mut self) -> &mut dyn Link {
+    pub(crate) fn link(&mut self) -> &mut dyn Link {
         &mut *self.first
     }
 
@@ -69,7 +69,7 @@ impl AllKeys {
     /// # Errors
     /// Fails if a server cannot be used, or if slots have moved since the start: their keys may
     /// have been missed.
-    pub fn next_page(&mut self) -> Result<Option<(KeyPage, &mut dyn Link)>, RemoteError> {
+    pub(crate) fn next_page(&mut self) -> Result<Option<(KeyPage, &mut dyn Link)>, RemoteError> {
         let Some(mut page) = self.scan()? else { return self.check_unmoved().map(|()| None) };
         let Some((link, slots)) = &mut self.group else {
             return Ok(Some((page, &mut *self.first)));
@@ -112,7 +112,7 @@ impl AllKeys {
 }
 
 /// Whether a server has all keys, because it is in no cluster or its group has all slots.
-pub fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
+pub(crate) fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
     Ok(match info(link, "replication")? {
         Some(info) => !field(&info, "slots").parse().is_ok_and(|slots: usize| slots < KEY_SLOTS),
         None => ranges(link)?.len() <= 1,

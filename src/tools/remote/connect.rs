@@ -20,14 +20,14 @@ const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
 ///
 /// # Errors
 /// Fails if the server cannot be reached, refuses the login, or is still loading.
-pub fn connect(login: &Login) -> Result<Client, RemoteError> {
+pub(crate) fn connect(login: &Login) -> Result<Client, RemoteError> {
     let (mut client, _) = log_in(login, &[b"PING"])?;
     client.set_timeout(Some(TIMEOUT)).map_err(RemoteError::Broken)?;
     Ok(client)
 }
 
 /// Opens a connection to the server of a `redis://` URL, for which errors give other advice.
-pub fn connect_redis(login: &Login) -> Result<Client, RemoteError> {
+pub(crate) fn connect_redis(login: &Login) -> Result<Client, RemoteError> {
     connect(login).map_err(|error| match error {
         RemoteError::Connect { target, error } => RemoteError::ConnectRedis { target, error },
         RemoteError::NoPassword(target) => RemoteError::NoRedisPassword(target),
@@ -40,7 +40,7 @@ pub fn connect_redis(login: &Login) -> Result<Client, RemoteError> {
 ///
 /// # Errors
 /// Fails if the server cannot be reached, or refuses the login or INFO.
-pub fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
+pub(crate) fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
     Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
 }
 

@@ -9,7 +9,7 @@ use headcount_resp::info_text::field;
 ///
 /// # Errors
 /// Fails if the connection broke, INFO is refused, or its reply cannot be read.
-pub fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
+pub(crate) fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
     let reply = call(link, &[b"INFO", b"health"])?;
     let (Reply::Bulk(info) | Reply::Verbatim(info)) = &reply else {
         return Err(unexpected(&reply));

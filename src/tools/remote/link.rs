@@ -6,7 +6,7 @@ use headcount_command::LocalClient;
 use std::io;
 
 /// Runs commands and returns their replies in the same order.
-pub trait Link {
+pub(crate) trait Link {
     /// Sends commands, encoded in RESP.
     ///
     /// # Errors
@@ -44,7 +44,7 @@ impl Link for LocalClient {
 ///
 /// # Errors
 /// Fails if the connection broke.
-pub fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
+pub(crate) fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
     CommandBatch::from_iter([command]).send(link)?;
     receive(link)
 }
@@ -53,7 +53,7 @@ pub fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError>
 ///
 /// # Errors
 /// Fails if the reply is an error or the connection broke.
-pub fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
+pub(crate) fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
     match ask(link, command)? {
         error @ Reply::Error(_) => Err(unexpected(&error)),
         reply => Ok(reply),
@@ -61,13 +61,16 @@ pub fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError
 }
 
 /// Returns a section of INFO, or `None` if the user may not run INFO.
-pub fn info(link: &mut dyn Link, section: &str) -> Result<Option<String>, RemoteError> {
+pub(crate) fn info(link: &mut dyn Link, section: &str) -> Result<Option<String>, RemoteError> {
     let Reply::Bulk(info) = ask(link, &[b"INFO", section.as_bytes()])? else { return Ok(None) };
     Ok(Some(String::from_utf8_lossy(&info).into_owned()))
 }
 
 /// Returns the value of a directive, or `None` if the server does not report it.
-pub fn config_value(link: &mut dyn Link, name: &str) -> Result<Option<Vec<u8>>, RemoteError> {
+pub(crate) fn config_value(
+    link: &mut dyn Link,
+    name: &str,
+) -> Result<Option<Vec<u8>>, RemoteError> {
     let Reply::Array(pair) = ask(link, &[b"CONFIG", b"GET", name.as_bytes()])? else {
         return Ok(None);
     };

@@ -10,15 +10,18 @@ mod pipeline;
 mod progress;
 mod scan;
 
-pub use all_keys::{AllKeys, has_all_keys};
-pub use connect::{connect, connect_for_info, connect_redis, ping};
+pub(crate) use all_keys::{AllKeys, has_all_keys};
+pub use connect::ping;
+pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
-pub use headcount_node::health::text::grouped;
-pub use health::overview;
-pub use link::{Link, ask, call, config_value, info};
-pub use pipeline::{CommandBatch, Pipeline, ask_each, receive};
-pub use progress::{ProgressMeter, bar};
-pub use scan::{KeyPage, Pages, bulk_strings, databases, libraries, scan_all, select, unexpected};
+pub(crate) use headcount_node::health::text::grouped;
+pub(crate) use health::overview;
+pub(crate) use link::{Link, ask, call, config_value, info};
+pub(crate) use pipeline::{CommandBatch, Pipeline, ask_each, receive};
+pub(crate) use progress::{ProgressMeter, bar};
+pub(crate) use scan::{
+    KeyPage, Pages, bulk_strings, databases, libraries, scan_all, select, unexpected,
+};
 
 use headcount_base::number::parse_u64;
 use headcount_resp::ErrorCode;
@@ -30,13 +33,13 @@ const NAME_BYTES: usize = 128;
 
 /// Returns the maximum length of an argument in bytes. The server closes the connection if one is
 /// longer.
-pub fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
+pub(crate) fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
     let bytes = config_value(link, "proto-max-bulk-len")?.and_then(|digits| parse_u64(&digits));
     Ok(bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(ARGUMENT_BYTES_MAX))
 }
 
 /// Whether an error concerns the server rather than one key, so that further commands fail too.
-pub fn is_lasting(error: &[u8]) -> bool {
+pub(crate) fn is_lasting(error: &[u8]) -> bool {
     use ErrorCode::*;
     let is_local = |code| matches!(code, OutOfMemory | Misconfigured | ReadOnly | Loading | NoAuth);
     let is_of_peers = |code| matches!(code, ClusterDown | Unavailable | OutcomeUnknown);
@@ -45,14 +48,14 @@ pub fn is_lasting(error: &[u8]) -> bool {
 
 /// Formats a key's name for display. It is shortened, and control characters are escaped so that
 /// the terminal does not interpret them.
-pub fn shown(key: &[u8]) -> String {
+pub(crate) fn shown(key: &[u8]) -> String {
     let start = key.get(..NAME_BYTES).unwrap_or(key);
     let dots = if start.len() < key.len() { "…" } else { "" };
     format!("'{}{dots}'", start.escape_ascii())
 }
 
 /// Formats a number of keys, as in `1 key` or `2,000 keys`.
-pub fn keys(count: u64) -> String {
+pub(crate) fn keys(count: u64) -> String {
     format!("{} {}", grouped(count), if count == 1 { "key" } else { "keys" })
 }
 

@@ -11,7 +11,7 @@ const FULL_COMMANDS: usize = 1_536;
 const FULL_BYTES: usize = 256 * 1024;
 
 /// Encoded commands. Each has a tag, which tells the caller what the command's reply means.
-pub struct CommandBatch<T> {
+pub(crate) struct CommandBatch<T> {
     bytes: Vec<u8>,
     /// The position of each word in `bytes`.
     words: Vec<Range<usize>>,
@@ -26,7 +26,7 @@ impl<T> Default for CommandBatch<T> {
 }
 
 impl<T> CommandBatch<T> {
-    pub fn push(&mut self, tag: T, words: &[&[u8]]) {
+    pub(crate) fn push(&mut self, tag: T, words: &[&[u8]]) {
         ReplyWriter::new(&mut self.bytes, Protocol::Resp2).array(words.len());
         for word in words {
             ReplyWriter::new(&mut self.bytes, Protocol::Resp2).bulk(word);
@@ -37,39 +37,39 @@ impl<T> CommandBatch<T> {
     }
 
     /// Returns the tag and the words of each command.
-    pub fn iter(&self) -> impl Iterator<Item = (&T, Vec<&[u8]>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, Vec<&[u8]>)> {
         self.commands.iter().map(|(tag, words)| {
             (tag, self.words[words.clone()].iter().map(|at| &self.bytes[at.clone()]).collect())
         })
     }
 
-    pub fn tags(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn tags(&self) -> impl Iterator<Item = &T> {
         self.commands.iter().map(|(tag, _)| tag)
     }
 
-    pub fn last_tag(&mut self) -> Option<&mut T> {
+    pub(crate) fn last_tag(&mut self) -> Option<&mut T> {
         self.commands.last_mut().map(|(tag, _)| tag)
     }
 
-    pub fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.commands.is_empty()
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.commands.len() >= FULL_COMMANDS || self.bytes.len() >= FULL_BYTES
     }
 
     /// Sends all commands in one write. The caller then has to [`receive`] a reply for each.
-    pub fn send(&self, link: &mut dyn Link) -> Result<(), RemoteError> {
+    pub(crate) fn send(&self, link: &mut dyn Link) -> Result<(), RemoteError> {
         link.send(&self.bytes).map_err(RemoteError::Broken)
     }
 
     /// Sends all commands and returns their replies.
-    pub fn run(&self, link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
+    pub(crate) fn run(&self, link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
         self.send(link)?;
         self.commands.iter().map(|_| receive(link)).collect()
     }
@@ -84,8 +84,8 @@ impl<'w, C: AsRef<[&'w [u8]]>> FromIterator<C> for CommandBatch<()> {
 }
 
 /// Two batches: the server executes one while the caller fills the other, so that neither waits.
-pub struct Pipeline<T> {
-    pub filling: CommandBatch<T>,
+pub(crate) struct Pipeline<T> {
+    pub(crate) filling: CommandBatch<T>,
     in_flight: CommandBatch<T>,
 }
 
@@ -98,25 +98,25 @@ impl<T> Default for Pipeline<T> {
 impl<T> Pipeline<T> {
     /// Sends the batch that was being filled. Returns the batch before it, whose replies the caller
     /// has to [`receive`] next.
-    pub fn advance(&mut self, link: &mut dyn Link) -> Result<CommandBatch<T>, RemoteError> {
+    pub(crate) fn advance(&mut self, link: &mut dyn Link) -> Result<CommandBatch<T>, RemoteError> {
         self.filling.send(link)?;
         Ok(mem::replace(&mut self.in_flight, mem::take(&mut self.filling)))
     }
 
     /// Returns the batch that was sent last. No reply is outstanding once the caller has received
     /// those of this batch.
-    pub fn take_in_flight(&mut self) -> CommandBatch<T> {
+    pub(crate) fn take_in_flight(&mut self) -> CommandBatch<T> {
         mem::take(&mut self.in_flight)
     }
 }
 
 /// Returns the next reply, which may be an error reply.
-pub fn receive(link: &mut dyn Link) -> Result<Reply, RemoteError> {
+pub(crate) fn receive(link: &mut dyn Link) -> Result<Reply, RemoteError> {
     link.receive().map_err(RemoteError::Broken)
 }
 
 /// Runs a command that has a key as its only argument for each of the keys.
-pub fn ask_each(
+pub(crate) fn ask_each(
     link: &mut dyn Link,
     command: &[u8],
     keys: &[impl AsRef<[u8]>],

@@ -13,7 +13,7 @@ const PRINTED_EVERY: Duration = Duration::from_secs(5);
 /// Number of bytes after which the clock is checked again.
 const STEP_BYTES: u64 = 64 * 1024;
 
-pub struct ProgressMeter {
+pub(crate) struct ProgressMeter {
     file_bytes: u64,
     is_terminal: bool,
     begun: Instant,
@@ -27,7 +27,7 @@ pub struct ProgressMeter {
 
 impl ProgressMeter {
     /// Starts to show progress. `file_bytes` is the total length, or 0 if it is unknown.
-    pub fn begin(file_bytes: u64) -> ProgressMeter {
+    pub(crate) fn begin(file_bytes: u64) -> ProgressMeter {
         let is_terminal = io::stderr().is_terminal();
         ProgressMeter {
             file_bytes,
@@ -41,28 +41,23 @@ impl ProgressMeter {
     }
 
     /// Starts to show progress in the server's log.
-    pub fn in_log(file_bytes: u64) -> ProgressMeter {
+    pub(crate) fn in_log(file_bytes: u64) -> ProgressMeter {
         ProgressMeter { is_terminal: false, is_logged: true, ..ProgressMeter::begin(file_bytes) }
     }
 
-    /// Only counts.
-    pub fn hidden() -> ProgressMeter {
-        ProgressMeter { next_offset: u64::MAX, ..ProgressMeter::begin(0) }
-    }
-
     /// Continues with another file, after `bytes` bytes of the current one.
-    pub fn next_file(&mut self, bytes: u64) {
+    pub(crate) fn next_file(&mut self, bytes: u64) {
         self.before += bytes;
     }
 
     /// Returns the number of bytes read from all files. `offset` is the position in the current
     /// one.
-    pub fn total(&self, offset: u64) -> u64 {
+    pub(crate) fn total(&self, offset: u64) -> u64 {
         self.before + offset
     }
 
     /// Shows the progress, unless that happened only recently.
-    pub fn show(&mut self, offset: u64, keys: u64) {
+    pub(crate) fn show(&mut self, offset: u64, keys: u64) {
         let offset = self.total(offset);
         if offset < self.next_offset {
             return;
@@ -85,7 +80,7 @@ impl ProgressMeter {
     }
 
     /// Clears the progress bar before other output is printed.
-    pub fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         if self.is_terminal && self.shown.is_some() {
             write!(io::stderr(), "\r\x1b[K").ok();
         }
@@ -93,7 +88,7 @@ impl ProgressMeter {
 }
 
 /// Draws a bar that is filled by the share `done` of `all`.
-pub fn bar(done: u64, all: u64) -> String {
+pub(crate) fn bar(done: u64, all: u64) -> String {
     let cells = (share(done, all) * BAR_CELLS as f64) as usize;
     format!("[{}{}]", "=".repeat(cells), " ".repeat(BAR_CELLS.saturating_sub(cells)))
 }

@@ -14,7 +14,7 @@ const TRIED: u64 = 16_384;
 ///
 /// # Errors
 /// Fails if the connection broke, or if the user may run neither INFO nor DBSIZE.
-pub fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
+pub(crate) fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
     let Some(text) = info(link, "keyspace")? else { return try_databases(link) };
     let lines = text.lines().filter_map(|line| line.strip_prefix("db")?.split(':').next());
     Ok(lines.filter_map(|number| number.parse().ok()).collect())
@@ -38,7 +38,7 @@ fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
 ///
 /// # Errors
 /// Fails if the connection broke or the server refuses SELECT for another reason.
-pub fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
+pub(crate) fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
     match ask(link, &[b"SELECT", db.to_string().as_bytes()])? {
         Reply::Error(text) if KnownError::NoSuchDatabase.matches(&text) => Ok(false),
         // A node of a cluster has only the first database, and refuses to select another one.
@@ -66,7 +66,7 @@ fn scan(
 }
 
 /// Returns the names of all keys of the selected database that match a pattern.
-pub fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, RemoteError> {
+pub(crate) fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, RemoteError> {
     let (mut names, mut cursor) = (Vec::new(), END.to_vec());
     loop {
         names.extend(scan(link, &mut cursor, &[b"MATCH", pattern, b"COUNT", b"10000"])?);
@@ -77,7 +77,7 @@ pub fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, Rem
 }
 
 /// Returns the bulk strings of an array.
-pub fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
+pub(crate) fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
     let text = |reply| match reply {
         Reply::Bulk(text) => Some(text),
         _ => None,
@@ -86,7 +86,7 @@ pub fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
 }
 
 /// Converts an unexpected reply into an error.
-pub fn unexpected(reply: &Reply) -> RemoteError {
+pub(crate) fn unexpected(reply: &Reply) -> RemoteError {
     RemoteError::Refused(match reply {
         Reply::Error(text) => String::from_utf8_lossy(text).into_owned(),
         other => format!("{other:?}").chars().take(200).collect(),
@@ -98,20 +98,20 @@ const PAGE: &[u8] = b"1000";
 const END: &[u8] = b"0";
 
 /// Lists all keys of a server page by page, so that memory does not depend on their number.
-pub struct Pages {
+pub(crate) struct Pages {
     databases: VecDeque<u64>,
     cursor: Vec<u8>,
 }
 
 /// Keys of one database.
-pub struct KeyPage {
-    pub db: u64,
-    pub names: Vec<Vec<u8>>,
+pub(crate) struct KeyPage {
+    pub(crate) db: u64,
+    pub(crate) names: Vec<Vec<u8>>,
 }
 
 impl Pages {
     /// Begins with the first database that contains keys.
-    pub fn of(link: &mut dyn Link) -> Result<Pages, RemoteError> {
+    pub(crate) fn of(link: &mut dyn Link) -> Result<Pages, RemoteError> {
         Ok(Pages { databases: databases(link)?.into(), cursor: END.to_vec() })
     }
 
@@ -120,7 +120,7 @@ impl Pages {
     ///
     /// # Errors
     /// Fails if the connection broke or the server returns an error.
-    pub fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
+    pub(crate) fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
         let Some(&db) = self.databases.front() else { return Ok(None) };
         call(link, &[b"SELECT", db.to_string().as_bytes()])?;
         let names = scan(link, &mut self.cursor, &[b"COUNT", PAGE])?;
@@ -135,7 +135,7 @@ impl Pages {
 ///
 /// # Errors
 /// Fails if the connection broke or the server has no functions.
-pub fn libraries(link: &mut dyn Link) -> Result<Vec<Vec<u8>>, RemoteError> {
+pub(crate) fn libraries(link: &mut dyn Link) -> Result<Vec<Vec<u8>>, RemoteError> {
     match call(link, &[b"FUNCTION", b"DUMP"])? {
         Reply::Bulk(payload) => {
             read_functions(&payload).map_err(|error| RemoteError::Refused(error.to_owned()))

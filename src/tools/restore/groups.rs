@@ -8,18 +8,18 @@ use headcount_resp::info_text::{field, numbered, part};
 use headcount_store::SlotSet;
 
 /// What the cluster knows of the node groups that the user has named.
-pub struct NamedGroups {
+pub(crate) struct NamedGroups {
     /// The slots that the groups have now.
-    pub slots: SlotSet,
+    pub(crate) slots: SlotSet,
     /// Whether all of the groups have lost their data, and have not restored it yet.
-    pub are_lost: bool,
+    pub(crate) are_lost: bool,
 }
 
 /// Returns what the cluster knows of these groups.
 ///
 /// # Errors
 /// Fails if the server cannot be asked, or if a group is unknown or has no slots.
-pub fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<NamedGroups, BackupError> {
+pub(crate) fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<NamedGroups, BackupError> {
     let info = match remote::call(link, &[b"INFO", b"replication"])? {
         Reply::Bulk(info) => String::from_utf8_lossy(&info).into_owned(),
         other => return Err(remote::unexpected(&other).into()),

@@ -11,22 +11,22 @@ const NAMED: usize = 5;
 /// Maximum number of distinct reasons.
 const REASONS: usize = 50;
 
-pub const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
+pub(crate) const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
     again. If their group has lost its data since, see docs/recovery.md#a-group-is-lost";
 
 /// Counts of what happened to the keys of a backup.
 #[derive(Debug, Default)]
-pub struct RestoreSummary {
+pub(crate) struct RestoreSummary {
     /// Whether existing keys are replaced rather than merged.
     is_new: bool,
     /// Number of keys that did not exist on the server and do now.
-    pub added: u64,
+    pub(crate) added: u64,
     /// Number of keys that existed on the server and were merged or replaced.
-    pub changed: u64,
+    pub(crate) changed: u64,
     /// Number of keys whose deadline has passed since the backup.
-    pub expired: u64,
+    pub(crate) expired: u64,
     /// Number of keys that belong to other groups than the chosen ones.
-    pub skipped: u64,
+    pub(crate) skipped: u64,
     refused: BTreeMap<String, RefusedKeys>,
 }
 
@@ -37,16 +37,16 @@ struct RefusedKeys {
 }
 
 impl RestoreSummary {
-    pub fn new(is_new: bool) -> RestoreSummary {
+    pub(crate) fn new(is_new: bool) -> RestoreSummary {
         RestoreSummary { is_new, ..RestoreSummary::default() }
     }
 
     /// Returns the number of keys that were added or changed.
-    pub fn restored(&self) -> u64 {
+    pub(crate) fn restored(&self) -> u64 {
         self.added + self.changed
     }
 
-    pub fn refuse(&mut self, name: &[u8], reason: &str) {
+    pub(crate) fn refuse(&mut self, name: &[u8], reason: &str) {
         let is_known = self.refused.contains_key(reason) || self.refused.len() < REASONS;
         let reason = if is_known { reason } else { "other reasons" };
         let refused = self.refused.entry(reason.to_owned()).or_default();
@@ -57,12 +57,12 @@ impl RestoreSummary {
     }
 
     /// Returns the number of keys that were not restored.
-    pub fn refusals(&self) -> u64 {
+    pub(crate) fn refusals(&self) -> u64 {
         self.refused.values().map(|refused| refused.keys).sum()
     }
 
     /// Returns the text that is printed at the end of a restore.
-    pub fn report(&self, file_bytes: u64, took: Duration) -> String {
+    pub(crate) fn report(&self, file_bytes: u64, took: Duration) -> String {
         let (megabytes, seconds) = (file_bytes as f64 / 1e6, took.as_secs_f64());
         let restored = keys(self.restored());
         let mut text = format!("Restored {restored} from {megabytes:.1} MB in {seconds:.1} s\n");

@@ -10,7 +10,7 @@ const LAG_MAX_MS: u64 = 1_000;
 
 /// The next thing to do. `through` is the address of the node that is to be asked.
 #[derive(Debug, PartialEq, Eq)]
-pub enum ScaleStep {
+pub(crate) enum ScaleStep {
     Done,
     /// The subcommand has to wait. The string completes the message "Waiting for".
     Wait(String),
@@ -44,7 +44,7 @@ pub enum ScaleRefusal {
 ///
 /// # Errors
 /// Fails if one of them is a voter, or if the keys of another group would be given up.
-pub fn prepare(
+pub(crate) fn prepare(
     survey: &Survey,
     from: &[PlannedNode],
     to: &[PlannedNode],
@@ -70,7 +70,7 @@ pub fn prepare(
 ///
 /// # Errors
 /// Fails if keys or a vote would be lost with a member that is not in `to`.
-pub fn finish(
+pub(crate) fn finish(
     survey: &Survey,
     to: &[PlannedNode],
     among: &str,

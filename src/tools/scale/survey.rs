@@ -9,51 +9,51 @@ use std::thread;
 
 /// Another member, as one node sees it.
 #[derive(Clone, Debug, Default)]
-pub struct SurveyedPeer {
-    pub node: String,
-    pub address: String,
-    pub group: String,
+pub(crate) struct SurveyedPeer {
+    pub(crate) node: String,
+    pub(crate) address: String,
+    pub(crate) group: String,
     /// Whether the member is alive, and both connections with it are open.
-    pub is_reached: bool,
+    pub(crate) is_reached: bool,
     /// Whether any connection with the member is open.
-    pub is_connected: bool,
-    pub lag_ms: u64,
+    pub(crate) is_connected: bool,
+    pub(crate) lag_ms: u64,
 }
 
 /// A group, as one node sees it.
 #[derive(Clone, Debug, Default)]
-pub struct SurveyedGroup {
-    pub name: String,
-    pub nodes: u64,
+pub(crate) struct SurveyedGroup {
+    pub(crate) name: String,
+    pub(crate) nodes: u64,
     /// Whether the group has key slots or is getting some.
-    pub has_slots: bool,
+    pub(crate) has_slots: bool,
 }
 
 /// The cluster, as one node that serves clients sees it.
 #[derive(Clone, Debug, Default)]
-pub struct ClusterView {
+pub(crate) struct ClusterView {
     /// The address under which the node was asked.
-    pub address: String,
-    pub has_keys: bool,
-    pub is_moving: bool,
-    pub moves_wait_for: String,
-    pub peers: Vec<SurveyedPeer>,
-    pub groups: Vec<SurveyedGroup>,
+    pub(crate) address: String,
+    pub(crate) has_keys: bool,
+    pub(crate) is_moving: bool,
+    pub(crate) moves_wait_for: String,
+    pub(crate) peers: Vec<SurveyedPeer>,
+    pub(crate) groups: Vec<SurveyedGroup>,
     /// The addresses of the voters of linearizable keys.
-    pub voters: Vec<String>,
+    pub(crate) voters: Vec<String>,
 }
 
 /// The answers of several nodes.
 #[derive(Debug, Default)]
-pub struct Survey {
-    pub views: Vec<ClusterView>,
+pub(crate) struct Survey {
+    pub(crate) views: Vec<ClusterView>,
     /// Why each of the other nodes gave no view.
-    pub errors: Vec<String>,
+    pub(crate) errors: Vec<String>,
 }
 
 impl Survey {
     /// Asks all nodes in parallel, because each unreachable one may take seconds.
-    pub fn of(nodes: &[PlannedNode], login: &Login) -> Survey {
+    pub(crate) fn of(nodes: &[PlannedNode], login: &Login) -> Survey {
         let mut survey = Survey::default();
         thread::scope(|scope| {
             let asked: Vec<_> =
@@ -68,17 +68,17 @@ impl Survey {
         survey
     }
 
-    pub fn view_at(&self, address: &str) -> Option<&ClusterView> {
+    pub(crate) fn view_at(&self, address: &str) -> Option<&ClusterView> {
         self.views.iter().find(|view| view.address == address)
     }
 
     /// Returns the peers of all views, so each member may occur several times.
-    pub fn peers(&self) -> impl Iterator<Item = &SurveyedPeer> {
+    pub(crate) fn peers(&self) -> impl Iterator<Item = &SurveyedPeer> {
         self.views.iter().flat_map(|view| &view.peers)
     }
 
     /// Returns a view in which a group has slots. Views differ for a moment after each change.
-    pub fn showing_slots_of(&self, group: &str) -> Option<&ClusterView> {
+    pub(crate) fn showing_slots_of(&self, group: &str) -> Option<&ClusterView> {
         let shows =
             |view: &&ClusterView| view.groups.iter().any(|it| it.name == group && it.has_slots);
         self.views.iter().find(shows)
@@ -86,7 +86,7 @@ impl Survey {
 }
 
 /// Returns the login for the node that announces `address` to its peers.
-pub fn login_at(login: &Login, address: &str) -> Login {
+pub(crate) fn login_at(login: &Login, address: &str) -> Login {
     let mut login = login.clone();
     if let ServerAddress::Tcp { host, .. } = &mut login.target {
         let announced = address.rsplit_once(':').map_or(address, |(host, _)| host);

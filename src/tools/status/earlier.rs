@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the overview of a node in `partial` that has `INFO health` and accepts the login.
-pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
+pub(crate) fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     let begun = Instant::now();
     let others = partial.nodes.iter().filter(|node| !node.is_self && node.state == NodeState::Up);
     let mut others: Vec<&NodeView> = others.collect();
@@ -35,7 +35,7 @@ pub fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
 ///
 /// # Errors
 /// Fails if the connection broke, or INFO is refused.
-pub fn overview(client: &mut Client) -> Result<Overview, RemoteError> {
+pub(crate) fn overview(client: &mut Client) -> Result<Overview, RemoteError> {
     let text = |reply| match reply {
         Reply::Bulk(text) | Reply::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),
         _ => String::new(),

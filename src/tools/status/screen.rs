@@ -31,7 +31,7 @@ const COLUMNS: [(&str, Align); 10] = [
 type NodeTableRow = [TableCell; COLUMNS.len()];
 
 /// Returns the text of the whole screen. With `uses_tls`, nodes are named by their ports for TLS.
-pub fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String {
+pub(crate) fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String {
     let mut parts = Vec::new();
     if overview.is_well() {
         parts.push(style.paint(Tone::Good, "All is well") + "\n");

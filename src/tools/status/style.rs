@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 
 /// The emphasis or colour of a piece of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
+pub(crate) enum Tone {
     Plain,
     Strong,
     Soft,
@@ -15,13 +15,13 @@ pub enum Tone {
 
 /// Whether texts are coloured.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Style {
+pub(crate) struct Style {
     has_colours: bool,
 }
 
 impl Style {
     /// Uses colours if standard output is a terminal, unless the variable `NO_COLOR` is set.
-    pub fn of_stdout() -> Style {
+    pub(crate) fn of_stdout() -> Style {
         let is_unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
         Style { has_colours: io::stdout().is_terminal() && !is_unwanted && !is_dumb }
@@ -29,7 +29,7 @@ impl Style {
 
     /// Returns a text in a tone. Control characters are replaced, because texts come from other
     /// machines, and the terminal must not interpret them.
-    pub fn paint(self, tone: Tone, text: &str) -> String {
+    pub(crate) fn paint(self, tone: Tone, text: &str) -> String {
         let text = text.replace(char::is_control, "\u{fffd}");
         let code = match tone {
             Tone::Strong => "1",

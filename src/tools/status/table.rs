@@ -4,30 +4,30 @@ use super::style::{Style, Tone};
 
 /// The alignment of a cell within its column.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Align {
+pub(crate) enum Align {
     Left,
     Right,
 }
 
 /// The text in one row and column.
 #[derive(Clone)]
-pub struct TableCell {
-    pub tone: Tone,
-    pub text: String,
+pub(crate) struct TableCell {
+    pub(crate) tone: Tone,
+    pub(crate) text: String,
 }
 
 impl TableCell {
-    pub fn new(tone: Tone, text: impl Into<String>) -> TableCell {
+    pub(crate) fn new(tone: Tone, text: impl Into<String>) -> TableCell {
         TableCell { tone, text: text.into() }
     }
 
-    pub fn plain(text: impl Into<String>) -> TableCell {
+    pub(crate) fn plain(text: impl Into<String>) -> TableCell {
         TableCell::new(Tone::Plain, text)
     }
 }
 
 /// Formats rows below the titles of their columns. A column without any text is left out.
-pub fn draw<const N: usize>(
+pub(crate) fn draw<const N: usize>(
     columns: [(&str, Align); N],
     rows: &[[TableCell; N]],
     style: Style,

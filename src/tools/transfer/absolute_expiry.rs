@@ -6,7 +6,7 @@ use headcount_command::Args;
 use headcount_resp::Words;
 
 /// Returns the command with an absolute deadline, or `None` if it has no relative one.
-pub fn with_absolute_deadline(name: &str, args: Args<'_>, now_ms: u64) -> Option<Words> {
+pub(crate) fn with_absolute_deadline(name: &str, args: Args<'_>, now_ms: u64) -> Option<Words> {
     let at_ms = |word: &[u8], unit_ms: i64| {
         let left_ms = parse_i64(word)?.checked_mul(unit_ms)?;
         Some(now_ms.cast_signed().saturating_add(left_ms).to_string().into_bytes())

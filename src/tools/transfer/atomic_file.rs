@@ -5,7 +5,7 @@ use std::io::{self, BufWriter};
 use std::path::Path;
 
 /// Lets `write` fill and flush the file `temporary`, and then renames that file to `path`.
-pub fn write_atomically<E>(
+pub(crate) fn write_atomically<E>(
     temporary: &Path,
     path: &Path,
     io_error: fn(io::Error) -> E,

@@ -13,37 +13,37 @@ const TOLERANCE_MS: u64 = 2_000;
 
 /// What is compared of a key.
 #[derive(Clone, Debug, PartialEq)]
-pub struct KeyDigest {
+pub(crate) struct KeyDigest {
     /// The reply of TYPE.
-    pub kind: String,
+    pub(crate) kind: String,
     digest: u64,
     /// Number of fields if the key is a hash, and otherwise 0.
-    pub fields: usize,
+    pub(crate) fields: usize,
     /// The reply of PTTL.
     ttl_ms: i64,
 }
 
 impl KeyDigest {
-    pub fn of(kind: &str, value: &Value, ttl_ms: i64) -> KeyDigest {
+    pub(crate) fn of(kind: &str, value: &Value, ttl_ms: i64) -> KeyDigest {
         let fields = if let Value::Hash(fields) = value { fields.len() } else { 0 };
         KeyDigest { kind: kind.to_owned(), digest: digest(value), fields, ttl_ms }
     }
 
     /// Whether the values are equal, and the times to live nearly so.
-    pub fn is_like(&self, other: &KeyDigest) -> bool {
+    pub(crate) fn is_like(&self, other: &KeyDigest) -> bool {
         (&self.kind, self.digest) == (&other.kind, other.digest)
             && expire_together(self.ttl_ms, other.ttl_ms)
     }
 }
 
 /// Whether two times to live are nearly equal. A negative one means for ever.
-pub fn expire_together(ttl_ms: i64, other_ms: i64) -> bool {
+pub(crate) fn expire_together(ttl_ms: i64, other_ms: i64) -> bool {
     (ttl_ms < 0) == (other_ms < 0) && ttl_ms.abs_diff(other_ms) <= TOLERANCE_MS
 }
 
 /// Returns the digest of each key, or `None` for a key that does not exist. Only one value is in
 /// memory at a time.
-pub fn digests(
+pub(crate) fn digests(
     link: &mut dyn Link,
     names: &[Vec<u8>],
 ) -> Result<Vec<Option<KeyDigest>>, RemoteError> {

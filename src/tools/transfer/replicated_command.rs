@@ -24,7 +24,7 @@ const LACKING: &str = "its key has a type that Headcount lacks";
 /// # Errors
 /// Returns why the command cannot be applied. The keys that it has replaced in the source are
 /// deleted then, so that they do not keep their old values.
-pub fn run_replicated(
+pub(crate) fn run_replicated(
     copy: &mut LocalClient,
     args: Args<'_>,
     now_ms: u64,
@@ -68,7 +68,7 @@ pub fn run_replicated(
 
 /// Whether a command may change a key that is copied. Any argument of an unknown command may be a
 /// key.
-pub fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
+pub(crate) fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
     match registry::named(args).map(|entry| find_keys(entry, args)) {
         Some(keys) if keys.is_empty() => true,
         Some(keys) => keys.iter().filter_map(|key| args.get(key.at)).any(|key| map.takes(key)),
@@ -77,14 +77,14 @@ pub fn concerns(map: &KeyMap, args: Args<'_>) -> bool {
 }
 
 /// Returns the database to which COPY writes, if the command names one.
-pub fn copy_database(args: Args<'_>) -> Option<u16> {
+pub(crate) fn copy_database(args: Args<'_>) -> Option<u16> {
     // If the option is repeated, the last one counts.
     let option = (3..args.len()).rfind(|at| is(args, *at, "db"))?;
     u16::try_from(parse_u64(args.get(option + 1)?)?).ok()
 }
 
 /// Returns the names of all keys of a database. The selected database stays the same.
-pub fn key_names(copy: &mut LocalClient, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
+pub(crate) fn key_names(copy: &mut LocalClient, db: u64) -> Result<Vec<Vec<u8>>, RemoteError> {
     let selected = copy.db();
     let select =
         |copy: &mut LocalClient, db: u64| call(copy, &[b"SELECT", db.to_string().as_bytes()]);
@@ -95,7 +95,7 @@ pub fn key_names(copy: &mut LocalClient, db: u64) -> Result<Vec<Vec<u8>>, Remote
 }
 
 /// Runs a command on the copy, and returns its error reply if there is one.
-pub fn run_on(copy: &mut LocalClient, args: Args<'_>) -> Result<(), String> {
+pub(crate) fn run_on(copy: &mut LocalClient, args: Args<'_>) -> Result<(), String> {
     copy.execute(args);
     copy.take_error().map_or(Ok(()), Err)
 }

@@ -17,7 +17,7 @@ const IMPORTER_ID: &str = "1229803602";
 ///
 /// These commands can neither make a deleted entry pending nor record its token. See
 /// `reference_command`.
-pub fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<KeyCommand> {
+pub(crate) fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<KeyCommand> {
     let command = |name, args: &[&[u8]]| KeyCommand::new(name, args.iter().copied());
     vec![match element {
         StreamElement::Entry { id, fields } => {
@@ -68,7 +68,7 @@ pub fn stream_commands(element: StreamElement<'_>, exists: bool) -> Vec<KeyComma
 
 /// Returns XNACK for a pending entry that its consumer has given back. XCLAIM, which older servers
 /// need, would also create a consumer without a name.
-pub fn return_command(element: StreamElement<'_>) -> Option<KeyCommand> {
+pub(crate) fn return_command(element: StreamElement<'_>) -> Option<KeyCommand> {
     let StreamElement::Pending { group, consumer, id, delivered_ms, count } = element else {
         return None;
     };
@@ -85,7 +85,7 @@ pub fn return_command(element: StreamElement<'_>) -> Option<KeyCommand> {
 
 /// Returns Headcount's own command for an element that refers to an entry. It also works if that
 /// entry was deleted. `deadline_ms` is that of the key.
-pub fn reference_command(
+pub(crate) fn reference_command(
     element: StreamElement<'_>,
     deadline_ms: Option<i64>,
 ) -> Option<KeyCommand> {

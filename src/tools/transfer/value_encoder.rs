@@ -6,22 +6,22 @@ use std::collections::BTreeMap;
 use std::mem;
 
 /// Maximum number of members in one command.
-pub const MEMBERS_MAX: usize = 512;
+pub(crate) const MEMBERS_MAX: usize = 512;
 /// Size of the arguments at which a command for a large collection is complete.
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// A command for one key, without the name of that key.
 #[derive(Clone, Debug)]
-pub struct KeyCommand {
+pub(crate) struct KeyCommand {
     /// The words before the key, such as `XGROUP CREATE`.
-    pub name: &'static str,
-    pub args: Vec<Vec<u8>>,
+    pub(crate) name: &'static str,
+    pub(crate) args: Vec<Vec<u8>>,
     /// Number of members, fields or stream entries that the command adds.
-    pub members: u64,
+    pub(crate) members: u64,
 }
 
 impl KeyCommand {
-    pub fn new(
+    pub(crate) fn new(
         name: &'static str,
         args: impl IntoIterator<Item = impl Into<Vec<u8>>>,
     ) -> KeyCommand {
@@ -29,7 +29,7 @@ impl KeyCommand {
     }
 
     /// Returns the whole command for a key.
-    pub fn words<'w>(&'w self, key: &'w [u8]) -> Vec<&'w [u8]> {
+    pub(crate) fn words<'w>(&'w self, key: &'w [u8]) -> Vec<&'w [u8]> {
         let name = self.name.split(' ').map(str::as_bytes);
         name.chain([key]).chain(self.args.iter().map(Vec::as_slice)).collect()
     }
@@ -37,14 +37,14 @@ impl KeyCommand {
 
 /// A part of a value, which is ready to be sent.
 #[derive(Default)]
-pub struct ValueChunk {
-    pub commands: Vec<KeyCommand>,
+pub(crate) struct ValueChunk {
+    pub(crate) commands: Vec<KeyCommand>,
     /// The members that the commands add and that expire, by their Unix times in milliseconds.
-    pub expiring: BTreeMap<i64, Vec<Vec<u8>>>,
+    pub(crate) expiring: BTreeMap<i64, Vec<Vec<u8>>>,
 }
 
 /// Encodes one value, of which it keeps at most one chunk in memory.
-pub struct ValueEncoder {
+pub(crate) struct ValueEncoder {
     /// The command that collects elements. Streams have commands of their own for each element.
     collecting: KeyCommand,
     expiring: BTreeMap<i64, Vec<Vec<u8>>>,
@@ -53,7 +53,7 @@ pub struct ValueEncoder {
 }
 
 impl ValueEncoder {
-    pub fn new(kind: Kind) -> ValueEncoder {
+    pub(crate) fn new(kind: Kind) -> ValueEncoder {
         let name = match kind {
             Kind::String => "SET",
             Kind::Hash | Kind::TimedHash => "HSET",
@@ -66,7 +66,7 @@ impl ValueEncoder {
     }
 
     /// Adds an element, and returns the commands that are complete, which may be none.
-    pub fn push(&mut self, element: Element<'_>) -> ValueChunk {
+    pub(crate) fn push(&mut self, element: Element<'_>) -> ValueChunk {
         if let Element::Stream(element) = element {
             let commands = stream_commands(element, self.has_stream);
             self.has_stream |= !commands.is_empty();
@@ -84,7 +84,7 @@ impl ValueEncoder {
     }
 
     /// Returns the command for the elements that [`ValueEncoder::push`] has held back, if any.
-    pub fn flush(&mut self) -> ValueChunk {
+    pub(crate) fn flush(&mut self) -> ValueChunk {
         let KeyCommand { name, args, members } = &mut self.collecting;
         let command = KeyCommand { name, args: mem::take(args), members: mem::take(members) };
         self.bytes = 0;
@@ -94,7 +94,7 @@ impl ValueEncoder {
 }
 
 /// Appends the arguments by which SET, RPUSH, SADD, HSET or ZADD adds an element.
-pub fn push_arguments(element: Element<'_>, args: &mut Vec<Vec<u8>>) {
+pub(crate) fn push_arguments(element: Element<'_>, args: &mut Vec<Vec<u8>>) {
     match element {
         Element::Text(string) | Element::Member { member: string, .. } => args.push(string.into()),
         Element::Field { name, value, .. } => args.extend([name.into(), value.into()]),
@@ -108,7 +108,7 @@ pub fn push_arguments(element: Element<'_>, args: &mut Vec<Vec<u8>>) {
 
 /// Redis's commands for the expiry times of the members of one type.
 #[derive(Clone, Copy, Debug)]
-pub struct ExpiryCommands {
+pub(crate) struct ExpiryCommands {
     set: &'static str,
     get: &'static str,
     keyword: &'static str,
@@ -116,20 +116,20 @@ pub struct ExpiryCommands {
 
 impl ExpiryCommands {
     /// The commands for hashes, since Redis 7.4 and Valkey 9.
-    pub const HASH: ExpiryCommands =
+    pub(crate) const HASH: ExpiryCommands =
         ExpiryCommands { set: "HPEXPIREAT", get: "HPEXPIRETIME", keyword: "FIELDS" };
     /// The commands for sets, since Redis 8.12.
-    pub const SET: ExpiryCommands =
+    pub(crate) const SET: ExpiryCommands =
         ExpiryCommands { set: "SPEXPIREAT", get: "SPEXPIRETIME", keyword: "MEMBERS" };
 
     /// Returns the command that asks for the expiry times of members.
-    pub fn get(self, members: impl ExactSizeIterator<Item = Vec<u8>>) -> KeyCommand {
+    pub(crate) fn get(self, members: impl ExactSizeIterator<Item = Vec<u8>>) -> KeyCommand {
         let head = [self.keyword.into(), members.len().to_string().into()];
         KeyCommand::new(self.get, head.into_iter().chain(members))
     }
 
     /// Returns the command that gives members an expiry time.
-    pub fn set(self, at_ms: i64, members: &[Vec<u8>]) -> KeyCommand {
+    pub(crate) fn set(self, at_ms: i64, members: &[Vec<u8>]) -> KeyCommand {
         let mut command = KeyCommand { name: self.set, ..self.get(members.iter().cloned()) };
         command.args.insert(0, at_ms.to_string().into());
         command

@@ -7,7 +7,7 @@ use headcount_store::Value;
 
 /// Returns the command that reads a key for which TYPE has returned `kind`. Of other types it only
 /// asks whether the key exists.
-pub fn read_command<'n>(kind: &str, name: &'n [u8]) -> Vec<&'n [u8]> {
+pub(crate) fn read_command<'n>(kind: &str, name: &'n [u8]) -> Vec<&'n [u8]> {
     match kind {
         "string" => vec![b"GET", name],
         "set" => vec![b"SMEMBERS", name],
@@ -21,7 +21,7 @@ pub fn read_command<'n>(kind: &str, name: &'n [u8]) -> Vec<&'n [u8]> {
 
 /// Decodes the reply to [`read_command`], which has no expiry times of members. Returns the reply
 /// itself if it is not a value.
-pub fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
+pub(crate) fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
     match (kind, reply) {
         ("string", Reply::Bulk(string)) => Ok(Value::Text(string)),
         ("list", Reply::Array(items)) => Ok(Value::List(bulk_strings(items))),

@@ -5,7 +5,7 @@ use crate::connection::BASE;
 use crate::table::Command;
 use crate::{Call, CommandError};
 
-pub const ID: Command = Command {
+pub(crate) const ID: Command = Command {
     name: "id",
     arity: 2,
     flags: COMMON_FLAGS,
@@ -15,7 +15,7 @@ pub const ID: Command = Command {
     ..BASE
 };
 
-pub const GETNAME: Command = Command {
+pub(crate) const GETNAME: Command = Command {
     name: "getname",
     arity: 2,
     flags: COMMON_FLAGS,
@@ -25,7 +25,7 @@ pub const GETNAME: Command = Command {
     ..BASE
 };
 
-pub const SETNAME: Command = Command {
+pub(crate) const SETNAME: Command = Command {
     name: "setname",
     arity: 3,
     flags: COMMON_FLAGS,
@@ -36,7 +36,7 @@ pub const SETNAME: Command = Command {
     ..BASE
 };
 
-pub const SETINFO: Command = Command {
+pub(crate) const SETINFO: Command = Command {
     name: "setinfo",
     arity: 4,
     flags: COMMON_FLAGS,
@@ -47,16 +47,16 @@ pub const SETINFO: Command = Command {
     ..BASE
 };
 
-pub const INVALID_NAME: CommandError =
+pub(crate) const INVALID_NAME: CommandError =
     CommandError::fixed("ERR Client names cannot contain spaces, newlines or special characters.");
 
 /// Whether a name can appear in a line of CLIENT LIST: printable ASCII without spaces.
-pub fn valid_attribute(text: &[u8]) -> bool {
+pub(crate) fn valid_attribute(text: &[u8]) -> bool {
     text.iter().all(u8::is_ascii_graphic)
 }
 
 /// Sets the connection's name; an empty name removes it. The caller must have validated the name.
-pub fn set_name(call: &Call<'_, '_>, name: &[u8]) {
+pub(crate) fn set_name(call: &Call<'_, '_>, name: &[u8]) {
     let name = String::from_utf8_lossy(name).into_owned();
     call.session.client.edit_names(|names| names.name = name);
 }

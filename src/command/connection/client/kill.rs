@@ -9,7 +9,7 @@ use crate::{After, Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_node::{ClientHandle, Unblock, clock};
 
-pub const KILL: Command = Command {
+pub(crate) const KILL: Command = Command {
     name: "kill",
     arity: -3,
     flags: ADMIN_FLAGS,
@@ -23,7 +23,7 @@ pub const KILL: Command = Command {
     ..BASE
 };
 
-pub const UNBLOCK: Command = Command {
+pub(crate) const UNBLOCK: Command = Command {
     name: "unblock",
     arity: -3,
     flags: ADMIN_FLAGS,

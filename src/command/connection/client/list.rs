@@ -8,7 +8,7 @@ use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_node::clock;
 
-pub const LIST: Command = Command {
+pub(crate) const LIST: Command = Command {
     name: "list",
     arity: -2,
     flags: ADMIN_FLAGS,
@@ -21,7 +21,7 @@ pub const LIST: Command = Command {
     ..BASE
 };
 
-pub const INFO: Command = Command {
+pub(crate) const INFO: Command = Command {
     name: "info",
     arity: 2,
     flags: COMMON_FLAGS,
@@ -80,7 +80,7 @@ fn parse(args: Args<'_>) -> Result<Wanted, CommandError> {
 }
 
 /// Parses the class of CLIENT LIST TYPE and CLIENT KILL TYPE.
-pub fn class(name: &[u8]) -> Result<Class, CommandError> {
+pub(crate) fn class(name: &[u8]) -> Result<Class, CommandError> {
     let shown = String::from_utf8_lossy(name);
     let unknown = || CommandError::text(format!("ERR Unknown client type '{shown}'"));
     Class::from_name(name).ok_or_else(unknown)

@@ -7,13 +7,13 @@ mod modes;
 mod pause;
 mod tracking;
 
-pub use identity::{INVALID_NAME, set_name, valid_attribute};
+pub(crate) use identity::{INVALID_NAME, set_name, valid_attribute};
 
 use super::BASE;
 use crate::table::help::HELP;
 use crate::table::{Command, CommandGroup, Flags};
 
-pub const CLIENT: Command = Command {
+pub(crate) const CLIENT: Command = Command {
     name: "client",
     arity: -2,
     since: "2.4.0",

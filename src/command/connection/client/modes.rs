@@ -6,7 +6,7 @@ use crate::table::Command;
 use crate::{Call, CommandError, ReplyMode};
 use headcount_node::clients::flag;
 
-pub const REPLY: Command = Command {
+pub(crate) const REPLY: Command = Command {
     name: "reply",
     arity: 3,
     flags: COMMON_FLAGS,
@@ -17,7 +17,7 @@ pub const REPLY: Command = Command {
     ..BASE
 };
 
-pub const NO_EVICT: Command = Command {
+pub(crate) const NO_EVICT: Command = Command {
     name: "no-evict",
     arity: 3,
     flags: ADMIN_FLAGS,
@@ -28,7 +28,7 @@ pub const NO_EVICT: Command = Command {
     ..BASE
 };
 
-pub const NO_TOUCH: Command = Command {
+pub(crate) const NO_TOUCH: Command = Command {
     name: "no-touch",
     arity: 3,
     flags: COMMON_FLAGS,

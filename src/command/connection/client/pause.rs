@@ -7,7 +7,7 @@ use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
 use headcount_node::{PauseMode, clock};
 
-pub const PAUSE: Command = Command {
+pub(crate) const PAUSE: Command = Command {
     name: "pause",
     arity: -3,
     flags: ADMIN_FLAGS,
@@ -18,7 +18,7 @@ pub const PAUSE: Command = Command {
     ..BASE
 };
 
-pub const UNPAUSE: Command = Command {
+pub(crate) const UNPAUSE: Command = Command {
     name: "unpause",
     arity: 2,
     flags: ADMIN_FLAGS,

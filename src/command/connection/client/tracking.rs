@@ -8,7 +8,7 @@ use headcount_base::number::parse_i64;
 use headcount_node::clients::flag;
 use headcount_node::{Clients, Overlap, Remember, TrackingOptions};
 
-pub const TRACKING: Command = Command {
+pub(crate) const TRACKING: Command = Command {
     name: "tracking",
     arity: -3,
     flags: COMMON_FLAGS,
@@ -21,7 +21,7 @@ pub const TRACKING: Command = Command {
     ..BASE
 };
 
-pub const TRACKINGINFO: Command = Command {
+pub(crate) const TRACKINGINFO: Command = Command {
     name: "trackinginfo",
     arity: 2,
     flags: COMMON_FLAGS,
@@ -31,7 +31,7 @@ pub const TRACKINGINFO: Command = Command {
     ..BASE
 };
 
-pub const CACHING: Command = Command {
+pub(crate) const CACHING: Command = Command {
     name: "caching",
     arity: 3,
     flags: COMMON_FLAGS,
@@ -43,7 +43,7 @@ pub const CACHING: Command = Command {
     ..BASE
 };
 
-pub const GETREDIR: Command = Command {
+pub(crate) const GETREDIR: Command = Command {
     name: "getredir",
     arity: 2,
     flags: COMMON_FLAGS,

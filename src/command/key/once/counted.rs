@@ -11,7 +11,7 @@ use headcount_resp::items;
 use headcount_store::Increment;
 
 /// Returns the increment that a command has made, if it is a command that increments.
-pub fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Increment> {
+pub(crate) fn amount_of(name: &str, request: Args<'_>, reply: &[u8]) -> Option<Increment> {
     let number = |at| parse_i64(request.get(at)?);
     let word = |at| Some(Name::from_slice(request.get(at)?));
     Some(match name {

@@ -12,7 +12,7 @@ const TOKEN_TOO_LONG: CommandError =
 const HAS_TWO_ROUNDS: CommandError =
     CommandError::fixed("ERR MLIMIT on linearizable keys takes no token. Use its option ID");
 
-pub fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
+pub(crate) fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
     let (token, account) = (&request.args[1], request.account);
     let args = request.args.from(2);
     let entry = resolved(args)?;

@@ -20,7 +20,7 @@ use headcount_store::KeyRef;
 use record::Record;
 use user_token::UserToken;
 
-pub const ONCE: Command = Command {
+pub(crate) const ONCE: Command = Command {
     name: "once",
     arity: -3,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::NOSCRIPT).or(Flags::MOVABLEKEYS),

@@ -10,16 +10,16 @@ const FORM: u8 = 1;
 
 /// The header of a record has its version, the protocol and the request's hash. The reply follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Record<'r> {
+pub(crate) struct Record<'r> {
     /// The protocol in which the reply is encoded.
-    pub protocol: Protocol,
+    pub(crate) protocol: Protocol,
     /// Hash of the request, so that a token cannot be reused for another request.
-    pub request: u64,
-    pub reply: &'r [u8],
+    pub(crate) request: u64,
+    pub(crate) reply: &'r [u8],
 }
 
 impl<'r> Record<'r> {
-    pub fn to_bytes(self) -> Vec<u8> {
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
         let protocol = match self.protocol {
             Protocol::Resp2 => 2,
             Protocol::Resp3 => 3,
@@ -28,7 +28,7 @@ impl<'r> Record<'r> {
     }
 
     /// Parses a record. Returns `None` if the bytes are not a valid one.
-    pub fn read(bytes: &'r [u8]) -> Option<Record<'r>> {
+    pub(crate) fn read(bytes: &'r [u8]) -> Option<Record<'r>> {
         let (head, reply) = bytes.split_at_checked(RECORD_HEAD_BYTES)?;
         let protocol = match head {
             [FORM, 2, ..] => Protocol::Resp2,
@@ -41,7 +41,7 @@ impl<'r> Record<'r> {
 }
 
 /// Hashes a request to a database. The result is the same on every node.
-pub fn hash_of(db: u16, request: Args<'_>) -> u64 {
+pub(crate) fn hash_of(db: u16, request: Args<'_>) -> u64 {
     let mut hasher = Xxh3Default::new();
     hasher.update(&db.to_le_bytes());
     for (at, arg) in request.iter().enumerate() {

@@ -4,7 +4,7 @@ use headcount_resp::{Protocol, ReplyToken, ReplyWriter};
 use std::borrow::Cow;
 
 /// Converts `reply` from one protocol to the other, token by token.
-pub fn transcode(reply: &[u8], from: Protocol, to: Protocol) -> Cow<'_, [u8]> {
+pub(crate) fn transcode(reply: &[u8], from: Protocol, to: Protocol) -> Cow<'_, [u8]> {
     if from == to {
         return Cow::Borrowed(reply);
     }

@@ -11,16 +11,19 @@ use headcount_store::{
 const RESERVED: CommandError = CommandError::fixed("ERR the token begins with a reserved prefix");
 
 /// A token, and the user who has sent it. [`once_tokens`] says where the records are.
-pub struct UserToken<'a> {
+pub(crate) struct UserToken<'a> {
     token: &'a [u8],
     /// The name of a user who may not write all keys. All others count as one user.
-    pub user: Option<&'a [u8]>,
+    pub(crate) user: Option<&'a [u8]>,
     /// The name of the hash with the records of single users.
     of_users: Vec<u8>,
 }
 
 impl<'a> UserToken<'a> {
-    pub fn new(token: &'a [u8], account: &'a Account) -> Result<UserToken<'a>, CommandError> {
+    pub(crate) fn new(
+        token: &'a [u8],
+        account: &'a Account,
+    ) -> Result<UserToken<'a>, CommandError> {
         if once_tokens::is_reserved(token) {
             return Err(RESERVED);
         }
@@ -33,7 +36,11 @@ impl<'a> UserToken<'a> {
     ///
     /// # Errors
     /// The user has sent another command under this token.
-    pub fn find(&self, keys: &mut Keys<'_>, hash: u64) -> Result<Option<Vec<u8>>, CommandError> {
+    pub(crate) fn find(
+        &self,
+        keys: &mut Keys<'_>,
+        hash: u64,
+    ) -> Result<Option<Vec<u8>>, CommandError> {
         keys.purge_expired(self.of_users());
         let is_same = |text: &[u8]| Record::read(text).is_some_and(|known| known.request == hash);
         let of_users = keys.hash(self.of_users())?;
@@ -53,7 +60,7 @@ impl<'a> UserToken<'a> {
     }
 
     /// Stores the record of a request that has just run.
-    pub fn store(
+    pub(crate) fn store(
         &self,
         keys: &mut Keys<'_>,
         record: &[u8],

@@ -7,7 +7,7 @@ use headcount_store::{AccessError, KeyRef, Keys};
 ///
 /// # Errors
 /// [`AccessError::NeedsExclusive`] if something has expired at the key.
-pub fn lookup(
+pub(crate) fn lookup(
     keys: &mut Keys<'_>,
     db: u16,
     pattern: &[u8],

@@ -10,7 +10,7 @@ use headcount_base::{hash_tag, key_slot};
 use headcount_store::{EventClasses, KeyRef, Kind};
 use std::ops::Range;
 
-pub const SORT: Command = Command {
+pub(crate) const SORT: Command = Command {
     name: "sort",
     arity: -2,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::MOVABLEKEYS),
@@ -30,7 +30,7 @@ pub const SORT: Command = Command {
     ..Command::routed(Route::ByKey)
 };
 
-pub const SORT_RO: Command = Command {
+pub(crate) const SORT_RO: Command = Command {
     name: "sort_ro",
     flags: Flags::READONLY.or(Flags::MOVABLEKEYS),
     keys: &[

@@ -17,7 +17,7 @@ enum Weight {
 const NOT_NUMBERS: CommandError =
     CommandError::fixed("ERR One or more scores can't be converted into double");
 
-pub fn sorted(
+pub(crate) fn sorted(
     call: &mut Call<'_, '_>,
     elements: Vec<Vec<u8>>,
     options: &Options<'_>,

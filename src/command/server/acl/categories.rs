@@ -6,7 +6,7 @@ use crate::table::Command;
 use crate::table::categories::{CATEGORIES, categories};
 use crate::{Call, CommandError};
 
-pub const CAT: Command = Command {
+pub(crate) const CAT: Command = Command {
     name: "cat",
     arity: -2,
     flags: OWN,

@@ -8,7 +8,7 @@ use crate::request::refusal::fits;
 use crate::table::Command;
 use crate::{Call, CommandError, ResolvedRequest};
 
-pub const DRYRUN: Command = Command {
+pub(crate) const DRYRUN: Command = Command {
     name: "dryrun",
     arity: -4,
     flags: ADMINISTRATION,

@@ -9,7 +9,7 @@ use headcount_acl::{DEFAULT_USER, User, is_valid_name};
 use headcount_node::{Account, ClientHandle, Space};
 use std::sync::Arc;
 
-pub const SETUSER: Command = Command {
+pub(crate) const SETUSER: Command = Command {
     name: "setuser",
     arity: -3,
     flags: ADMINISTRATION,
@@ -22,7 +22,7 @@ pub const SETUSER: Command = Command {
     ..BASE
 };
 
-pub const DELUSER: Command = Command {
+pub(crate) const DELUSER: Command = Command {
     name: "deluser",
     arity: -3,
     flags: ADMINISTRATION,
@@ -96,7 +96,7 @@ fn deluser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Closes the connections of deleted users. The caller's own connection is closed after its reply.
-pub fn close_clients(call: &mut Call<'_, '_>, deleted: &[Arc<Account>]) {
+pub(crate) fn close_clients(call: &mut Call<'_, '_>, deleted: &[Arc<Account>]) {
     if deleted.is_empty() {
         return;
     }

@@ -10,7 +10,7 @@ use crate::{Call, CommandError};
 use headcount_acl::write_file;
 use std::path::PathBuf;
 
-pub const LOAD: Command = Command {
+pub(crate) const LOAD: Command = Command {
     name: "load",
     arity: 2,
     flags: ADMINISTRATION,
@@ -21,7 +21,7 @@ pub const LOAD: Command = Command {
     ..BASE
 };
 
-pub const SAVE: Command =
+pub(crate) const SAVE: Command =
     Command { name: "save", summary: "Writes all users to `aclfile`.", run: save, ..LOAD };
 
 const NO_FILE: CommandError = CommandError::fixed(

@@ -7,7 +7,7 @@ use headcount_acl::LogEntry;
 use headcount_base::number::parse_i64;
 use headcount_node::clock;
 
-pub const LOG: Command = Command {
+pub(crate) const LOG: Command = Command {
     name: "log",
     arity: -2,
     flags: ADMINISTRATION,

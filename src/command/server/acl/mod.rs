@@ -12,7 +12,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
 
-pub const ACL: Command = Command {
+pub(crate) const ACL: Command = Command {
     name: "acl",
     since: "6.0.0",
     summary: "Commands that manage users and their permissions.",

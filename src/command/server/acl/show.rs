@@ -6,7 +6,7 @@ use crate::table::Command;
 use crate::{Call, CommandError};
 use headcount_acl::Selector;
 
-pub const LIST: Command = Command {
+pub(crate) const LIST: Command = Command {
     name: "list",
     arity: 2,
     flags: ADMINISTRATION,
@@ -17,10 +17,10 @@ pub const LIST: Command = Command {
     ..BASE
 };
 
-pub const USERS: Command =
+pub(crate) const USERS: Command =
     Command { name: "users", summary: "Names every user.", run: users, ..LIST };
 
-pub const GETUSER: Command = Command {
+pub(crate) const GETUSER: Command = Command {
     name: "getuser",
     arity: 3,
     flags: ADMINISTRATION,

@@ -9,7 +9,7 @@ use crate::table::{Command, KeyPositions, KeySpec};
 use crate::{Call, CommandError};
 use headcount_resp::ReplyWriter;
 
-pub const INFO: Command = Command {
+pub(crate) const INFO: Command = Command {
     name: "info",
     flags: ALWAYS,
     since: "2.8.13",
@@ -21,7 +21,7 @@ pub const INFO: Command = Command {
     ..BASE
 };
 
-pub fn all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(registry::commands().count());
     for entry in registry::commands() {
         describe(&mut call.reply, entry);

@@ -8,7 +8,7 @@ use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_resp::ReplyWriter;
 
-pub const DOCS: Command = Command {
+pub(crate) const DOCS: Command = Command {
     name: "docs",
     flags: ALWAYS,
     since: "7.0.0",

@@ -26,7 +26,7 @@ pub fn all(command: &str, kind: &str) -> Vec<(&'static str, &'static str)> {
 }
 
 /// Returns the value of a fact in the first of these scopes that has it: commands, tokens, or `*`.
-pub fn find(scopes: &[&str], kind: &str, subject: &str) -> Option<&'static str> {
+pub(crate) fn find(scopes: &[&str], kind: &str, subject: &str) -> Option<&'static str> {
     let facts: &HashMap<(&str, &str), Vec<_>> = &FACTS;
     let found = scopes.iter().filter_map(|scope| facts.get(&(*scope, kind))).flatten();
     found.copied().find(|(known, _)| *known == subject).map(|(_, value)| value)

@@ -6,7 +6,7 @@ use crate::request::key_positions::{KeyArgument, find_keys};
 use crate::table::{Command, Flags, KeySpec};
 use crate::{Args, Call, CommandError};
 
-pub const GETKEYS: Command = Command {
+pub(crate) const GETKEYS: Command = Command {
     name: "getkeys",
     arity: -3,
     flags: ALWAYS,
@@ -18,7 +18,7 @@ pub const GETKEYS: Command = Command {
     ..BASE
 };
 
-pub const GETKEYSANDFLAGS: Command = Command {
+pub(crate) const GETKEYSANDFLAGS: Command = Command {
     name: "getkeysandflags",
     since: "7.0.0",
     summary: "Tells which arguments of a request are keys, and how each is accessed.",

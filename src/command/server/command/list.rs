@@ -7,7 +7,7 @@ use crate::table::categories::categories;
 use crate::{Args, Call, CommandError};
 use headcount_base::glob;
 
-pub const LIST: Command = Command {
+pub(crate) const LIST: Command = Command {
     name: "list",
     flags: ALWAYS,
     since: "7.0.0",

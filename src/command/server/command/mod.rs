@@ -12,7 +12,7 @@ use crate::registry;
 use crate::table::Command;
 use crate::{Call, CommandError};
 
-pub const COMMAND: Command = Command {
+pub(crate) const COMMAND: Command = Command {
     name: "command",
     arity: -1,
     flags: ALWAYS,

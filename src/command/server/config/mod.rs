@@ -10,7 +10,7 @@ use headcount_base::glob;
 use headcount_node::ClientHandle;
 use headcount_node::clients::flag;
 
-pub const CONFIG: Command = Command {
+pub(crate) const CONFIG: Command = Command {
     name: "config",
     since: "2.0.0",
     summary: "Commands that read and change the configuration.",
@@ -80,7 +80,7 @@ fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Whether a client is connected from this machine, judging by its address.
-pub fn is_local(client: &ClientHandle) -> bool {
+pub(crate) fn is_local(client: &ClientHandle) -> bool {
     client.has(flag::UNIX_SOCKET)
         || client.addr.starts_with("127.")
         || client.addr.starts_with("[::1]:")

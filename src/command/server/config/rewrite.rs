@@ -9,12 +9,12 @@ use std::path::Path;
 use std::{fs, io};
 
 /// Implements CONFIG REWRITE.
-pub fn rewrite(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn rewrite(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     write(call, RewriteScope::Changed)
 }
 
 /// Implements DEBUG CONFIG-REWRITE-FORCE-ALL.
-pub fn rewrite_all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn rewrite_all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     write(call, RewriteScope::All)
 }
 

@@ -13,7 +13,7 @@ use std::env;
 const DATA_IS_THERE: &str = "the log is in it, and stays there while the server runs";
 
 /// Hides the values of sensitive directives for MONITOR and SLOWLOG.
-pub fn hide_sensitive(words: &mut [&[u8]]) {
+pub(crate) fn hide_sensitive(words: &mut [&[u8]]) {
     for at in (2..words.len()).step_by(2) {
         if table::find(words[at]).is_some_and(|directive| directive.sensitive) {
             hide(words, at + 1, 1);
@@ -23,7 +23,7 @@ pub fn hide_sensitive(words: &mut [&[u8]]) {
 
 /// Applies CONFIG SET. Most directives take effect when the new configuration replaces the old one,
 /// because their users read them from the node each time. The others are applied before that.
-pub fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let words: Vec<&[u8]> = call.args.from(2).iter().collect();
     let (pairs, rest) = words.as_chunks::<2>();
     if !rest.is_empty() {

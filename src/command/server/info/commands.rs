@@ -6,7 +6,7 @@ use headcount_base::Latencies;
 use headcount_config::percentile_text;
 use headcount_node::Node;
 
-pub fn commandstats(node: &Node, report: &mut InfoReport) {
+pub(crate) fn commandstats(node: &Node, report: &mut InfoReport) {
     for (entry, totals) in registry::all().iter().zip(node.stats.commands()) {
         if totals.calls + totals.rejected + totals.failed == 0 {
             continue;
@@ -23,7 +23,7 @@ pub fn commandstats(node: &Node, report: &mut InfoReport) {
     }
 }
 
-pub fn errorstats(node: &Node, report: &mut InfoReport) {
+pub(crate) fn errorstats(node: &Node, report: &mut InfoReport) {
     for (code, count) in node.stats.errors().1 {
         // A script can choose the error code, which must not be able to imitate another field.
         // Redis replaces these characters too.
@@ -32,7 +32,7 @@ pub fn errorstats(node: &Node, report: &mut InfoReport) {
     }
 }
 
-pub fn latencystats(node: &Node, report: &mut InfoReport) {
+pub(crate) fn latencystats(node: &Node, report: &mut InfoReport) {
     let percentiles = &node.config().latency.percentiles;
     for (entry, totals) in registry::all().iter().zip(node.stats.commands()) {
         if totals.latencies.count() > 0 {
@@ -43,7 +43,7 @@ pub fn latencystats(node: &Node, report: &mut InfoReport) {
 }
 
 /// Formats percentiles as Redis does: `p50=1.003,p99=2.007`.
-pub fn percentiles_text(latencies: &Latencies, percentiles: &[f64]) -> String {
+pub(crate) fn percentiles_text(latencies: &Latencies, percentiles: &[f64]) -> String {
     let shown = percentiles.iter().map(|percent| {
         format!("p{}={:.3}", percentile_text(*percent), latencies.percentile_us(*percent))
     });

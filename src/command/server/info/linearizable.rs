@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section, which only says so if linearizable keys are disabled. All counts are since
 /// the start of the process.
-pub fn linearizable(node: &Node, report: &mut InfoReport) {
+pub(crate) fn linearizable(node: &Node, report: &mut InfoReport) {
     let Some(consensus) = &node.consensus else { return report.field("linearizable_enabled", 0) };
     report.field("linearizable_enabled", 1);
     let stats = consensus.stats();

@@ -4,7 +4,7 @@ use super::report::{InfoReport, human};
 use headcount_node::{Node, system};
 use std::sync::atomic::Ordering::Relaxed;
 
-pub fn memory(node: &Node, report: &mut InfoReport) {
+pub(crate) fn memory(node: &Node, report: &mut InfoReport) {
     let config = node.config();
     let memory = node.memory();
     let dataset = memory.used_bytes.saturating_sub(memory.startup_bytes + memory.clients_bytes);

@@ -18,7 +18,7 @@ use crate::table::{Command, Flags, Reach};
 use crate::{After, Args, Call, CommandError};
 use headcount_node::Node;
 
-pub const INFO: Command = Command {
+pub(crate) const INFO: Command = Command {
     name: "info",
     arity: -1,
     flags: ALWAYS.or(Flags::DANGEROUS),

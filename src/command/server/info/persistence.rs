@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 const OK_OR_ERR: [&str; 2] = ["ok", "err"];
 
-pub fn persistence(node: &Node, report: &mut InfoReport) {
+pub(crate) fn persistence(node: &Node, report: &mut InfoReport) {
     let disk = node.disk().map(Arc::as_ref);
     report.field("headcount_durability", durability(node));
     report.field("loading", node.is_loading());

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section. Redis clients see every node as a master. Peers are not listed as its
 /// replicas, because they accept writes and their addresses are for nodes only.
-pub fn replication(node: &Node, report: &mut InfoReport) {
+pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
     report.field("role", "master");
     report.field("connected_slaves", 0);
     report.field("master_failover_state", "no-failover");

@@ -156,7 +156,7 @@ impl From<String> for InfoValue {
 }
 
 /// Formats a size in human-readable form, as Redis does.
-pub fn human(bytes: u64) -> String {
+pub(crate) fn human(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["B", "K", "M", "G", "T", "P"];
     if bytes < 1024 {
         return format!("{bytes}B");

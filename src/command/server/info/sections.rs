@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 
-pub fn server(node: &Node, report: &mut InfoReport) {
+pub(crate) fn server(node: &Node, report: &mut InfoReport) {
     let config = node.config();
     let uptime_s = node.uptime_seconds();
     let now = clock::since_epoch();
@@ -60,7 +60,7 @@ fn path_text(path: Option<std::path::PathBuf>) -> String {
     path.map(|path| path.display().to_string()).unwrap_or_default()
 }
 
-pub fn clients(node: &Node, report: &mut InfoReport) {
+pub(crate) fn clients(node: &Node, report: &mut InfoReport) {
     let clients = node.clients.all();
     let most = |bytes: fn(&headcount_node::ClientHandle) -> usize| {
         clients.iter().map(|client| bytes(client)).max().unwrap_or(0)
@@ -86,7 +86,7 @@ pub fn clients(node: &Node, report: &mut InfoReport) {
     );
 }
 
-pub fn cpu(_node: &Node, report: &mut InfoReport) {
+pub(crate) fn cpu(_node: &Node, report: &mut InfoReport) {
     let times = system::cpu_times();
     report.field("used_cpu_sys", InfoValue::Decimal { number: times.system_s, places: 6 });
     report.field("used_cpu_user", InfoValue::Decimal { number: times.user_s, places: 6 });
@@ -95,11 +95,11 @@ pub fn cpu(_node: &Node, report: &mut InfoReport) {
 
 /// Cluster mode is enabled if the node redirects clients. A `cluster-port` alone does not enable
 /// it.
-pub fn cluster(node: &Node, report: &mut InfoReport) {
+pub(crate) fn cluster(node: &Node, report: &mut InfoReport) {
     report.field("cluster_enabled", node.config().cluster_member.redirects);
 }
 
-pub fn keyspace(node: &Node, report: &mut InfoReport) {
+pub(crate) fn keyspace(node: &Node, report: &mut InfoReport) {
     for database in &node.keyspace.stats(clock::unix_ms()).databases {
         let parts = vec![
             ("keys", database.keys.into()),

@@ -5,7 +5,7 @@ use headcount_acl::Reason;
 use headcount_node::{Node, Space, clock};
 use std::time::Instant;
 
-pub fn stats(node: &Node, report: &mut InfoReport) {
+pub(crate) fn stats(node: &Node, report: &mut InfoReport) {
     traffic(node, report);
     keys(node, report);
     report.field("pubsub_channels", node.pubsub.count(Space::Channels));

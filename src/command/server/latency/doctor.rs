@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 use headcount_node::clock;
 use headcount_node::stats::latency::History;
 
-pub const DOCTOR: Command = Command {
+pub(crate) const DOCTOR: Command = Command {
     name: "doctor",
     arity: 2,
     flags: ADMINISTRATION,

@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 use headcount_node::clock;
 use headcount_node::stats::latency::{History, Sample};
 
-pub const GRAPH: Command = Command {
+pub(crate) const GRAPH: Command = Command {
     name: "graph",
     arity: 3,
     flags: ADMINISTRATION,

@@ -7,7 +7,7 @@ use crate::{Args, Call, CommandError};
 use headcount_base::{LATENCY_BUCKETS, Latencies};
 use headcount_node::stats::CommandTotals;
 
-pub const HISTOGRAM: Command = Command {
+pub(crate) const HISTOGRAM: Command = Command {
     name: "histogram",
     flags: ADMINISTRATION,
     since: "7.0.0",

@@ -8,7 +8,7 @@ use super::{ADMINISTRATION, BASE, HELP};
 use crate::table::Command;
 use crate::{Call, CommandError};
 
-pub const LATENCY: Command = Command {
+pub(crate) const LATENCY: Command = Command {
     name: "latency",
     since: "2.8.13",
     summary: "Commands that report on latency.",

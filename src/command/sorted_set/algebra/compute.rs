@@ -6,7 +6,7 @@ use foldhash::{HashMap, HashMapExt};
 use headcount_store::{AccessError, AnySet, KeyRef, Keys};
 
 /// A source of an operation; `None` is a missing key.
-pub type Source<'v> = Option<AnySet<'v>>;
+pub(crate) type Source<'v> = Option<AnySet<'v>>;
 
 /// Opens all sources, so that a wrong type is an error even after a missing key.
 pub(super) fn sources<'v>(
@@ -27,7 +27,7 @@ fn by_len<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v AnySet<'
     there
 }
 
-pub fn union<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v [u8], f64)> {
+pub(crate) fn union<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v [u8], f64)> {
     let sources = by_len(sources, options);
     let largest = sources.last().map_or(0, |(source, _)| source.len());
     let mut scores: HashMap<&[u8], f64> = HashMap::with_capacity(largest);
@@ -44,7 +44,10 @@ pub fn union<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v [u8],
 }
 
 /// Iterates over the smallest set and checks each member against the others, smaller ones first.
-pub fn intersection<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v [u8], f64)> {
+pub(crate) fn intersection<'v>(
+    sources: &'v [Source<'_>],
+    options: &Options,
+) -> Vec<(&'v [u8], f64)> {
     common(sources, options).collect()
 }
 
@@ -74,7 +77,7 @@ fn common<'v>(
         })
 }
 
-pub fn difference<'v>(sources: &'v [Source<'_>], _: &Options) -> Vec<(&'v [u8], f64)> {
+pub(crate) fn difference<'v>(sources: &'v [Source<'_>], _: &Options) -> Vec<(&'v [u8], f64)> {
     let Some((Some(first), others)) = sources.split_first() else { return Vec::new() };
     let others: Vec<&AnySet<'_>> = others.iter().flatten().collect();
     let others_len: usize = others.iter().map(|source| source.len()).sum();

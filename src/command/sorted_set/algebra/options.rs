@@ -9,7 +9,7 @@ const BAD_LIMIT: CommandError = CommandError::fixed("ERR LIMIT can't be negative
 
 /// How the scores of a member in several sets are combined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Aggregate {
+pub(crate) enum Aggregate {
     #[default]
     Sum,
     Min,
@@ -20,20 +20,20 @@ pub enum Aggregate {
 
 /// Which of the options a command accepts.
 #[derive(Clone, Copy, Debug)]
-pub struct Accepted {
+pub(crate) struct Accepted {
     /// Whether WEIGHTS and AGGREGATE are accepted.
-    pub weights: bool,
+    pub(crate) weights: bool,
     /// Whether WITHSCORES is accepted.
-    pub scores: bool,
+    pub(crate) scores: bool,
 }
 
 /// The parsed options of a command.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub(crate) struct Options {
     /// One weight for each source key, or none if WEIGHTS is not given.
-    pub weights: Vec<f64>,
-    pub aggregate: Aggregate,
-    pub with_scores: bool,
+    pub(crate) weights: Vec<f64>,
+    pub(crate) aggregate: Aggregate,
+    pub(crate) with_scores: bool,
 }
 
 /// Returns the source keys. `args` begins with their number (`numkeys`).
@@ -51,7 +51,7 @@ pub(super) fn source_keys<'a>(args: Args<'a>, command: &str) -> Result<Args<'a>,
 }
 
 impl Options {
-    pub fn parse(
+    pub(crate) fn parse(
         args: Args<'_>,
         sources: usize,
         accepted: Accepted,
@@ -80,7 +80,7 @@ impl Options {
         Ok(options)
     }
 
-    pub fn weight(&self, source: usize) -> f64 {
+    pub(crate) fn weight(&self, source: usize) -> f64 {
         self.weights.get(source).copied().unwrap_or(1.0)
     }
 }
@@ -98,12 +98,12 @@ impl Aggregate {
     }
 
     /// Returns what a set with this weight contributes by a member with this score.
-    pub fn weighted(self, score: f64, weight: f64) -> f64 {
+    pub(crate) fn weighted(self, score: f64, weight: f64) -> f64 {
         if self == Aggregate::Count { weight } else { score * weight }
     }
 
     /// Combines two scores. As in Redis, the sum of inf and -inf is 0.
-    pub fn combine(self, score: f64, other: f64) -> f64 {
+    pub(crate) fn combine(self, score: f64, other: f64) -> f64 {
         match self {
             Aggregate::Sum | Aggregate::Count => nan_to_zero(score + other),
             Aggregate::Min => {

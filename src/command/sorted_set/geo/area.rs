@@ -23,16 +23,16 @@ pub(super) enum AreaShape {
 /// An area around a place.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct SearchArea {
-    pub center: Point,
-    pub shape: AreaShape,
+    pub(crate) center: Point,
+    pub(crate) shape: AreaShape,
     /// The unit of the request, in meters.
-    pub unit_m: f64,
+    pub(crate) unit_m: f64,
 }
 
 impl SearchArea {
     /// Returns the distance of a place from the center in meters, or `None` if the place lies
     /// outside.
-    pub fn distance_m(&self, place: Point) -> Option<f64> {
+    pub(crate) fn distance_m(&self, place: Point) -> Option<f64> {
         let distance_m = self.center.distance_m(place);
         let is_inside = match self.shape {
             AreaShape::Circle { radius } => distance_m <= radius * self.unit_m,
@@ -48,7 +48,7 @@ impl SearchArea {
     }
 
     /// Returns cells that cover the area: at most nine, each of them once.
-    pub fn cells(&self) -> impl Iterator<Item = GridCell> {
+    pub(crate) fn cells(&self) -> impl Iterator<Item = GridCell> {
         let bounds = self.bounds();
         let mut steps = self.steps();
         let mut middle = GridCell::at(self.center, steps);

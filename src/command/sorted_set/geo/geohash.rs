@@ -8,7 +8,7 @@
 use std::f64::consts::PI;
 
 /// The steps of the finest grid, whose cell numbers a double can hold.
-pub const FINEST: u32 = 26;
+pub(crate) const FINEST: u32 = 26;
 /// The grids cover what the Web Mercator projection does, which leaves out the poles.
 const LONGITUDES: Degrees = Degrees { min: -180.0, max: 180.0 };
 const LATITUDES: Degrees = Degrees { min: -85.05112878, max: 85.05112878 };
@@ -18,9 +18,9 @@ const DIGITS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
 
 /// Degrees from `min` to `max`.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Degrees {
-    pub min: f64,
-    pub max: f64,
+pub(crate) struct Degrees {
+    pub(crate) min: f64,
+    pub(crate) max: f64,
 }
 
 impl Degrees {
@@ -44,19 +44,19 @@ impl Degrees {
 
 /// A point on the Earth, in degrees.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Point {
-    pub longitude: f64,
-    pub latitude: f64,
+pub(crate) struct Point {
+    pub(crate) longitude: f64,
+    pub(crate) latitude: f64,
 }
 
 impl Point {
     /// Whether the grids cover the point.
-    pub fn is_covered(self) -> bool {
+    pub(crate) fn is_covered(self) -> bool {
         LONGITUDES.contains(self.longitude) && LATITUDES.contains(self.latitude)
     }
 
     /// The point that a score encodes: the middle of a cell of the finest grid.
-    pub fn of_score(score: f64) -> Point {
+    pub(crate) fn of_score(score: f64) -> Point {
         let Area { longitudes, latitudes } = GridCell { bits: score as u64, steps: FINEST }.area();
         let middle =
             |part: Degrees, all: Degrees| ((part.min + part.max) / 2.0).clamp(all.min, all.max);
@@ -64,12 +64,12 @@ impl Point {
     }
 
     /// The score that encodes the point.
-    pub fn score(self) -> f64 {
+    pub(crate) fn score(self) -> f64 {
         GridCell::at(self, FINEST).bits as f64
     }
 
     /// The distance in meters along the surface, by the haversine formula.
-    pub fn distance_m(self, other: Point) -> f64 {
+    pub(crate) fn distance_m(self, other: Point) -> f64 {
         let (from, to) = (radians(self.latitude), radians(other.latitude));
         let across = ((radians(other.longitude) - radians(self.longitude)) / 2.0).sin();
         if across == 0.0 {
@@ -82,7 +82,7 @@ impl Point {
 
     /// The point as a geohash of 11 characters. Such geohashes have a grid of their own, which also
     /// covers the poles.
-    pub fn text(self) -> [u8; 11] {
+    pub(crate) fn text(self) -> [u8; 11] {
         let latitudes = Degrees { min: -90.0, max: 90.0 };
         let bits = interleave(
             latitudes.part(self.latitude, FINEST),
@@ -97,17 +97,17 @@ impl Point {
 }
 
 /// The distance in meters between two latitudes.
-pub fn latitude_distance_m(one: f64, other: f64) -> f64 {
+pub(crate) fn latitude_distance_m(one: f64, other: f64) -> f64 {
     EARTH_RADIUS_M * (radians(other) - radians(one)).abs()
 }
 
 /// The angle in degrees under which the centre of the Earth sees a distance on its surface.
-pub fn degrees_of_m(distance_m: f64) -> f64 {
+pub(crate) fn degrees_of_m(distance_m: f64) -> f64 {
     degrees(distance_m / EARTH_RADIUS_M)
 }
 
 /// As [`degrees_of_m`], for a distance along a circle of latitude.
-pub fn longitude_degrees_of_m(distance_m: f64, latitude: f64) -> f64 {
+pub(crate) fn longitude_degrees_of_m(distance_m: f64, latitude: f64) -> f64 {
     degrees(distance_m / EARTH_RADIUS_M / radians(latitude).cos())
 }
 
@@ -121,27 +121,27 @@ fn degrees(radians: f64) -> f64 {
 
 /// The part of the surface that a cell covers.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Area {
-    pub longitudes: Degrees,
-    pub latitudes: Degrees,
+pub(crate) struct Area {
+    pub(crate) longitudes: Degrees,
+    pub(crate) latitudes: Degrees,
 }
 
 /// A cell in the grid that has `steps` steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct GridCell {
+pub(crate) struct GridCell {
     bits: u64,
     steps: u32,
 }
 
 impl GridCell {
     /// The cell that covers a point.
-    pub fn at(point: Point, steps: u32) -> GridCell {
+    pub(crate) fn at(point: Point, steps: u32) -> GridCell {
         let latitude = LATITUDES.part(point.latitude, steps);
         let bits = interleave(latitude, LONGITUDES.part(point.longitude, steps));
         GridCell { bits, steps }
     }
 
-    pub fn area(self) -> Area {
+    pub(crate) fn area(self) -> Area {
         let (latitude, longitude) = separate(self.bits);
         Area {
             longitudes: LONGITUDES.at(longitude, self.steps),
@@ -151,7 +151,7 @@ impl GridCell {
 
     /// The cell that is the given numbers of columns further east and rows further north. Both wrap
     /// around.
-    pub fn neighbour(self, east: i32, north: i32) -> GridCell {
+    pub(crate) fn neighbour(self, east: i32, north: i32) -> GridCell {
         let (latitude, longitude) = separate(self.bits);
         // The edge at 180° has a number of its own, beyond that of the last column. As in Redis,
         // only a move wraps it around.
@@ -164,7 +164,7 @@ impl GridCell {
 
     /// The scores of all points in the cell: from the first number up to, but not including, the
     /// second.
-    pub fn scores(self) -> (f64, f64) {
+    pub(crate) fn scores(self) -> (f64, f64) {
         let of_finest = |bits: u64| (bits << (2 * (FINEST - self.steps))) as f64;
         (of_finest(self.bits), of_finest(self.bits + 1))
     }

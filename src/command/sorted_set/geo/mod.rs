@@ -41,7 +41,7 @@ const SEARCH_COMPLEXITY: &str =
 const RADIUS_COMPLEXITY: &str =
     "O(N+log(M)) for N members in the grid cells that cover the circle, and M in the sorted set";
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "geoadd",
         arity: -5,

@@ -26,7 +26,7 @@ pub(super) enum Form {
 
 impl Form {
     /// Returns the index of the argument that names the sorted set.
-    pub fn source(self) -> usize {
+    pub(crate) fn source(self) -> usize {
         if self == (Form::Search { stores: true }) { 2 } else { 1 }
     }
 }
@@ -41,9 +41,9 @@ pub(super) enum Order {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StoreTarget {
     /// The index of the argument that names the key.
-    pub key: usize,
+    pub(crate) key: usize,
     /// Whether the scores are distances instead of places.
-    pub distances: bool,
+    pub(crate) distances: bool,
 }
 
 /// The parsed arguments of a geo search.
@@ -51,15 +51,15 @@ pub(super) struct StoreTarget {
 pub(super) struct GeoQuery {
     center: Option<Point>,
     shape: Option<(AreaShape, f64)>,
-    pub order: Option<Order>,
+    pub(crate) order: Option<Order>,
     /// Maximum number of results.
-    pub count: Option<usize>,
+    pub(crate) count: Option<usize>,
     /// Whether the first results that are found will do, instead of the nearest ones.
-    pub any: bool,
-    pub with_distance: bool,
-    pub with_hash: bool,
-    pub with_place: bool,
-    pub destination: Option<StoreTarget>,
+    pub(crate) any: bool,
+    pub(crate) with_distance: bool,
+    pub(crate) with_hash: bool,
+    pub(crate) with_place: bool,
+    pub(crate) destination: Option<StoreTarget>,
 }
 
 /// Parses a query, and tracks the options that the query itself does not show.
@@ -74,7 +74,7 @@ struct Parser<'p> {
 
 impl GeoQuery {
     /// Parses a request. Where `set` is missing, members have no place, and the query no area.
-    pub fn parse(
+    pub(crate) fn parse(
         args: Args<'_>,
         form: Form,
         set: Option<&SortedView<'_>>,
@@ -103,7 +103,7 @@ impl GeoQuery {
     }
 
     /// Returns the area to be searched, or `None` if it depends on a member of a missing key.
-    pub fn area(&self) -> Option<SearchArea> {
+    pub(crate) fn area(&self) -> Option<SearchArea> {
         let (shape, unit_m) = self.shape?;
         Some(SearchArea { center: self.center?, shape, unit_m })
     }

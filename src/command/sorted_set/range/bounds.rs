@@ -47,7 +47,7 @@ pub(super) enum Edge<'a> {
 }
 
 impl<'a> Bounds<'a> {
-    pub fn parse(by: By, min: &'a [u8], max: &'a [u8]) -> Result<Bounds<'a>, CommandError> {
+    pub(crate) fn parse(by: By, min: &'a [u8], max: &'a [u8]) -> Result<Bounds<'a>, CommandError> {
         match by {
             By::Rank => {
                 let rank = |text| parse_i64(text).ok_or(CommandError::NOT_INTEGER);
@@ -60,7 +60,7 @@ impl<'a> Bounds<'a> {
 
     /// Returns the ranks in `set` that the range covers. If `reverse` is set, ranks in the bounds
     /// count from the highest score.
-    pub fn of(&self, set: &SortedView<'_>, reverse: bool) -> Range<usize> {
+    pub(crate) fn of(&self, set: &SortedView<'_>, reverse: bool) -> Range<usize> {
         let len = set.len();
         let (from, to) = match self {
             Bounds::Ranks(first, last) => {

@@ -14,7 +14,7 @@ use options::Preset;
 
 const WRITE: Flags = Flags::WRITE;
 
-pub const ROWS: &[Command] = &[
+pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "zrange",
         arity: -4,

@@ -15,15 +15,15 @@ const SCORES_OF_NAMES: CommandError =
 /// The options that a command's name implies.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Preset {
-    pub by: Option<By>,
-    pub reverse: Option<bool>,
+    pub(crate) by: Option<By>,
+    pub(crate) reverse: Option<bool>,
     /// Whether the command stores the range, which always includes scores.
-    pub stores: bool,
+    pub(crate) stores: bool,
 }
 
 impl Preset {
     /// The options that the name of an older command implies, such as ZREVRANGEBYSCORE.
-    pub fn named(by: By, reverse: bool) -> Preset {
+    pub(crate) fn named(by: By, reverse: bool) -> Preset {
         Preset { by: Some(by), reverse: Some(reverse), stores: false }
     }
 }
@@ -31,8 +31,8 @@ impl Preset {
 /// A requested range.
 pub(super) struct RangeQuery<'a> {
     bounds: Bounds<'a>,
-    pub reverse: bool,
-    pub with_scores: bool,
+    pub(crate) reverse: bool,
+    pub(crate) with_scores: bool,
     offset: i64,
     /// Maximum number of members; negative means all.
     count: i64,
@@ -48,7 +48,7 @@ struct Options {
 
 impl<'a> RangeQuery<'a> {
     /// Parses a range. `args` begins with the two bounds.
-    pub fn parse(args: Args<'a>, preset: Preset) -> Result<RangeQuery<'a>, CommandError> {
+    pub(crate) fn parse(args: Args<'a>, preset: Preset) -> Result<RangeQuery<'a>, CommandError> {
         let options = Options::parse(args.from(2), preset)?;
         let by = options.by.unwrap_or(By::Rank);
         if options.count != -1 && by == By::Rank {
@@ -70,7 +70,7 @@ impl<'a> RangeQuery<'a> {
 
     /// Returns the ranks that the query selects. In a reverse query, the offset and count apply
     /// from the end.
-    pub fn ranks(&self, set: &SortedView<'_>) -> Range<usize> {
+    pub(crate) fn ranks(&self, set: &SortedView<'_>) -> Range<usize> {
         let ranks = self.bounds.of(set, self.reverse);
         let Ok(offset) = usize::try_from(self.offset) else { return 0..0 };
         let len = ranks.len().saturating_sub(offset);

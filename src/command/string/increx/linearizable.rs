@@ -10,7 +10,9 @@ use headcount_base::long_double::LongDouble;
 use headcount_paxos::bounded::SumBounds;
 use headcount_paxos::operation::{AddWithin, Operation};
 
-pub fn increx(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
+pub(crate) fn increx(
+    request: &LinearizableRequest<'_>,
+) -> Result<LinearizableCommand, CommandError> {
     let (args, now_ms) = (request.args, request.now_ms);
     let options = Options::parse(args.from(2))?;
     let operation = match options.kind {

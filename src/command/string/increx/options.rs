@@ -22,12 +22,12 @@ pub(super) enum Kind {
 /// The options after the key.
 #[derive(Debug)]
 pub(super) struct Options<'a> {
-    pub kind: Kind,
+    pub(crate) kind: Kind,
     /// SATURATE: an increment that would exceed a bound stops there.
-    pub saturate: bool,
+    pub(crate) saturate: bool,
     /// ENX: an existing deadline is kept.
-    pub only_without_deadline: bool,
-    pub expiry: ExpiryOptions<'a>,
+    pub(crate) only_without_deadline: bool,
+    pub(crate) expiry: ExpiryOptions<'a>,
     increment: Option<&'a [u8]>,
     lower: Option<&'a [u8]>,
     upper: Option<&'a [u8]>,

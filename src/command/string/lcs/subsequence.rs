@@ -8,9 +8,9 @@
 /// A run of equal bytes in both strings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Match {
-    pub a_start: u32,
-    pub b_start: u32,
-    pub len: u32,
+    pub(crate) a_start: u32,
+    pub(crate) b_start: u32,
+    pub(crate) len: u32,
 }
 
 /// Returns the length of the longest common subsequence, or `None` if there is not enough memory.

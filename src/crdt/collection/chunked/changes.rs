@@ -12,7 +12,13 @@ use std::ops::Range;
 impl<V: Value> Chunked<V> {
     /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
     /// member is too long.
-    pub fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
+    pub(crate) fn insert_at(
+        &mut self,
+        write: &Write,
+        index: usize,
+        name: &[u8],
+        bytes: &[u8],
+    ) -> bool {
         if self.is_empty() {
             self.created = self.created.max(write.stamp());
         }
@@ -27,14 +33,14 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Removes the member at an index and leaves no tombstone.
-    pub fn remove_at(&mut self, index: usize) {
+    pub(crate) fn remove_at(&mut self, index: usize) {
         if let Some(position) = self.position(index) {
             self.take(position);
         }
     }
 
     /// Removes the member at an index without a tombstone, and returns what the log has to record.
-    pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
+    pub(crate) fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
         let Some(position) = self.position(index) else { return MemberRemoval::Absent };
         self.take(position);
         if self.removals == REWRITTEN {
@@ -50,7 +56,7 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Removes a member; returns whether it existed.
-    pub fn remove(&mut self, name: &[u8]) -> bool {
+    pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
         let (position, is_in) = self.position_of(name);
         if is_in {
             self.take(position);
@@ -94,7 +100,7 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Makes the next delta the whole collection.
-    pub fn mark_all_unsent(&mut self) {
+    pub(crate) fn mark_all_unsent(&mut self) {
         self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
     }
 
@@ -163,7 +169,7 @@ impl<V: Value> Chunked<V> {
 
     /// Takes the changes since the last delta, as [`Collection::take_delta`] does.
     #[must_use]
-    pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Collection<V> {
         if !self.begin_delta(me) {
             self.removals = 0;
             return self.to_collection();
@@ -182,12 +188,12 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Prepares [`Chunked::encode_delta`]. Returns false if changes are not tracked.
-    pub fn begin_delta(&mut self, me: Replica) -> bool {
+    pub(crate) fn begin_delta(&mut self, me: Replica) -> bool {
         self.begin_dot_range(me);
         self.tracking.is_some()
     }
 
-    pub fn encode_delta(&self, out: &mut Encoder) {
+    pub(crate) fn encode_delta(&self, out: &mut Encoder) {
         let all = self.tracking.as_ref().filter(|tracking| tracking.is_all_unsent());
         let seen = all.map(|tracking| &tracking.seen);
         let dot_range = self.dot_range().filter(|_| all.is_none());
@@ -203,7 +209,7 @@ impl<V: Value> Chunked<V> {
         self.unsent().for_each(|(name, member)| encode_member(out, &name, &member));
     }
 
-    pub fn finish_delta(&mut self) {
+    pub(crate) fn finish_delta(&mut self) {
         self.removals = 0;
         if let Some(tracking) = &mut self.tracking {
             let _ = tracking.take_changes(tracking.drained().replica);
@@ -211,7 +217,7 @@ impl<V: Value> Chunked<V> {
     }
 
     /// Whether the next delta would be empty.
-    pub fn reports_nothing(&self) -> bool {
+    pub(crate) fn reports_nothing(&self) -> bool {
         let is_rewritten = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
         !is_rewritten && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)
     }

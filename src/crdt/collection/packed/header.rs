@@ -48,7 +48,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// The stamp at which the key became a collection of this type.
-    pub fn created(&self) -> Stamp {
+    pub(crate) fn created(&self) -> Stamp {
         let bytes = self.block.get(CREATED..).and_then(|bytes| bytes.first_chunk());
         Stamp(bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes)))
     }

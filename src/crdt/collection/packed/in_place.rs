@@ -18,7 +18,7 @@ const HEAD_BYTES: usize = 33;
 impl<V: Value> Packed<V> {
     /// Adds a member or overwrites its value with `bytes`, which are packed as kind 0. Returns
     /// whether the member is new, or `None` if the fast path does not apply.
-    pub fn put(
+    pub(crate) fn put(
         &mut self,
         write: &Write,
         name: &[u8],
@@ -49,7 +49,7 @@ impl<V: Value> Packed<V> {
 
     /// Changes a member in place, unless the next delta needs its baseline. `edit` receives the
     /// index of this node's replica and the packed value, and appends the new value.
-    pub fn edit<R>(
+    pub(crate) fn edit<R>(
         &mut self,
         write: &Write,
         name: &[u8],

@@ -21,8 +21,9 @@ pub(super) mod table;
 mod value;
 mod write;
 
+pub use value::PackedValue;
 pub(super) use value::plain_bytes;
-pub use value::{PackedValue, Packer, Unpacker};
+pub(crate) use value::{Packer, Unpacker};
 
 use super::dots::Dot;
 use super::member::Member;
@@ -75,7 +76,7 @@ impl<V: Value> Packed<V> {
 
     /// Packs a collection. Returns `None` if it is too large, has tombstones, or has unsent
     /// changes.
-    pub fn of(full: &Collection<V>) -> Option<Packed<V>> {
+    pub(crate) fn of(full: &Collection<V>) -> Option<Packed<V>> {
         let is_small = (1..=V::PACKED_MAX).contains(&full.len());
         if !is_small || full.has_tombstones() || full.index.is_kept() {
             return None;
@@ -225,13 +226,13 @@ impl<V: Value> Packed<V> {
     }
 
     /// Whether any member is alive at `now_ms`.
-    pub fn has_live_member(&self, now_ms: u64) -> bool {
+    pub(crate) fn has_live_member(&self, now_ms: u64) -> bool {
         let mut deadlines = self.records().map(|record| self.deadline_of(record));
         deadlines.any(|at_ms| at_ms.is_none_or(|at_ms| at_ms > now_ms))
     }
 
     /// The sum of the digests of all members. It is 0 on a node that drops tombstones.
-    pub fn digest(&self) -> u64 {
+    pub(crate) fn digest(&self) -> u64 {
         if !self.is_tracked() {
             return 0;
         }
@@ -239,7 +240,7 @@ impl<V: Value> Packed<V> {
             .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
     }
 
-    pub fn max_stamp(&self) -> Stamp {
+    pub(crate) fn max_stamp(&self) -> Stamp {
         let members = self.members().flat_map(|(_, member)| {
             let latest = member.dots().iter().map(|dot| dot.stamp).max();
             latest.into_iter().chain([member.value.max_stamp()])
@@ -250,13 +251,13 @@ impl<V: Value> Packed<V> {
 
     /// The baselines: for each member that this node has incremented since the last delta, its
     /// contribution before these increments.
-    pub fn baselines(&self) -> impl Iterator<Item = (&[u8], LocalContribution)> {
+    pub(crate) fn baselines(&self) -> impl Iterator<Item = (&[u8], LocalContribution)> {
         let (header, me) = (self.header(), self.drained().replica);
         self.records()
             .filter_map(move |record| Some((record.name(), record.baseline::<V>(&header)?.own(me))))
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.block.len()
     }
 

@@ -42,10 +42,10 @@ const LONG_MAX: usize = 15 << 20;
 
 /// The parts of the collection's header that its records refer to.
 #[derive(Clone, Debug, Default)]
-pub struct PackedHeader {
+pub(crate) struct PackedHeader {
     /// The stamp to which the stamps in the records are relative.
-    pub base: Stamp,
-    pub replicas: SmallVec<[Replica; 2]>,
+    pub(crate) base: Stamp,
+    pub(crate) replicas: SmallVec<[Replica; 2]>,
 }
 
 /// The bytes of one member, without their length prefix.
@@ -55,10 +55,10 @@ pub(super) struct PackedRecord<'a>(&'a [u8]);
 /// The dot and the kind of the value in a record with a single dot and no baseline.
 pub(super) struct SimpleHead {
     /// The index of the replica that wrote the member.
-    pub by: u8,
-    pub stamp: Stamp,
-    pub deadline_ms: Option<u64>,
-    pub kind: u8,
+    pub(crate) by: u8,
+    pub(crate) stamp: Stamp,
+    pub(crate) deadline_ms: Option<u64>,
+    pub(crate) kind: u8,
 }
 
 /// A record without its name.
@@ -70,13 +70,13 @@ struct RecordParts<'a> {
 
 impl<'a> PackedRecord<'a> {
     #[inline]
-    pub fn name(&self) -> &'a [u8] {
+    pub(crate) fn name(&self) -> &'a [u8] {
         let (len, rest) = self.0.split_first().unwrap_or((&0, &[]));
         rest.get(..usize::from(*len)).unwrap_or_default()
     }
 
     /// The member's name, with the parts restored that [`Value::pack_name`] has left out.
-    pub fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
+    pub(crate) fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
         V::unpack_name(self.name(), || self.latest(header))
     }
 
@@ -95,11 +95,11 @@ impl<'a> PackedRecord<'a> {
     }
 
     /// The length of the record in its block.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         length_bytes(self.0.len()) + self.0.len()
     }
 
-    pub fn value(&self) -> PackedValue<'a> {
+    pub(crate) fn value(&self) -> PackedValue<'a> {
         let mut reader = self.after_name();
         let first = reader.byte().unwrap_or_default();
         let mut head = first;
@@ -117,7 +117,7 @@ impl<'a> PackedRecord<'a> {
 
     /// Decodes the dot and the value, if the record has a single dot and no baseline. `base` is the
     /// stamp of the collection.
-    pub fn simple(&self, base: Stamp) -> Option<(SimpleHead, PackedValue<'a>)> {
+    pub(crate) fn simple(&self, base: Stamp) -> Option<(SimpleHead, PackedValue<'a>)> {
         let mut reader = self.after_name();
         let head = reader.byte().unwrap_or_default();
         if head & (HAS_MORE_DOTS | HAS_BASELINE) != 0 {
@@ -132,7 +132,7 @@ impl<'a> PackedRecord<'a> {
 
     /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
     /// bit for each index.
-    pub fn is_written_after(&self, since: Stamp, replicas: u8, base: Stamp) -> bool {
+    pub(crate) fn is_written_after(&self, since: Stamp, replicas: u8, base: Stamp) -> bool {
         let mut reader = self.after_name();
         loop {
             let head = reader.byte().unwrap_or_default();
@@ -148,30 +148,30 @@ impl<'a> PackedRecord<'a> {
     }
 
     /// The member's expiry time, if it has one.
-    pub fn deadline_ms<V: Value>(&self, header: &PackedHeader) -> Option<u64> {
+    pub(crate) fn deadline_ms<V: Value>(&self, header: &PackedHeader) -> Option<u64> {
         Member::new(self.parts(header).dots, V::default()).deadline_ms()
     }
 
-    pub fn member<V: Value>(&self, header: &PackedHeader) -> Member<V> {
+    pub(crate) fn member<V: Value>(&self, header: &PackedHeader) -> Member<V> {
         let RecordParts { dots, value, .. } = self.parts(header);
         let latest = tag_of(&dots);
         Member::new(dots, V::unpack(&Unpacker { value, latest, header }))
     }
 
     /// The value before this node's unsent increments, if the record stores that baseline.
-    pub fn baseline<V: Value>(&self, header: &PackedHeader) -> Option<V> {
+    pub(crate) fn baseline<V: Value>(&self, header: &PackedHeader) -> Option<V> {
         let value = self.parts(header).baseline?;
         Some(V::unpack(&Unpacker { value, latest: Tag::default(), header }))
     }
 
     /// The baseline to store when this node increments the value: the existing one, or else the
     /// current value.
-    pub fn next_baseline(&self, header: &PackedHeader) -> PackedValue<'a> {
+    pub(crate) fn next_baseline(&self, header: &PackedHeader) -> PackedValue<'a> {
         let parts = self.parts(header);
         parts.baseline.unwrap_or(parts.value)
     }
 
-    pub fn has_baseline(&self) -> bool {
+    pub(crate) fn has_baseline(&self) -> bool {
         self.after_name().byte().is_ok_and(|head| head & HAS_BASELINE != 0)
     }
 
@@ -200,13 +200,13 @@ impl<'a> PackedRecord<'a> {
 }
 
 impl PackedHeader {
-    pub fn replica(&self, index: u8) -> Replica {
+    pub(crate) fn replica(&self, index: u8) -> Replica {
         self.replicas.get(usize::from(index)).copied().unwrap_or_default()
     }
 
     /// Returns the index of a replica, and adds the replica if it is new. Returns `None` if there
     /// are too many.
-    pub fn index_for(&mut self, replica: Replica) -> Option<u8> {
+    pub(crate) fn index_for(&mut self, replica: Replica) -> Option<u8> {
         if self.replicas.first() == Some(&replica) {
             return Some(0);
         }
@@ -218,7 +218,7 @@ impl PackedHeader {
         Some(self.replicas.len() as u8 - 1)
     }
 
-    pub fn index_of(&self, replica: Replica) -> Option<u8> {
+    pub(crate) fn index_of(&self, replica: Replica) -> Option<u8> {
         self.replicas.iter().position(|known| *known == replica).map(|index| index as u8)
     }
 }
@@ -247,7 +247,7 @@ pub(super) struct PackedRecords<'a> {
 }
 
 impl<'a> PackedRecords<'a> {
-    pub fn new(rest: &'a [u8], left: usize) -> PackedRecords<'a> {
+    pub(crate) fn new(rest: &'a [u8], left: usize) -> PackedRecords<'a> {
         PackedRecords { rest, left }
     }
 }

@@ -29,7 +29,13 @@ impl<V: Value> Packed<V> {
 
     /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
     /// member cannot be packed, or if the collection is too long.
-    pub fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
+    pub(crate) fn insert_at(
+        &mut self,
+        write: &Write,
+        index: usize,
+        name: &[u8],
+        bytes: &[u8],
+    ) -> bool {
         let is_small = self.block.len() + bytes.len() < BLOCK_BYTES_MAX;
         if !self.takes(write) || !is_small {
             return false;
@@ -77,14 +83,14 @@ impl<V: Value> Packed<V> {
     }
 
     /// Removes the member at an index and leaves no tombstone.
-    pub fn remove_at(&mut self, index: usize) {
+    pub(crate) fn remove_at(&mut self, index: usize) {
         if let Some(span) = self.span_of(index) {
             self.remove_record(span);
         }
     }
 
     /// Removes the member at an index without a tombstone, and returns what the log has to record.
-    pub fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
+    pub(crate) fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
         let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
         self.remove_record(span);
         self.note_removal()

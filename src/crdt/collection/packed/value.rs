@@ -9,7 +9,7 @@ use headcount_base::{Stamp, Tag};
 #[derive(Clone, Copy, Debug)]
 pub struct PackedValue<'a> {
     /// The encoding of the bytes, from 0 to 3. Each type of value defines its own kinds.
-    pub kind: u8,
+    pub(crate) kind: u8,
     pub bytes: &'a [u8],
 }
 
@@ -28,7 +28,7 @@ pub struct Unpacker<'p> {
 }
 
 /// Packs a value that refers to no replica. Returns `None` unless its kind is 0.
-pub fn plain_bytes<V: Value>(value: &V) -> Option<Vec<u8>> {
+pub(crate) fn plain_bytes<V: Value>(value: &V) -> Option<Vec<u8>> {
     let (mut out, header) = (Vec::new(), PackedHeader::default());
     let kind = value.pack(&mut Packer::new(&mut out, Tag::default(), &header))?;
     (kind == 0).then_some(out)
@@ -41,31 +41,31 @@ impl<'p> Packer<'p> {
 
     /// The tag of the member's latest dot. Most values were written with it, so it need not be
     /// stored again.
-    pub fn latest(&self) -> Tag {
+    pub(crate) fn latest(&self) -> Tag {
         self.latest
     }
 
-    pub fn bytes(&mut self, bytes: &[u8]) {
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
 
-    pub fn varint(&mut self, value: u64) {
+    pub(crate) fn varint(&mut self, value: u64) {
         put_varint(self.out, value);
     }
 
     /// Writes a tag. Returns `None` if its replica has no dot in the collection.
-    pub fn tag(&mut self, tag: Tag) -> Option<()> {
+    pub(crate) fn tag(&mut self, tag: Tag) -> Option<()> {
         self.out.push(self.header.index_of(tag.replica)?);
         self.stamp(tag.stamp);
         Some(())
     }
 
-    pub fn stamp(&mut self, stamp: Stamp) {
+    pub(crate) fn stamp(&mut self, stamp: Stamp) {
         record::put_stamp(self.out, stamp, self.header.base);
     }
 
     /// Writes a number as the last part of a value. Integers take few bytes, other numbers eight.
-    pub fn number(&mut self, number: f64) {
+    pub(crate) fn number(&mut self, number: f64) {
         const SHORT: f64 = (1u64 << 47) as f64;
         let is_short = number.trunc() == number && number.abs() < SHORT;
         if is_short && !(number == 0.0 && number.is_sign_negative()) {
@@ -76,7 +76,7 @@ impl<'p> Packer<'p> {
     }
 
     /// Writes a number after its length, so that others can follow it.
-    pub fn number_with_len(&mut self, number: f64) {
+    pub(crate) fn number_with_len(&mut self, number: f64) {
         let at = self.out.len();
         self.out.push(0);
         self.number(number);
@@ -93,25 +93,25 @@ impl<'p> Unpacker<'p> {
         Unpacker { value, latest, header }
     }
 
-    pub fn kind(&self) -> u8 {
+    pub(crate) fn kind(&self) -> u8 {
         self.value.kind
     }
 
     /// The tag of the member's latest dot.
-    pub fn latest(&self) -> Tag {
+    pub(crate) fn latest(&self) -> Tag {
         self.latest
     }
 
-    pub fn reader(&self) -> Reader<'p> {
+    pub(crate) fn reader(&self) -> Reader<'p> {
         Reader::new(self.value.bytes)
     }
 
-    pub fn tag(&self, reader: &mut Reader<'_>) -> Tag {
+    pub(crate) fn tag(&self, reader: &mut Reader<'_>) -> Tag {
         let replica = self.header.replica(reader.byte().unwrap_or_default());
         Tag::new(self.stamp(reader), replica)
     }
 
-    pub fn stamp(&self, reader: &mut Reader<'_>) -> Stamp {
+    pub(crate) fn stamp(&self, reader: &mut Reader<'_>) -> Stamp {
         record::read_stamp(reader, self.header.base)
     }
 }
@@ -123,23 +123,23 @@ impl<'a> PackedValue<'a> {
     }
 
     /// A reader of the bytes that follow the tag with which the value begins.
-    pub fn after_tag(&self) -> Reader<'a> {
+    pub(crate) fn after_tag(&self) -> Reader<'a> {
         let mut reader = Reader::new(self.bytes);
         PackedValue::skip_tag(&mut reader);
         reader
     }
 
-    pub fn skip_tag(reader: &mut Reader<'_>) {
+    pub(crate) fn skip_tag(reader: &mut Reader<'_>) {
         let _ = reader.byte();
         PackedValue::skip_stamp(reader);
     }
 
-    pub fn skip_stamp(reader: &mut Reader<'_>) {
+    pub(crate) fn skip_stamp(reader: &mut Reader<'_>) {
         record::read_stamp(reader, Stamp::NEVER);
     }
 
     /// Reads the number that is the last part of a value.
-    pub fn read_number(mut reader: Reader<'_>) -> f64 {
+    pub(crate) fn read_number(mut reader: Reader<'_>) -> f64 {
         match <[u8; 8]>::try_from(reader.rest()) {
             Ok(bytes) => f64::from_le_bytes(bytes),
             Err(_) => reader.signed().unwrap_or_default() as f64,

@@ -19,7 +19,7 @@ use std::ops::Range;
 impl<V: Value> Packed<V> {
     /// Whether the write can be tried in place. [`Packed::change`] may still find that the member
     /// cannot be packed.
-    pub fn takes(&self, write: &Write) -> bool {
+    pub(crate) fn takes(&self, write: &Write) -> bool {
         let tracks = write.tombstones != Tombstones::Drop;
         self.block.is_empty() || self.is_tracked() == tracks && self.len() < V::PACKED_MAX
     }
@@ -29,7 +29,7 @@ impl<V: Value> Packed<V> {
     ///
     /// # Errors
     /// Returns the changed value if the member cannot be packed. The members are then unchanged.
-    pub fn change(
+    pub(crate) fn change(
         &mut self,
         write: &Write,
         name: &[u8],
@@ -92,13 +92,13 @@ impl<V: Value> Packed<V> {
     }
 
     /// Removes a member and leaves no tombstone; returns whether it existed.
-    pub fn remove(&mut self, name: &[u8]) -> bool {
+    pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
         let span = self.locate(name).ok().map(|(span, _)| span);
         span.map(|span| self.remove_record(span)).is_some()
     }
 
     /// Removes up to `max` expired members, and leaves no tombstones. Returns their number.
-    pub fn drop_expired(&mut self, now_ms: u64, max: usize) -> usize {
+    pub(crate) fn drop_expired(&mut self, now_ms: u64, max: usize) -> usize {
         let (mut at, mut expired) = (self.records_at(), 0);
         while expired < max {
             let rest = PackedRecords::new(self.block.get(at..).unwrap_or_default(), self.len());
@@ -139,7 +139,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// Removes a member without a tombstone, on a node whose log records such removals.
-    pub fn remove_logged(&mut self, name: &[u8]) -> MemberRemoval {
+    pub(crate) fn remove_logged(&mut self, name: &[u8]) -> MemberRemoval {
         if !self.remove(name) {
             return MemberRemoval::Absent;
         }
@@ -165,7 +165,7 @@ impl<V: Value> Packed<V> {
     /// Takes the delta for the batch log of `me`, as [`Collection::take_delta`] does. Returns
     /// `None` if the header has no room for that replica.
     #[must_use]
-    pub fn take_delta(&mut self, me: Replica) -> Option<Collection<V>> {
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Option<Collection<V>> {
         if !self.is_tracked() {
             let whole = self.to_collection();
             self.block
@@ -197,7 +197,7 @@ impl<V: Value> Packed<V> {
 
     /// Prepares [`Packed::encode_delta`] for a log whose node has no peers. Returns false if the
     /// delta has to be taken by [`Packed::take_delta`].
-    pub fn begin_delta(&mut self, me: Replica) -> bool {
+    pub(crate) fn begin_delta(&mut self, me: Replica) -> bool {
         if !self.is_tracked() || self.begin_dot_range(me).is_none() {
             return false;
         }
@@ -206,13 +206,13 @@ impl<V: Value> Packed<V> {
     }
 
     /// Makes the next delta the whole collection, because no peer has received any of it.
-    pub fn mark_all_unsent(&mut self) {
+    pub(crate) fn mark_all_unsent(&mut self) {
         self.block.get_mut(FLAGS).into_iter().for_each(|flags| *flags |= REWRITTEN);
     }
 
     /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
     /// call [`Packed::finish_delta`] afterwards.
-    pub fn encode_delta(&self, out: &mut Encoder) {
+    pub(crate) fn encode_delta(&self, out: &mut Encoder) {
         let header = self.header();
         if self.is_rewritten() {
             let mut tracking = DeltaTracking::default();
@@ -233,7 +233,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// Marks all changes so far as sent.
-    pub fn finish_delta(&mut self) {
+    pub(crate) fn finish_delta(&mut self) {
         let upto = self.dot_range().upto;
         self.put_drained(self.drained_by(), upto);
         self.block[FLAGS] &= !(REWRITTEN | REMOVALS);
@@ -243,7 +243,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// Whether the next delta would be empty.
-    pub fn reports_nothing(&self) -> bool {
+    pub(crate) fn reports_nothing(&self) -> bool {
         let dot_range = self.dot_range();
         self.is_tracked() && !self.is_rewritten() && dot_range.since == dot_range.upto
     }

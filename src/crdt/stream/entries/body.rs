@@ -13,7 +13,7 @@ fn split(strings: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// The field names of a body. The result is empty if the body does not consist of pairs.
-pub fn names(body: &[u8]) -> Vec<u8> {
+pub(crate) fn names(body: &[u8]) -> Vec<u8> {
     let (mut names, mut rest) = (Vec::new(), body);
     while !rest.is_empty() {
         let pair = split(rest).and_then(|(name, rest)| Some((name, split(rest)?.1)));
@@ -25,7 +25,7 @@ pub fn names(body: &[u8]) -> Vec<u8> {
 }
 
 /// The values of a body, or `None` if its fields are not exactly `names`.
-pub fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
     let mut values = Vec::with_capacity(body.len().checked_sub(names.len())?);
     let mut rest = body;
     while !names.is_empty() {
@@ -38,7 +38,10 @@ pub fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Iterates over separately stored field names and values, alternating.
-pub fn strings<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'b [u8]> + Clone {
+pub(crate) fn strings<'b>(
+    names: &'b [u8],
+    values: &'b [u8],
+) -> impl Iterator<Item = &'b [u8]> + Clone {
     let mut readers = [names, values].map(Reader::new);
     std::iter::from_fn(move || {
         let string = readers[0].bytes().ok();
@@ -48,7 +51,7 @@ pub fn strings<'b>(names: &'b [u8], values: &'b [u8]) -> impl Iterator<Item = &'
 }
 
 /// Builds the body with these fields and values.
-pub fn join(mut names: &[u8], mut values: &[u8]) -> Vec<u8> {
+pub(crate) fn join(mut names: &[u8], mut values: &[u8]) -> Vec<u8> {
     let mut body = Vec::with_capacity(names.len() + values.len());
     while let (Some((name, next_names)), Some((value, next_values))) = (split(names), split(values))
     {

@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 4 << 10;
 
 /// A run of consecutive entries of a stream, usually no more than [`ENTRIES_MAX`].
 #[derive(Clone, Debug, Default)]
-pub struct EntryChunk {
+pub(crate) struct EntryChunk {
     /// The field names of the first entry, then the records. Removed entries may have left unused
     /// bytes between the two.
     bytes: Vec<u8>,
@@ -37,52 +37,52 @@ pub struct ChunkSize {
 
 impl EntryChunk {
     /// Creates an empty chunk for entries with the fields of this body.
-    pub fn for_fields_of(body: &[u8]) -> EntryChunk {
+    pub(crate) fn for_fields_of(body: &[u8]) -> EntryChunk {
         let bytes = body::names(body);
         EntryChunk { names: bytes.len(), start: bytes.len(), bytes, ..EntryChunk::default() }
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
     /// The size of the chunk. `out_of_line_bytes` is the size of its entries that are stored out of
     /// line.
-    pub fn size(&self, out_of_line_bytes: usize) -> ChunkSize {
+    pub(crate) fn size(&self, out_of_line_bytes: usize) -> ChunkSize {
         let entry_bytes = (self.bytes.len() - self.start + out_of_line_bytes) / self.len.max(1);
         ChunkSize { entries: self.len, entry_bytes, name_bytes: self.names }
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.len >= ENTRIES_MAX || self.len > 0 && self.bytes.len() >= BYTES_MAX
     }
 
     /// Whether insertions in the middle have made the chunk so long that it should be split.
-    pub fn is_overfull(&self) -> bool {
+    pub(crate) fn is_overfull(&self) -> bool {
         self.len > 2 * ENTRIES_MAX || self.len > 1 && self.bytes.len() > 2 * BYTES_MAX
     }
 
-    pub fn last_id(&self) -> EntryId {
+    pub(crate) fn last_id(&self) -> EntryId {
         self.last.id
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.bytes.capacity()
     }
 
     /// Frees the spare capacity, which only the last chunk of a stream needs.
-    pub fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         self.bytes.shrink_to_fit();
     }
 
-    pub fn records<'c>(&'c self, writers: &'c [Replica]) -> EntryRecords<'c> {
+    pub(crate) fn records<'c>(&'c self, writers: &'c [Replica]) -> EntryRecords<'c> {
         let (names, rest) = (&self.bytes[..self.names], &self.bytes[self.start..]);
         EntryRecords { writers, names, rest, before: self.before }
     }
 
     /// Adds an entry, or replaces the one with its id. `body` is `None` if the entry is stored out
     /// of line.
-    pub fn put(
+    pub(crate) fn put(
         &mut self,
         id: EntryId,
         stamp: Stamp,
@@ -106,7 +106,7 @@ impl EntryChunk {
         self.len += 1;
     }
 
-    pub fn remove(&mut self, id: EntryId, writers: &[Replica]) {
+    pub(crate) fn remove(&mut self, id: EntryId, writers: &[Replica]) {
         let mut records = self.records(writers);
         match records.next() {
             // Streams are trimmed at the front, so removing the first entry moves no bytes.
@@ -120,7 +120,7 @@ impl EntryChunk {
     }
 
     /// Moves the second half of the entries to another chunk. Returns it with its first id.
-    pub fn split(&mut self, writers: &[Replica]) -> (EntryId, EntryChunk) {
+    pub(crate) fn split(&mut self, writers: &[Replica]) -> (EntryId, EntryChunk) {
         let (mut records, left) = (self.records(writers), self.len / 2);
         let last = records.by_ref().take(left).last().map(|record| record.mark());
         let end = self.bytes.len() - records.rest.len();

@@ -11,7 +11,8 @@ mod record;
 mod writers;
 
 pub use chunk::ChunkSize;
-pub use range::{EntryRange, StreamEntry};
+pub(crate) use range::EntryRange;
+pub use range::StreamEntry;
 
 use super::{EntryId, PartKind, PartName, StreamPart};
 use crate::{Member, Series};
@@ -48,13 +49,13 @@ fn key_of(chunks: &BTreeMap<EntryId, EntryChunk>, id: EntryId) -> EntryId {
 
 impl StreamEntries {
     /// The entries within a range of ids, from either end.
-    pub fn range(&self, ids: RangeInclusive<EntryId>) -> EntryRange<'_> {
+    pub(crate) fn range(&self, ids: RangeInclusive<EntryId>) -> EntryRange<'_> {
         EntryRange::new(self, ids)
     }
 
     /// The entries of one writer within a range of ids, which must not be empty. Chunks without
     /// such entries are not read.
-    pub fn written_by(
+    pub(crate) fn written_by(
         &self,
         writer: Replica,
         ids: RangeInclusive<EntryId>,

@@ -31,24 +31,24 @@ const OUT_OF_LINE: u8 = 1 << 7;
 
 /// The id and stamp of an entry, to which the record of the next entry is relative.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct EntryAnchor {
-    pub id: EntryId,
-    pub stamp: Stamp,
+pub(crate) struct EntryAnchor {
+    pub(crate) id: EntryId,
+    pub(crate) stamp: Stamp,
 }
 
 /// An entry in a chunk.
 #[derive(Clone, Copy, Debug)]
-pub struct EntryRecord<'c> {
-    pub id: EntryId,
-    pub stamp: Stamp,
+pub(crate) struct EntryRecord<'c> {
+    pub(crate) id: EntryId,
+    pub(crate) stamp: Stamp,
     /// The index of the writer in the stream's list.
-    pub writer: usize,
-    pub contents: EntryContents<'c>,
+    pub(crate) writer: usize,
+    pub(crate) contents: EntryContents<'c>,
 }
 
 /// The fields and values of an entry.
 #[derive(Clone, Copy, Debug)]
-pub enum EntryContents<'c> {
+pub(crate) enum EntryContents<'c> {
     /// The entry has the shared field names of its chunk, so only its values are stored.
     Values { names: &'c [u8], values: &'c [u8] },
     /// The entry is stored with its own field names.
@@ -65,16 +65,16 @@ impl EntryAnchor {
 }
 
 impl EntryRecord<'_> {
-    pub fn mark(&self) -> EntryAnchor {
+    pub(crate) fn mark(&self) -> EntryAnchor {
         EntryAnchor { id: self.id, stamp: self.stamp }
     }
 
-    pub fn tag(&self, writers: &[Replica]) -> Tag {
+    pub(crate) fn tag(&self, writers: &[Replica]) -> Tag {
         Tag::new(self.stamp, writer(writers, self.writer))
     }
 
     /// Appends the record, relative to the previous entry `before`.
-    pub fn put(&self, out: &mut Vec<u8>, before: EntryAnchor, writers: &[Replica]) {
+    pub(crate) fn put(&self, out: &mut Vec<u8>, before: EntryAnchor, writers: &[Replica]) {
         let head = out.len();
         out.push(self.writer.min(FAR_WRITER.into()) as u8);
         if self.writer >= FAR_WRITER.into() {
@@ -123,12 +123,12 @@ fn writer(writers: &[Replica], index: usize) -> Replica {
 
 /// The records of a chunk, in order.
 #[derive(Clone, Debug, Default)]
-pub struct EntryRecords<'c> {
-    pub writers: &'c [Replica],
+pub(crate) struct EntryRecords<'c> {
+    pub(crate) writers: &'c [Replica],
     /// The names of the fields that most entries have.
-    pub names: &'c [u8],
-    pub rest: &'c [u8],
-    pub before: EntryAnchor,
+    pub(crate) names: &'c [u8],
+    pub(crate) rest: &'c [u8],
+    pub(crate) before: EntryAnchor,
 }
 
 impl<'c> Iterator for EntryRecords<'c> {

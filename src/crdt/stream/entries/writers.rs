@@ -5,7 +5,7 @@ use headcount_base::Replica;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
-pub struct Writers {
+pub(crate) struct Writers {
     /// The records refer to their writers by the index in this list.
     all: Vec<Replica>,
     /// For each writer, the keys of the chunks that may have entries of it. Empty as long as there
@@ -14,13 +14,17 @@ pub struct Writers {
 }
 
 impl Writers {
-    pub fn all(&self) -> &[Replica] {
+    pub(crate) fn all(&self) -> &[Replica] {
         &self.all
     }
 
     /// Returns the index of a writer, which is added if it is new. `chunks` are the keys of all
     /// chunks.
-    pub fn index_of(&mut self, writer: Replica, chunks: impl Iterator<Item = EntryId>) -> usize {
+    pub(crate) fn index_of(
+        &mut self,
+        writer: Replica,
+        chunks: impl Iterator<Item = EntryId>,
+    ) -> usize {
         self.all.iter().rposition(|known| *known == writer).unwrap_or_else(|| {
             self.all.push(writer);
             match self.all.len() {
@@ -33,30 +37,30 @@ impl Writers {
     }
 
     /// The keys of the chunks that may have entries of a writer; `None` if any chunk may.
-    pub fn chunks_of(&self, writer: Replica) -> Option<&BTreeSet<EntryId>> {
+    pub(crate) fn chunks_of(&self, writer: Replica) -> Option<&BTreeSet<EntryId>> {
         self.chunks.get(self.all.iter().position(|known| *known == writer)?)
     }
 
     /// Records that the writer with this index has an entry in the chunk whose key `chunk` returns.
-    pub fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
+    pub(crate) fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
         if let Some(chunks) = self.chunks.get_mut(writer) {
             chunks.insert(chunk());
         }
     }
 
     /// Records that entries of the chunk with the key `from` have moved to that with the key `to`.
-    pub fn note_move(&mut self, from: EntryId, to: EntryId) {
+    pub(crate) fn note_move(&mut self, from: EntryId, to: EntryId) {
         for chunks in self.chunks.iter_mut().filter(|chunks| chunks.contains(&from)) {
             chunks.insert(to);
         }
     }
 
     /// Records that no chunk has this key any more.
-    pub fn note_removal(&mut self, chunk: EntryId) {
+    pub(crate) fn note_removal(&mut self, chunk: EntryId) {
         self.chunks.iter_mut().for_each(|chunks| _ = chunks.remove(&chunk));
     }
 
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let keys: usize = self.chunks.iter().map(BTreeSet::len).sum();
         self.all.capacity() * size_of::<Replica>()
             + self.chunks.capacity() * size_of::<BTreeSet<EntryId>>()

@@ -10,24 +10,24 @@ use crate::wire::Service;
 impl PeerState {
     /// Whether the peer serves clients, as far as is known. A peer of an older release counts as
     /// serving once it has sent a frame.
-    pub fn service(&self) -> Service {
+    pub(crate) fn service(&self) -> Service {
         let assumed = if self.has_sent_frame() { Service::Since(0) } else { Service::Loading };
         self.service.unwrap_or(assumed)
     }
 
     /// The time since the peer was last heard; `None` if it never was.
-    pub fn silence_ms(&self, now: Now) -> Option<u64> {
+    pub(crate) fn silence_ms(&self, now: Now) -> Option<u64> {
         age_ms(self.heard_ms, now)
     }
 
     /// Whether the peer was heard in the last `timeout_ms`. It is alive then, whatever the failure
     /// detector reports: after a network partition the detector may keep a suspicion that no node
     /// spreads any more, and that therefore none refutes.
-    pub fn is_heard(&self, timeout_ms: u64, now: Now) -> bool {
+    pub(crate) fn is_heard(&self, timeout_ms: u64, now: Now) -> bool {
         self.is_up() && self.silence_ms(now).is_some_and(|ms| ms < timeout_ms)
     }
 
-    pub fn status(
+    pub(crate) fn status(
         &self,
         (node, group): (u32, String),
         health: Health,

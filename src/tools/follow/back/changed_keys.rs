@@ -24,11 +24,11 @@ const READ: Duration = Duration::from_secs(5);
 /// Time without any message after which the connection counts as broken. A PING is sent meanwhile.
 const SILENCE: Duration = Duration::from_secs(30);
 
-pub type KeyName = Arc<[u8]>;
+pub(crate) type KeyName = Arc<[u8]>;
 
 /// The changed keys, each once, in the order in which they have changed.
 #[derive(Default)]
-pub struct ChangedKeys {
+pub(crate) struct ChangedKeys {
     waiting: VecDeque<KeyName>,
     known: HashSet<KeyName>,
     bytes: usize,
@@ -46,7 +46,7 @@ struct Cooldown {
 
 impl ChangedKeys {
     /// Adds a key that has changed.
-    pub fn record(&mut self, name: &[u8]) {
+    pub(crate) fn record(&mut self, name: &[u8]) {
         // The comparison of all keys begins later, so it will find this change.
         if self.everything || self.known.contains(name) {
             return;
@@ -66,17 +66,17 @@ impl ChangedKeys {
     }
 
     /// Records that any key may have changed.
-    pub fn record_everything(&mut self) {
+    pub(crate) fn record_everything(&mut self) {
         *self = ChangedKeys { everything: true, ..ChangedKeys::default() };
     }
 
     /// Returns whether any key may have changed since the last call.
-    pub fn take_everything(&mut self) -> bool {
+    pub(crate) fn take_everything(&mut self) -> bool {
         std::mem::take(&mut self.everything)
     }
 
     /// Removes and returns the first names.
-    pub fn take(&mut self, count: usize, now: Instant) -> Vec<KeyName> {
+    pub(crate) fn take(&mut self, count: usize, now: Instant) -> Vec<KeyName> {
         let cooled: Vec<KeyName> = self
             .cooling
             .extract_if(|_, cooldown| cooldown.until <= now)
@@ -92,7 +92,7 @@ impl ChangedKeys {
     }
 
     /// Holds a key back until a time, however often it changes.
-    pub fn cool_down(&mut self, name: &KeyName, until: Instant) {
+    pub(crate) fn cool_down(&mut self, name: &KeyName, until: Instant) {
         // A change since the key was read is written after the pause, too.
         let has_changed = self.known.remove(name);
         if has_changed {
@@ -103,21 +103,21 @@ impl ChangedKeys {
     }
 
     /// Number of keys that are still to be written.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.cooling.values().filter(|cooldown| cooldown.has_changed).count()
     }
 }
 
 /// The thread that receives the names.
-pub struct ChangeTracker {
-    pub queue: Arc<Mutex<ChangedKeys>>,
+pub(crate) struct ChangeTracker {
+    pub(crate) queue: Arc<Mutex<ChangedKeys>>,
     must_end: Arc<AtomicBool>,
     thread: Option<JoinHandle<RemoteError>>,
 }
 
 impl ChangeTracker {
     /// Starts to track all changes to keys whose names have one of the prefixes.
-    pub fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<ChangeTracker, RemoteError> {
+    pub(crate) fn begin(login: &Login, prefixes: &[&[u8]]) -> Result<ChangeTracker, RemoteError> {
         let mut client = remote::connect(login)?;
         let mut tracking: Vec<&[u8]> = vec![b"CLIENT", b"TRACKING", b"ON", b"BCAST"];
         tracking.extend(prefixes.iter().flat_map(|prefix| [&b"PREFIX"[..], prefix]));
@@ -138,7 +138,7 @@ impl ChangeTracker {
     }
 
     /// Returns an error once the connection has broken.
-    pub fn check(&mut self) -> Result<(), RemoteError> {
+    pub(crate) fn check(&mut self) -> Result<(), RemoteError> {
         match self.thread.take_if(|thread| thread.is_finished()).map(JoinHandle::join) {
             None if self.thread.is_some() => Ok(()),
             Some(Ok(error)) => Err(error),

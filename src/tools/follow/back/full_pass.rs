@@ -21,18 +21,18 @@ const SAMPLE: u64 = 10_000;
 type NamePairs = (Vec<Vec<u8>>, Vec<Vec<u8>>);
 
 /// Connections to both servers, and which keys belong together.
-pub struct ServerPair<'o> {
-    pub headcount: Client,
-    pub redis: RedisWriter,
-    pub map: &'o KeyMap,
+pub(crate) struct ServerPair<'o> {
+    pub(crate) headcount: Client,
+    pub(crate) redis: RedisWriter,
+    pub(crate) map: &'o KeyMap,
     /// Redis's databases that may have keys.
-    pub redis_databases: BTreeSet<u64>,
+    pub(crate) redis_databases: BTreeSet<u64>,
     /// Slots whose keys this Redis has, if it is a node of a cluster.
     slots: Option<SlotSet>,
 }
 
 impl<'o> ServerPair<'o> {
-    pub fn connect(
+    pub(crate) fn connect(
         options: &'o MigrateOptions,
         left_out: LeftOut,
     ) -> Result<ServerPair<'o>, FollowError> {
@@ -49,7 +49,7 @@ impl<'o> ServerPair<'o> {
     }
 
     /// Reports what cannot be copied to Redis.
-    pub fn report_limits(&mut self) -> Result<(), FollowError> {
+    pub(crate) fn report_limits(&mut self) -> Result<(), FollowError> {
         let lacks = match (self.redis.expiry.hashes, self.redis.expiry.sets) {
             (true, true) => "members of sorted sets",
             (true, false) => "members of sets and sorted sets",
@@ -69,7 +69,7 @@ impl<'o> ServerPair<'o> {
     }
 
     /// Asks again which slots Redis has. Returns whether they have changed.
-    pub fn refresh_slots(&mut self) -> Result<bool, FollowError> {
+    pub(crate) fn refresh_slots(&mut self) -> Result<bool, FollowError> {
         if self.slots.is_none() {
             return Ok(false);
         }
@@ -81,7 +81,7 @@ impl<'o> ServerPair<'o> {
 
     /// Selects one of Headcount's databases and its counterpart in Redis. Returns the names that
     /// are copied, or `None` if there are no such databases.
-    pub fn select<'n>(
+    pub(crate) fn select<'n>(
         &mut self,
         to: u64,
         names: impl Iterator<Item = &'n [u8]>,
@@ -143,7 +143,7 @@ impl<'o> ServerPair<'o> {
 
     /// Fails if Headcount lacks most keys of Redis. It may have restarted without its data, and the
     /// copy in Redis must not be lost, too.
-    pub fn refuse_lost_data(&mut self) -> Result<(), FollowError> {
+    pub(crate) fn refuse_lost_data(&mut self) -> Result<(), FollowError> {
         let (mut looked, mut missing) = (0, 0);
         let mut pages = Pages::of(&mut self.redis.link)?;
         while looked < SAMPLE
@@ -162,7 +162,7 @@ impl<'o> ServerPair<'o> {
 }
 
 /// A comparison that proceeds page by page, so that changes can be written in between.
-pub struct FullPass {
+pub(crate) struct FullPass {
     pages: Pages,
     /// Whether the pages are Redis's, to find keys that Headcount does not have.
     finds_extra: bool,
@@ -170,18 +170,21 @@ pub struct FullPass {
 }
 
 impl FullPass {
-    pub fn begin(servers: &mut ServerPair<'_>) -> Result<FullPass, FollowError> {
+    pub(crate) fn begin(servers: &mut ServerPair<'_>) -> Result<FullPass, FollowError> {
         let pages = Pages::of(&mut servers.headcount)?;
         Ok(FullPass { pages, finds_extra: false, compared: 0 })
     }
 
     /// Number of Headcount's keys that were compared.
-    pub fn compared(&self) -> u64 {
+    pub(crate) fn compared(&self) -> u64 {
         self.compared
     }
 
     /// Compares the next page. Returns `None` at the end.
-    pub fn step(mut self, servers: &mut ServerPair<'_>) -> Result<Option<FullPass>, FollowError> {
+    pub(crate) fn step(
+        mut self,
+        servers: &mut ServerPair<'_>,
+    ) -> Result<Option<FullPass>, FollowError> {
         if self.finds_extra {
             let Some(page) = self.pages.next(&mut servers.redis.link)? else { return Ok(None) };
             let extra = servers.extra(&page)?;

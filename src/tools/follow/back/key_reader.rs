@@ -12,17 +12,17 @@ const PIECE_BYTES: u64 = 16 << 20;
 
 /// What is known of a key before its value is read.
 #[derive(Clone)]
-pub struct KeyHeader {
+pub(crate) struct KeyHeader {
     /// The reply of TYPE.
-    pub kind: String,
-    pub expires_at_ms: Option<u64>,
+    pub(crate) kind: String,
+    pub(crate) expires_at_ms: Option<u64>,
     /// The reply of PTTL.
-    pub ttl_ms: i64,
+    pub(crate) ttl_ms: i64,
     bytes: u64,
 }
 
 /// The result of reading a key.
-pub enum KeyRead {
+pub(crate) enum KeyRead {
     Missing,
     /// The key has changed between two commands, so Headcount will report it again.
     Changing,
@@ -32,7 +32,7 @@ pub enum KeyRead {
 
 /// Reads keys of the selected database, and calls `take` with pieces that fit into memory, each
 /// with the index of its first name.
-pub fn read_keys<E: From<RemoteError>>(
+pub(crate) fn read_keys<E: From<RemoteError>>(
     link: &mut dyn Link,
     names: &[Vec<u8>],
     expiry: MemberExpiry,

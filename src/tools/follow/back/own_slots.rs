@@ -10,7 +10,7 @@ use headcount_store::SlotSet;
 ///
 /// # Errors
 /// Fails if the node has no slots, as is the case with replicas.
-pub fn own_slots(
+pub(crate) fn own_slots(
     redis: &mut Client,
     target: &ServerAddress,
 ) -> Result<Option<SlotSet>, FollowError> {

@@ -19,14 +19,14 @@ const REQUEST_BYTES: usize = 4 << 20;
 
 /// Which members the server can expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberExpiry {
-    pub hashes: bool,
-    pub sets: bool,
+pub(crate) struct MemberExpiry {
+    pub(crate) hashes: bool,
+    pub(crate) sets: bool,
 }
 
 impl MemberExpiry {
     /// Returns the commands for the members of a value, or `None` if the server cannot expire them.
-    pub fn commands_for(self, value: &Value) -> Option<ExpiryCommands> {
+    pub(crate) fn commands_for(self, value: &Value) -> Option<ExpiryCommands> {
         match value {
             Value::Hash(_) => self.hashes.then_some(ExpiryCommands::HASH),
             Value::Set(_) => self.sets.then_some(ExpiryCommands::SET),
@@ -35,25 +35,25 @@ impl MemberExpiry {
     }
 }
 
-pub struct RedisWriter {
-    pub link: Client,
-    pub expiry: MemberExpiry,
-    pub target: ServerAddress,
+pub(crate) struct RedisWriter {
+    pub(crate) link: Client,
+    pub(crate) expiry: MemberExpiry,
+    pub(crate) target: ServerAddress,
     /// Whether the server accepts RESTORE.
     restores: bool,
     argument_bytes_max: usize,
     /// The commands that have not been sent yet, each with the name of its key.
     batch: CommandBatch<Vec<u8>>,
     /// Number of keys that were written or deleted.
-    pub written: u64,
+    pub(crate) written: u64,
     /// Keys that RESTORE has not written, and that are to be written again.
-    pub again: Vec<Vec<u8>>,
+    pub(crate) again: Vec<Vec<u8>>,
     /// What the server has refused.
-    pub left_out: LeftOut,
+    pub(crate) left_out: LeftOut,
 }
 
 impl RedisWriter {
-    pub fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, FollowError> {
+    pub(crate) fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, FollowError> {
         let mut link = remote::connect_redis(login)?;
         let mut knows = |commands: ExpiryCommands| {
             let probe = commands.get([b"a".to_vec()].into_iter());
@@ -77,7 +77,7 @@ impl RedisWriter {
     }
 
     /// Replaces a key of the selected database. Returns the size of what is sent.
-    pub fn put(
+    pub(crate) fn put(
         &mut self,
         name: &[u8],
         value: &Value,
@@ -125,13 +125,13 @@ impl RedisWriter {
 
     /// Deletes keys of the selected database, except those of types that Headcount lacks, which it
     /// has never had.
-    pub fn delete(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
+    pub(crate) fn delete(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
         let names = self.deletable(names)?;
         self.unlink(&names)
     }
 
     /// Deletes keys of the selected database.
-    pub fn unlink(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
+    pub(crate) fn unlink(&mut self, names: &[Vec<u8>]) -> Result<(), FollowError> {
         for name in names {
             self.batch.push(name.clone(), &[b"UNLINK", name]);
             self.written += 1;
@@ -140,7 +140,7 @@ impl RedisWriter {
     }
 
     /// Returns those keys of the selected database that exist and are of a type that Headcount has.
-    pub fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, FollowError> {
+    pub(crate) fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, FollowError> {
         self.flush()?;
         let kinds = ask_each(&mut self.link, b"TYPE", names)?;
         let is_known = |kind: &Reply| match kind {
@@ -154,7 +154,7 @@ impl RedisWriter {
     }
 
     /// Selects a database. Returns `false` if the server has no such database.
-    pub fn select(&mut self, db: u64) -> Result<bool, FollowError> {
+    pub(crate) fn select(&mut self, db: u64) -> Result<bool, FollowError> {
         self.flush()?;
         let is_there = remote::select(&mut self.link, db)?;
         if !is_there {
@@ -164,7 +164,7 @@ impl RedisWriter {
     }
 
     /// Loads a function library.
-    pub fn load_library(&mut self, code: &[u8]) -> Result<(), FollowError> {
+    pub(crate) fn load_library(&mut self, code: &[u8]) -> Result<(), FollowError> {
         self.flush()?;
         if let Reply::Error(text) =
             remote::ask(&mut self.link, &[b"FUNCTION", b"LOAD", b"REPLACE", code])?
@@ -175,7 +175,7 @@ impl RedisWriter {
     }
 
     /// Sends the collected commands, and waits for the replies.
-    pub fn flush(&mut self) -> Result<(), FollowError> {
+    pub(crate) fn flush(&mut self) -> Result<(), FollowError> {
         let batch = std::mem::take(&mut self.batch);
         for ((name, words), reply) in batch.iter().zip(batch.run(&mut self.link)?) {
             // The reply of EXEC contains those of the commands before.
@@ -211,7 +211,7 @@ impl RedisWriter {
     }
 
     /// Counts what the server has refused, and shows each thing once.
-    pub fn refuse(&mut self, what: &str) {
+    pub(crate) fn refuse(&mut self, what: &str) {
         if self.left_out.count(what) {
             eprintln!("Not copied to {}: {what}", self.target);
         }

@@ -6,7 +6,7 @@ use headcount_command::Args;
 
 /// What a command can change in its keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Footprint {
+pub(crate) enum Footprint {
     /// A string is written as a whole.
     Text,
     /// An integer is incremented.
@@ -31,7 +31,7 @@ pub enum Footprint {
 
 impl Footprint {
     /// Returns the footprint of a command, whose `name` is in lower case.
-    pub fn of(name: &str, args: Args<'_>) -> Footprint {
+    pub(crate) fn of(name: &str, args: Args<'_>) -> Footprint {
         let every = |from: usize, step: usize| {
             Footprint::Members((from..args.len()).step_by(step).collect())
         };

@@ -7,14 +7,19 @@ use headcount_store::ListView;
 
 /// Elements that a command pops from a list, the outermost first.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct PoppedElements {
+pub(crate) struct PoppedElements {
     left: Vec<Vec<u8>>,
     right: Vec<Vec<u8>>,
 }
 
 impl PoppedElements {
     /// Returns what a command that has not run yet will pop from the list `key`.
-    pub fn by(name: &str, args: Args<'_>, key: &[u8], list: &ListView<'_>) -> PoppedElements {
+    pub(crate) fn by(
+        name: &str,
+        args: Args<'_>,
+        key: &[u8],
+        list: &ListView<'_>,
+    ) -> PoppedElements {
         let len = list.len();
         let (left, right) = match name {
             "lpop" | "rpop" => {
@@ -38,7 +43,7 @@ impl PoppedElements {
     }
 
     /// Adds what the command has popped from the list and pushed to it.
-    pub fn record(
+    pub(crate) fn record(
         &self,
         name: &str,
         args: Args<'_>,

@@ -53,14 +53,14 @@ impl KeyBefore {
     }
 }
 
-pub struct ChangeCapture<'e, 'm> {
-    pub copy: &'e mut LocalClient,
-    pub writes: &'e mut ExternalWrites<'m>,
-    pub now_ms: u64,
+pub(crate) struct ChangeCapture<'e, 'm> {
+    pub(crate) copy: &'e mut LocalClient,
+    pub(crate) writes: &'e mut ExternalWrites<'m>,
+    pub(crate) now_ms: u64,
     /// Whether the source may delete a key to free memory.
-    pub evicts: bool,
+    pub(crate) evicts: bool,
     /// Whether the source sends relative deadlines, which are therefore known only approximately.
-    pub has_relative_deadlines: bool,
+    pub(crate) has_relative_deadlines: bool,
 }
 
 /// A command with its name in the command table and its footprint.
@@ -76,7 +76,7 @@ impl ChangeCapture<'_, '_> {
     ///
     /// # Errors
     /// Returns why Headcount cannot run the command, which then has no effect.
-    pub fn run(&mut self, args: Args<'_>) -> Result<(), String> {
+    pub(crate) fn run(&mut self, args: Args<'_>) -> Result<(), String> {
         let entry = registry::named(args).ok_or("unknown command")?;
         let name = entry.command.name;
         let request = SourceCommand { name, args, footprint: &Footprint::Any };

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// Returns the present state of the parts that the words of a command may name, and of the entries
 /// that it may trim.
-pub fn named_parts(stream: &Stream, args: Args<'_>) -> Vec<PlainPart> {
+pub(crate) fn named_parts(stream: &Stream, args: Args<'_>) -> Vec<PlainPart> {
     let words: Vec<&[u8]> = args.from(2).iter().collect();
     let ids: Vec<EntryId> = words.iter().filter_map(|word| EntryId::parse(word, 0)).collect();
     let mut names = BTreeSet::new();

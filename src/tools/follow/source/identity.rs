@@ -13,16 +13,16 @@ use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_resp::info_text::field;
 
 /// What a source reports about itself in INFO.
-pub struct SourceIdentity {
+pub(crate) struct SourceIdentity {
     /// The source's present replication id, and that of the server from which it took over.
     ids: Vec<String>,
     /// Whether the source is a replica in a Redis Cluster.
-    pub is_cluster_replica: bool,
+    pub(crate) is_cluster_replica: bool,
 }
 
 impl SourceIdentity {
     /// Asks the source. The identity has no ids if the user may not run INFO.
-    pub fn of(login: &Login) -> SourceIdentity {
+    pub(crate) fn of(login: &Login) -> SourceIdentity {
         let info = remote::connect(login).map(|mut client| {
             let section = |name| remote::info(&mut client, name).ok().flatten().unwrap_or_default();
             ["replication", "cluster"].map(section).concat()
@@ -45,7 +45,7 @@ impl SourceIdentity {
 
 /// Looks for a checkpoint of the same source in Headcount. If it has the same selection of keys,
 /// `writer` continues from it. If it has another, returns the id of its external writer.
-pub fn recognise(
+pub(crate) fn recognise(
     source: &SourceIdentity,
     writer: &mut TransactionWriter<'_>,
     options: &MigrateOptions,

@@ -1,5 +1,5 @@
 //! The connections to the source: the Redis or Valkey server that is followed.
 
-pub mod identity;
-pub mod monitor;
-pub mod replica_link;
+pub(crate) mod identity;
+pub(crate) mod monitor;
+pub(crate) mod replica_link;

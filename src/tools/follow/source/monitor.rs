@@ -26,7 +26,7 @@ const SILENT: u32 = 10;
 const SAMPLES_MAX: usize = 10_000;
 
 /// The latest statistics of the source. The polling thread ends when this is dropped.
-pub struct SourceMonitor(Arc<Mutex<SourceState>>);
+pub(crate) struct SourceMonitor(Arc<Mutex<SourceState>>);
 
 struct SourceState {
     /// The replication id of the stream that is followed. Others have other offsets.
@@ -46,7 +46,7 @@ struct SourceState {
 struct OffsetSamples(VecDeque<(u64, u64)>);
 
 impl SourceMonitor {
-    pub fn start(login: &Login) -> SourceMonitor {
+    pub(crate) fn start(login: &Login) -> SourceMonitor {
         let state = SourceState {
             id: String::new(),
             produced: None,
@@ -68,28 +68,28 @@ impl SourceMonitor {
         SourceMonitor(state)
     }
 
-    pub fn produced(&self) -> Option<u64> {
+    pub(crate) fn produced(&self) -> Option<u64> {
         self.0.lock().produced
     }
 
     /// Whether the source does not say how much it has produced, for instance because the user may
     /// not run INFO.
-    pub fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         self.0.lock().unanswered >= SILENT
     }
 
-    pub fn evicts(&self) -> bool {
+    pub(crate) fn evicts(&self) -> bool {
         self.0.lock().evicts
     }
 
     /// Returns a lower bound (Unix ms) for when the source produced what follows `offset`, or
     /// `None` if there is no sample for it.
-    pub fn produced_after(&self, offset: u64) -> Option<u64> {
+    pub(crate) fn produced_after(&self, offset: u64) -> Option<u64> {
         self.0.lock().samples.before(offset)
     }
 
     /// Begins with the stream after a position. What follows was produced after `since_ms`.
-    pub fn begin(&self, since_ms: u64, position: &ReplicationOffset) {
+    pub(crate) fn begin(&self, since_ms: u64, position: &ReplicationOffset) {
         let mut state = self.0.lock();
         state.id.clone_from(&position.id);
         state.samples = OffsetSamples(VecDeque::from([(since_ms, position.offset)]));
@@ -97,7 +97,7 @@ impl SourceMonitor {
     }
 
     /// Continues with the same stream under another replication id.
-    pub fn rename(&self, id: &str) {
+    pub(crate) fn rename(&self, id: &str) {
         id.clone_into(&mut self.0.lock().id);
     }
 }

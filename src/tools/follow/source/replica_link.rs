@@ -44,7 +44,7 @@ const TEMPORARY: [ErrorCode; 5] = [
     ErrorCode::Busy,
 ];
 
-pub struct ReplicaLink {
+pub(crate) struct ReplicaLink {
     client: Client,
     acknowledged: Instant,
     /// Whether any changes have arrived.
@@ -52,7 +52,7 @@ pub struct ReplicaLink {
 }
 
 /// How the source answers PSYNC.
-pub enum SyncMode {
+pub(crate) enum SyncMode {
     /// The source sends the changes since the requested position. The id may be new.
     Partial(ReplicationOffset),
     /// The source sends all its data as of this position, and then the changes since.
@@ -61,7 +61,7 @@ pub enum SyncMode {
 
 impl ReplicaLink {
     /// Connects, and asks for what has changed since `position`, or for everything.
-    pub fn connect(
+    pub(crate) fn connect(
         login: &Login,
         position: Option<&ReplicationOffset>,
     ) -> Result<(ReplicaLink, SyncMode), FollowError> {
@@ -121,7 +121,7 @@ impl ReplicaLink {
     }
 
     /// Writes the server's data, an RDB file, to `out`.
-    pub fn receive_data(&mut self, out: &mut impl Write) -> Result<(), FollowError> {
+    pub(crate) fn receive_data(&mut self, out: &mut impl Write) -> Result<(), FollowError> {
         let head = self.line()?;
         if let Some(mark) = head.strip_prefix("$EOF:") {
             return self.receive_until(mark.as_bytes(), out);
@@ -169,7 +169,7 @@ impl ReplicaLink {
 
     /// Appends what has arrived to `changes`, after a short wait if there is nothing. Returns
     /// whether that was all.
-    pub fn receive_changes(&mut self, changes: &mut Vec<u8>) -> Result<bool, RemoteError> {
+    pub(crate) fn receive_changes(&mut self, changes: &mut Vec<u8>) -> Result<bool, RemoteError> {
         self.client.set_timeout(Some(READ)).map_err(RemoteError::Broken)?;
         match self.read(usize::MAX) {
             Ok(read) => {
@@ -188,7 +188,7 @@ impl ReplicaLink {
     }
 
     /// Acknowledges the changes up to `offset`, if that is due or the server has asked for it.
-    pub fn acknowledge(&mut self, offset: u64, is_asked: bool) -> Result<(), RemoteError> {
+    pub(crate) fn acknowledge(&mut self, offset: u64, is_asked: bool) -> Result<(), RemoteError> {
         let interval = if self.has_begun { ACKNOWLEDGE } else { FIRST_ACKNOWLEDGE };
         if is_asked || self.acknowledged.elapsed() >= interval {
             let offset = offset.to_string();

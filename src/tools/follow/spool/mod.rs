@@ -5,8 +5,8 @@
 //! changes outgrow the snapshot, compaction writes a new one as of an offset in a segment,
 //! `NUMBER-OFFSET.commands`, and earlier changes are removed.
 
-pub mod rebuild;
-pub mod segment;
+pub(crate) mod rebuild;
+pub(crate) mod segment;
 
 use super::checkpoint::ReplicationOffset;
 use super::error::FollowError;
@@ -28,17 +28,17 @@ const CHANGES_PER_DATA: u64 = 4;
 const ID_FILE: &str = "id";
 const SOURCE_FILE: &str = "source";
 const LEFT_OUT_FILE: &str = "left-out";
-pub const STREAM: &str = "stream";
+pub(crate) const STREAM: &str = "stream";
 
 /// The extensions of the two forms of snapshots.
-pub const RDB: &str = "rdb";
-pub const COMMANDS: &str = "commands";
+pub(crate) const RDB: &str = "rdb";
+pub(crate) const COMMANDS: &str = "commands";
 
 #[derive(Clone)]
-pub struct Spool {
+pub(crate) struct Spool {
     path: PathBuf,
     /// A random id, by which a checkpoint names this spool.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The present id of the source's stream. It changes when another server takes over.
     source_id: String,
     segments: Vec<Arc<SpoolSegment>>,
@@ -48,7 +48,7 @@ pub struct Spool {
 impl Spool {
     /// Opens the spool with the id `copy` or, if there is none, the one for this source and this
     /// selection of its keys. Fails if another process uses the spool.
-    pub fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Spool, FollowError> {
+    pub(crate) fn open(options: &MigrateOptions, copy: Option<u64>) -> Result<Spool, FollowError> {
         let path = path_of(options, copy)?;
         let io_error = |error| FollowError::Spool { path: path.clone(), error };
         // Only the owner may read the spool, because it contains all data of the source.
@@ -68,17 +68,17 @@ impl Spool {
         Ok(spool)
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns the file that counts the writes which have not reached Headcount.
-    pub fn left_out_file(&self) -> PathBuf {
+    pub(crate) fn left_out_file(&self) -> PathBuf {
         self.path.join(LEFT_OUT_FILE)
     }
 
     /// Converts an error of the file system into one that names the folder.
-    pub fn io_error(&self, error: io::Error) -> FollowError {
+    pub(crate) fn io_error(&self, error: io::Error) -> FollowError {
         FollowError::Spool { path: self.path.clone(), error }
     }
 
@@ -120,38 +120,38 @@ impl Spool {
     }
 
     /// Returns the file for the snapshot as of an offset.
-    pub fn data_file(&self, spool_offset: SpoolOffset) -> PathBuf {
+    pub(crate) fn data_file(&self, spool_offset: SpoolOffset) -> PathBuf {
         self.path.join(format!("{}-{}.{COMMANDS}", spool_offset.segment, spool_offset.offset))
     }
 
-    pub fn file(&self, number: u64, extension: &str) -> PathBuf {
+    pub(crate) fn file(&self, number: u64, extension: &str) -> PathBuf {
         self.path.join(format!("{number}.{extension}"))
     }
 
     /// Returns the latest snapshot that is not after an offset, with its own offset.
-    pub fn data_before(
+    pub(crate) fn data_before(
         &self,
         spool_offset: SpoolOffset,
     ) -> io::Result<Option<(SpoolOffset, PathBuf)>> {
         Ok(self.data()?.into_iter().rfind(|(at, _)| *at <= spool_offset))
     }
 
-    pub fn segment(&self, number: u64) -> Option<&Arc<SpoolSegment>> {
+    pub(crate) fn segment(&self, number: u64) -> Option<&Arc<SpoolSegment>> {
         self.segments.iter().find(|segment| segment.number == number)
     }
 
-    pub fn last(&self) -> Option<&Arc<SpoolSegment>> {
+    pub(crate) fn last(&self) -> Option<&Arc<SpoolSegment>> {
         self.segments.last()
     }
 
     /// Returns the position up to which the source's stream is in the spool.
-    pub fn end(&self) -> Option<ReplicationOffset> {
+    pub(crate) fn end(&self) -> Option<ReplicationOffset> {
         let end = self.segments.iter().rev().find_map(|segment| segment.end())?;
         Some(ReplicationOffset { id: self.source_id.clone(), ..end })
     }
 
     /// Records the replication id under which the source's stream continues.
-    pub fn rename_source(&mut self, id: &str) -> io::Result<()> {
+    pub(crate) fn rename_source(&mut self, id: &str) -> io::Result<()> {
         if self.source_id != id {
             fs::write(self.path.join(SOURCE_FILE), id)?;
             id.clone_into(&mut self.source_id);
@@ -161,7 +161,7 @@ impl Spool {
 
     /// Whether the changes since the latest snapshot take so much more room than the snapshot that
     /// the spool should be compacted.
-    pub fn is_overgrown(&self) -> bool {
+    pub(crate) fn is_overgrown(&self) -> bool {
         let Some((spool_offset, data)) = self.data().ok().and_then(|mut data| data.pop()) else {
             return false;
         };
@@ -172,12 +172,12 @@ impl Spool {
         bytes > CHANGES_MIN_BYTES.max(CHANGES_PER_DATA * data_bytes)
     }
 
-    pub fn next_number(&self) -> u64 {
+    pub(crate) fn next_number(&self) -> u64 {
         self.last().map_or(1, |segment| segment.number + 1)
     }
 
     /// Removes all snapshots and segments, and gives the spool a new id.
-    pub fn reset(&mut self, source_id: &str) -> io::Result<()> {
+    pub(crate) fn reset(&mut self, source_id: &str) -> io::Result<()> {
         self.segments.clear();
         for (_, path) in [self.data()?, self.offsets(STREAM)?].concat() {
             fs::remove_file(path)?;
@@ -188,13 +188,13 @@ impl Spool {
     }
 
     /// Adds a segment, whose number has to be the next.
-    pub fn add(&mut self, segment: Arc<SpoolSegment>) {
+    pub(crate) fn add(&mut self, segment: Arc<SpoolSegment>) {
         self.segments.push(segment);
     }
 
     /// Keeps the two latest snapshots, and removes what is older. The earlier snapshot is needed if
     /// Headcount is restarted with an older checkpoint.
-    pub fn remove_old(&mut self) -> io::Result<()> {
+    pub(crate) fn remove_old(&mut self) -> io::Result<()> {
         let mut data = self.data()?;
         let latest = data.pop();
         let Some((kept, _)) = latest.and(data.pop()) else { return Ok(()) };
@@ -210,9 +210,9 @@ impl Spool {
 
 /// A position in the segments of a spool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SpoolOffset {
-    pub segment: u64,
-    pub offset: u64,
+pub(crate) struct SpoolOffset {
+    pub(crate) segment: u64,
+    pub(crate) offset: u64,
 }
 
 impl SpoolOffset {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// Rebuilds the copy as of a checkpoint: loads the latest snapshot before it, and applies the
 /// changes since. Fails if the spool does not have them.
-pub fn rebuild(
+pub(crate) fn rebuild(
     spool: &Spool,
     checkpoint: &Checkpoint,
     memory_max_bytes: Option<u64>,
@@ -45,7 +45,7 @@ pub fn rebuild(
 }
 
 /// Writes a snapshot as of an offset, so that a later start needs no older changes.
-pub fn compact(spool: &Spool, spool_offset: SpoolOffset) -> Result<(), FollowError> {
+pub(crate) fn compact(spool: &Spool, spool_offset: SpoolOffset) -> Result<(), FollowError> {
     let checkpoint = Checkpoint { copy: spool.id, spool_offset, ..Checkpoint::default() };
     let mut applier = rebuild(spool, &checkpoint, None)?;
     let part = spool.path().join("renewed");

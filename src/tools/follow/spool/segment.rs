@@ -14,13 +14,13 @@ use std::time::{Duration, UNIX_EPOCH};
 /// goes on with the replication id, the offset and, optionally, the database of the first command.
 const HEAD: &str = "headcount-follow 1";
 
-pub struct SpoolSegment {
+pub(crate) struct SpoolSegment {
     /// Segments are read in the order of their numbers.
-    pub number: u64,
+    pub(crate) number: u64,
     /// Where the segment begins in the source's stream.
-    pub source: Option<ReplicationOffset>,
+    pub(crate) source: Option<ReplicationOffset>,
     /// The database of the first command, or `None` if the previous segment's stays selected.
-    pub db: Option<u64>,
+    pub(crate) db: Option<u64>,
     path: PathBuf,
     file: File,
     head_bytes: u64,
@@ -37,7 +37,7 @@ struct SegmentState {
 
 impl SpoolSegment {
     /// Creates an empty segment in place of any file of that name.
-    pub fn create(
+    pub(crate) fn create(
         path: PathBuf,
         number: u64,
         source: Option<ReplicationOffset>,
@@ -67,7 +67,7 @@ impl SpoolSegment {
     }
 
     /// Opens an existing segment. Returns `None` if the file is not a segment.
-    pub fn open(path: PathBuf, number: u64) -> io::Result<Option<SpoolSegment>> {
+    pub(crate) fn open(path: PathBuf, number: u64) -> io::Result<Option<SpoolSegment>> {
         let file = File::options().read(true).write(true).open(&path)?;
         let mut head = String::new();
         let head_bytes = BufReader::new(&file).read_line(&mut head)? as u64;
@@ -85,30 +85,30 @@ impl SpoolSegment {
         Ok(Some(SpoolSegment { number, source, db, path, file, head_bytes, state, has_grown }))
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns when something was last appended, in Unix milliseconds.
-    pub fn written_ms(&self) -> Option<u64> {
+    pub(crate) fn written_ms(&self) -> Option<u64> {
         let modified = self.file.metadata().ok()?.modified().ok()?;
         let since = modified.duration_since(UNIX_EPOCH).ok()?;
         u64::try_from(since.as_millis()).ok()
     }
 
     /// Returns the length of the content, without the first line.
-    pub fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         self.state.lock().bytes
     }
 
     /// Returns the position after the content in the source's stream.
-    pub fn end(&self) -> Option<ReplicationOffset> {
+    pub(crate) fn end(&self) -> Option<ReplicationOffset> {
         let source = self.source.clone()?;
         Some(ReplicationOffset { offset: source.offset + self.len(), ..source })
     }
 
     /// Appends to the content. If that fails, nothing is appended.
-    pub fn append(&self, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn append(&self, bytes: &[u8]) -> io::Result<()> {
         let at = self.len();
         self.file.write_all_at(bytes, self.head_bytes + at).inspect_err(|_| {
             // What was written is overwritten later, and left out by the next start.
@@ -120,7 +120,7 @@ impl SpoolSegment {
     }
 
     /// Frees the disk space of the content before an offset.
-    pub fn free(&self, offset: u64) -> io::Result<()> {
+    pub(crate) fn free(&self, offset: u64) -> io::Result<()> {
         if offset > 0 {
             let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
             fallocate(&self.file, hole, self.head_bytes, offset)?;
@@ -129,14 +129,14 @@ impl SpoolSegment {
     }
 
     /// Tells readers whether more content may follow.
-    pub fn set_open(&self, is_open: bool) {
+    pub(crate) fn set_open(&self, is_open: bool) {
         self.state.lock().is_open = is_open;
         self.has_grown.notify_all();
     }
 
     /// Appends what follows `at` to `buffer`, at most `max` bytes. If there is nothing, waits for a
     /// while. Returns false if nothing will follow.
-    pub fn read(
+    pub(crate) fn read(
         &self,
         at: u64,
         max: usize,

@@ -21,10 +21,10 @@ pub struct Argument {
     /// The first version of Redis with this argument, if the command is older.
     pub since: Option<&'static str>,
     pub deprecated_since: Option<&'static str>,
-    pub optional: bool,
-    pub multiple: bool,
+    pub(crate) optional: bool,
+    pub(crate) multiple: bool,
     /// Whether the token is repeated before each occurrence.
-    pub multiple_token: bool,
+    pub(crate) multiple_token: bool,
     /// The members of a group.
     pub arguments: Vec<Argument>,
 }

@@ -6,28 +6,28 @@ use crate::server::command::facts::find;
 use crate::table::KeyPositions;
 
 /// The name of a block that can be repeated.
-pub const REPEATED: &str = "data";
+pub(crate) const REPEATED: &str = "data";
 
 /// The scope of facts about all commands.
 const ANY: &str = "*";
 
 /// Returns the type of the value `word`, which may follow a `token`.
-pub fn kind(command: &str, token: &str, word: &str) -> Kind {
+pub(crate) fn kind(command: &str, token: &str, word: &str) -> Kind {
     find(&[command, token, ANY], "type", word).and_then(Kind::named).unwrap_or(Kind::String)
 }
 
 /// Returns the name of the value `word`, which may follow a `token`.
-pub fn value(command: &str, token: &str, word: &str) -> String {
+pub(crate) fn value(command: &str, token: &str, word: &str) -> String {
     find(&[command, token, ANY], "name", word).unwrap_or(word).to_owned()
 }
 
 /// Returns the name of the literal `word`.
-pub fn token(command: &str, word: &str) -> String {
+pub(crate) fn token(command: &str, word: &str) -> String {
     find(&[command], "name", word).map_or_else(|| word.to_ascii_lowercase(), str::to_owned)
 }
 
 /// Returns the name of the group that follows `token` and begins with `word`.
-pub fn group(command: &str, token: &str, word: &str) -> String {
+pub(crate) fn group(command: &str, token: &str, word: &str) -> String {
     let default = if token.is_empty() { word } else { token };
     let known = find(&[command, token, ANY], "group", word);
     // A group that follows a token is named after the token. TYPE is too general for that.
@@ -38,12 +38,12 @@ pub fn group(command: &str, token: &str, word: &str) -> String {
 }
 
 /// Returns the name of a group if an earlier group of the command already has the name `name`.
-pub fn second_name(name: &str) -> String {
+pub(crate) fn second_name(name: &str) -> String {
     find(&[ANY], "second", name).unwrap_or(name).to_owned()
 }
 
 /// Whether the value `word` after `token` is a key at `place`.
-pub fn introduces(token: &str, word: &str, place: KeyPositions) -> bool {
+pub(crate) fn introduces(token: &str, word: &str, place: KeyPositions) -> bool {
     match place {
         KeyPositions::Unknown => matches!(token, "BY" | "GET"),
         KeyPositions::StoreOption => token == "STORE",

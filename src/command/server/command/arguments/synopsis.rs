@@ -2,7 +2,7 @@
 
 /// An element of a parsed synopsis.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Piece {
+pub(crate) enum Piece {
     /// A literal in upper case, or the name of a value in lower case.
     Word(&'static str),
     /// An optional group `[a | b]` or a mandatory one `<a | b>`.
@@ -12,14 +12,14 @@ pub enum Piece {
 }
 
 /// Parses the synopsis of a table row.
-pub fn read(text: &'static str) -> Vec<Piece> {
+pub(crate) fn read(text: &'static str) -> Vec<Piece> {
     let words = words(text);
     let mut words = words.iter().copied();
     alternatives(&mut words).into_iter().next().unwrap_or_default()
 }
 
 /// Whether a word is a literal.
-pub fn is_token(word: &str) -> bool {
+pub(crate) fn is_token(word: &str) -> bool {
     !word.contains(|letter: char| letter.is_ascii_lowercase())
 }
 

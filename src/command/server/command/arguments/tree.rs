@@ -8,7 +8,7 @@ use crate::server::command::facts::find;
 use crate::table::{KeyPositions, KeySpec};
 
 /// Returns the arguments in the synopsis of a command or subcommand.
-pub fn read(entry: &CommandEntry) -> Vec<Argument> {
+pub(crate) fn read(entry: &CommandEntry) -> Vec<Argument> {
     // A subcommand's arguments start after its own name.
     let first = if entry.parent.is_some() { 2 } else { 1 };
     let mut reader = Reader { entry, position: Some(first), token: "" };

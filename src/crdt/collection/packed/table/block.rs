@@ -23,7 +23,7 @@ pub(super) struct MemberBlock<V> {
 }
 
 #[derive(Clone, Debug)]
-pub struct Unpacked<V> {
+pub(crate) struct Unpacked<V> {
     name: Name,
     member: Member<V>,
 }
@@ -38,7 +38,7 @@ pub(super) enum BlockPosition {
 
 /// A reference to a member in a table.
 #[derive(Debug)]
-pub enum MemberRef<'a, V> {
+pub(crate) enum MemberRef<'a, V> {
     Packed(TableRecord<'a>, &'a PackedHeader),
     Unpacked(&'a Unpacked<V>),
 }
@@ -52,14 +52,14 @@ impl<V> Clone for MemberRef<'_, V> {
 impl<V> Copy for MemberRef<'_, V> {}
 
 impl<'a, V: Value> MemberRef<'a, V> {
-    pub fn name(self) -> &'a [u8] {
+    pub(crate) fn name(self) -> &'a [u8] {
         match self {
             MemberRef::Packed(record, _) => record.name(),
             MemberRef::Unpacked(other) => &other.name,
         }
     }
 
-    pub fn member(self) -> Cow<'a, Member<V>> {
+    pub(crate) fn member(self) -> Cow<'a, Member<V>> {
         match self {
             MemberRef::Packed(record, header) => Cow::Owned(record.member(header)),
             MemberRef::Unpacked(other) => Cow::Borrowed(&other.member),
@@ -67,7 +67,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 
     /// The value, packed or not, as it is stored.
-    pub fn value(self) -> Either<PackedValue<'a>, &'a V> {
+    pub(crate) fn value(self) -> Either<PackedValue<'a>, &'a V> {
         match self {
             MemberRef::Packed(record, _) => Left(record.value()),
             MemberRef::Unpacked(other) => Right(&other.member.value),
@@ -75,7 +75,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 
     /// The value: an [`Unpacker`] if it is packed, and otherwise the value itself.
-    pub fn unpacker(self) -> Either<Unpacker<'a>, &'a V> {
+    pub(crate) fn unpacker(self) -> Either<Unpacker<'a>, &'a V> {
         match self {
             MemberRef::Packed(record, header) => Left(record.parts(header).1),
             MemberRef::Unpacked(other) => Right(&other.member.value),
@@ -83,7 +83,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 
     /// The heap bytes of the name and the value, unless they are stored in the block.
-    pub fn spilled_bytes(self) -> usize {
+    pub(crate) fn spilled_bytes(self) -> usize {
         match self {
             MemberRef::Packed(..) => 0,
             MemberRef::Unpacked(other) => other.name.heap_bytes() + other.member.value.heap_bytes(),
@@ -91,14 +91,14 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 
     /// The decoded value.
-    pub fn unpacked(self) -> Cow<'a, V> {
+    pub(crate) fn unpacked(self) -> Cow<'a, V> {
         match self {
             MemberRef::Packed(record, header) => Cow::Owned(record.member::<V>(header).value),
             MemberRef::Unpacked(other) => Cow::Borrowed(&other.member.value),
         }
     }
 
-    pub fn deadline_ms(self) -> Option<u64> {
+    pub(crate) fn deadline_ms(self) -> Option<u64> {
         match self {
             MemberRef::Packed(record, header) => {
                 Member::new(record.parts(header).0, V::default()).deadline_ms()
@@ -117,7 +117,7 @@ impl<V> Default for MemberBlock<V> {
 impl<V: Value> MemberBlock<V> {
     /// Finds the member whose name has this hash and satisfies `is_it`.
     #[inline]
-    pub fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
+    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
         if let Some(span) = TableRecord::find(&self.records, mark_of(hash), &is_it) {
             return BlockPosition::Record(span);
         }
@@ -125,11 +125,11 @@ impl<V: Value> MemberBlock<V> {
         other.map_or(BlockPosition::Absent, BlockPosition::Other)
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len as usize
     }
 
-    pub fn get<'a>(
+    pub(crate) fn get<'a>(
         &'a self,
         position: &BlockPosition,
         header: &'a PackedHeader,
@@ -145,7 +145,11 @@ impl<V: Value> MemberBlock<V> {
 
     /// Returns the member at a position for a change. An unpacked member is moved out, so the
     /// caller has to put it back or remove it.
-    pub fn open(&mut self, position: &BlockPosition, header: &PackedHeader) -> Option<Member<V>> {
+    pub(crate) fn open(
+        &mut self,
+        position: &BlockPosition,
+        header: &PackedHeader,
+    ) -> Option<Member<V>> {
         match position {
             BlockPosition::Other(at) => {
                 self.others_mut().get_mut(*at).map(|other| std::mem::take(&mut other.member))
@@ -154,12 +158,12 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    pub fn iter<'a>(&'a self, header: &'a PackedHeader) -> BlockIter<'a, V> {
+    pub(crate) fn iter<'a>(&'a self, header: &'a PackedHeader) -> BlockIter<'a, V> {
         BlockIter { records: &self.records, next: 0, others: self.others().iter(), header }
     }
 
     /// Adds a member, or replaces the one at `position`.
-    pub fn put(
+    pub(crate) fn put(
         &mut self,
         position: &BlockPosition,
         hash: u64,
@@ -179,7 +183,7 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    pub fn remove(&mut self, position: &BlockPosition) {
+    pub(crate) fn remove(&mut self, position: &BlockPosition) {
         if !matches!(position, BlockPosition::Absent) {
             self.len -= 1;
         }
@@ -196,7 +200,7 @@ impl<V: Value> MemberBlock<V> {
     }
 
     /// Moves the members whose hashes satisfy `is_out` into a new block.
-    pub fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> MemberBlock<V> {
+    pub(crate) fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> MemberBlock<V> {
         let (mut kept, mut out) = (Vec::new(), MemberBlock::default());
         let (mut out_records, mut at) = (Vec::new(), 0);
         while at < self.records.len() {
@@ -222,7 +226,7 @@ impl<V: Value> MemberBlock<V> {
     }
 
     /// Adds the members of another block.
-    pub fn join(&mut self, other: MemberBlock<V>) {
+    pub(crate) fn join(&mut self, other: MemberBlock<V>) {
         self.len += other.len;
         self.splice(self.records.len()..self.records.len(), &other.records);
         self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
@@ -235,14 +239,14 @@ impl<V: Value> MemberBlock<V> {
     }
 
     /// Removes and returns the members that are not stored as records.
-    pub fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
+    pub(crate) fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let others = self.others.take().map(|others| *others.into_box()).unwrap_or_default();
         self.len -= others.len() as u32;
         others.into_iter().map(|other| (other.name, other.member))
     }
 
     /// The heap bytes of the block, without those of unpacked names and values.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let others = self.others.as_ref().map_or(0, |others| {
             size_of::<Vec<Unpacked<V>>>() + others.capacity() * size_of::<Unpacked<V>>()
         });
@@ -282,7 +286,7 @@ impl<V: Value> MemberBlock<V> {
 
 /// An iterator over the members of a block.
 #[derive(Debug)]
-pub struct BlockIter<'a, V> {
+pub(crate) struct BlockIter<'a, V> {
     records: &'a [u8],
     /// The offset of the next record.
     next: usize,

@@ -13,7 +13,7 @@ mod scan;
 use super::super::Value;
 use super::super::member::Member;
 use super::record::PackedHeader;
-pub use block::MemberRef;
+pub(crate) use block::MemberRef;
 use block::{BlockIter, BlockPosition, MemberBlock};
 use headcount_base::Name;
 use headcount_base::chunks::Chunks;
@@ -29,7 +29,7 @@ const IN_ORDER_MAX: usize = 128;
 
 /// A hash table of members by name.
 #[derive(Clone, Debug)]
-pub struct MemberTable<V> {
+pub(crate) struct MemberTable<V> {
     blocks: Chunks<MemberBlock<V>>,
     len: usize,
     /// An upper bound of the number of members in any block.
@@ -39,7 +39,7 @@ pub struct MemberTable<V> {
 
 /// The location at which a member is or would be stored. Any change of the table invalidates it.
 #[derive(Clone, Debug)]
-pub struct TableLocation {
+pub(crate) struct TableLocation {
     hash: u64,
     block: usize,
     position: BlockPosition,
@@ -58,7 +58,7 @@ impl<V> Default for MemberTable<V> {
 
 impl TableLocation {
     /// Whether a member is stored at the location.
-    pub fn is_taken(&self) -> bool {
+    pub(crate) fn is_taken(&self) -> bool {
         !matches!(self.position, BlockPosition::Absent)
     }
 }
@@ -69,33 +69,33 @@ fn next_bit(blocks: usize) -> usize {
 }
 
 impl<V: Value> MemberTable<V> {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    pub fn contains(&self, name: &[u8]) -> bool {
+    pub(crate) fn contains(&self, name: &[u8]) -> bool {
         self.locate(name).is_taken()
     }
 
-    pub fn get(&self, name: &[u8]) -> Option<MemberRef<'_, V>> {
+    pub(crate) fn get(&self, name: &[u8]) -> Option<MemberRef<'_, V>> {
         self.at(&self.locate(name))
     }
 
-    pub fn locate(&self, name: &[u8]) -> TableLocation {
+    pub(crate) fn locate(&self, name: &[u8]) -> TableLocation {
         self.search(hash_name(name), |known| known == name)
     }
 
     /// The location of the member whose name has this hash.
-    pub fn locate_hash(&self, hash: u64) -> TableLocation {
+    pub(crate) fn locate_hash(&self, hash: u64) -> TableLocation {
         self.search(hash, |known| hash_name(known) == hash)
     }
 
     /// The location for a member that is known to be absent, without a search.
-    pub fn location_for(&self, name: &[u8]) -> TableLocation {
+    pub(crate) fn location_for(&self, name: &[u8]) -> TableLocation {
         TableLocation { hash: hash_name(name), block: 0, position: BlockPosition::Absent }
     }
 
@@ -107,23 +107,23 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// The member at a location, if there is one.
-    pub fn at(&self, location: &TableLocation) -> Option<MemberRef<'_, V>> {
+    pub(crate) fn at(&self, location: &TableLocation) -> Option<MemberRef<'_, V>> {
         self.blocks.get(location.block)?.get(&location.position, &self.header)
     }
 
     /// Returns the member at a location for a change. The caller has to call [`MemberTable::put`]
     /// or [`MemberTable::remove`] afterwards.
-    pub fn open(&mut self, location: &TableLocation) -> Option<Member<V>> {
+    pub(crate) fn open(&mut self, location: &TableLocation) -> Option<Member<V>> {
         self.blocks.get_mut(location.block)?.open(&location.position, &self.header)
     }
 
     /// All members, in no particular order.
-    pub fn iter(&self) -> Iter<'_, V> {
+    pub(crate) fn iter(&self) -> Iter<'_, V> {
         Iter { table: self, next: 0, members: None, left: self.len }
     }
 
     /// Adds or replaces a member at the location that [`MemberTable::locate`] has returned.
-    pub fn put(&mut self, location: TableLocation, name: &[u8], member: Member<V>) {
+    pub(crate) fn put(&mut self, location: TableLocation, name: &[u8], member: Member<V>) {
         let TableLocation { hash, mut block, position } = location;
         if self.is_empty() {
             self.header.base = member.latest().map_or(self.header.base, |dot| dot.stamp);
@@ -138,7 +138,7 @@ impl<V: Value> MemberTable<V> {
         self.longest = self.longest.max(block.len());
     }
 
-    pub fn remove(&mut self, location: &TableLocation) {
+    pub(crate) fn remove(&mut self, location: &TableLocation) {
         if let (false, Some(block)) = (!location.is_taken(), self.blocks.get_mut(location.block)) {
             block.remove(&location.position);
             self.len -= 1;
@@ -147,7 +147,7 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// Removes and returns all members.
-    pub fn drain(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let MemberTable { blocks, header, .. } = std::mem::take(self);
         blocks.into_iter().flat_map(move |block| {
             let members = block.iter(&header);
@@ -159,7 +159,7 @@ impl<V: Value> MemberTable<V> {
 
     /// Removes all members that `is_out` accepts, and passes them to `take`. Each block is read
     /// once.
-    pub fn extract(
+    pub(crate) fn extract(
         &mut self,
         is_out: impl Fn(MemberRef<'_, V>) -> bool,
         mut take: impl FnMut(Name, Member<V>),
@@ -179,7 +179,7 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// Applies `edit` to every member that may be partly reset.
-    pub fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
+    pub(crate) fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
         for block in self.blocks.iter_mut() {
             for (name, mut member) in block.take_others() {
                 edit(&mut member);
@@ -196,7 +196,7 @@ impl<V: Value> MemberTable<V> {
 
     /// The heap bytes of the table without those of long names and values, estimated from the first
     /// blocks.
-    pub fn heap_bytes(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
         let sampled: usize = self.blocks.iter().take(SAMPLE).map(MemberBlock::heap_bytes).sum();
         let blocks = self.blocks.len();
@@ -255,7 +255,7 @@ mod tests;
 
 /// An iterator over the members of a table.
 #[derive(Debug)]
-pub struct Iter<'a, V> {
+pub(crate) struct Iter<'a, V> {
     table: &'a MemberTable<V>,
     /// The index of the next block.
     next: usize,

@@ -37,7 +37,7 @@ const KIND_SHIFT: u32 = 6;
 
 /// The bytes of a member after its mark and its length.
 #[derive(Clone, Copy, Debug)]
-pub struct TableRecord<'a>(&'a [u8]);
+pub(crate) struct TableRecord<'a>(&'a [u8]);
 
 /// Eight bits of a name's hash that do not select its block. A search compares them before the
 /// name.
@@ -92,13 +92,13 @@ impl<'a> TableRecord<'a> {
     }
 
     #[inline]
-    pub fn name(self) -> &'a [u8] {
+    pub(crate) fn name(self) -> &'a [u8] {
         let span = part_at(self.0, 0);
         &self.0[span.start..span.end]
     }
 
     /// The value, without the dots before it.
-    pub fn value(self) -> PackedValue<'a> {
+    pub(crate) fn value(self) -> PackedValue<'a> {
         let first = part_at(self.0, 0).end;
         let (mut at, mut head) = (first, self.0[first]);
         loop {
@@ -119,7 +119,7 @@ impl<'a> TableRecord<'a> {
     }
 
     /// Decodes the dots, and returns them with an [`Unpacker`] for the value.
-    pub fn parts(self, header: &'a PackedHeader) -> (Dots, Unpacker<'a>) {
+    pub(crate) fn parts(self, header: &'a PackedHeader) -> (Dots, Unpacker<'a>) {
         let mut reader = self.after_name();
         let first = reader.byte().unwrap_or_default();
         let dot = read_dot(&mut reader, first, header);
@@ -137,7 +137,7 @@ impl<'a> TableRecord<'a> {
         (dots, Unpacker::new(value, latest, header))
     }
 
-    pub fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
+    pub(crate) fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
         let (dots, value) = self.parts(header);
         Member::new(dots, V::unpack(&value))
     }

@@ -15,7 +15,7 @@ fn order(hash: u64) -> u64 {
 impl<V: Value> MemberTable<V> {
     /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
     /// As with SCAN, a member that exists during the whole scan is always returned.
-    pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
+    pub(crate) fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
         let (mut from, mut found) = (cursor, Vec::new());
         while from < END && found.len() < count {
             let (block, end) = self.block_at(from);
@@ -50,11 +50,11 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// An exclusive upper bound of the members' numbers. Some numbers have no member.
-    pub fn numbers(&self) -> usize {
+    pub(crate) fn numbers(&self) -> usize {
         self.blocks.len() * self.longest
     }
 
-    pub fn numbered(&self, number: usize) -> Option<MemberRef<'_, V>> {
+    pub(crate) fn numbered(&self, number: usize) -> Option<MemberRef<'_, V>> {
         let block = self.blocks.get(number.checked_div(self.longest)?)?;
         block.iter(&self.header).nth(number % self.longest)
     }
