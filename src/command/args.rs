@@ -65,7 +65,6 @@ impl Index<usize> for Args<'_> {
     }
 }
 
-/// Calls `then` with the words of `request` as arguments.
 #[cfg(test)]
 pub(super) fn with_words<T>(request: &str, then: impl FnOnce(Args<'_>) -> T) -> T {
     let span = |word: &str| {

@@ -253,7 +253,6 @@ fn write_error(node: &Node, error: CommandError, protocol: Protocol, reply: &mut
     ReplyWriter::new(reply, protocol).error(&text);
 }
 
-/// Whether a consumer waits for new entries of a stream.
 fn is_consumer(operation: &BlockedOperation) -> bool {
     matches!(operation, BlockedOperation::Read(read) if read.reader.is_some())
 }

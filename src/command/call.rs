@@ -12,9 +12,7 @@ use headcount_store::{KeyRef, Keys};
 pub(crate) struct Call<'c, 'k> {
     /// The state that all connections share: configuration, registry of clients, statistics.
     pub(crate) node: &'k Node,
-    /// The statistics of this thread.
     pub(crate) recorder: &'k Recorder,
-    /// The state of this connection.
     pub(crate) session: &'c mut Session,
     pub(crate) args: Args<'c>,
     /// The command's only key, already hashed, and its argument index. `None` if the command may

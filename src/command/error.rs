@@ -45,7 +45,6 @@ impl CommandError {
         CommandError::fixed("WRONGTYPE Operation against a key holding the wrong kind of value");
     pub(crate) const NO_SUCH_KEY: CommandError = CommandError::fixed("ERR no such key");
 
-    /// Creates an error with a constant text.
     pub(crate) const fn fixed(text: &'static str) -> CommandError {
         CommandError::Reply(Cow::Borrowed(text))
     }
@@ -55,7 +54,6 @@ impl CommandError {
         CommandError::Reply(Cow::Owned(text.into()))
     }
 
-    /// Returns `ERR wrong number of arguments for 'NAME' command`.
     pub(crate) fn arity(name: &str) -> CommandError {
         CommandError::text(format!("ERR wrong number of arguments for '{name}' command"))
     }

@@ -92,7 +92,6 @@ impl LocalClient {
         LocalClient { memory_max_bytes, ..self }
     }
 
-    /// Returns the selected database.
     pub fn db(&self) -> u16 {
         self.session.db
     }

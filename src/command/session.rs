@@ -17,7 +17,6 @@ use std::sync::atomic::Ordering::Relaxed;
 pub struct Session {
     /// The entry of this connection in the node's registry: id, addresses, name, flags and times.
     pub client: Arc<ClientHandle>,
-    /// The selected database.
     pub db: u16,
     pub protocol: Protocol,
     pub authenticated: bool,
@@ -134,7 +133,6 @@ impl Session {
         self.set_protocol(Protocol::Resp2);
     }
 
-    /// Switches to another user.
     pub(super) fn become_user(&mut self, account: Arc<Account>) {
         self.authenticated = true;
         self.client.edit_names(|names| names.account = Some(account.clone()));
@@ -221,18 +219,15 @@ impl Session {
         }
     }
 
-    /// Adds a watched key.
     pub(super) fn note_watched(&mut self, key: WatchedKey) {
         self.transaction.watched_bytes += key.memory_bytes();
         self.transaction.watched.push(key);
     }
 
-    /// Whether any key is watched.
     pub(super) fn watches(&self) -> bool {
         !self.transaction.watched.is_empty()
     }
 
-    /// The slots of the watched keys.
     pub(super) fn watched_slots(&self) -> impl Iterator<Item = u16> {
         let remote = self.forwarding.watch.iter().flat_map(|it| [Some(it.slot), it.other_slot]);
         self.transaction.watched.iter().map(|key| key_slot(key.key().name)).chain(remote.flatten())
@@ -269,7 +264,6 @@ impl Session {
         self.stop_waiting(keyspace);
     }
 
-    /// Whether a transaction has been started.
     pub(crate) fn is_in_transaction(&self) -> bool {
         self.transaction.queue.is_some()
     }
@@ -294,7 +288,6 @@ impl Session {
         self.client.activity.protocol.store(version, Relaxed);
     }
 
-    /// Selects database `db`.
     pub fn select(&mut self, db: u16) {
         self.db = db;
         self.client.activity.db.store(db, Relaxed);

@@ -8,9 +8,6 @@ use std::fmt::Write;
 use std::path::Path;
 
 /// Describes each file in a directory. Also returns whether a node would start with these files.
-///
-/// # Errors
-/// The directory cannot be read.
 pub fn check_directory(path: &Path) -> Result<(String, bool), ReadError> {
     let directory = Directory::new(path);
     let mut report = check(&directory)?;

@@ -25,17 +25,14 @@ const STOPPED: &str = "the server was shut down while it was loading";
 /// Interval at which a long load logs its progress.
 const LOG_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The result of a load.
 pub(crate) struct LoadedData {
     pub(crate) recovered: Recovered,
     /// The replica state that was read; `None` if there was none.
     pub(crate) replica_state: Option<ReplicaState>,
 }
 
-/// Loads all files into the node's store.
-///
-/// # Errors
-/// What is wrong, with the file, the position and what to do.
+/// Loads all files into the node's store. The error says what is wrong, with the file, the position
+/// and what to do.
 pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String> {
     let begun = Instant::now();
     let mut load = Loader::new(node, files);
@@ -182,10 +179,7 @@ pub(super) struct LoadProgress<'n> {
 }
 
 impl LoadProgress<'_> {
-    /// Records that further bytes were read.
-    ///
-    /// # Errors
-    /// The node is shutting down.
+    /// Records that further bytes were read. Fails if the node is shutting down.
     pub(crate) fn add(&mut self, bytes: u64) -> Result<(), String> {
         if self.node.shutdown.requested().is_some() {
             return Err(STOPPED.to_owned());

@@ -14,9 +14,6 @@ pub struct DirectoryLock {
 
 impl DirectoryLock {
     /// Locks a directory; returns `None` if another process holds the lock.
-    ///
-    /// # Errors
-    /// The lock file cannot be created.
     pub fn take(directory: &Path) -> io::Result<Option<DirectoryLock>> {
         let path = directory.join("headcount.lock");
         DirectoryLock::lock(File::options().create(true).truncate(false).write(true).open(path)?)

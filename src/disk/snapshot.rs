@@ -25,7 +25,6 @@ pub(crate) struct SnapshotPlan {
     pub(crate) log_bytes: u64,
 }
 
-/// Why a snapshot failed.
 #[derive(Debug, thiserror::Error)]
 enum Failed {
     #[error(transparent)]

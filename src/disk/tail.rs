@@ -51,10 +51,8 @@ enum Instruction {
     Barrier(WaitGroup),
 }
 
-/// Loads the part of the log that the snapshot does not cover.
-///
-/// # Errors
-/// What is wrong with the log, and at which record.
+/// Loads the part of the log that the snapshot does not cover. The error says what is wrong with
+/// the log, and at which record.
 pub(crate) fn read(
     node: &Node,
     files: &DataFiles,

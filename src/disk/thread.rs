@@ -23,9 +23,6 @@ pub struct DiskThread {
 
 impl DiskThread {
     /// Starts to load; returns `None` for a node that keeps its data in memory only.
-    ///
-    /// # Errors
-    /// The operating system cannot create the thread.
     pub fn start(node: &Arc<Node>, files: Option<DataFiles>) -> io::Result<Option<DiskThread>> {
         let (Some(files), Some(disk)) = (files, node.disk().cloned()) else { return Ok(None) };
         let (own, shared) = (node.clone(), disk.clone());

@@ -90,9 +90,6 @@ impl LogWriterLoop {
     }
 
     /// Makes the node's replica state durable, before any peer can learn of it.
-    ///
-    /// # Errors
-    /// The log cannot be written.
     pub(crate) fn commit_identity(&mut self) -> Result<(), String> {
         self.take();
         let written = self.writer.commit().map(drop);
@@ -112,10 +109,7 @@ impl LogWriterLoop {
         self
     }
 
-    /// Writes all remaining changes and closes the log.
-    ///
-    /// # Errors
-    /// Some changes could not be written.
+    /// Writes all remaining changes and closes the log. Fails if some changes could not be written.
     pub(crate) fn finish(mut self) -> Result<(), WriteFault> {
         // The snapshot thread is stopping, but may still wait for keys that an abandoned script
         // holds.

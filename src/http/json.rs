@@ -14,7 +14,6 @@ pub(crate) fn encode(status: StatusCode, value: &Value) -> Response {
     response
 }
 
-/// Creates a successful response.
 pub(crate) fn ok(value: &Value) -> Response {
     encode(StatusCode::OK, value)
 }

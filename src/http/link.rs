@@ -74,7 +74,6 @@ impl Link {
         Ok(replies)
     }
 
-    /// Waits for the next reply.
     async fn reply(&mut self) -> Result<Reply, Failure> {
         loop {
             match self.receive().await.inspect_err(|_| self.is_broken = true)? {

@@ -53,7 +53,6 @@ pub(crate) async fn heartbeat(
     Ok(ok(&json!({ "key": key, "member": member, "ttl": ttl, "new": is_new })))
 }
 
-/// Removes a member.
 pub(crate) async fn leave(
     Path((key, member)): Path<(String, String)>,
     inputs: Inputs,

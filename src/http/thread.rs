@@ -25,7 +25,6 @@ pub enum HttpError {
     Io(#[from] io::Error),
 }
 
-/// A handle of the thread.
 pub struct HttpThread {
     stop: Arc<Notify>,
     thread: JoinHandle<()>,
@@ -39,9 +38,6 @@ pub(crate) struct HttpListeners {
 
 impl HttpThread {
     /// Begins to listen; returns `None` if neither `http-port` nor `http-tls-port` is set.
-    ///
-    /// # Errors
-    /// An address cannot be listened on, or the system refuses a thread.
     pub fn start(
         node: &Arc<Node>,
         connector: InternalConnector,

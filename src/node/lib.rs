@@ -86,7 +86,6 @@ pub struct Node {
     pub config: Arc<ConfigCell>,
     /// The configuration file that the server was started with. CONFIG REWRITE writes to it.
     pub config_file: Option<PathBuf>,
-    /// The data.
     pub keyspace: Keyspace,
     /// Replication with peers; `None` if the node has no `cluster-port`.
     pub cluster: Option<Arc<Cluster>>,
@@ -100,7 +99,6 @@ pub struct Node {
     pub access: Access,
     pub clients: Arc<Clients>,
     pub stats: Stats,
-    /// Statistics of the timers.
     pub timer_stats: TimerStats,
     /// The problems of the node and its cluster.
     pub health: health::Board,
@@ -296,7 +294,6 @@ impl Node {
         of_disk.or(self.cluster.as_ref()).map(Arc::as_ref)
     }
 
-    /// Seconds since the server started.
     pub fn uptime_seconds(&self) -> u64 {
         self.started.elapsed().as_secs()
     }

@@ -49,10 +49,8 @@ impl IdentityFile {
     }
 
     /// The identity of a node that starts without its state. `configured` is the node's id if the
-    /// configuration has one; `drawn` is the id of a node that has none yet.
-    ///
-    /// # Errors
-    /// The file cannot be read or, for an id that is not configured, written.
+    /// configuration has one; `drawn` is the id of a node that has none yet. Fails if the file
+    /// cannot be read or, for an id that is not configured, written.
     pub(crate) fn begin(
         &self,
         configured: Option<u32>,
@@ -77,9 +75,6 @@ impl IdentityFile {
     }
 
     /// Writes the identity, whole or not at all.
-    ///
-    /// # Errors
-    /// The system reports an I/O error.
     pub(crate) fn keep(&self, identity: StoredIdentity) -> io::Result<()> {
         let StoredIdentity { node, incarnation } = identity;
         let unfinished = self.path.with_extension("id.new");
@@ -92,9 +87,6 @@ impl IdentityFile {
     }
 
     /// Reads the identity; `None` if there is no file.
-    ///
-    /// # Errors
-    /// The file cannot be read, or is malformed.
     pub(crate) fn read(&self) -> Result<Option<StoredIdentity>, IdentityError> {
         let text = match fs::read_to_string(&self.path) {
             Ok(text) => text,

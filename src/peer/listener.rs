@@ -33,9 +33,6 @@ pub(crate) struct PeerListener {
 
 impl PeerListener {
     /// Listens, in the current runtime, on the `cluster-port` of all addresses of `bind`.
-    ///
-    /// # Errors
-    /// An address cannot be listened on.
     pub(crate) fn open(config: &Config) -> Result<PeerListener, BindError> {
         let addresses = tcp::resolve(&config.bind, config.cluster_port)?;
         let listeners = tcp::listen_on_all(&addresses, config.tcp.backlog)?;
@@ -46,7 +43,6 @@ impl PeerListener {
         Ok(PeerListener { listeners, pending: Rc::default(), paused_until: Instant::now() })
     }
 
-    /// Waits for the next connection.
     pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         sleep_until(self.paused_until).await;
         poll_fn(|context| self.poll_accept(context)).await

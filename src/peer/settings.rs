@@ -18,9 +18,6 @@ const STANDALONE_TICK_MS: u64 = 1_000;
 /// Creates the replication engine of a node. Returns `None` if the node has no `cluster-port` and
 /// keeps nothing on disk. `has_files` means that `dir` has a log or snapshot of an earlier start,
 /// which contains the node's identity.
-///
-/// # Errors
-/// The identity of the node cannot be determined.
 pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>, IdentityError> {
     let is_standalone = config.cluster_port == 0;
     if is_standalone && !config.keeps_data() {
@@ -95,14 +92,12 @@ pub(crate) struct NodeIdentity {
 }
 
 impl NodeIdentity {
-    /// Returns the identity that `settings` contains.
     pub(crate) fn of(settings: &ReplicationSettings) -> NodeIdentity {
         let ReplicationSettings { node, epoch, incarnation, ref address, survives, .. } = *settings;
         NodeIdentity { node, epoch, incarnation, address: address.clone(), survives }
     }
 }
 
-/// Returns the settings of the replication engine for a configuration and the node's identity.
 pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
     let NodeIdentity { node, epoch, incarnation, address, survives } = id;
     ReplicationSettings {

@@ -42,9 +42,6 @@ pub struct PeerThread {
 impl PeerThread {
     /// Begins to listen for peers and to dial them; `None` for a node that is not in a cluster.
     /// `connector` leads to this node's server.
-    ///
-    /// # Errors
-    /// An address cannot be listened on, or the system refuses a thread.
     pub fn start(
         node: &Arc<Node>,
         connector: InternalConnector,

@@ -120,7 +120,6 @@ impl FramedSocket {
         Ok(self.stream.flush().await?)
     }
 
-    /// Waits for the next frame.
     pub(crate) async fn receive(&mut self) -> Result<PeerFrame, LinkError> {
         loop {
             if let Some(frame) = self.read_frame()? {

@@ -7,7 +7,6 @@ use mlua::{Lua, MultiValue, Result, Table, Value};
 /// in the original library.
 const ROUNDING: f64 = 6_755_399_441_055_744.0;
 
-/// Creates the library's table of functions.
 pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let bit = lua.create_table()?;
     unary(lua, &bit, "tobit", |value| value)?;

@@ -33,7 +33,6 @@ const OUT_OF_MEMORY: &str = "not enough memory";
 /// What Lua says when an error occurs while another one is handled.
 const UNREPORTED: &str = "error in error handling";
 
-/// The code to run.
 #[derive(Clone, Copy)]
 pub enum Code<'a> {
     Script(&'a Script),
@@ -83,9 +82,6 @@ pub struct Engine {
 
 impl Engine {
     /// Creates a Lua state.
-    ///
-    /// # Errors
-    /// There is not enough memory.
     pub fn new(settings: Settings) -> std::result::Result<Engine, Failure> {
         Engine::make(settings).map_err(|error| Failure::new(format!("{NO_STATE}: {error}")))
     }
@@ -135,9 +131,6 @@ impl Engine {
     }
 
     /// Compiles a script and caches the result.
-    ///
-    /// # Errors
-    /// The script is not valid Lua.
     pub fn compile(&mut self, script: &Script) -> std::result::Result<(), Failure> {
         self.function(script).map(drop)
     }
@@ -291,7 +284,6 @@ impl Engine {
     }
 }
 
-/// The outcome of a script.
 enum Ran {
     /// The script returned a reply, which has been written. If it is an error, it is also here.
     Replied(Option<Failure>),

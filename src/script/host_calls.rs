@@ -95,9 +95,6 @@ impl Buffers {
 
 impl HostCalls {
     /// Creates the functions, and adds them to the table `server`.
-    ///
-    /// # Errors
-    /// Lua has not enough memory.
     pub(crate) fn new(lua: &Lua, server: &Table) -> Result<Rc<HostCalls>> {
         let made = Rc::new(HostCalls::default());
         let calls = made.clone();

@@ -30,7 +30,6 @@ impl Interrupt {
         Interrupt { must_end, is_killed: Rc::default(), steps: Rc::default() }
     }
 
-    /// Returns the interrupt of a Lua state.
     pub(crate) fn of(lua: &Lua) -> Result<Interrupt> {
         let interrupt = lua.app_data_ref::<Interrupt>();
         interrupt.map(|it| it.clone()).ok_or_else(|| Error::runtime("no interrupt"))
@@ -51,10 +50,7 @@ impl Interrupt {
     }
 
     /// Must be called by a function that reads a whole string and returns little. (Lua counts the
-    /// strings that it creates itself.)
-    ///
-    /// # Errors
-    /// The script must end.
+    /// strings that it creates itself.) Fails if the script must end.
     pub(crate) fn read(lua: &Lua, input_bytes: usize) -> Result<()> {
         match input_bytes >= LONG_BYTES && Interrupt::of(lua)?.must_stop() {
             true => Err(Error::runtime(KILLED)),
@@ -62,10 +58,8 @@ impl Interrupt {
         }
     }
 
-    /// Must be called before each value of an output, which is `written_bytes` long so far.
-    ///
-    /// # Errors
-    /// The script must end, or its output is too long.
+    /// Must be called before each value of an output, which is `written_bytes` long so far. Fails
+    /// if the script must end, or its output is too long.
     pub(crate) fn step(&self, written_bytes: usize) -> Result<()> {
         if written_bytes > OUTPUT_MAX_BYTES {
             return Err(Error::MemoryError(TOO_LONG.to_owned()));

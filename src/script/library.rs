@@ -59,10 +59,8 @@ impl Library {
     }
 }
 
-/// Validates the name of a library or function.
-///
-/// # Errors
-/// The name is empty or contains an invalid character.
+/// Validates the name of a library or function. Fails if the name is empty or contains an invalid
+/// character.
 pub(crate) fn read_name(name: &[u8]) -> Result<Box<str>, String> {
     let is_of_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     match std::str::from_utf8(name) {

@@ -14,7 +14,6 @@ const TOO_MANY: &str =
 const MISSING: &str = "Missing bytes in input.";
 const BAD: &str = "Bad data format in input.";
 
-/// Creates the library's table of functions.
 pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let cmsgpack = lua.create_table()?;
     cmsgpack.raw_set("pack", function(lua, pack)?)?;

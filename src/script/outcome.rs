@@ -81,7 +81,6 @@ pub(crate) fn bad_argument(at: usize, name: &str, wanted: &str, got: Option<&Val
     format!("bad argument #{at} to '{name}' ({wanted} expected, got {got})")
 }
 
-/// Returns Lua's name for the type of a value.
 pub(crate) fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Nil => "nil",

@@ -12,7 +12,6 @@ const SIZE_MAX: usize = i32::MAX as usize;
 const TOO_SHORT: &str = "data string too short";
 const TOO_MANY: &str = "stack overflow (too many results)";
 
-/// Creates the library's table of functions.
 pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let library = lua.create_table()?;
     library.raw_set("pack", function(lua, |lua, args| Ok(pack(lua, &args)))?)?;

@@ -74,7 +74,6 @@ impl<'a> Matcher<'a> {
         self.run(at, 0)
     }
 
-    /// Returns the captures of the last match.
     pub(crate) fn captures(&self) -> &[Capture] {
         &self.captures
     }

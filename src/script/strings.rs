@@ -9,7 +9,6 @@ use std::cell::Cell;
 /// A pattern without any of these characters matches only itself.
 const SPECIALS: &[u8] = b"^$*+?.([%-";
 
-/// Creates the table of these functions.
 pub(crate) fn library(lua: &Lua) -> Result<Table> {
     let library = lua.create_table()?;
     library.raw_set("find", function(lua, |lua, args| search(lua, &args, "find"))?)?;

@@ -30,9 +30,6 @@ pub struct Script {
 
 impl Script {
     /// Parses the shebang line of a script.
-    ///
-    /// # Errors
-    /// The shebang line is invalid.
     pub fn new(body: &[u8]) -> Result<Script, String> {
         let (flags, code_at) = read_shebang(body)?;
         let is_brief = is_brief(body.get(code_at..).unwrap_or_default());

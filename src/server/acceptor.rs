@@ -47,7 +47,6 @@ impl Acceptor {
         Acceptor { node, workers, listening, internal, recorder, config: CachedConfig::default() }
     }
 
-    /// Accepts one client.
     pub(crate) async fn accept_next(&mut self) {
         let accepted = tokio::select! {
             Some(client) = self.internal.recv() => return self.accept_internal(client).await,

@@ -95,7 +95,6 @@ struct Connection<'c> {
     fresh_bytes: usize,
 }
 
-/// Serves a client until its connection ends.
 pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
     session.execution.hands_over = true;

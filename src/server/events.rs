@@ -8,7 +8,6 @@ use std::task::{Context, Poll, Waker};
 pub(crate) struct ConnectionEvents<'c> {
     node: &'c Node,
     client: &'c ClientHandle,
-    /// The waker that is registered with the client.
     registered: Option<Waker>,
 }
 

@@ -77,11 +77,9 @@ pub(crate) struct Listeners {
 }
 
 impl Listeners {
-    /// Listens on every address of `config`, in the current tokio runtime.
-    ///
-    /// # Errors
-    /// Fails if an address cannot be bound, or if there is none at all. An optional address that
-    /// the machine lacks is only logged.
+    /// Listens on every address of `config`, in the current tokio runtime. Fails if an address
+    /// cannot be bound, or if there is none at all. An optional address that the machine lacks is
+    /// only logged.
     pub(crate) fn bind(config: &Config) -> Result<Listeners, ListenError> {
         let unix = config.unix_socket.path.as_ref().map(|path| UnixSocket::listen(path, config));
         let unix = unix.transpose()?;
@@ -93,9 +91,6 @@ impl Listeners {
     }
 
     /// Resolves the TCP addresses of `config`. A host name can have several. This may block.
-    ///
-    /// # Errors
-    /// Fails if a host name cannot be resolved.
     pub(crate) fn resolve(config: &Config) -> Result<Addresses, ListenError> {
         // Port 0 turns TCP off.
         let resolve = |port| match port {

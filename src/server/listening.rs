@@ -28,7 +28,6 @@ impl Listening {
         Listening { listeners, replaced, runtime: Handle::current() }
     }
 
-    /// Waits for the next client.
     pub(crate) async fn accept(&self) -> io::Result<Arrival> {
         loop {
             let mut replaced = pin!(self.replaced.notified());
@@ -67,7 +66,6 @@ impl Listening {
         self.listeners.lock().addresses()
     }
 
-    /// Stops listening.
     pub(crate) fn close(&self) {
         self.listeners.lock().close();
     }

@@ -22,9 +22,6 @@ struct Opened {
 
 impl LogFile {
     /// Opens the file, or creates it.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written, or if its directory is missing.
     pub(crate) fn open(path: &Path) -> io::Result<LogFile> {
         // Later changes of the working directory must not affect the path.
         let path = std::path::absolute(path)?;

@@ -34,9 +34,6 @@ pub enum LogError {
 }
 
 /// Starts logging as `config` specifies. Returns a function that changes the level and the format.
-///
-/// # Errors
-/// Fails if the log file cannot be opened, or if there is no socket for the system's logger.
 pub fn start(config: &Config) -> Result<impl Fn(&LogOutput) + use<>, LogError> {
     let writer = match &config.log.file {
         None => BoxMakeWriter::new(io::stdout),

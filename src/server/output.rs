@@ -59,9 +59,6 @@ impl OutputBuffer {
 
     /// Sends as much as the socket accepts; ready when everything is sent. `later_bytes` is output
     /// that will be appended later, such as the client's inbox, and counts for the limit too.
-    ///
-    /// # Errors
-    /// Returns why the client has to be closed; see [`Stuck`].
     pub(crate) fn poll_send(
         &mut self,
         context: &mut Context<'_>,

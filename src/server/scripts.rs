@@ -57,14 +57,10 @@ impl Turn {
     }
 }
 
-/// The thread that runs scripts.
 pub(crate) struct ScriptThread(JoinHandle<()>);
 
 impl ScriptThread {
     /// Starts the thread. It ends when the last [`ScriptRunner`] is dropped.
-    ///
-    /// # Errors
-    /// Fails if the system refuses a thread.
     pub(crate) fn start(node: &Arc<Node>) -> io::Result<(ScriptThread, ScriptRunner)> {
         let (inbox, jobs) = mpsc::channel(WAITING);
         let node = node.clone();

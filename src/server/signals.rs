@@ -43,9 +43,6 @@ pub(crate) struct Signals(Vec<(unix::Signal, Received)>);
 impl Signals {
     /// Installs the signal handlers in the current tokio runtime. From now on none of these signals
     /// ends the process, even before [`Signals::next`] is called.
-    ///
-    /// # Errors
-    /// Fails if the system refuses a handler.
     pub(crate) fn install() -> io::Result<Signals> {
         for ignored in IGNORED {
             // Tokio keeps the handler installed after its receiver is dropped.

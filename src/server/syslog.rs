@@ -13,9 +13,6 @@ use tracing_subscriber::registry::LookupSpan;
 const SOCKET: &str = "/dev/log";
 
 /// The logging layer for the system's logger; `None` unless `syslog-enabled` is on.
-///
-/// # Errors
-/// Fails if the system refuses a socket.
 pub(crate) fn layer<S>(config: &Config) -> io::Result<Option<impl Layer<S> + use<S>>>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,

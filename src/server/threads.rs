@@ -39,10 +39,8 @@ pub(crate) struct Threads {
 }
 
 impl Threads {
-    /// Ends all threads.
-    ///
-    /// # Errors
-    /// The server ended because its data could not be loaded, or some writes are not on disk.
+    /// Ends all threads. Fails if the server ended because its data could not be loaded, or some
+    /// writes are not on disk.
     pub(crate) fn end(self, node: &Arc<Node>) -> Result<(), ServeError> {
         let Threads {
             http,

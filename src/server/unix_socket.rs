@@ -24,11 +24,8 @@ pub(crate) struct UnixSocket {
 
 impl UnixSocket {
     /// Listens at `path`, in the current tokio runtime. The socket file of a server that has
-    /// crashed is replaced; any other file is left alone.
-    ///
-    /// # Errors
-    /// Fails if `path` is another kind of file, if another server listens there, or if the system
-    /// refuses the socket.
+    /// crashed is replaced; any other file is left alone. Fails if `path` is another kind of file,
+    /// if another server listens there, or if the system refuses the socket.
     pub(crate) fn listen(path: &Path, config: &Config) -> Result<UnixSocket, ListenError> {
         let trouble = |error| ListenError::Unix { path: path.to_owned(), error };
         let address = SockAddr::unix(path).map_err(trouble)?;

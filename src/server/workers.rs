@@ -87,7 +87,6 @@ impl Drop for LoadGuard {
     }
 }
 
-/// All serving threads.
 pub(crate) struct Workers {
     workers: Vec<Worker>,
 }
@@ -141,9 +140,6 @@ fn executor(shared: &Weak<WorkerState>) -> Executor {
 
 impl Workers {
     /// Starts as many threads as `io-threads` specifies.
-    ///
-    /// # Errors
-    /// Fails if the system refuses a thread or its runtime.
     pub(crate) fn start(node: &Arc<Node>, scripts: &ScriptRunner) -> io::Result<Workers> {
         let count = thread_count(&node.config());
         let start = |number| Worker::start(number, node.clone(), scripts.clone());
@@ -151,7 +147,6 @@ impl Workers {
         Ok(Workers { workers: workers.collect::<io::Result<_>>()? })
     }
 
-    /// Number of serving threads.
     pub(crate) fn len(&self) -> usize {
         self.workers.len()
     }
@@ -284,7 +279,6 @@ impl Surplus {
     }
 }
 
-/// Serves a client until its connection ends.
 async fn serve_client(shared: Rc<WorkerState>, accepted: AcceptedClient, _load: LoadGuard) {
     let AcceptedClient { socket, caller } = accepted;
     let (registration, tls) = match caller {

@@ -9,7 +9,6 @@ type Lanes = [u64; 4];
 
 const BLOCK_BYTES: usize = 16 * size_of::<Lanes>();
 
-/// The number of bits that are 1.
 pub(crate) fn count_ones(bytes: &[u8]) -> u64 {
     let (blocks, rest) = bytes.as_chunks::<BLOCK_BYTES>();
     let (mut ones, mut twos, mut fours, mut eights) = ([0; 4], [0; 4], [0; 4], [0; 4]);

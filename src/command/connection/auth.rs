@@ -37,10 +37,8 @@ fn auth(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Authenticates the connection as `user` if the password is right.
-///
-/// # Errors
-/// Returns WRONGPASS, which does not reveal whether the user exists.
+/// Authenticates the connection as `user` if the password is right. Fails with WRONGPASS, which
+/// does not reveal whether the user exists.
 pub(crate) fn authenticate(
     call: &mut Call<'_, '_>,
     user: &[u8],

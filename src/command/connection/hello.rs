@@ -28,7 +28,6 @@ const NO_AUTH: CommandError = CommandError::fixed(
      version at the same time",
 );
 
-/// The options of a HELLO request.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct HelloOptions<'a> {
     protocol: Option<Protocol>,

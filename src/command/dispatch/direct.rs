@@ -16,7 +16,6 @@ use headcount_store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-/// A request that is to be run directly.
 struct DirectRequest<'a> {
     entry: &'static CommandEntry,
     run: RunDirectly,
@@ -208,7 +207,6 @@ impl Batch<'_, '_> {
         done
     }
 
-    /// Records the effect of a request in the statistics.
     #[inline]
     fn count(&self, effect: DirectEffect) {
         match effect {

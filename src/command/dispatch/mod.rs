@@ -190,7 +190,6 @@ impl<'b, 'c> Batch<'b, 'c> {
         }));
     }
 
-    /// Records the command for CLIENT LIST.
     #[inline]
     fn note_last(&mut self, entry: &'static CommandEntry, session: &Session) {
         if self.last.is_none_or(|last| last.index != entry.index) {

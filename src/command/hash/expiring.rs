@@ -57,7 +57,6 @@ const NO_KEYWORD: CommandError = CommandError::fixed("ERR missing FIELDS argumen
 const NO_TIME: CommandError = CommandError::fixed("ERR missing expire time");
 const NO_FIELDS: CommandError = CommandError::fixed("ERR invalid number of fields");
 
-/// The options of HSETEX.
 struct SetOptions<'a> {
     /// Whether the hash must exist (XX) or must not (NX), as in Valkey.
     must_exist: Option<bool>,

@@ -10,19 +10,15 @@ const TOO_FEW: CommandError = CommandError::fixed("ERR wrong number of arguments
 pub(super) const REPEATED: CommandError =
     CommandError::fixed("ERR FIELDS keyword specified multiple times");
 
-/// Returns the fields of a command without options, which has FIELDS right after its key.
-///
-/// # Errors
+/// Returns the fields of a command without options, which has FIELDS right after its key. Fails if
 /// FIELDS is missing, or the count is not the number of fields.
 pub(super) fn named(args: Args<'_>) -> Result<Args<'_>, CommandError> {
     counted(args, 2, "fields", NOT_POSITIVE)
 }
 
 /// Returns the fields in `args`, which begin with their count. Each takes `width` words, and
-/// options may follow them.
-///
-/// # Errors
-/// Returns `no_number` if the count is not a positive integer. There may also be too few words.
+/// options may follow them. Fails with `no_number` if the count is not a positive integer, and with
+/// another error if there are too few words.
 pub(super) fn leading(
     args: Args<'_>,
     width: usize,

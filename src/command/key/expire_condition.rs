@@ -19,10 +19,7 @@ pub(crate) struct ExpireCondition {
 }
 
 impl ExpireCondition {
-    /// Parses the options.
-    ///
-    /// # Errors
-    /// An option is unknown, or two options exclude each other.
+    /// Parses the options. Fails if an option is unknown, or two options exclude each other.
     pub(crate) fn parse(options: Args<'_>) -> Result<ExpireCondition, CommandError> {
         let mut condition = ExpireCondition::default();
         for option in options.iter() {

@@ -9,20 +9,15 @@ pub(crate) const OUT_OF_RANGE: CommandError =
 const NOT_32_BITS: CommandError =
     CommandError::fixed("ERR value is out of range, value must between -2147483648 and 2147483647");
 
-/// Returns the number of databases.
 pub(crate) fn database_count(call: &Call<'_, '_>) -> u32 {
     call.node.config().databases
 }
 
-/// Returns the numbers of all databases.
 pub(crate) fn every_database(call: &Call<'_, '_>) -> impl Iterator<Item = u16> + use<> {
     (0..=u16::MAX).take(database_count(call) as usize)
 }
 
 /// Parses the number of an existing database.
-///
-/// # Errors
-/// `text` is not a number, or there is no such database.
 pub(crate) fn database(text: &[u8], databases: u32) -> Result<u16, CommandError> {
     existing(number(text)?, databases)
 }

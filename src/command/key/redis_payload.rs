@@ -7,10 +7,8 @@ use headcount_rdb::{read_payload, state_in, write_payload};
 use headcount_replication::{Payload, PayloadError};
 use headcount_store::Value;
 
-/// Reads the value of a payload. Returns `None` if neither Redis nor Valkey has written it.
-///
-/// # Errors
-/// The payload is damaged, or its type does not exist in Headcount.
+/// Reads the value of a payload. Returns `None` if neither Redis nor Valkey has written it. Fails
+/// if the payload is damaged, or its type does not exist in Headcount.
 pub(crate) fn read(payload: &[u8]) -> Result<Option<Value>, CommandError> {
     let Some((kind, mut reader)) = read_payload(payload) else { return Ok(None) };
     let Some(value) = Value::empty(kind) else {
@@ -45,10 +43,8 @@ fn is_valid(value: &Value) -> bool {
 }
 
 /// Reads the state that [`write`] has put after a value, or that makes up the whole payload, as in
-/// earlier releases.
-///
-/// # Errors
-/// The bytes are damaged, or contain no state that this version can read.
+/// earlier releases. Fails if the bytes are damaged, or contain no state that this version can
+/// read.
 pub(crate) fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
     let opened = match state_in(payload) {
         Some(state) => Payload::decode(&state)?,

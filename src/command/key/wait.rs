@@ -125,7 +125,6 @@ impl AwaitConfirmed {
         }
     }
 
-    /// Writes the reply.
     pub fn answer(&self, confirmed: &[i64], reply: &mut ReplyWriter<'_>) {
         if let Confirmation::OnDisk { .. } = self.what {
             reply.array(confirmed.len());

@@ -68,7 +68,6 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Parses the arguments of MLIMIT.
 pub(crate) fn parse_limits(args: Args<'_>) -> Result<(Options<'_>, LimitRequests), CommandError> {
     let count = usize::try_from(number(&args[1])?).unwrap_or(usize::MAX);
     if count == 0 {

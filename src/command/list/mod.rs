@@ -333,7 +333,6 @@ fn end(word: &[u8]) -> Result<End, CommandError> {
     }
 }
 
-/// Replies with a number of elements.
 fn reply_count(call: &mut Call<'_, '_>, count: usize) {
     call.reply.integer(i64::try_from(count).unwrap_or(i64::MAX));
 }

@@ -35,7 +35,6 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
     Ok(())
 }
 
-/// The arguments of LMPOP.
 pub(crate) struct ManyPopped<'a> {
     pub(crate) names: Args<'a>,
     pub(crate) end: End,

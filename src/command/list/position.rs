@@ -14,7 +14,6 @@ const RANK_OUT_OF_RANGE: CommandError = CommandError::fixed(
 const BAD_COUNT: CommandError = CommandError::fixed("ERR COUNT can't be negative");
 const BAD_MAXLEN: CommandError = CommandError::fixed("ERR MAXLEN can't be negative");
 
-/// The options of LPOS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Wanted {
     /// Whether the search starts at the right end.

@@ -35,9 +35,6 @@ pub struct Caller<'a> {
 
 /// Checks whether the user may run the command. For an unrestricted user this takes a single
 /// comparison.
-///
-/// # Errors
-/// Returns the reason for the refusal.
 pub fn check(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Denied> {
     if account.is_unrestricted() {
         return Ok(());
@@ -45,10 +42,8 @@ pub fn check(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Den
     with_uses(request, |request| account.user().check(request))
 }
 
-/// Checks whether the client's user may run the command, and records a denial in ACL LOG.
-///
-/// # Errors
-/// Returns the text of the error reply.
+/// Checks whether the client's user may run the command, and records a denial in ACL LOG. The error
+/// is the text of the reply.
 pub(crate) fn permit(
     node: &Node,
     caller: Caller<'_>,

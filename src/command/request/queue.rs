@@ -10,7 +10,6 @@ use std::cell::Cell;
 /// Maximum size of a queue whose buffers are kept for the thread's next transaction.
 const KEPT_BYTES: usize = 64 * 1024;
 
-/// Requests that wait for EXEC.
 pub struct Queue {
     bytes: Vec<u8>,
     /// The arguments of all requests.
@@ -26,7 +25,6 @@ pub struct Queue {
     is_doomed: bool,
 }
 
-/// A queued request.
 #[derive(Clone, Copy)]
 pub(crate) struct Queued {
     pub(crate) entry: &'static CommandEntry,

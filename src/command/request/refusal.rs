@@ -26,10 +26,8 @@ pub(crate) enum Refusal {
 }
 
 /// Returns the command of a request after checking the number of arguments. The previous command
-/// `last` is tried first, because pipelines often repeat it.
-///
-/// # Errors
-/// Returns the refusal, and the command if it exists.
+/// `last` is tried first, because pipelines often repeat it. A refusal comes with the command, if
+/// that exists.
 pub(crate) fn resolve(
     args: Args<'_>,
     last: Option<&'static CommandEntry>,

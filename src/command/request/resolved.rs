@@ -6,7 +6,6 @@ use crate::registry::CommandEntry;
 use crate::request::key_positions::{KeyArguments, find_keys};
 use headcount_store::KeyRef;
 
-/// A request and its command.
 pub struct ResolvedRequest<'a> {
     pub(crate) entry: &'static CommandEntry,
     pub(crate) args: Args<'a>,

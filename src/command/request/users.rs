@@ -14,7 +14,6 @@ const TWO_PLACES: &str = "Configuring Redis with users defined in redis.conf and
     ACL file path is invalid. This setup is very likely to lead to configuration errors and security \
     holes, please define either an ACL file or declare users directly in your redis.conf, but not both.";
 
-/// Returns the context for parsing the rules of ACL SETUSER.
 pub(crate) fn rules(node: &Node) -> RuleContext<'static> {
     let all_channels = node.config().users.channels == PubsubDefault::AllChannels;
     RuleContext { catalog: catalog(), all_channels, keeps_unknown: false }
@@ -36,10 +35,7 @@ fn warn_of_unknown_rules(name: &[u8], user: &User) {
     }
 }
 
-/// Reads the users of an ACL file.
-///
-/// # Errors
-/// Returns all errors of the file, worded as in Redis.
+/// Reads the users of an ACL file. Fails with all errors of the file, worded as in Redis.
 pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
     let shown = path.display().to_string();
     let text = fs::read(path).map_err(|error| {

@@ -259,7 +259,6 @@ fn restored(
     new.iter().try_for_each(|loaded| all.add(loaded.clone())).map(|()| all)
 }
 
-/// The options of FUNCTION LIST.
 #[derive(Default)]
 struct Wanted {
     with_code: bool,

@@ -73,17 +73,11 @@ pub(crate) fn names(node: &Node, keys: &mut Keys<'_>) -> Vec<Vec<u8>> {
 }
 
 /// Parses a library and loads it into this thread's Lua state.
-///
-/// # Errors
-/// Returns why the library is invalid.
 pub(crate) fn read(node: &Node, text: &[u8]) -> Result<Arc<LoadedLibrary>, String> {
     load(node, Library::new(text)?)
 }
 
 /// Loads a parsed library into this thread's Lua state.
-///
-/// # Errors
-/// Returns why the library is invalid.
 pub(crate) fn load(node: &Node, library: Library) -> Result<Arc<LoadedLibrary>, String> {
     let run = node.scripts.running.begin_load();
     let loaded = with_engine(node, |engine| Ok(engine.load(&library, &mut log)));

@@ -140,7 +140,6 @@ fn flush(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Implements SCRIPT KILL and FUNCTION KILL.
 pub(crate) fn kill_one(call: &mut Call<'_, '_>, kind: Kind) -> Result<(), CommandError> {
     match call.node.scripts.running.kill_one(kind) {
         Ok(()) => {

@@ -20,7 +20,6 @@ pub(crate) const SHUTDOWN: Command = Command {
 /// Redis's reply if the data cannot be saved.
 pub const SHUTDOWN_REFUSED: &str = "ERR Errors trying to SHUTDOWN. Check logs.";
 
-/// The options of SHUTDOWN.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Modifiers {
     save: bool,

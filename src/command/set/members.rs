@@ -9,11 +9,8 @@ pub(super) const TWICE: CommandError =
 pub(super) const MISSING: CommandError = CommandError::fixed("ERR missing MEMBERS argument");
 
 /// Returns as many members as the count at argument `at` announces. Other arguments may follow
-/// them.
-///
-/// # Errors
-/// Returns `no_number` if the count is not a positive integer, or another error if there are fewer
-/// members.
+/// them. Fails with `no_number` if the count is not a positive integer, or with another error if
+/// there are fewer members.
 pub(super) fn counted(
     args: Args<'_>,
     at: usize,

@@ -140,7 +140,6 @@ pub(crate) mod tests {
     use super::*;
     use headcount_replication::Health;
 
-    /// A healthy peer.
     pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
             node,

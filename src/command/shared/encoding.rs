@@ -9,10 +9,7 @@ use headcount_store::{AccessError, HashView, KeyRef, Keys, Kind, SortedView, Str
 const EMBSTR_MAX_BYTES: usize = 44;
 
 /// Returns what OBJECT ENCODING replies for `key`, or `None` if there is no such key. Counts as an
-/// access, as reads do.
-///
-/// # Errors
-/// Shared access is not enough to read the value.
+/// access, as reads do. Fails if shared access is not enough to read the value.
 pub(crate) fn encoding(
     keys: &Keys<'_>,
     key: KeyRef<'_>,

@@ -21,7 +21,6 @@ const NO_QUORUM: &str = "NOQUORUM not enough voters can be reached; nothing was 
 /// Number of integers in the reply of LIMIT.
 pub(crate) const LIMIT_NUMBERS: usize = 4;
 
-/// A request on linearizable keys.
 #[derive(Clone, Copy)]
 pub(crate) struct LinearizableRequest<'a> {
     pub(crate) args: Args<'a>,

@@ -31,10 +31,8 @@ thread_local! {
     static THREAD_STATE: RefCell<Option<Box<ThreadState>>> = const { RefCell::new(None) };
 }
 
-/// Runs `work` with this thread's Lua state, which is discarded if `work` panics.
-///
-/// # Errors
-/// There is not enough memory for a Lua state, or `work` fails.
+/// Runs `work` with this thread's Lua state, which is discarded if `work` panics. Fails if there is
+/// not enough memory for a Lua state, or `work` fails.
 pub(crate) fn with_engine<R>(
     node: &Node,
     work: impl FnOnce(&mut Engine) -> Result<R, Failure>,
@@ -92,9 +90,6 @@ pub(crate) fn may_write(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>)
 }
 
 /// Compiles a script and adds it to the cache.
-///
-/// # Errors
-/// The script is invalid.
 pub(crate) fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError> {
     let script = Script::new(body).map_err(|why| CommandError::text(format!("ERR {why}")))?;
     let script = Arc::new(script);

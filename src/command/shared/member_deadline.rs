@@ -65,10 +65,8 @@ impl MemberCondition {
 }
 
 /// Returns the members that follow `FIELDS number` or `MEMBERS number`, which must be at argument
-/// `at`. `noun` is the word in lower case. `no_number` is the error for a number below 1.
-///
-/// # Errors
-/// The word is missing, or the number is not that of the members.
+/// `at`. `noun` is the word in lower case. `no_number` is the error for a number below 1. Fails if
+/// the word is missing, or the number is not that of the members.
 pub(crate) fn counted<'a>(
     args: Args<'a>,
     at: usize,
@@ -92,10 +90,8 @@ pub(crate) fn counted<'a>(
     }
 }
 
-/// Returns the Unix time in milliseconds that `number` specifies.
-///
-/// # Errors
-/// `number` is not an integer or negative, or the time is later than Redis accepts.
+/// Returns the Unix time in milliseconds that `number` specifies. Fails if `number` is not an
+/// integer or negative, or the time is later than Redis accepts.
 pub(crate) fn deadline_of(
     time: TimeOption,
     number: &[u8],
@@ -112,9 +108,6 @@ pub(crate) fn deadline_of(
 }
 
 /// Sets the deadline of each member as HEXPIRE and SEXPIRE do, and replies with the results.
-///
-/// # Errors
-/// Like [`ttl`].
 pub(crate) fn set_if(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
@@ -160,9 +153,6 @@ fn set_deadline(
 }
 
 /// Removes the deadline of each member as HPERSIST and SPERSIST do, and replies with the results.
-///
-/// # Errors
-/// Like [`ttl`].
 pub(crate) fn persist_each(call: &mut Call<'_, '_>, names: Args<'_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let edited = call.keys.edit_deadlines(key, |members| {
@@ -221,19 +211,14 @@ fn time_of(end: MemberExpiry, unit: TimeUnit, base_ms: u64) -> i64 {
     i64::try_from(left).unwrap_or(i64::MAX)
 }
 
-/// Implements `TTL key member` and `PTTL key member`.
-///
-/// # Errors
-/// The key has a type whose members cannot expire.
+/// Implements `TTL key member` and `PTTL key member`. Fails if the key has a type whose members
+/// cannot expire.
 pub(crate) fn ttl(call: &mut Call<'_, '_>, unit: TimeUnit) -> Result<(), CommandError> {
     reply_ttl(call, unit, NO_KEY)
 }
 
 /// Replies with the remaining time of the member (argument 2) of the key (argument 1), or with
 /// `if_no_member` if the key does not contain it.
-///
-/// # Errors
-/// Like [`ttl`].
 pub(crate) fn reply_ttl(
     call: &mut Call<'_, '_>,
     unit: TimeUnit,
@@ -250,9 +235,6 @@ pub(crate) fn reply_ttl(
 }
 
 /// Implements `PERSIST key member`.
-///
-/// # Errors
-/// Like [`ttl`].
 pub(crate) fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, name) = (call.key(1), &call.args[2]);
     let persisted = call.keys.edit_deadlines(key, |members| {
@@ -269,9 +251,6 @@ pub(crate) fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Sets the deadline of members; one that has passed removes them. Returns for each name whether
 /// the key contained it.
-///
-/// # Errors
-/// Like [`ttl`].
 pub(crate) fn set(
     call: &mut Call<'_, '_>,
     names: Args<'_>,
@@ -303,9 +282,6 @@ fn events(kind: Kind) -> (EventClasses, [&'static str; 3]) {
 }
 
 /// Publishes that members were removed, and the key's deletion if none is left.
-///
-/// # Errors
-/// The key cannot be accessed.
 pub(crate) fn removed(
     keys: &Keys<'_>,
     class: EventClasses,

@@ -49,10 +49,8 @@ impl Repeats {
 }
 
 /// Parses the count after the key, and the option `pairs_option` (WITHVALUES or WITHSCORES), if the
-/// command has one. Returns the count, and whether the option is given.
-///
-/// # Errors
-/// Returns Redis's error for an invalid count or option.
+/// command has one. Returns the count, and whether the option is given. Fails with Redis's error
+/// for an invalid count or option.
 pub(crate) fn parse(
     call: &Call<'_, '_>,
     pairs_option: Option<&[u8]>,
@@ -108,10 +106,8 @@ pub(crate) fn draw_distinct<'v, V: Value<Series = ()>>(
 }
 
 /// Writes the reply to a negative count: first `head`, then the result of one draw by `show` for
-/// each repetition. Ends early if the connection will be closed anyway.
-///
-/// # Errors
-/// The reply would be too long.
+/// each repetition. Ends early if the connection will be closed anyway. Fails if the reply would be
+/// too long.
 pub(crate) fn write_repeated(
     reply: &mut ReplyWriter<'_>,
     session: &mut Session,

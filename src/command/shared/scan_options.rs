@@ -44,17 +44,11 @@ enum WantedKind {
 
 impl<'a> ScanOptions<'a> {
     /// Parses the options of SCAN from argument `first` on.
-    ///
-    /// # Errors
-    /// An option is invalid, or the value of COUNT is not an integer.
     pub(crate) fn of_keys(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::Type)
     }
 
     /// Parses the options of SSCAN from argument `first` on.
-    ///
-    /// # Errors
-    /// Like [`ScanOptions::of_keys`].
     pub(crate) fn of_members(
         args: Args<'a>,
         first: usize,
@@ -63,17 +57,11 @@ impl<'a> ScanOptions<'a> {
     }
 
     /// Parses the options of HSCAN, which include NOVALUES, from argument `first` on.
-    ///
-    /// # Errors
-    /// Like [`ScanOptions::of_keys`].
     pub(crate) fn of_fields(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::NoValues)
     }
 
     /// Parses the options of ZSCAN, which include NOSCORES, from argument `first` on.
-    ///
-    /// # Errors
-    /// Like [`ScanOptions::of_keys`].
     pub(crate) fn of_scores(args: Args<'a>, first: usize) -> Result<ScanOptions<'a>, CommandError> {
         ScanOptions::parse(args, first, Takes::NoScores)
     }
@@ -170,10 +158,7 @@ pub(crate) fn reply_page<N: AsRef<[u8]>>(
 }
 
 /// Parses a cursor like Redis 7.2, which uses C's `strtoul`: a sign and leading zeros are accepted,
-/// negative numbers wrap around at 2^64, and an empty string is 0.
-///
-/// # Errors
-/// Returns `ERR invalid cursor`.
+/// negative numbers wrap around at 2^64, and an empty string is 0. Fails with `ERR invalid cursor`.
 pub(crate) fn parse_cursor(text: &[u8]) -> Result<u64, CommandError> {
     let (negative, digits) = match text {
         [] => return Ok(0),

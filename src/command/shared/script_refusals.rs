@@ -61,9 +61,6 @@ pub(crate) fn denied(denied: Denied) -> &'static str {
 
 /// Checks whether a script may start, by the flags that its shebang declares. The commands of a
 /// script without a shebang are checked one by one instead.
-///
-/// # Errors
-/// Returns why the script may not run.
 pub(crate) fn before(
     node: &Node,
     config: &Config,

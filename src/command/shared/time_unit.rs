@@ -22,10 +22,7 @@ impl TimeUnit {
     }
 
     /// Returns the Unix time in milliseconds that is `amount` units from now, as Dragonfly's
-    /// commands specify it.
-    ///
-    /// # Errors
-    /// `amount` is less than 1, or too large.
+    /// commands specify it. Fails if `amount` is less than 1, or too large.
     pub(crate) fn deadline_from_now(self, amount: i64, now_ms: u64) -> Result<u64, CommandError> {
         let at_ms = self.deadline_ms(amount, now_ms).filter(|_| amount >= 1);
         at_ms.and_then(|at_ms| u64::try_from(at_ms).ok()).ok_or(CommandError::NOT_INTEGER)

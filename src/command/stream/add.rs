@@ -31,7 +31,6 @@ struct Options<'a> {
     fields: Args<'a>,
 }
 
-/// An entry that was added.
 struct Added {
     id: EntryId,
     /// Whether the entry is new, and not a retry that its token has identified.

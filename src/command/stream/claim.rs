@@ -64,7 +64,6 @@ impl<'a> Claim<'a> {
         })
     }
 
-    /// Claims an entry.
     fn run(&self, stream: &mut StreamEdit<'_>, id: EntryId) -> Outcome {
         let count = {
             let view = stream.view();
@@ -101,7 +100,6 @@ impl<'a> Claim<'a> {
         Outcome::Claimed
     }
 
-    /// Writes the claimed entries.
     fn reply(&self, reply: &mut ReplyWriter<'_>, stream: &StreamEdit<'_>, ids: &[EntryId]) {
         reply.array(ids.len());
         let view = stream.view();

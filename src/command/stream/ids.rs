@@ -63,7 +63,6 @@ pub(super) fn parse_range(
     Ok(first..=last)
 }
 
-/// Parses ids.
 pub(super) fn parse_ids<'a>(
     texts: impl Iterator<Item = &'a [u8]>,
 ) -> Result<Vec<EntryId>, CommandError> {

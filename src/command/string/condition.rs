@@ -11,7 +11,6 @@ use std::mem::discriminant;
 const NOT_A_DIGEST: CommandError =
     CommandError::fixed("ERR must be exactly 16 hexadecimal characters");
 
-/// The condition of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SetCondition<'a> {
     Always,
@@ -25,10 +24,7 @@ pub(super) enum SetCondition<'a> {
 
 impl<'a> SetCondition<'a> {
     /// Parses the option `word`, taking its value from `following`. Returns `None` if `word` is
-    /// another option.
-    ///
-    /// # Errors
-    /// The option lacks its value.
+    /// another option. Fails if the option lacks its value.
     pub(super) fn parse(
         word: &[u8],
         following: &mut impl Iterator<Item = &'a [u8]>,
@@ -55,10 +51,8 @@ impl<'a> SetCondition<'a> {
         }
     }
 
-    /// Converts the condition for an operation on a linearizable key.
-    ///
-    /// # Errors
-    /// The expected digest is invalid.
+    /// Converts the condition for an operation on a linearizable key. Fails if the expected digest
+    /// is invalid.
     pub(super) fn to_operation(self) -> Result<SetIf, CommandError> {
         Ok(match self {
             SetCondition::Always => SetIf::Always,
@@ -69,10 +63,8 @@ impl<'a> SetCondition<'a> {
     }
 
     /// Whether the condition holds now. As in Redis, an invalid digest is an error only if there is
-    /// a value to compare.
-    ///
-    /// # Errors
-    /// A value should be compared, but the key is no string, or the expected digest is invalid.
+    /// a value to compare. Fails if a value should be compared, but the key is no string, or the
+    /// expected digest is invalid.
     pub(super) fn holds(self, keys: &Keys<'_>, key: KeyRef<'_>) -> Result<bool, CommandError> {
         match self {
             SetCondition::Always => Ok(true),
@@ -87,10 +79,8 @@ impl<'a> SetCondition<'a> {
     }
 }
 
-/// Converts a comparison for an operation on a linearizable key.
-///
-/// # Errors
-/// The expected digest is invalid.
+/// Converts a comparison for an operation on a linearizable key. Fails if the expected digest is
+/// invalid.
 pub(super) fn owned(comparison: Comparison<&[u8]>) -> Result<Comparison<Value>, CommandError> {
     let Comparison { relation, expected } = checked(comparison)?;
     Ok(Comparison { relation, expected: value(expected) })

@@ -6,11 +6,9 @@ use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use headcount_base::number::parse_i64;
 use headcount_store::Deadline;
 
-/// Converts the number after an option to a deadline in Unix milliseconds.
-///
-/// # Errors
-/// `number` is not an integer. If it is not positive, or the deadline does not fit into a signed
-/// 64-bit integer, the error is Redis's `invalid expire time in 'command' command`.
+/// Converts the number after an option to a deadline in Unix milliseconds. Fails if `number` is not
+/// an integer. If it is not positive, or the deadline does not fit into a signed 64-bit integer,
+/// the error is Redis's `invalid expire time in 'command' command`.
 pub(super) fn deadline_ms(
     time: TimeOption,
     number: &[u8],
@@ -68,9 +66,8 @@ impl<'a> ExpiryOptions<'a> {
     /// Parses the option `word`, taking its number from `following`. As in Redis, an option may be
     /// repeated, in which case the last one counts, but different options exclude each other.
     ///
-    /// # Errors
-    /// A syntax error, if `word` is not an expiry option, lacks its number, or contradicts an
-    /// earlier one.
+    /// Fails with a syntax error if `word` is not an expiry option, lacks its number, or
+    /// contradicts an earlier one.
     pub(super) fn take(
         &mut self,
         word: &[u8],
@@ -91,7 +88,6 @@ impl<'a> ExpiryOptions<'a> {
         if compatible { Ok(()) } else { Err(CommandError::SYNTAX) }
     }
 
-    /// Whether any expiry option was given.
     pub(super) fn is_given(&self) -> bool {
         self.given != Given::Nothing
     }
@@ -102,9 +98,6 @@ impl<'a> ExpiryOptions<'a> {
     }
 
     /// Returns how the deadline of the key changes.
-    ///
-    /// # Errors
-    /// See [`deadline_ms`].
     pub(super) fn deadline(&self, command: &str, now_ms: u64) -> Result<Deadline, CommandError> {
         match self.given {
             Given::Nothing => Ok(self.dialect.default),

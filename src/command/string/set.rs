@@ -112,7 +112,6 @@ pub(super) fn setnx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Implements SETEX and PSETEX.
 pub(super) fn set_expiring(
     call: &mut Call<'_, '_>,
     name: &str,

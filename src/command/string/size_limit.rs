@@ -10,10 +10,8 @@ pub(super) fn max_bytes(call: &Call<'_, '_>) -> u64 {
     call.node.config().proto_max_bulk_len_bytes
 }
 
-/// Checks that a string stays within the limit if `added` bytes are written at `offset`.
-///
-/// # Errors
-/// Returns Redis's error about `proto-max-bulk-len`.
+/// Checks that a string stays within the limit if `added` bytes are written at `offset`. Fails with
+/// Redis's error about `proto-max-bulk-len`.
 pub(super) fn check(call: &Call<'_, '_>, offset: u64, added: usize) -> Result<(), CommandError> {
     let fits = u64::try_from(added)
         .ok()

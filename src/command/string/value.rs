@@ -5,10 +5,8 @@ use crate::shared::key_deadline::end_at;
 use crate::{Call, CommandError};
 use headcount_store::{Deadline, EventClasses, KeyRef};
 
-/// Replies with the key's value or null, and returns whether the key exists.
-///
-/// # Errors
-/// The key has another type. Nothing has been written to the reply then.
+/// Replies with the key's value or null, and returns whether the key exists. Fails if the key has
+/// another type. Nothing has been written to the reply then.
 pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
     let string = call.keys.string(key)?;
     match &string {

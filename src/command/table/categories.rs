@@ -28,7 +28,6 @@ pub(crate) const CATEGORIES: &[&str] = &[
     "scripting",
 ];
 
-/// Returns the categories of a command or subcommand.
 pub fn categories(entry: &CommandEntry) -> Vec<&'static str> {
     CATEGORIES.iter().copied().filter(|category| belongs(entry, category)).collect()
 }

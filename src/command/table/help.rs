@@ -16,10 +16,8 @@ pub(crate) const HELP: Command = Command {
 /// The subcommands of all commands: a section for each.
 const TEXTS: &str = include_str!("help.txt");
 
-/// Replies with the subcommands of the command that is called.
-///
-/// # Errors
-/// There is no text for the command.
+/// Replies with the subcommands of the command that is called. Fails if there is no text for the
+/// command.
 pub(crate) fn reply_help(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let entry = registry::find(&call.args[0]).ok_or(CommandError::SYNTAX)?;
     let container = entry.command.name.to_ascii_uppercase();

@@ -210,7 +210,6 @@ impl CommandEntry {
         !container.unwrap_or(self).called.is_empty()
     }
 
-    /// Whether the command is EXEC.
     pub fn is_exec(&self) -> bool {
         self.command.reach == Reach::Transaction
     }
@@ -225,7 +224,6 @@ impl CommandEntry {
         find_in(&self.by_subcommand, name)
     }
 
-    /// Returns the subcommands of this command.
     pub fn subcommands(&self) -> impl ExactSizeIterator<Item = &'static CommandEntry> + use<> {
         let first = self.index + 1;
         all()[first..first + self.command.subcommands.len()].iter()

@@ -65,10 +65,8 @@ impl Route {
     }
 }
 
-/// Stops the compilation if a row has inherited a route that does not fit its keys.
-///
-/// # Panics
-/// A command with keys is not routed by them, or one without keys is.
+/// Stops the compilation if a row has inherited a route that does not fit its keys. Panics if a
+/// command with keys is not routed by them, or one without keys is.
 pub(crate) const fn check_routes(mut rows: &[Command]) {
     while let [row, rest @ ..] = rows {
         // Shard channels only look like keys to cluster clients.

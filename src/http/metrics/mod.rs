@@ -32,7 +32,6 @@ use text::Exposition;
 /// same on all nodes and for all commands, so that histograms can be added.
 const BUCKETS: RangeInclusive<usize> = 10..=30;
 
-/// The path of the metrics.
 pub(crate) const PATH: &str = "/metrics";
 
 const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";

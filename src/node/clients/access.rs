@@ -94,7 +94,6 @@ impl Access {
         self.open.load(Relaxed)
     }
 
-    /// The user of this name.
     pub fn get(&self, name: &[u8]) -> Option<Arc<Account>> {
         self.accounts.read().get(name).cloned()
     }

@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU32, AtomicU64, AtomicUsize};
 pub struct Activity {
     /// When the last request arrived, in Unix milliseconds.
     pub last_interaction_ms: AtomicU64,
-    /// The selected database.
     pub db: AtomicU16,
     /// The version of RESP: 2 or 3.
     pub protocol: AtomicU8,

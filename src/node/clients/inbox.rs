@@ -27,7 +27,6 @@ struct Messages {
     is_full: bool,
 }
 
-/// The result of pushing a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pushed {
     /// The message was queued. The connection has already been woken for earlier ones.

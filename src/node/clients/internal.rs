@@ -56,9 +56,6 @@ impl InternalConnector {
     }
 
     /// As [`InternalConnector::connect`], for another node that forwards commands.
-    ///
-    /// # Errors
-    /// As for [`InternalConnector::connect`].
     pub async fn connect_for(&self, forwarder: Forwarder) -> io::Result<Stream> {
         Stream::adopt(Socket::Unix(self.pair(Origin::Node(forwarder)).await?))
     }

@@ -71,7 +71,6 @@ pub struct ClientNames {
 }
 
 impl ClientNames {
-    /// The name of the client's user.
     pub fn user(&self) -> &[u8] {
         self.account.as_ref().map_or(DEFAULT_USER, |account| &account.name)
     }

@@ -36,7 +36,6 @@ const REFUSALS_MAX: usize = 256;
 /// Locks are taken in this order: the script lock, the engine's, then those of shards. So a command
 /// that asks the engine must not hold a key (`Reach::Engine`).
 pub struct Cluster {
-    /// The replication engine.
     pub engine: Mutex<ReplicationEngine>,
     /// Which writes are confirmed and durable. WAIT reads this without the engine's lock.
     pub progress: Arc<DrainProgress>,

@@ -46,7 +46,6 @@ impl Posts {
         }
     }
 
-    /// Takes all queued messages.
     pub fn take(&self) -> QueuedPosts {
         std::mem::take(&mut *self.waiting.lock())
     }

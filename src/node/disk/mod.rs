@@ -41,7 +41,6 @@ pub struct Disk {
     is_logging: AtomicBool,
     /// Whether the node is about to end, so that writes are logged whatever `appendonly` says.
     is_closing: AtomicBool,
-    /// Statistics for INFO.
     pub stats: DiskStats,
     /// Requests for snapshots, and the result of the last one.
     pub snapshots: Snapshots,

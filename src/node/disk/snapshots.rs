@@ -44,7 +44,6 @@ pub struct SnapshotState {
 }
 
 impl SnapshotState {
-    /// Whether the last snapshot failed.
     pub fn has_last_failed(&self) -> bool {
         self.failures & 1 == 1
     }
@@ -79,7 +78,6 @@ impl Snapshots {
         *self.state.lock()
     }
 
-    /// Whether the last snapshot failed.
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Relaxed)
     }

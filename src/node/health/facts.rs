@@ -103,7 +103,6 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
-    /// Collects the facts of a node.
     pub(crate) fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
         let config = node.config();
         let disk = node.disk();

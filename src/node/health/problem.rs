@@ -65,7 +65,6 @@ impl Problem {
         self
     }
 
-    /// Sets what to do.
     #[must_use]
     pub fn advice(mut self, advice: impl Into<String>) -> Problem {
         self.advice = advice.into();

@@ -6,7 +6,6 @@ use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Holds the current configuration.
 pub struct ConfigCell {
     current: RwLock<Arc<Config>>,
     /// Held during a change, so that changes do not overlap. Readers are not blocked by it.
@@ -16,7 +15,6 @@ pub struct ConfigCell {
 }
 
 impl ConfigCell {
-    /// Creates a cell that holds `config`.
     pub(crate) fn new(config: Config) -> ConfigCell {
         ConfigCell {
             current: RwLock::new(Arc::new(config)),
@@ -25,7 +23,6 @@ impl ConfigCell {
         }
     }
 
-    /// The current configuration.
     pub(crate) fn get(&self) -> Arc<Config> {
         self.current.read().clone()
     }

@@ -26,9 +26,6 @@ pub trait Reconfigure: Send + Sync {
     fn change_log(&self, log: &LogOutput);
 
     /// Starts to write the node's data to disk, as `config` specifies.
-    ///
-    /// # Errors
-    /// Returns the reason if the disk cannot be used.
     fn start_persistence(&self, config: &Config) -> Result<(), String>;
 }
 
@@ -53,9 +50,6 @@ impl Node {
     }
 
     /// Starts to write the node's data to disk, if `config` asks for that and it is not done yet.
-    ///
-    /// # Errors
-    /// Returns the reason if the disk cannot be used.
     pub fn start_persistence(&self, config: &Config) -> Result<(), String> {
         match self.server.get() {
             Some(server) if config.keeps_data() && self.disk().is_none() => {

@@ -33,7 +33,6 @@ impl Default for Channels {
 }
 
 impl Channels {
-    /// Adds a subscriber to a channel.
     pub(crate) fn add(&self, name: &Arc<[u8]>, client: &Arc<ClientHandle>) {
         let hash = hash_name(name);
         let mut part = self.part(hash).lock();

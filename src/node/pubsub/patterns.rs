@@ -18,7 +18,6 @@ pub(crate) struct Patterns {
 }
 
 impl Patterns {
-    /// Adds a subscriber to a pattern.
     pub(crate) fn add(&self, pattern: &Arc<[u8]>, client: &Arc<ClientHandle>) {
         let mut patterns = self.by_pattern.write();
         patterns.entry(pattern.clone()).or_default().insert(client.id, client.clone());

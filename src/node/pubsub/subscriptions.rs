@@ -64,7 +64,6 @@ impl Subscriptions {
         self.counts[space as usize].load(Relaxed)
     }
 
-    /// Whether the client has no subscriptions.
     pub fn is_empty(&self) -> bool {
         Space::ALL.iter().all(|space| self.count(*space) == 0)
     }

@@ -65,7 +65,6 @@ impl Scripts {
         self.version.load(Acquire)
     }
 
-    /// Adds a script to the cache.
     pub fn add(&self, script: Arc<Script>) {
         let bytes = script.memory_bytes();
         if self.known.write().insert(script.digest, script).is_none() {

@@ -17,7 +17,6 @@ const LOAD_LIMIT: Duration = Duration::from_millis(500);
 /// Maximum time for which a script may block other clients while the server shuts down.
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(1);
 
-/// Values of `Running::stage`.
 mod stage {
     pub(crate) const NONE: u8 = 0;
     pub(crate) const READS: u8 = 1;
@@ -147,15 +146,11 @@ impl Running {
         Some(execution.started.elapsed())
     }
 
-    /// Whether the running script has written.
     pub fn has_written(&self) -> bool {
         self.stage.load(Acquire) == stage::WROTE
     }
 
     /// Kills the running script or function if it is of this kind (SCRIPT KILL, FUNCTION KILL).
-    ///
-    /// # Errors
-    /// Returns why the script was not killed.
     pub fn kill_one(&self, kind: Kind) -> Result<(), NotKilled> {
         match self.stage.load(Acquire) {
             stage::READS | stage::KILLED if self.kind() != kind => Err(NotKilled::OfOtherKind),
@@ -164,9 +159,6 @@ impl Running {
     }
 
     /// Kills the running script or function, unless it has written.
-    ///
-    /// # Errors
-    /// Returns why the script was not killed.
     pub fn kill(&self) -> Result<(), NotKilled> {
         match self.stage.compare_exchange(stage::READS, stage::KILLED, AcqRel, Acquire) {
             Ok(_) | Err(stage::KILLED) => Ok(()),

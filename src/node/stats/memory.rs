@@ -19,7 +19,6 @@ pub struct MemoryStats {
 }
 
 impl Node {
-    /// Measures the current memory use.
     pub fn memory(&self) -> MemoryStats {
         let clients = self.clients.all();
         MemoryStats {

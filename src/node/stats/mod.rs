@@ -87,7 +87,6 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Counts a connection that was accepted.
     pub fn accepted_connection(&self) {
         self.block.connections.add(1);
     }
@@ -246,7 +245,6 @@ impl CommandTotals {
     }
 }
 
-/// The statistics of the node.
 pub struct Stats {
     command_count: usize,
     blocks: Mutex<Vec<Arc<CachePadded<Block>>>>,

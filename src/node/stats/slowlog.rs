@@ -9,7 +9,6 @@ const MAX_ARGUMENTS: usize = 32;
 /// Maximum length of an argument in an entry. The rest is replaced by the number of omitted bytes.
 const MAX_ARGUMENT_BYTES: usize = 128;
 
-/// One slow request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlowEntry {
     pub id: u64,
@@ -67,7 +66,6 @@ impl SlowLog {
         self.state.lock().entries.iter().take(count).cloned().collect()
     }
 
-    /// Number of entries.
     pub fn len(&self) -> usize {
         self.state.lock().entries.len()
     }

@@ -16,7 +16,6 @@ pub struct TimerTotals {
     pub over_limit_now: Duration,
 }
 
-/// Statistics that the timers record.
 #[derive(Default)]
 pub struct TimerStats {
     state: Mutex<State>,

@@ -82,7 +82,6 @@ impl Table {
         })
     }
 
-    /// Removes all keys.
     pub(crate) fn clear(&self) {
         for part in &self.parts {
             for read in std::mem::take(&mut *part.lock()) {
@@ -97,7 +96,6 @@ impl Table {
         (read.key, read.readers)
     }
 
-    /// Number of keys.
     pub(crate) fn keys(&self) -> usize {
         self.keys.load(Relaxed)
     }

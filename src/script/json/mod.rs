@@ -52,7 +52,6 @@ impl Default for JsonSettings {
 }
 
 impl JsonSettings {
-    /// Restores the default settings.
     pub(crate) fn reset(&self) {
         let JsonSettings {
             converts_sparse,
@@ -77,7 +76,6 @@ impl JsonSettings {
     }
 }
 
-/// Creates the library's table of functions.
 pub(crate) fn library(lua: &Lua, settings: &Rc<JsonSettings>) -> Result<Table> {
     let json = lua.create_table()?;
     json.raw_set("null", Value::LightUserData(LightUserData(std::ptr::null_mut())))?;

@@ -114,7 +114,6 @@ impl Connection<'_> {
         reply.error(UNBLOCKED);
     }
 
-    /// Counts the command that waited as failed.
     fn note_failure(&self) {
         if let Some(command) = self.session.client.activity.last_command() {
             self.shared.recorder.failed(command);

@@ -37,10 +37,8 @@ impl EnvelopeBatch {
     }
 }
 
-/// Decodes the envelopes of a frame and passes each of them to `read`.
-///
-/// # Errors
-/// An envelope is malformed. The ones before it have been delivered.
+/// Decodes the envelopes of a frame and passes each of them to `read`. Fails if an envelope is
+/// malformed. The ones before it have been delivered.
 pub(crate) fn open(frame: &[u8], mut read: impl FnMut(Envelope)) -> Result<(), Malformed> {
     let mut envelopes = Reader::new(frame);
     while !envelopes.is_empty() {

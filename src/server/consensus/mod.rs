@@ -130,18 +130,14 @@ fn check_bootstrap_hash(
     }
 }
 
-/// Handle to the running thread.
 pub(crate) struct ConsensusThread {
     consensus: Arc<Consensus>,
     thread: JoinHandle<bool>,
 }
 
 impl ConsensusThread {
-    /// Opens the log and starts the thread. Other nodes reach this one at `address`.
-    ///
-    /// # Errors
-    /// The log cannot be read or belongs to another configuration, or the system cannot start a
-    /// thread.
+    /// Opens the log and starts the thread. Other nodes reach this one at `address`. Fails if the
+    /// log cannot be read or belongs to another configuration, or the system cannot start a thread.
     pub(crate) fn start(
         config: &Config,
         consensus: Option<&Arc<Consensus>>,

@@ -13,7 +13,6 @@ pub(crate) const WINDOW_BYTES: usize = 256 << 10;
 
 const HEADER_BYTES: usize = 17;
 
-/// The kinds of frames.
 pub(crate) mod kind {
     /// From the origin: a client begins to use the link.
     pub(crate) const OPEN: u8 = 1;
@@ -69,7 +68,6 @@ pub(crate) struct Permissions {
     pub(crate) rules: Option<Vec<Vec<u8>>>,
 }
 
-/// A frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct LinkFrame<'a> {
     pub(crate) kind: u8,
@@ -90,9 +88,6 @@ impl<'a> LinkFrame<'a> {
     }
 
     /// Decodes the value at the start of the payload, and returns it with the rest.
-    ///
-    /// # Errors
-    /// The payload is invalid.
     pub(crate) fn decode<T: Deserialize<'a>>(&self) -> io::Result<(T, &'a [u8])> {
         postcard::take_from_bytes(self.payload).map_err(|_| self.invalid())
     }

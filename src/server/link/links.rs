@@ -69,10 +69,7 @@ impl Links {
     }
 
     /// Returns an open link to the target for a group. The client has been looking for one since
-    /// `begun`.
-    ///
-    /// # Errors
-    /// Returns the reason why the group has no reachable target.
+    /// `begun`. The error says why the group has no reachable target.
     pub(crate) async fn reach(
         &self,
         owners: &Owners,

@@ -218,9 +218,7 @@ impl ServedChannel {
         self.pipe.send(kind::RESUME, self.id, &(), request);
     }
 
-    /// Sends as many bytes of replies as the credit allows.
-    ///
-    /// # Errors
+    /// Sends as many bytes of replies as the credit allows. Fails with
     /// [`io::ErrorKind::WouldBlock`] if there is no credit.
     pub(crate) fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         let count = bytes.len().min(self.state.credit.get());

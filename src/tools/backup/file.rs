@@ -17,7 +17,6 @@ const KEYS: u8 = 0;
 /// Approximate size of a block before compression.
 const BLOCK_BYTES: usize = 256 << 10;
 
-/// A key in a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BackupKey<'a> {
     pub(crate) db: u64,
@@ -26,7 +25,6 @@ pub(crate) struct BackupKey<'a> {
     pub(crate) payload: &'a [u8],
 }
 
-/// Writer of a backup.
 pub(crate) struct BackupWriter<W: Write> {
     archive: ArchiveWriter<W>,
     block: Vec<u8>,
@@ -70,7 +68,6 @@ impl<W: Write> BackupWriter<W> {
     }
 }
 
-/// Reader of a backup.
 pub(crate) struct BackupReader<R: Read> {
     name: String,
     archive: ArchiveReader<R>,

@@ -37,10 +37,8 @@ impl Loader {
         self.load_at_depth(text, source, 0)
     }
 
-    /// Returns the configuration once everything has been read.
-    ///
-    /// # Errors
-    /// Fails if the server cannot start with this combination of directives.
+    /// Returns the configuration once everything has been read. Fails if the server cannot start
+    /// with this combination of directives.
     pub(crate) fn finish(self) -> Result<Config, CliError> {
         if let Err((number, reason)) = registry::check_names(&self.config.renamed_commands) {
             let location = self.locations_of("rename-command").nth(number).cloned();

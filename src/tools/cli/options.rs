@@ -48,8 +48,8 @@ pub struct MigrateOptions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExportOptions {
     pub(crate) login: Login,
-    /// Whether the file contains the expiry times of hash fields. Only Redis 7.4 and later read such a
-    /// file.
+    /// Whether the file contains the expiry times of hash fields. Only Redis 7.4 and later read
+    /// such a file.
     pub(crate) field_deadlines: bool,
 }
 

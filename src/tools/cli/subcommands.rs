@@ -213,10 +213,7 @@ Example:
 }
 
 impl Subcommand {
-    /// Checks how the options combine, and converts them.
-    ///
-    /// # Errors
-    /// Returns a message if options contradict each other.
+    /// Checks how the options combine, and converts them. Fails if options contradict each other.
     pub(crate) fn into_invocation(self) -> Result<Invocation, String> {
         Ok(match self {
             Subcommand::Status { watch, json, login } => {

@@ -41,10 +41,8 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
 }
 
 /// Writes all keys to `out`, and returns the totals and the number of bytes. `progress` gets the
-/// bytes and keys so far.
-///
-/// # Errors
-/// Fails if the server or `out` ended the backup, which then lacks its footer.
+/// bytes and keys so far. Fails if the server or `out` ended the backup, which then lacks its
+/// footer.
 pub(crate) fn write_backup<W: Write>(
     all: &mut AllKeys,
     out: W,

@@ -42,9 +42,6 @@ pub struct Schedule {
 
 impl Schedule {
     /// Starts the thread; returns `None` if there is no `backup-interval`.
-    ///
-    /// # Errors
-    /// The system refuses a thread.
     pub fn start(node: &Arc<Node>) -> io::Result<Option<Schedule>> {
         let backups = node.config().backups.clone();
         if backups.interval_s == 0 {

@@ -64,9 +64,6 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
 
 /// Writes the RDB file `path` of a running node, for `export-redis-data`. As in Redis, the old file
 /// stays until the new one is complete and on disk.
-///
-/// # Errors
-/// Returns why there is no new file.
 pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
     let temporary = PathBuf::from(format!("temp-{}.rdb", std::process::id()));
     let written = write_atomically(&temporary, path, ExportError::Write, |out| {

@@ -36,7 +36,6 @@ impl<W: Write> RdbWriter<W> {
         Ok(writer)
     }
 
-    /// Returns the number of bytes written so far.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }

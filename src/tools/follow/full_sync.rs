@@ -29,8 +29,6 @@ const BATCHES: usize = 2;
 const REPORT: Duration = Duration::from_secs(5);
 
 /// Loads an RDB file into a scratch server. The report covers the keys that `selection` takes.
-///
-/// # Errors
 /// Fails if the file is damaged, or if its data takes more memory than allowed.
 pub(crate) fn load(
     file: &Path,

@@ -43,7 +43,6 @@ pub(crate) struct CaptureSink<'e, 'm> {
     pub(crate) left_out: &'e LeftOut,
 }
 
-/// The result of [`StreamApplier::step`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ApplyOutcome {
     Applied,

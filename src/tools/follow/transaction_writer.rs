@@ -56,7 +56,6 @@ struct QueuedCommand {
     edit: Option<usize>,
 }
 
-/// The result of writing a transaction.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum CommitOutcome {
     Done,

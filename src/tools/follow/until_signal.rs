@@ -13,10 +13,8 @@ use tokio::sync::oneshot;
 type Work = fn(&MigrateOptions, &LeftOut) -> Result<Infallible, FollowError>;
 
 /// Runs `work` until SIGINT or SIGTERM. The caller then has to end the process, and with it the
-/// thread of `work`, which is safe to kill at any moment.
-///
-/// # Errors
-/// Fails if `work` has failed or has left something out.
+/// thread of `work`, which is safe to kill at any moment. Fails if `work` has failed or has left
+/// something out.
 pub(crate) fn until_stopped(options: &MigrateOptions, work: Work) -> Result<(), FollowError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     runtime.map_err(FollowError::Start)?.block_on(async {

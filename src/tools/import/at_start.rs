@@ -102,9 +102,6 @@ impl StartImport {
 
     /// Starts to import into a node, which refuses clients until the import has succeeded. The node
     /// shuts down if the import fails.
-    ///
-    /// # Errors
-    /// Fails if no thread can be created.
     pub fn begin(self, node: &Arc<Node>) -> Result<Importing, StartImportError> {
         node.is_importing.store(true, Relaxed);
         let importing = node.clone();
@@ -175,7 +172,6 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     summary.problems().map_or(Ok(()), |problems| Err(ImportError::Refusals(problems)))
 }
 
-/// An import that is running.
 pub struct Importing {
     thread: JoinHandle<Result<(), StartImportError>>,
     node: Arc<Node>,
@@ -183,9 +179,6 @@ pub struct Importing {
 
 impl Importing {
     /// Shuts the node down and waits for the import to end.
-    ///
-    /// # Errors
-    /// Returns the reason why the import failed.
     pub fn stop(self) -> Result<(), StartImportError> {
         stop(&self.node);
         self.thread.join().unwrap_or(Err(StartImportError::NotSaved))

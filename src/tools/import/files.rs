@@ -20,11 +20,8 @@ pub(crate) struct ImportFiles {
 
 impl ImportFiles {
     /// Determines the files to read from `path`, which may be a data file, a manifest, or a
-    /// directory that contains a manifest.
-    ///
-    /// # Errors
-    /// Fails if the path cannot be read, if a directory has no manifest, or if the manifest is
-    /// malformed.
+    /// directory that contains a manifest. Fails if the path cannot be read, if a directory has no
+    /// manifest, or if the manifest is malformed.
     pub(crate) fn find(path: &Path) -> Result<ImportFiles, ImportError> {
         let open_error = |error| ImportError::Open { file: path.to_owned(), error };
         if fs::metadata(path).map_err(open_error)?.is_dir() {
@@ -50,10 +47,7 @@ impl ImportFiles {
     }
 }
 
-/// Opens a file and detects its format.
-///
-/// # Errors
-/// Fails if the file cannot be read or has an unknown format.
+/// Opens a file and detects its format. Fails if the file cannot be read or has an unknown format.
 pub(crate) fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
     let file = File::open(path);
     let file = file.map_err(|error| ImportError::Open { file: path.to_owned(), error })?;
@@ -61,7 +55,6 @@ pub(crate) fn open(path: &Path) -> Result<DataFile<FileSource>, ImportError> {
     DataFile::open(FileSource(file), is_named_log).map_err(|error| ImportError::file(path, error))
 }
 
-/// A file as a [`ByteSource`].
 pub(crate) struct FileSource(File);
 
 impl ByteSource for FileSource {

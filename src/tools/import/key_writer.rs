@@ -93,7 +93,6 @@ impl KeyWriter<'_> {
         self.write(key, ValueChunk { commands, ..ValueChunk::default() })
     }
 
-    /// Loads a function library.
     pub(crate) fn library(&mut self, code: &[u8]) -> Result<(), ImportError> {
         let load: [&[u8]; 3] = [b"FUNCTION", b"LOAD", b"REPLACE"];
         let words = if self.keep_existing { &load[..2] } else { &load[..] };

@@ -31,7 +31,6 @@ use headcount_rdb::{DataFile, Reader};
 use rdb_import::{RdbDestination, import_rdb};
 use summary::ImportSummary;
 
-/// Options of an import.
 #[derive(Clone, Debug, Default)]
 pub struct ImportSettings {
     pub(crate) map: KeyMap,
@@ -63,9 +62,6 @@ pub fn run(options: &ImportOptions) -> Result<(), ImportError> {
 }
 
 /// Returns the database in which the stream of the server that has sent an RDB file begins.
-///
-/// # Errors
-/// Fails if the file is damaged.
 pub(crate) fn stream_db(file: &Path) -> Result<u64, ImportError> {
     match open(file)? {
         DataFile::Rdb(reader) => Ok(reader.stream_db().unwrap_or_default()),
@@ -83,9 +79,6 @@ pub struct LoadReport {
 
 /// Loads an RDB file into a scratch server. Keys whose deadline has passed are loaded, too, because
 /// commands that follow may renew them. Only keys that `selection` takes can count as missing.
-///
-/// # Errors
-/// Fails if the file is damaged.
 pub(crate) fn load_file(
     file: &Path,
     scratch: &mut LocalClient,

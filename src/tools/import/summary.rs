@@ -26,7 +26,6 @@ pub(crate) struct ImportSummary {
     pub(crate) kept: u64,
     refused: u64,
     refusals: Vec<String>,
-    /// Number of imported function libraries.
     pub(crate) libraries: u64,
     pub(crate) kept_libraries: u64,
     /// Number of bytes ignored at the end of an append-only file, because they are an incomplete
@@ -135,7 +134,6 @@ impl ImportSummary {
         }
     }
 
-    /// Returns the number of imported keys.
     pub(crate) fn keys(&self) -> u64 {
         self.imported.values().map(|imported| imported.keys).sum()
     }

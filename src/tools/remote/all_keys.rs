@@ -38,10 +38,7 @@ impl AllKeys {
     }
 
     /// Lists the keys of the cluster to which a server belongs. All groups have to accept the
-    /// login.
-    ///
-    /// # Errors
-    /// Fails if the server cannot be used, or reaches no node of some group.
+    /// login. Fails if the server cannot be used, or reaches no node of some group.
     pub(crate) fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
         let mut all = AllKeys::of(connect(login)?);
         if has_all_keys(&mut *all.first)? {
@@ -64,11 +61,8 @@ impl AllKeys {
     }
 
     /// Returns the next page, and a connection on which its keys can be read and its database is
-    /// selected. Returns `None` after the last page.
-    ///
-    /// # Errors
-    /// Fails if a server cannot be used, or if slots have moved since the start: their keys may
-    /// have been missed.
+    /// selected. Returns `None` after the last page. Fails if a server cannot be used, or if slots
+    /// have moved since the start: their keys may have been missed.
     pub(crate) fn next_page(&mut self) -> Result<Option<(KeyPage, &mut dyn Link)>, RemoteError> {
         let Some(mut page) = self.scan()? else { return self.check_unmoved().map(|()| None) };
         let Some((link, slots)) = &mut self.group else {

@@ -16,10 +16,8 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Environment variable from which the password is read if no flag sets it, as redis-cli does.
 const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
 
-/// Opens a connection that is ready for commands.
-///
-/// # Errors
-/// Fails if the server cannot be reached, refuses the login, or is still loading.
+/// Opens a connection that is ready for commands. Fails if the server cannot be reached, refuses
+/// the login, or is still loading.
 pub(crate) fn connect(login: &Login) -> Result<Client, RemoteError> {
     let (mut client, _) = log_in(login, &[b"PING"])?;
     client.set_timeout(Some(TIMEOUT)).map_err(RemoteError::Broken)?;
@@ -36,10 +34,7 @@ pub(crate) fn connect_redis(login: &Login) -> Result<Client, RemoteError> {
 }
 
 /// Opens a connection for INFO, which a server also answers while it loads its data. A reply may
-/// take five seconds.
-///
-/// # Errors
-/// Fails if the server cannot be reached, or refuses the login or INFO.
+/// take five seconds. Fails if the server cannot be reached, or refuses the login or INFO.
 pub(crate) fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
     Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
 }

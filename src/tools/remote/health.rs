@@ -5,10 +5,8 @@ use headcount_client::Reply;
 use headcount_node::health::Overview;
 use headcount_resp::info_text::field;
 
-/// Returns the overview of the cluster; `None` if the server runs a release that has none.
-///
-/// # Errors
-/// Fails if the connection broke, INFO is refused, or its reply cannot be read.
+/// Returns the overview of the cluster; `None` if the server runs a release that has none. Fails if
+/// the connection broke, INFO is refused, or its reply cannot be read.
 pub(crate) fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
     let reply = call(link, &[b"INFO", b"health"])?;
     let (Reply::Bulk(info) | Reply::Verbatim(info)) = &reply else {

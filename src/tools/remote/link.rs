@@ -8,15 +8,9 @@ use std::io;
 /// Runs commands and returns their replies in the same order.
 pub(crate) trait Link {
     /// Sends commands, encoded in RESP.
-    ///
-    /// # Errors
-    /// Fails if the connection broke.
     fn send(&mut self, commands: &[u8]) -> io::Result<()>;
 
     /// Returns the next reply.
-    ///
-    /// # Errors
-    /// Fails if the connection broke.
     fn receive(&mut self) -> io::Result<Reply>;
 }
 
@@ -41,18 +35,12 @@ impl Link for LocalClient {
 }
 
 /// Runs a command and returns its reply, which may be an error reply.
-///
-/// # Errors
-/// Fails if the connection broke.
 pub(crate) fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
     CommandBatch::from_iter([command]).send(link)?;
     receive(link)
 }
 
-/// Runs a command and returns its reply.
-///
-/// # Errors
-/// Fails if the reply is an error or the connection broke.
+/// Runs a command and returns its reply. Fails if the reply is an error or the connection broke.
 pub(crate) fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
     match ask(link, command)? {
         error @ Reply::Error(_) => Err(unexpected(&error)),

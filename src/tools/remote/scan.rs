@@ -10,10 +10,8 @@ use std::collections::VecDeque;
 /// Maximum number of databases that are tried if the server does not list them.
 const TRIED: u64 = 16_384;
 
-/// Returns the databases that contain keys. Another one may be selected afterwards.
-///
-/// # Errors
-/// Fails if the connection broke, or if the user may run neither INFO nor DBSIZE.
+/// Returns the databases that contain keys. Another one may be selected afterwards. Fails if the
+/// connection broke, or if the user may run neither INFO nor DBSIZE.
 pub(crate) fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
     let Some(text) = info(link, "keyspace")? else { return try_databases(link) };
     let lines = text.lines().filter_map(|line| line.strip_prefix("db")?.split(':').next());
@@ -34,10 +32,8 @@ fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
     Ok(found)
 }
 
-/// Selects a database. Returns `false` if the server has no such database.
-///
-/// # Errors
-/// Fails if the connection broke or the server refuses SELECT for another reason.
+/// Selects a database. Returns `false` if the server has no such database. Fails if the connection
+/// broke or the server refuses SELECT for another reason.
 pub(crate) fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
     match ask(link, &[b"SELECT", db.to_string().as_bytes()])? {
         Reply::Error(text) if KnownError::NoSuchDatabase.matches(&text) => Ok(false),
@@ -76,7 +72,6 @@ pub(crate) fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8
     }
 }
 
-/// Returns the bulk strings of an array.
 pub(crate) fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
     let text = |reply| match reply {
         Reply::Bulk(text) => Some(text),
@@ -85,7 +80,6 @@ pub(crate) fn bulk_strings(replies: Vec<Reply>) -> Vec<Vec<u8>> {
     replies.into_iter().filter_map(text).collect()
 }
 
-/// Converts an unexpected reply into an error.
 pub(crate) fn unexpected(reply: &Reply) -> RemoteError {
     RemoteError::Refused(match reply {
         Reply::Error(text) => String::from_utf8_lossy(text).into_owned(),
@@ -116,10 +110,8 @@ impl Pages {
     }
 
     /// Selects the database of the next page, and returns the page. The caller may select others in
-    /// between. Returns `None` after the last page.
-    ///
-    /// # Errors
-    /// Fails if the connection broke or the server returns an error.
+    /// between. Returns `None` after the last page. Fails if the connection broke or the server
+    /// returns an error.
     pub(crate) fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
         let Some(&db) = self.databases.front() else { return Ok(None) };
         call(link, &[b"SELECT", db.to_string().as_bytes()])?;
@@ -131,10 +123,8 @@ impl Pages {
     }
 }
 
-/// Returns the source code of all function libraries.
-///
-/// # Errors
-/// Fails if the connection broke or the server has no functions.
+/// Returns the source code of all function libraries. Fails if the connection broke or the server
+/// has no functions.
 pub(crate) fn libraries(link: &mut dyn Link) -> Result<Vec<Vec<u8>>, RemoteError> {
     match call(link, &[b"FUNCTION", b"DUMP"])? {
         Reply::Bulk(payload) => {

@@ -15,10 +15,8 @@ pub(crate) struct NamedGroups {
     pub(crate) are_lost: bool,
 }
 
-/// Returns what the cluster knows of these groups.
-///
-/// # Errors
-/// Fails if the server cannot be asked, or if a group is unknown or has no slots.
+/// Returns what the cluster knows of these groups. Fails if the server cannot be asked, or if a
+/// group is unknown or has no slots.
 pub(crate) fn look_up(link: &mut dyn Link, groups: &[String]) -> Result<NamedGroups, BackupError> {
     let info = match remote::call(link, &[b"INFO", b"replication"])? {
         Reply::Bulk(info) => String::from_utf8_lossy(&info).into_owned(),

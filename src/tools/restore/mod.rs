@@ -243,8 +243,8 @@ impl Restore {
         }
     }
 
-    /// Counts a key that the server has refused, with advice if there is any for the error. Fails if
-    /// the server would refuse all further keys, too.
+    /// Counts a key that the server has refused, with advice if there is any for the error. Fails
+    /// if the server would refuse all further keys, too.
     fn refuse(&mut self, name: &[u8], error: &[u8]) -> Result<(), BackupError> {
         let text = String::from_utf8_lossy(error);
         if is_lasting(error) {

@@ -40,10 +40,8 @@ pub enum ScaleRefusal {
     NotDrained(String),
 }
 
-/// Returns the next step after which the nodes of `from` that are not in `to` can stop.
-///
-/// # Errors
-/// Fails if one of them is a voter, or if the keys of another group would be given up.
+/// Returns the next step after which the nodes of `from` that are not in `to` can stop. Fails if
+/// one of them is a voter, or if the keys of another group would be given up.
 pub(crate) fn prepare(
     survey: &Survey,
     from: &[PlannedNode],
@@ -66,10 +64,8 @@ pub(crate) fn prepare(
 /// their groups have slots. A node of `to` is never removed, however long it is down.
 ///
 /// `was_spread` records that all groups have had slots during this run. They get none again: a run
-/// may outlive its upgrade, and must not undo the drain with which a rollback begins.
-///
-/// # Errors
-/// Fails if keys or a vote would be lost with a member that is not in `to`.
+/// may outlive its upgrade, and must not undo the drain with which a rollback begins. Fails if keys
+/// or a vote would be lost with a member that is not in `to`.
 pub(crate) fn finish(
     survey: &Survey,
     to: &[PlannedNode],

@@ -31,10 +31,7 @@ pub(crate) fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview
 }
 
 /// Asks a node that has no `INFO health`. The result cannot show that all is well, so it always
-/// contains a problem.
-///
-/// # Errors
-/// Fails if the connection broke, or INFO is refused.
+/// contains a problem. Fails if the connection broke, or INFO is refused.
 pub(crate) fn overview(client: &mut Client) -> Result<Overview, RemoteError> {
     let text = |reply| match reply {
         Reply::Bulk(text) | Reply::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),

@@ -19,11 +19,8 @@ const UNKNOWN: &str = "unknown command";
 const LACKING: &str = "its key has a type that Headcount lacks";
 
 /// Runs a command as its source has, by calling `run` with each command that it translates to. A
-/// relative deadline counts from `now_ms`.
-///
-/// # Errors
-/// Returns why the command cannot be applied. The keys that it has replaced in the source are
-/// deleted then, so that they do not keep their old values.
+/// relative deadline counts from `now_ms`. Fails if the command cannot be applied. The keys that it
+/// has replaced in the source are deleted then, so that they do not keep their old values.
 pub(crate) fn run_replicated(
     copy: &mut LocalClient,
     args: Args<'_>,

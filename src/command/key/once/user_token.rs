@@ -32,10 +32,7 @@ impl<'a> UserToken<'a> {
     }
 
     /// Returns the record of the request with this hash, which another user may have sent. Without
-    /// one the request has to run.
-    ///
-    /// # Errors
-    /// The user has sent another command under this token.
+    /// one the request has to run. Fails if the user has sent another command under this token.
     pub(crate) fn find(
         &self,
         keys: &mut Keys<'_>,

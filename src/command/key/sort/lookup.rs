@@ -3,9 +3,7 @@
 use headcount_store::{AccessError, KeyRef, Keys};
 
 /// Returns the value of a BY or GET pattern for an element. `#` is the element itself; otherwise it
-/// replaces the first `*` of the pattern, and `->` introduces a hash field.
-///
-/// # Errors
+/// replaces the first `*` of the pattern, and `->` introduces a hash field. Fails with
 /// [`AccessError::NeedsExclusive`] if something has expired at the key.
 pub(crate) fn lookup(
     keys: &mut Keys<'_>,

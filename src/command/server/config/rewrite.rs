@@ -8,12 +8,10 @@ use headcount_node::Node;
 use std::path::Path;
 use std::{fs, io};
 
-/// Implements CONFIG REWRITE.
 pub(crate) fn rewrite(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     write(call, RewriteScope::Changed)
 }
 
-/// Implements DEBUG CONFIG-REWRITE-FORCE-ALL.
 pub(crate) fn rewrite_all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     write(call, RewriteScope::All)
 }

@@ -32,7 +32,6 @@ pub(crate) const INFO: Command = Command {
     ..BASE
 };
 
-/// A section of the report.
 struct Section {
     /// The name by which clients request the section, in lower case.
     name: &'static str,

@@ -39,12 +39,10 @@ pub enum InfoValue {
 }
 
 impl InfoReport {
-    /// Starts a section.
     pub(super) fn begin(&mut self, title: &'static str) {
         self.lines.push(Line::Title(title));
     }
 
-    /// Adds a field.
     pub fn field(&mut self, name: impl Into<Cow<'static, str>>, value: impl Into<InfoValue>) {
         self.lines.push(Line::Field(name.into(), value.into()));
     }
@@ -60,7 +58,6 @@ impl InfoReport {
         self.field(format!("{name}_human"), human(bytes));
     }
 
-    /// Returns the value of the field with this name.
     pub fn get(&self, name: &str) -> Option<&InfoValue> {
         self.fields().find(|(known, _)| *known == name).map(|(_, value)| value)
     }

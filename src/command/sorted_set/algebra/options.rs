@@ -27,7 +27,6 @@ pub(crate) struct Accepted {
     pub(crate) scores: bool,
 }
 
-/// The parsed options of a command.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Options {
     /// One weight for each source key, or none if WEIGHTS is not given.

@@ -17,7 +17,6 @@ pub(super) enum By {
     Name,
 }
 
-/// The bounds of a range.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Bounds<'a> {
     /// The first and the last rank; negative ranks count from the end.

@@ -28,7 +28,6 @@ impl Preset {
     }
 }
 
-/// A requested range.
 pub(super) struct RangeQuery<'a> {
     bounds: Bounds<'a>,
     pub(crate) reverse: bool,

@@ -45,7 +45,6 @@ struct Cooldown {
 }
 
 impl ChangedKeys {
-    /// Adds a key that has changed.
     pub(crate) fn record(&mut self, name: &[u8]) {
         // The comparison of all keys begins later, so it will find this change.
         if self.everything || self.known.contains(name) {
@@ -65,7 +64,6 @@ impl ChangedKeys {
         self.waiting.push_back(name);
     }
 
-    /// Records that any key may have changed.
     pub(crate) fn record_everything(&mut self) {
         *self = ChangedKeys { everything: true, ..ChangedKeys::default() };
     }

@@ -21,7 +21,6 @@ pub(crate) struct KeyHeader {
     bytes: u64,
 }
 
-/// The result of reading a key.
 pub(crate) enum KeyRead {
     Missing,
     /// The key has changed between two commands, so Headcount will report it again.

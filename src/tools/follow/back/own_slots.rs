@@ -6,10 +6,8 @@ use crate::remote::{call, info, unexpected};
 use headcount_client::{Client, Reply};
 use headcount_store::SlotSet;
 
-/// Returns the slots of this node, or `None` if the server is not part of a cluster.
-///
-/// # Errors
-/// Fails if the node has no slots, as is the case with replicas.
+/// Returns the slots of this node, or `None` if the server is not part of a cluster. Fails if the
+/// node has no slots, as is the case with replicas.
 pub(crate) fn own_slots(
     redis: &mut Client,
     target: &ServerAddress,

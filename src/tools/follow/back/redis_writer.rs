@@ -163,7 +163,6 @@ impl RedisWriter {
         Ok(is_there)
     }
 
-    /// Loads a function library.
     pub(crate) fn load_library(&mut self, code: &[u8]) -> Result<(), FollowError> {
         self.flush()?;
         if let Reply::Error(text) =

@@ -72,10 +72,8 @@ struct SourceCommand<'r> {
 }
 
 impl ChangeCapture<'_, '_> {
-    /// Runs a command on the copy, and adds its changes to the external writes.
-    ///
-    /// # Errors
-    /// Returns why Headcount cannot run the command, which then has no effect.
+    /// Runs a command on the copy, and adds its changes to the external writes. Fails if Headcount
+    /// cannot run the command, which then has no effect.
     pub(crate) fn run(&mut self, args: Args<'_>) -> Result<(), String> {
         let entry = registry::named(args).ok_or("unknown command")?;
         let name = entry.command.name;
