@@ -52,7 +52,7 @@ impl Source {
 }
 
 /// The keys that a reader polls, and the client as which it does so.
-pub(crate) struct Query {
+pub(crate) struct CountsQuery {
     pub(crate) app: Arc<App>,
     /// The address that CLIENT LIST shows.
     pub(crate) addr: String,
@@ -71,7 +71,7 @@ struct Answer {
 
 /// Reads the counts of keys. Reads that are in progress end when it is dropped.
 pub(crate) struct Reader {
-    query: Arc<Query>,
+    query: Arc<CountsQuery>,
     readings: Vec<Reading>,
     idle_links: Vec<Link>,
     /// The sources that have yet to answer. Each has a task in `tasks`.
@@ -81,7 +81,7 @@ pub(crate) struct Reader {
 
 impl Reader {
     /// Creates a reader. `link` has logged in with the credentials of the query.
-    pub(crate) fn new(query: Query, link: Link) -> Reader {
+    pub(crate) fn new(query: CountsQuery, link: Link) -> Reader {
         Reader {
             readings: vec![None; query.keys.len()],
             query: Arc::new(query),
@@ -147,7 +147,7 @@ impl Reader {
 
 /// Reads the keys at these positions, on a new connection if there is none.
 async fn ask(
-    query: Arc<Query>,
+    query: Arc<CountsQuery>,
     source: Source,
     positions: Vec<usize>,
     link: Option<Link>,

@@ -78,7 +78,7 @@ async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<
     let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
-    let query = counts::Query { app: app.clone(), addr, credentials, keys: keys.clone() };
+    let query = counts::CountsQuery { app: app.clone(), addr, credentials, keys: keys.clone() };
     let mut reader = Reader::new(query, link);
     // The first reading also finds out whether the user may read the keys.
     let readings = reader.read().await?;

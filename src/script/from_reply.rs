@@ -4,16 +4,16 @@ use headcount_resp::ReplyToken;
 use mlua::{IntoLua, Lua, Result, Table, Value};
 
 /// Reads a sequence of encoded replies.
-pub(crate) struct Replies<'a> {
+pub(crate) struct ReplyReader<'a> {
     lua: &'a Lua,
     rest: &'a [u8],
 }
 
-impl<'a> Replies<'a> {
+impl<'a> ReplyReader<'a> {
     /// Creates a reader. `bytes` must contain complete replies of this server's commands, which
     /// nest only a few levels deep.
-    pub(crate) fn new(lua: &'a Lua, bytes: &'a [u8]) -> Replies<'a> {
-        Replies { lua, rest: bytes }
+    pub(crate) fn new(lua: &'a Lua, bytes: &'a [u8]) -> ReplyReader<'a> {
+        ReplyReader { lua, rest: bytes }
     }
 
     /// Converts the next reply. Anything that cannot be converted becomes nil.

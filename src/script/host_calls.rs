@@ -4,7 +4,7 @@
 //! variable of their thread.
 
 use super::format::general;
-use super::from_reply::Replies;
+use super::from_reply::ReplyReader;
 use super::interrupt::Interrupt;
 use super::memory_limit::Unlimited;
 use super::outcome::raise;
@@ -143,7 +143,7 @@ impl HostCalls {
         // An integer takes no memory in Lua.
         let is_integer = reply.first() == Some(&b':');
         let _unlimited = (!is_integer).then(|| Unlimited::new(lua, reply.len()));
-        let value = Replies::new(lua, reply).next()?;
+        let value = ReplyReader::new(lua, reply).next()?;
         let is_error = reply.first() == Some(&b'-');
         buffers.shrink();
         match &value {

@@ -14,7 +14,7 @@ mod sending;
 mod waiting;
 
 use super::events::ConnectionEvents;
-use super::io_buffers::{IoBuffers, READ_BYTES, Replies, WRITE_BYTES, append_input};
+use super::io_buffers::{IoBuffers, READ_BYTES, ReplyBuffers, WRITE_BYTES, append_input};
 use super::output::OutputBuffer;
 use super::requests::Requests;
 use super::transport::Transport;
@@ -271,7 +271,7 @@ impl Connection<'_> {
         self.execute_own(&mut shared.io_buffers.borrow_mut().replies)
     }
 
-    fn execute_own(&mut self, replies: &mut Replies) -> Stop {
+    fn execute_own(&mut self, replies: &mut ReplyBuffers) -> Stop {
         let mut input = std::mem::take(&mut self.input);
         let mut requests = std::mem::take(&mut self.requests);
         let stop = self.execute(&mut input, &mut requests, replies);
@@ -289,7 +289,7 @@ impl Connection<'_> {
         &mut self,
         input: &mut [u8],
         requests: &mut Requests,
-        replies: &mut Replies,
+        replies: &mut ReplyBuffers,
     ) -> Stop {
         let shared = self.shared;
         let mut config = shared.config.borrow_mut();
@@ -327,9 +327,9 @@ impl Connection<'_> {
         batch: &mut Batch<'_, '_>,
         input: &[u8],
         requests: &mut Requests,
-        replies: &mut Replies,
+        replies: &mut ReplyBuffers,
     ) -> Option<Stop> {
-        let (Replies { bytes, plan, .. }, session) = (replies, &mut self.session);
+        let (ReplyBuffers { bytes, plan, .. }, session) = (replies, &mut self.session);
         batch.plan(session, requests.iter(input), plan);
         while let Some(args) = requests.peek(input) {
             let ahead = requests.iter(input);

@@ -30,12 +30,12 @@ pub(crate) struct IoBuffers {
     /// The requests that were parsed from the input buffer.
     pub(crate) requests: Requests,
     /// The replies to the parsed requests.
-    pub(crate) replies: Replies,
+    pub(crate) replies: ReplyBuffers,
 }
 
 /// The replies of the current batch.
 #[derive(Default)]
-pub(crate) struct Replies {
+pub(crate) struct ReplyBuffers {
     /// The encoded replies.
     pub(crate) bytes: Vec<u8>,
     /// The execution plan of the batch, here so that its memory is reused.
@@ -49,12 +49,12 @@ impl Default for IoBuffers {
         IoBuffers {
             input: vec![0; READ_BYTES].into(),
             requests: Requests::default(),
-            replies: Replies::default(),
+            replies: ReplyBuffers::default(),
         }
     }
 }
 
-impl Replies {
+impl ReplyBuffers {
     /// Takes the replies out, to be sent a moment later. Returns `None` if there are none, or so
     /// many that they should be sent at once.
     pub(crate) fn hold_back(&mut self) -> Option<Vec<u8>> {
@@ -64,7 +64,7 @@ impl Replies {
         Some(std::mem::replace(&mut self.bytes, self.spares.pop().unwrap_or_default()))
     }
 
-    /// Returns an empty buffer for replies, which [`Replies::put_back`] takes back.
+    /// Returns an empty buffer for replies, which [`ReplyBuffers::put_back`] takes back.
     pub(crate) fn spare(&mut self) -> Vec<u8> {
         self.spares.pop().unwrap_or_default()
     }

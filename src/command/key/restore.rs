@@ -57,7 +57,7 @@ const AHEAD_OF_SELF: CommandError = CommandError::fixed(
 
 /// The options that follow the payload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Options {
+struct RestoreKeyOptions {
     replace: bool,
     absolute: bool,
     idle_seconds: Option<u64>,
@@ -66,9 +66,9 @@ struct Options {
     loss: Loss,
 }
 
-impl Options {
-    fn parse(options: Args<'_>) -> Result<Options, CommandError> {
-        let mut parsed = Options::default();
+impl RestoreKeyOptions {
+    fn parse(options: Args<'_>) -> Result<RestoreKeyOptions, CommandError> {
+        let mut parsed = RestoreKeyOptions::default();
         let mut rest = options.iter();
         while let Some(option) = rest.next() {
             let is = |word: &str| option.eq_ignore_ascii_case(word.as_bytes());
@@ -96,10 +96,10 @@ impl Options {
         match parsed {
             // MERGE takes the deadline and everything else from the payload, so no option other
             // than LOST applies.
-            Options { merge: true, .. } if options.len() > 1 + usize::from(is_lost) => {
+            RestoreKeyOptions { merge: true, .. } if options.len() > 1 + usize::from(is_lost) => {
                 Err(CommandError::SYNTAX)
             }
-            Options { merge: false, .. } if is_lost => Err(CommandError::SYNTAX),
+            RestoreKeyOptions { merge: false, .. } if is_lost => Err(CommandError::SYNTAX),
             parsed => Ok(parsed),
         }
     }
@@ -110,7 +110,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args[3].len() > LARGE_BYTES && call.session.can_repeat() {
         return Err(CommandError::Heavy);
     }
-    let options = Options::parse(call.args.from(4))?;
+    let options = RestoreKeyOptions::parse(call.args.from(4))?;
     if options.merge {
         return merge(call, options.loss);
     }

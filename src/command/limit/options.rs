@@ -21,16 +21,19 @@ pub(crate) type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
 
 /// The options that apply to all limits of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Options<'a> {
+pub(crate) struct LimitOptions<'a> {
     pub(crate) name: Option<&'a [u8]>,
     pub(crate) is_forced: bool,
     amount: Option<u64>,
 }
 
-impl<'a> Options<'a> {
+impl<'a> LimitOptions<'a> {
     /// Parses the options after the limits, in any order. MLIMIT names the amounts before them.
-    pub(crate) fn parse(args: Args<'a>, has_amount: bool) -> Result<Options<'a>, CommandError> {
-        let mut options = Options::default();
+    pub(crate) fn parse(
+        args: Args<'a>,
+        has_amount: bool,
+    ) -> Result<LimitOptions<'a>, CommandError> {
+        let mut options = LimitOptions::default();
         let mut words = args.iter();
         while let Some(word) = words.next() {
             let is = |option: &str| word.eq_ignore_ascii_case(option.as_bytes());
@@ -68,14 +71,16 @@ impl<'a> Options<'a> {
     }
 }
 
-pub(crate) fn parse_limits(args: Args<'_>) -> Result<(Options<'_>, LimitRequests), CommandError> {
+pub(crate) fn parse_limits(
+    args: Args<'_>,
+) -> Result<(LimitOptions<'_>, LimitRequests), CommandError> {
     let count = usize::try_from(number(&args[1])?).unwrap_or(usize::MAX);
     if count == 0 {
         return Err(NO_LIMITS);
     }
     let end = count.checked_mul(STEP).and_then(|words| words.checked_add(2));
     let end = end.filter(|end| *end <= args.len()).ok_or(CommandError::SYNTAX)?;
-    let options = Options::parse(args.from(end), false)?;
+    let options = LimitOptions::parse(args.from(end), false)?;
     let mut requests = LimitRequests::new();
     for at in (2..end).step_by(STEP) {
         let request = options.request(args, at + 1, "mlimit")?;
@@ -112,7 +117,7 @@ mod tests {
 
     fn parsed(request: &str) -> Option<(Option<String>, bool, Option<u64>)> {
         with_words(request, |args| {
-            let options = Options::parse(args, true).ok()?;
+            let options = LimitOptions::parse(args, true).ok()?;
             let name = options.name.map(|name| String::from_utf8_lossy(name).into_owned());
             Some((name, options.is_forced, options.amount))
         })
@@ -129,7 +134,7 @@ mod tests {
             assert_eq!(parsed(wrong), None, "{wrong}");
         }
         assert_eq!(
-            refusal("by 1", |args| Options::parse(args, false).map(drop)),
+            refusal("by 1", |args| LimitOptions::parse(args, false).map(drop)),
             "ERR syntax error"
         );
     }

@@ -1,6 +1,6 @@
 //! LIMIT and MLIMIT.
 
-use super::options::{Options, parse_limits};
+use super::options::{LimitOptions, parse_limits};
 use crate::request::refusal::OUT_OF_MEMORY;
 use crate::shared::known_types::check_type;
 use crate::shared::linearizable_command::{
@@ -16,7 +16,7 @@ use smallvec::SmallVec;
 
 /// Implements `LIMIT key maximum seconds [BY amount] [ID name] [FORCE]`.
 pub(crate) fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let options = Options::parse(call.args.from(4), true)?;
+    let options = LimitOptions::parse(call.args.from(4), true)?;
     let request = options.request(call.args, 2, "limit")?;
     let (key, name) = (call.key(1), options.name);
     let usage = call.keys.limit_usage(key, name)?;
@@ -36,7 +36,7 @@ pub(crate) fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// LIMIT on linearizable keys.
 pub(crate) fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
-    let options = Options::parse(request.args.from(4), true)?;
+    let options = LimitOptions::parse(request.args.from(4), true)?;
     let operation = Operation::Take {
         request: options.request(request.args, 2, "limit")?,
         name: options.name.map(value),

@@ -15,7 +15,7 @@ const BAD_COUNT: CommandError = CommandError::fixed("ERR COUNT can't be negative
 const BAD_MAXLEN: CommandError = CommandError::fixed("ERR MAXLEN can't be negative");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Wanted {
+struct LposOptions {
     /// Whether the search starts at the right end.
     backwards: bool,
     /// Number of matches to skip.
@@ -45,8 +45,8 @@ pub(super) fn lpos(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn parse(options: Args<'_>) -> Result<Wanted, CommandError> {
-    let mut wanted = Wanted { backwards: false, skipped: 0, count: None, looked_at: 0 };
+fn parse(options: Args<'_>) -> Result<LposOptions, CommandError> {
+    let mut wanted = LposOptions { backwards: false, skipped: 0, count: None, looked_at: 0 };
     let size = |text: &[u8]| parse_i64(text).and_then(|number| usize::try_from(number).ok());
     let mut options = options.iter();
     while let Some(option) = options.next() {
@@ -69,7 +69,7 @@ fn parse(options: Args<'_>) -> Result<Wanted, CommandError> {
     Ok(wanted)
 }
 
-impl Wanted {
+impl LposOptions {
     fn places(&self, list: &ListView<'_>, text: &[u8]) -> Vec<usize> {
         match self.backwards {
             false => self.matches(list.iter().enumerate(), text),

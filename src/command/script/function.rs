@@ -260,13 +260,13 @@ fn restored(
 }
 
 #[derive(Default)]
-struct Wanted {
+struct FunctionListOptions {
     with_code: bool,
     pattern: Option<Vec<u8>>,
 }
 
-fn wanted(call: &Call<'_, '_>) -> Result<Wanted, CommandError> {
-    let mut wanted = Wanted::default();
+fn wanted(call: &Call<'_, '_>) -> Result<FunctionListOptions, CommandError> {
+    let mut wanted = FunctionListOptions::default();
     let options = call.args.from(2);
     let mut words = options.iter();
     while let Some(word) = words.next() {
@@ -284,7 +284,7 @@ fn wanted(call: &Call<'_, '_>) -> Result<Wanted, CommandError> {
 }
 
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let Wanted { with_code, pattern } = wanted(call)?;
+    let FunctionListOptions { with_code, pattern } = wanted(call)?;
     let libraries = libraries(call.node, call.keys)?;
     let is_meant = |loaded: &&Arc<LoadedLibrary>| {
         let name = loaded.library.name.as_bytes();

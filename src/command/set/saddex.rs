@@ -75,16 +75,16 @@ fn add_as_dragonfly(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// The arguments of Redis's form.
-struct Options<'a> {
+struct SaddexOptions<'a> {
     /// Whether all members must already exist (MXX) or none may (MNX).
     must_exist: Option<bool>,
     deadline: MemberDeadline,
     names: Args<'a>,
 }
 
-impl<'a> Options<'a> {
+impl<'a> SaddexOptions<'a> {
     /// Parses the options, which follow the key in any order.
-    fn parse(args: Args<'a>, now_ms: u64) -> Result<Options<'a>, CommandError> {
+    fn parse(args: Args<'a>, now_ms: u64) -> Result<SaddexOptions<'a>, CommandError> {
         let (mut must_exist, mut deadline, mut names) = (None, None, None);
         let mut at = 2;
         while let Some(word) = args.get(at) {
@@ -120,7 +120,7 @@ impl<'a> Options<'a> {
             }
         }
         let deadline = deadline.unwrap_or(MemberDeadline::Set(None));
-        Ok(Options { must_exist, deadline, names: names.ok_or(members::MISSING)? })
+        Ok(SaddexOptions { must_exist, deadline, names: names.ok_or(members::MISSING)? })
     }
 }
 
@@ -133,7 +133,7 @@ fn add_as_redis(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::arity(SADDEX.name));
     }
     let (key, now_ms) = (call.key(1), call.now_ms());
-    let Options { must_exist, deadline, names } = Options::parse(call.args, now_ms)?;
+    let SaddexOptions { must_exist, deadline, names } = SaddexOptions::parse(call.args, now_ms)?;
     let is_past = matches!(deadline, MemberDeadline::Set(Some(at_ms)) if at_ms <= now_ms);
     let missing = if is_past || must_exist == Some(true) { Missing::Skip } else { Missing::Create };
     let allows = |set: &SetEdit<'_>| {

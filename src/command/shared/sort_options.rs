@@ -14,7 +14,7 @@ pub enum By<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options<'a> {
+pub struct SortOptions<'a> {
     pub(crate) by: By<'a>,
     pub(crate) alpha: bool,
     pub(crate) descending: bool,
@@ -25,8 +25,8 @@ pub struct Options<'a> {
     pub(crate) store: Option<&'a [u8]>,
 }
 
-pub(crate) fn parse(args: Args<'_>, may_store: bool) -> Result<Options<'_>, CommandError> {
-    let mut options = Options {
+pub(crate) fn parse(args: Args<'_>, may_store: bool) -> Result<SortOptions<'_>, CommandError> {
+    let mut options = SortOptions {
         by: By::Element,
         alpha: false,
         descending: false,

@@ -15,7 +15,7 @@ const ONE_INCREMENT: CommandError =
 const NOT_A_NUMBER: CommandError = CommandError::fixed("ERR resulting score is not a number (NaN)");
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Options {
+pub(super) struct ZaddOptions {
     pub(crate) only_new: bool,
     pub(crate) only_known: bool,
     greater: bool,
@@ -32,17 +32,17 @@ struct Put {
 }
 
 pub(super) fn zadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    add(call, Options::default())
+    add(call, ZaddOptions::default())
 }
 
 /// Implements ZINCRBY. It parses the options of ZADD too, as in Redis, but its arity leaves no room
 /// for them.
 pub(super) fn zincrby(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    add(call, Options { increment: true, ..Options::default() })
+    add(call, ZaddOptions { increment: true, ..ZaddOptions::default() })
 }
 
-fn add(call: &mut Call<'_, '_>, preset: Options) -> Result<(), CommandError> {
-    let (options, pairs) = Options::parse(call.args.from(2), preset)?;
+fn add(call: &mut Call<'_, '_>, preset: ZaddOptions) -> Result<(), CommandError> {
+    let (options, pairs) = ZaddOptions::parse(call.args.from(2), preset)?;
     let scores = parse_scores(pairs)?;
     add_members(call, options, pairs.iter().skip(1).step_by(2).zip(scores))
 }
@@ -50,7 +50,7 @@ fn add(call: &mut Call<'_, '_>, preset: Options) -> Result<(), CommandError> {
 /// Adds members to the first key, publishes the event, and replies.
 pub(super) fn add_members<'m>(
     call: &mut Call<'_, '_>,
-    options: Options,
+    options: ZaddOptions,
     members: impl Iterator<Item = (&'m [u8], f64)>,
 ) -> Result<(), CommandError> {
     let missing = if options.only_known { Missing::Skip } else { Missing::Create };
@@ -83,7 +83,7 @@ fn put(
     set: &mut SortedEdit<'_>,
     member: &[u8],
     score: f64,
-    options: Options,
+    options: ZaddOptions,
 ) -> Result<Option<Put>, CommandError> {
     let before = set.score(member);
     let Some(before) = before else {
@@ -111,7 +111,7 @@ fn put(
 
 /// Stores a score, replacing -0 by 0. Redis does so in listpack-encoded sets, but keeps -0 in large
 /// ones.
-fn put_score(set: &mut SortedEdit<'_>, member: &[u8], score: f64, options: Options) {
+fn put_score(set: &mut SortedEdit<'_>, member: &[u8], score: f64, options: ZaddOptions) {
     let score = score + 0.0;
     if options.increment {
         set.count_to(member, score);
@@ -120,9 +120,9 @@ fn put_score(set: &mut SortedEdit<'_>, member: &[u8], score: f64, options: Optio
     }
 }
 
-impl Options {
+impl ZaddOptions {
     /// Parses the options, and returns the remaining scores and members.
-    fn parse(args: Args<'_>, preset: Options) -> Result<(Options, Args<'_>), CommandError> {
+    fn parse(args: Args<'_>, preset: ZaddOptions) -> Result<(ZaddOptions, Args<'_>), CommandError> {
         let mut options = preset;
         let known = args.iter().take_while(|word| options.set(word)).count();
         let pairs = args.from(known);

@@ -22,7 +22,7 @@ const TWO_TOKENS: CommandError =
 const TOKEN_WITH_ID: CommandError =
     CommandError::fixed("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
 
-struct Options<'a> {
+struct XaddOptions<'a> {
     /// Whether a missing stream is created.
     creates: bool,
     trim: TrimOptions,
@@ -39,7 +39,7 @@ struct Added {
 }
 
 pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let options = Options::parse(call.args, call.session.execution.is_importer)?;
+    let options = XaddOptions::parse(call.args, call.session.execution.is_importer)?;
     let trim = options.trim.finish(&call.node.config())?;
     if options.fields.len() < 2 || options.fields.len() % 2 == 1 {
         return Err(CommandError::arity("xadd"));
@@ -65,9 +65,9 @@ pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-impl<'a> Options<'a> {
+impl<'a> XaddOptions<'a> {
     /// `is_replay` says whether the command was run before, on a server that has chosen the id.
-    fn parse(args: Args<'a>, is_replay: bool) -> Result<Options<'a>, CommandError> {
+    fn parse(args: Args<'a>, is_replay: bool) -> Result<XaddOptions<'a>, CommandError> {
         let (mut creates, mut trim, mut token) = (true, TrimOptions::default(), None);
         let mut at = 2;
         loop {
@@ -87,7 +87,7 @@ impl<'a> Options<'a> {
                 if token.is_some() && id != NewId::Auto && !is_replay {
                     return Err(TOKEN_WITH_ID);
                 }
-                return Ok(Options { creates, trim, token, id, fields: rest.from(1) });
+                return Ok(XaddOptions { creates, trim, token, id, fields: rest.from(1) });
             }
         }
     }

@@ -17,7 +17,7 @@ pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError 
 
 /// What a consumer reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum ConsumerRead {
     /// Entries that were not delivered to any consumer yet.
     New,
     /// The consumer's own entries after this one that it has not acknowledged.
@@ -35,7 +35,7 @@ pub(super) fn consume(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     reader: &BlockedConsumer,
-    wanted: Wanted,
+    wanted: ConsumerRead,
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
 ) -> Result<Consumed, CommandError> {
@@ -43,8 +43,8 @@ pub(super) fn consume(
     let consumed = keys.edit_stream(key, Missing::Skip, |stream| {
         let count = count.unwrap_or(usize::MAX);
         let entries = match wanted {
-            Wanted::New => deliver(stream, reader, count, now_ms, reply)?,
-            Wanted::History(after) => redeliver(stream, reader, after, count, now_ms, reply)?,
+            ConsumerRead::New => deliver(stream, reader, count, now_ms, reply)?,
+            ConsumerRead::History(after) => redeliver(stream, reader, after, count, now_ms, reply)?,
         };
         let is_active = entries > 0 && !reader.acknowledges;
         let is_new_consumer = touch(stream, &reader.group, &reader.consumer, now_ms, is_active)?;

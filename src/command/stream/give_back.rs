@@ -25,7 +25,7 @@ enum Mode {
     Fatal,
 }
 
-struct Options {
+struct XnackOptions {
     mode: Mode,
     ids: Vec<EntryId>,
     /// The number of deliveries, instead of what the mode says.
@@ -39,7 +39,7 @@ pub(super) fn xnack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.keys.stream(key)?.is_none_or(|stream| stream.all().group(group).is_none()) {
         return Err(no_group(key.name, group, ""));
     }
-    let options = Options::parse(call.args)?;
+    let options = XnackOptions::parse(call.args)?;
     let returned = call.keys.edit_stream(key, Missing::Skip, |stream| {
         options.ids.iter().filter(|id| options.give_back(stream, group, **id)).count()
     })?;
@@ -51,10 +51,10 @@ pub(super) fn xnack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-impl Options {
+impl XnackOptions {
     /// Parses `key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count]
     /// [FORCE]`.
-    fn parse(args: Args<'_>) -> Result<Options, CommandError> {
+    fn parse(args: Args<'_>) -> Result<XnackOptions, CommandError> {
         let mode = match args.get(3).unwrap_or_default().to_ascii_lowercase().as_slice() {
             b"silent" => Mode::Silent,
             b"fail" => Mode::Fail,
@@ -88,7 +88,7 @@ impl Options {
                 }
             }
         }
-        Ok(Options { mode, ids: parse_ids(ids.ok_or(NO_IDS)?.iter())?, count, force })
+        Ok(XnackOptions { mode, ids: parse_ids(ids.ok_or(NO_IDS)?.iter())?, count, force })
     }
 
     /// Returns false if the entry does not wait for acknowledgement, and is not forced to.

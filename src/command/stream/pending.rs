@@ -28,17 +28,17 @@ pub(super) fn xack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Which of the pending entries XPENDING lists.
-struct Query<'a> {
+struct XpendingQuery<'a> {
     idle_ms: u64,
     range: RangeInclusive<EntryId>,
     count: usize,
     consumer: Option<&'a [u8]>,
 }
 
-impl<'a> Query<'a> {
+impl<'a> XpendingQuery<'a> {
     /// Parses `[IDLE min-idle-time] start end count [consumer]`. Redis checks only the number of
     /// all words, so without IDLE it ignores up to two after the consumer.
-    fn parse(args: Args<'a>) -> Result<Query<'a>, CommandError> {
+    fn parse(args: Args<'a>) -> Result<XpendingQuery<'a>, CommandError> {
         if !(3..=6).contains(&args.len()) {
             return Err(CommandError::SYNTAX);
         }
@@ -52,14 +52,14 @@ impl<'a> Query<'a> {
         let count = usize::try_from(integer(&range[2])?).unwrap_or(0);
         let idle_ms = u64::try_from(idle_ms).unwrap_or(0);
         let consumer = range.get(3);
-        Ok(Query { idle_ms, range: parse_range(&range[0], &range[1])?, count, consumer })
+        Ok(XpendingQuery { idle_ms, range: parse_range(&range[0], &range[1])?, count, consumer })
     }
 }
 
 pub(super) fn xpending(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, name) = (call.key(1), call.args.get(2).unwrap_or_default());
     let options = call.args.from(3);
-    let query = if options.is_empty() { None } else { Some(Query::parse(options)?) };
+    let query = if options.is_empty() { None } else { Some(XpendingQuery::parse(options)?) };
     let stream = call.keys.stream(key)?;
     let group = stream.as_ref().and_then(|stream| stream.all().group(name));
     let group = group.ok_or_else(|| no_group(key.name, name, ""))?;

@@ -1,6 +1,6 @@
 //! XREAD and XREADGROUP, which can wait for new entries.
 
-use super::consume::{Wanted, consume, no_group};
+use super::consume::{ConsumerRead, consume, no_group};
 use super::ids::parse_id;
 use super::notify;
 use super::reply::reply_entries;
@@ -38,10 +38,10 @@ enum Start {
     End,
     /// `+`: with the last entry.
     Last,
-    Consumer(Wanted),
+    Consumer(ConsumerRead),
 }
 
-struct Options<'a> {
+struct XreadOptions<'a> {
     count: Option<usize>,
     timeout_ms: Option<u64>,
     reader: Option<BlockedConsumer>,
@@ -51,7 +51,7 @@ struct Options<'a> {
 
 /// Implements XREAD, and XREADGROUP if `by_group` is set.
 pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), CommandError> {
-    let options = Options::parse(call.args, by_group)?;
+    let options = XreadOptions::parse(call.args, by_group)?;
     let db = call.session.db;
     let mut starts = Vec::with_capacity(options.keys.len());
     for (name, id) in options.keys.iter().zip(options.ids.iter()) {
@@ -76,7 +76,7 @@ pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), Comma
                     notify(call, "xgroup-createconsumer", key);
                 }
                 // A consumer's own entries are listed even if there are none.
-                consumed.entries + usize::from(wanted != Wanted::New)
+                consumed.entries + usize::from(wanted != ConsumerRead::New)
             }
             _ => {
                 let seen = start.resolve(call.keys, key)?;
@@ -100,7 +100,7 @@ pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), Comma
 /// Blocks the client if it asked for that.
 fn wait_for_entries(
     call: &mut Call<'_, '_>,
-    options: Options<'_>,
+    options: XreadOptions<'_>,
     starts: &[Start],
 ) -> Result<(), CommandError> {
     let Some(timeout_ms) = options.timeout_ms else {
@@ -204,7 +204,7 @@ pub(crate) fn serve(
     begin_stream(reply, key.name);
     match &blocked.reader {
         Some(reader) => {
-            consume(keys, key, reader, Wanted::New, blocked.count, reply)?;
+            consume(keys, key, reader, ConsumerRead::New, blocked.count, reply)?;
         }
         None => _ = read(keys, key, seen_of(blocked, key), blocked.count, reply)?,
     }
@@ -225,8 +225,8 @@ impl Start {
             (b"$", false) => Ok(Start::End),
             (b"+", false) => Ok(Start::Last),
             (b">", false) => Err(NEW_WITHOUT_GROUP),
-            (b">", true) => Ok(Start::Consumer(Wanted::New)),
-            (text, true) => Ok(Start::Consumer(Wanted::History(parse_id(text, 0)?))),
+            (b">", true) => Ok(Start::Consumer(ConsumerRead::New)),
+            (text, true) => Ok(Start::Consumer(ConsumerRead::History(parse_id(text, 0)?))),
             (text, false) => Ok(Start::After(parse_id(text, 0)?)),
         }
     }
@@ -250,8 +250,8 @@ impl Start {
     }
 }
 
-impl<'a> Options<'a> {
-    fn parse(args: Args<'a>, by_group: bool) -> Result<Options<'a>, CommandError> {
+impl<'a> XreadOptions<'a> {
+    fn parse(args: Args<'a>, by_group: bool) -> Result<XreadOptions<'a>, CommandError> {
         let (mut count, mut timeout_ms, mut group, mut acknowledges) = (None, None, None, false);
         let mut claims_after_ms = None;
         let mut at = 1;
@@ -302,7 +302,7 @@ impl<'a> Options<'a> {
                         claims_after_ms,
                     });
                     let (keys, ids) = (rest.first(rest.len() / 2), rest.from(rest.len() / 2));
-                    return Ok(Options { count, timeout_ms, reader, keys, ids });
+                    return Ok(XreadOptions { count, timeout_ms, reader, keys, ids });
                 }
                 _ => return Err(CommandError::SYNTAX),
             }

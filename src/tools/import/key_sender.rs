@@ -303,9 +303,9 @@ mod tests {
     use std::io;
 
     /// A server with prepared replies.
-    struct Replies(VecDeque<Reply>);
+    struct PreparedReplies(VecDeque<Reply>);
 
-    impl Link for Replies {
+    impl Link for PreparedReplies {
         fn send(&mut self, _: &[u8]) -> io::Result<()> {
             Ok(())
         }
@@ -320,7 +320,7 @@ mod tests {
     fn strings_of_a_refused_mset_are_written_one_by_one() {
         let refusal = Reply::Error(b"NOPERM No permissions to access a key".to_vec());
         let done = Reply::Simple(b"OK".to_vec());
-        let mut link = Replies([refusal.clone(), done, refusal].into());
+        let mut link = PreparedReplies([refusal.clone(), done, refusal].into());
         let mut sender = KeySender::new(&mut link, false);
         for key in [b"one", b"two"] {
             sender.add_string(key, b"text", None).expect("room");
@@ -334,7 +334,7 @@ mod tests {
     fn a_key_that_may_exist_in_an_unreachable_group_is_not_overwritten() {
         for code in ["CLUSTERDOWN", "UNAVAILABLE", "UNKNOWN"] {
             let failure = Reply::Error(format!("{code} no answer").into_bytes());
-            let mut link = Replies([failure, Reply::Integer(1)].into());
+            let mut link = PreparedReplies([failure, Reply::Integer(1)].into());
             let mut sender = KeySender::new(&mut link, true);
             sender.add(Kind::Set, b"key", &[KeyCommand::new("SADD", ["a"])], true).expect("room");
             sender.mark_last();
@@ -348,7 +348,7 @@ mod tests {
     fn a_key_with_a_refused_deadline_is_not_imported() {
         let refusal = Reply::Error(b"ERR invalid expire time".to_vec());
         let replies = [Reply::Integer(0), Reply::Integer(1), refusal.clone(), refusal];
-        let mut link = Replies(replies.into());
+        let mut link = PreparedReplies(replies.into());
         let mut sender = KeySender::new(&mut link, false);
         for (names, begins) in [(["UNLINK", "SADD"], true), (["PEXPIREMEMBERAT"; 2], false)] {
             let commands = names.map(|name| KeyCommand::new(name, ["a"]));

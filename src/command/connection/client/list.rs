@@ -34,7 +34,7 @@ pub(crate) const INFO: Command = Command {
 
 /// The clients that CLIENT LIST is asked for.
 #[derive(Debug, PartialEq, Eq)]
-enum Wanted {
+enum ClientSelection {
     All,
     Class(Class),
     /// Clients by id, in this order, and repeated if an id is.
@@ -44,13 +44,13 @@ enum Wanted {
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let clients = &call.node.clients;
     let listed = match parse(call.args)? {
-        Wanted::All => clients.all(),
-        Wanted::Class(class) => {
+        ClientSelection::All => clients.all(),
+        ClientSelection::Class(class) => {
             let mut of_class = clients.all();
             of_class.retain(|client| Class::of(client) == class);
             of_class
         }
-        Wanted::Ids(ids) => ids.into_iter().filter_map(|id| clients.get(id)).collect(),
+        ClientSelection::Ids(ids) => ids.into_iter().filter_map(|id| clients.get(id)).collect(),
     };
     let now_ms = clock::unix_ms();
     let mut text = String::new();
@@ -63,17 +63,17 @@ fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn parse(args: Args<'_>) -> Result<Wanted, CommandError> {
+fn parse(args: Args<'_>) -> Result<ClientSelection, CommandError> {
     let option = args.get(2).unwrap_or_default().to_ascii_lowercase();
     match (option.as_slice(), args.len()) {
-        (_, 2) => Ok(Wanted::All),
-        (b"type", 4) => class(&args[3]).map(Wanted::Class),
+        (_, 2) => Ok(ClientSelection::All),
+        (b"type", 4) => class(&args[3]).map(ClientSelection::Class),
         (b"id", 4..) => {
             let invalid = || CommandError::fixed("ERR Invalid client ID");
             // A negative id is replaced by 0, which no client has.
             let id = |text| parse_i64(text).map(|id| u64::try_from(id).unwrap_or(0));
             let ids: Option<Vec<u64>> = args.from(3).iter().map(id).collect();
-            ids.map(Wanted::Ids).ok_or_else(invalid)
+            ids.map(ClientSelection::Ids).ok_or_else(invalid)
         }
         _ => Err(CommandError::SYNTAX),
     }

@@ -3,7 +3,7 @@
 mod lookup;
 mod order;
 
-use crate::shared::sort_options::{self, By, Options};
+use crate::shared::sort_options::{self, By, SortOptions};
 use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Call, CommandError, ResolvedRequest, registry, request::permission};
 use headcount_base::{hash_tag, key_slot};
@@ -59,7 +59,7 @@ fn sort_ro(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Patterns can refer to any key, so the user must be allowed to read all keys.
-fn permit(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
+fn permit(call: &Call<'_, '_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     let has_pattern = matches!(options.by, By::Pattern(_));
     let entry = registry::find(&call.args[0]).filter(|_| has_pattern || !options.gets.is_empty());
     let may = |entry| {
@@ -75,7 +75,7 @@ fn permit(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError
 
 /// With several groups, a node has only those keys for certain that are in the slot of the sorted
 /// key. So patterns need its hash tag, as in Redis Cluster.
-fn check_slots(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
+fn check_slots(call: &Call<'_, '_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     let Some(cluster) = &call.node.cluster else { return Ok(()) };
     let slot = key_slot(&call.args[1]);
     let may_leave_slot = |pattern: &[u8]| {
@@ -97,7 +97,7 @@ fn check_slots(call: &Call<'_, '_>, options: &Options<'_>) -> Result<(), Command
     }
 }
 
-fn run(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
+fn run(call: &mut Call<'_, '_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     permit(call, options)?;
     check_slots(call, options)?;
     let rows = rows(call, options)?;
@@ -128,7 +128,7 @@ fn run(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandErro
 /// is `None` if the key that a pattern refers to does not exist.
 fn rows(
     call: &mut Call<'_, '_>,
-    options: &Options<'_>,
+    options: &SortOptions<'_>,
 ) -> Result<Vec<Option<Vec<u8>>>, CommandError> {
     let key = call.key(1);
     // A scope of the whole keyspace has not removed expired members yet.
@@ -139,7 +139,7 @@ fn rows(
     let (is_set, in_script) = (kind == Some(Kind::Set), call.session.execution.in_script);
     // Each node stores a set in an order of its own, which must influence neither what STORE writes
     // nor what a script does. So the members are sorted although BY asks for no order.
-    let alone = Options { by: By::Element, alpha: true, ..options.clone() };
+    let alone = SortOptions { by: By::Element, alpha: true, ..options.clone() };
     let options = match options.by {
         By::Nothing if is_set && (options.store.is_some() || in_script) => &alone,
         _ => options,
@@ -209,7 +209,7 @@ fn elements(
 }
 
 /// Returns the range of elements that LIMIT selects.
-fn places(options: &Options<'_>, len: usize) -> Range<usize> {
+fn places(options: &SortOptions<'_>, len: usize) -> Range<usize> {
     let start = usize::try_from(options.offset.max(0)).unwrap_or(usize::MAX).min(len);
     let count = usize::try_from(options.count).unwrap_or(usize::MAX);
     start..start.saturating_add(count).min(len)

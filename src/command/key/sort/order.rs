@@ -1,7 +1,7 @@
 //! Sorts the elements of SORT.
 
 use super::lookup::lookup;
-use crate::shared::sort_options::{By, Options};
+use crate::shared::sort_options::{By, SortOptions};
 use crate::{Call, CommandError};
 use headcount_base::double::parse_f64;
 use std::cmp::Ordering;
@@ -20,7 +20,7 @@ const NOT_NUMBERS: CommandError =
 pub(crate) fn sorted(
     call: &mut Call<'_, '_>,
     elements: Vec<Vec<u8>>,
-    options: &Options<'_>,
+    options: &SortOptions<'_>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
     let mut weighed = Vec::with_capacity(elements.len());
     for element in elements {
@@ -36,7 +36,7 @@ pub(crate) fn sorted(
 fn weight(
     call: &mut Call<'_, '_>,
     element: &[u8],
-    options: &Options<'_>,
+    options: &SortOptions<'_>,
 ) -> Result<Weight, CommandError> {
     let found = match options.by {
         By::Pattern(pattern) => lookup(call.keys, call.session.db, pattern, element)?,

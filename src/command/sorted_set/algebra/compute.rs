@@ -1,6 +1,6 @@
 //! Computes unions, intersections and differences of sorted sets.
 
-use super::options::{Aggregate, Options, nan_to_zero};
+use super::options::{Aggregate, AlgebraOptions, nan_to_zero};
 use crate::Args;
 use foldhash::{HashMap, HashMapExt};
 use headcount_store::{AccessError, AnySet, KeyRef, Keys};
@@ -19,7 +19,7 @@ pub(super) fn sources<'v>(
 
 /// Returns the existing sources with their weights, smallest first. This is the order in which
 /// Redis adds up scores, and the rounding of sums depends on it.
-fn by_len<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v AnySet<'v>, f64)> {
+fn by_len<'v>(sources: &'v [Source<'_>], options: &AlgebraOptions) -> Vec<(&'v AnySet<'v>, f64)> {
     let there = sources.iter().enumerate();
     let there = there.filter_map(|(at, source)| Some((source.as_ref()?, options.weight(at))));
     let mut there: Vec<_> = there.collect();
@@ -27,7 +27,10 @@ fn by_len<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v AnySet<'
     there
 }
 
-pub(crate) fn union<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'v [u8], f64)> {
+pub(crate) fn union<'v>(
+    sources: &'v [Source<'_>],
+    options: &AlgebraOptions,
+) -> Vec<(&'v [u8], f64)> {
     let sources = by_len(sources, options);
     let largest = sources.last().map_or(0, |(source, _)| source.len());
     let mut scores: HashMap<&[u8], f64> = HashMap::with_capacity(largest);
@@ -46,19 +49,19 @@ pub(crate) fn union<'v>(sources: &'v [Source<'_>], options: &Options) -> Vec<(&'
 /// Iterates over the smallest set and checks each member against the others, smaller ones first.
 pub(crate) fn intersection<'v>(
     sources: &'v [Source<'_>],
-    options: &Options,
+    options: &AlgebraOptions,
 ) -> Vec<(&'v [u8], f64)> {
     common(sources, options).collect()
 }
 
 /// Counts the members that all sources have in common, up to `limit`.
 pub(super) fn intersection_len(sources: &[Source<'_>], limit: usize) -> usize {
-    common(sources, &Options::default()).take(limit).count()
+    common(sources, &AlgebraOptions::default()).take(limit).count()
 }
 
 fn common<'v>(
     sources: &'v [Source<'_>],
-    options: &Options,
+    options: &AlgebraOptions,
 ) -> impl Iterator<Item = (&'v [u8], f64)> + use<'v> {
     let any_missing = sources.iter().any(Option::is_none);
     let mut sources = if any_missing { Vec::new() } else { by_len(sources, options) };
@@ -77,7 +80,10 @@ fn common<'v>(
         })
 }
 
-pub(crate) fn difference<'v>(sources: &'v [Source<'_>], _: &Options) -> Vec<(&'v [u8], f64)> {
+pub(crate) fn difference<'v>(
+    sources: &'v [Source<'_>],
+    _: &AlgebraOptions,
+) -> Vec<(&'v [u8], f64)> {
     let Some((Some(first), others)) = sources.split_first() else { return Vec::new() };
     let others: Vec<&AnySet<'_>> = others.iter().flatten().collect();
     let others_len: usize = others.iter().map(|source| source.len()).sum();

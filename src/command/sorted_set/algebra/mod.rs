@@ -8,12 +8,12 @@ use super::events;
 use super::reply::{reply_count, reply_members};
 use crate::{Call, CommandError};
 use compute::{Source, intersection_len};
-use options::Options;
+use options::AlgebraOptions;
 
 pub(super) use compute::{difference, intersection, union};
 
 /// Computes the members of the result, without duplicates and in any order.
-type Operation = for<'v> fn(&'v [Source<'_>], &Options) -> Vec<(&'v [u8], f64)>;
+type Operation = for<'v> fn(&'v [Source<'_>], &AlgebraOptions) -> Vec<(&'v [u8], f64)>;
 
 pub(super) fn show(
     call: &mut Call<'_, '_>,
@@ -23,7 +23,7 @@ pub(super) fn show(
     let names = options::source_keys(call.args.from(1), name)?;
     let sources = compute::sources(call.keys, call.session.db, names)?;
     let accepted = options::Accepted { weights: name != "zdiff", scores: true };
-    let options = Options::parse(call.args.from(2 + names.len()), names.len(), accepted)?;
+    let options = AlgebraOptions::parse(call.args.from(2 + names.len()), names.len(), accepted)?;
     let members = in_order(operation(&sources, &options));
     reply_members(&mut call.reply, members.into_iter(), options.with_scores);
     Ok(())
@@ -40,7 +40,7 @@ pub(super) fn store(
     let names = options::source_keys(call.args.from(2), name)?;
     let sources = compute::sources(call.keys, call.session.db, names)?;
     let accepted = options::Accepted { weights: name != "zdiffstore", scores: false };
-    let options = Options::parse(call.args.from(3 + names.len()), names.len(), accepted)?;
+    let options = AlgebraOptions::parse(call.args.from(3 + names.len()), names.len(), accepted)?;
     let members = in_order(operation(&sources, &options)).into_iter();
     let members: Vec<(Vec<u8>, f64)> =
         members.map(|(name, score)| (name.to_vec(), score)).collect();

@@ -28,7 +28,7 @@ pub(crate) struct Accepted {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Options {
+pub(crate) struct AlgebraOptions {
     /// One weight for each source key, or none if WEIGHTS is not given.
     pub(crate) weights: Vec<f64>,
     pub(crate) aggregate: Aggregate,
@@ -49,13 +49,13 @@ pub(super) fn source_keys<'a>(args: Args<'a>, command: &str) -> Result<Args<'a>,
     Ok(names.first(numkeys))
 }
 
-impl Options {
+impl AlgebraOptions {
     pub(crate) fn parse(
         args: Args<'_>,
         sources: usize,
         accepted: Accepted,
-    ) -> Result<Options, CommandError> {
-        let (mut options, mut at) = (Options::default(), 0);
+    ) -> Result<AlgebraOptions, CommandError> {
+        let (mut options, mut at) = (AlgebraOptions::default(), 0);
         while let Some(word) = args.get(at) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
             let values = args.from(at + 1);

@@ -1,12 +1,12 @@
 //! GEOADD.
 
 use super::units::parse_point;
-use crate::sorted_set::add::{Options, add_members};
+use crate::sorted_set::add::{ZaddOptions, add_members};
 use crate::{Call, CommandError};
 use smallvec::SmallVec;
 
 pub(super) fn geoadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let mut options = Options::default();
+    let mut options = ZaddOptions::default();
     let mut set = |word: &[u8]| {
         let option = match word.to_ascii_lowercase().as_slice() {
             b"nx" => &mut options.only_new,

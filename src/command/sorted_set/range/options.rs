@@ -37,7 +37,7 @@ pub(super) struct RangeQuery<'a> {
     count: i64,
 }
 
-struct Options {
+struct ZrangeOptions {
     by: Option<By>,
     reverse: Option<bool>,
     with_scores: bool,
@@ -48,7 +48,7 @@ struct Options {
 impl<'a> RangeQuery<'a> {
     /// Parses a range. `args` begins with the two bounds.
     pub(crate) fn parse(args: Args<'a>, preset: Preset) -> Result<RangeQuery<'a>, CommandError> {
-        let options = Options::parse(args.from(2), preset)?;
+        let options = ZrangeOptions::parse(args.from(2), preset)?;
         let by = options.by.unwrap_or(By::Rank);
         if options.count != -1 && by == By::Rank {
             return Err(LIMIT_OF_RANKS);
@@ -61,7 +61,7 @@ impl<'a> RangeQuery<'a> {
         let (min, max) = if reverse && by != By::Rank { (1, 0) } else { (0, 1) };
         let text = |at| args.get(at).unwrap_or_default();
         let bounds = Bounds::parse(by, text(min), text(max))?;
-        let Options { with_scores, offset, count, .. } = options;
+        let ZrangeOptions { with_scores, offset, count, .. } = options;
         // Redis takes the count -1 for no LIMIT, so a range of ranks ignores the offset beside it.
         let offset = if by == By::Rank { 0 } else { offset };
         Ok(RangeQuery { bounds, reverse, with_scores, offset, count })
@@ -82,9 +82,9 @@ impl<'a> RangeQuery<'a> {
     }
 }
 
-impl Options {
-    fn parse(args: Args<'_>, preset: Preset) -> Result<Options, CommandError> {
-        let mut options = Options {
+impl ZrangeOptions {
+    fn parse(args: Args<'_>, preset: Preset) -> Result<ZrangeOptions, CommandError> {
+        let mut options = ZrangeOptions {
             by: preset.by,
             reverse: preset.reverse,
             with_scores: false,

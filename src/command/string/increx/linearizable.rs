@@ -1,7 +1,7 @@
 //! INCREX on linearizable keys.
 
 use super::amount::Counted;
-use super::options::{Kind, Options};
+use super::options::{IncrexOptions, Kind};
 use crate::CommandError;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, deadline,
@@ -14,7 +14,7 @@ pub(crate) fn increx(
     request: &LinearizableRequest<'_>,
 ) -> Result<LinearizableCommand, CommandError> {
     let (args, now_ms) = (request.args, request.now_ms);
-    let options = Options::parse(args.from(2))?;
+    let options = IncrexOptions::parse(args.from(2))?;
     let operation = match options.kind {
         Kind::Integer => Operation::AddWithin(add(&options, now_ms)?),
         Kind::Float => {
@@ -25,7 +25,7 @@ pub(crate) fn increx(
     Ok(LinearizableCommand::one(args, operation, ReplyShape::Plain))
 }
 
-fn add<A: Counted>(options: &Options<'_>, now_ms: u64) -> Result<AddWithin<A>, CommandError> {
+fn add<A: Counted>(options: &IncrexOptions<'_>, now_ms: u64) -> Result<AddWithin<A>, CommandError> {
     let by = options.increment()?;
     let SumBounds { lower, upper } = options.bounds()?;
     Ok(AddWithin {

@@ -10,10 +10,10 @@ use amount::Counted;
 use headcount_base::long_double::LongDouble;
 use headcount_paxos::bounded::{BoundedSum, add_within};
 use headcount_store::{Deadline, EventClasses};
-use options::{Kind, Options};
+use options::{IncrexOptions, Kind};
 
 pub(super) fn increx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let options = Options::parse(call.args.from(2))?;
+    let options = IncrexOptions::parse(call.args.from(2))?;
     match options.kind {
         Kind::Integer => run::<i64>(call, &options),
         Kind::Float => run::<LongDouble>(call, &options),
@@ -22,7 +22,10 @@ pub(super) fn increx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Increments the key and sets its deadline. If the result is out of bounds, then without SATURATE
 /// neither the value nor the deadline changes, and a missing key is not created.
-fn run<A: Counted>(call: &mut Call<'_, '_>, options: &Options<'_>) -> Result<(), CommandError> {
+fn run<A: Counted>(
+    call: &mut Call<'_, '_>,
+    options: &IncrexOptions<'_>,
+) -> Result<(), CommandError> {
     let by: A = options.increment()?;
     let bounds = options.bounds()?;
     let deadline = options.expiry.deadline("increx", call.now_ms())?;

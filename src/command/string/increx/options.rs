@@ -21,7 +21,7 @@ pub(super) enum Kind {
 
 /// The options after the key.
 #[derive(Debug)]
-pub(super) struct Options<'a> {
+pub(super) struct IncrexOptions<'a> {
     pub(crate) kind: Kind,
     /// SATURATE: an increment that would exceed a bound stops there.
     pub(crate) saturate: bool,
@@ -33,10 +33,10 @@ pub(super) struct Options<'a> {
     upper: Option<&'a [u8]>,
 }
 
-impl<'a> Options<'a> {
+impl<'a> IncrexOptions<'a> {
     /// Parses the options. Unlike elsewhere in Redis, none may be repeated.
-    pub(super) fn parse(words: Args<'a>) -> Result<Options<'a>, CommandError> {
-        let mut options = Options {
+    pub(super) fn parse(words: Args<'a>) -> Result<IncrexOptions<'a>, CommandError> {
+        let mut options = IncrexOptions {
             kind: Kind::Integer,
             saturate: false,
             only_without_deadline: false,
@@ -132,20 +132,20 @@ mod tests {
 
     /// Returns the increment, both bounds and the deadline of a request made at 1000 ms, parsed in
     /// the order in which the command does.
-    fn numbers<A: Counted>(options: &Options<'_>) -> Result<Numbers<A>, CommandError> {
+    fn numbers<A: Counted>(options: &IncrexOptions<'_>) -> Result<Numbers<A>, CommandError> {
         let by = options.increment()?;
         let bounds: SumBounds<A> = options.bounds()?;
         Ok((by, bounds.lower, bounds.upper, options.expiry.deadline("increx", 1000)?))
     }
 
     fn integers(words: &str) -> Result<Numbers<i64>, CommandError> {
-        with_words(words, |words| numbers(&Options::parse(words)?))
+        with_words(words, |words| numbers(&IncrexOptions::parse(words)?))
     }
 
     /// Returns the error text for a request with invalid options.
     fn refusal(words: &str) -> String {
         let outcome = with_words(words, |words| {
-            let options = Options::parse(words)?;
+            let options = IncrexOptions::parse(words)?;
             match options.kind {
                 Kind::Integer => numbers::<i64>(&options).map(|_| ()),
                 Kind::Float => numbers::<LongDouble>(&options).map(|_| ()),
@@ -166,7 +166,8 @@ mod tests {
         let words = "enx ubound 9 EX 1 saturate lbound -7 ByInt -5";
         assert_eq!(integers(words), Ok((-5, -7, 9, Deadline::At(2000))));
         let flags = with_words(words, |words| {
-            Options::parse(words).map(|options| (options.saturate, options.only_without_deadline))
+            IncrexOptions::parse(words)
+                .map(|options| (options.saturate, options.only_without_deadline))
         });
         assert_eq!(flags, Ok((true, true)));
     }

@@ -25,7 +25,7 @@ const REDIS_CELL_BYTES: u128 = 4;
 
 /// The form of the reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wanted {
+enum LcsOutput {
     Text,
     Len,
     /// The positions of all matches of at least `min_len` bytes, optionally with their lengths.
@@ -35,8 +35,8 @@ enum Wanted {
     },
 }
 
-impl Wanted {
-    fn parse(words: Args<'_>) -> Result<Wanted, CommandError> {
+impl LcsOutput {
+    fn parse(words: Args<'_>) -> Result<LcsOutput, CommandError> {
         let (mut len, mut matches, mut with_len, mut min_len) = (false, false, false, 0);
         let mut words = words.iter();
         while let Some(word) = words.next() {
@@ -55,9 +55,9 @@ impl Wanted {
         }
         match (len, matches) {
             (true, true) => Err(LEN_AND_IDX),
-            (true, false) => Ok(Wanted::Len),
-            (false, true) => Ok(Wanted::Matches { min_len, with_len }),
-            (false, false) => Ok(Wanted::Text),
+            (true, false) => Ok(LcsOutput::Len),
+            (false, true) => Ok(LcsOutput::Matches { min_len, with_len }),
+            (false, false) => Ok(LcsOutput::Text),
         }
     }
 }
@@ -68,16 +68,16 @@ pub(super) fn lcs(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let b = call.keys.string(call.key(2)).map_err(wrong_type)?;
     let a: &[u8] = a.as_deref().unwrap_or_default();
     let b: &[u8] = b.as_deref().unwrap_or_default();
-    let wanted = Wanted::parse(call.args.from(3))?;
+    let wanted = LcsOutput::parse(call.args.from(3))?;
     check_size(a, b, size_limit::max_bytes(call))?;
-    if wanted == Wanted::Len {
+    if wanted == LcsOutput::Len {
         let len = subsequence::len(a, b).ok_or(NO_MEMORY)?;
         call.reply.integer(len.into());
         return Ok(());
     }
     let table = Table::build(a, b).ok_or(NO_MEMORY)?;
     match wanted {
-        Wanted::Matches { min_len, with_len } => {
+        LcsOutput::Matches { min_len, with_len } => {
             reply_matches(&mut call.reply, &table, min_len, with_len);
         }
         _ => call.reply.bulk(&table.text()),
@@ -133,16 +133,16 @@ mod tests {
     use super::*;
     use crate::args::with_words;
 
-    fn parse(words: &str) -> Result<Wanted, CommandError> {
-        with_words(words, Wanted::parse)
+    fn parse(words: &str) -> Result<LcsOutput, CommandError> {
+        with_words(words, LcsOutput::parse)
     }
 
     #[test]
     fn options() {
-        let matches = |min_len, with_len| Ok(Wanted::Matches { min_len, with_len });
-        assert_eq!(parse(""), Ok(Wanted::Text));
-        assert_eq!(parse("minmatchlen 3 WITHMATCHLEN"), Ok(Wanted::Text));
-        assert_eq!(parse("WITHMATCHLEN len"), Ok(Wanted::Len));
+        let matches = |min_len, with_len| Ok(LcsOutput::Matches { min_len, with_len });
+        assert_eq!(parse(""), Ok(LcsOutput::Text));
+        assert_eq!(parse("minmatchlen 3 WITHMATCHLEN"), Ok(LcsOutput::Text));
+        assert_eq!(parse("WITHMATCHLEN len"), Ok(LcsOutput::Len));
         assert_eq!(parse("IDX"), matches(0, false));
         assert_eq!(parse("MINMATCHLEN -4 idx withmatchlen"), matches(-4, true));
         assert_eq!(parse("IDX LEN"), Err(LEN_AND_IDX));
