@@ -77,7 +77,6 @@ impl Catalog {
         &self.categories
     }
 
-    /// Returns the full name of a command.
     pub(crate) fn name(&self, command: usize) -> &str {
         self.commands.get(command).map_or("", |listed| &listed.name)
     }
@@ -101,7 +100,6 @@ impl Catalog {
 pub(super) mod tests {
     use super::*;
 
-    /// A small catalog for tests.
     pub(crate) fn catalog() -> Catalog {
         let commands = [
             ("get", vec!["read", "string", "fast"]),

@@ -44,9 +44,6 @@ pub enum Denied {
 
 impl User {
     /// Checks whether one of the user's selectors allows the whole request.
-    ///
-    /// # Errors
-    /// Returns the reason for the refusal.
     pub fn check(&self, request: &AclRequest<'_>) -> Result<(), Denied> {
         let mut reason = Denied::Command;
         for selector in self.all_selectors() {

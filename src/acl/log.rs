@@ -59,7 +59,6 @@ pub struct Denial {
     pub client: String,
 }
 
-/// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
     pub id: u64,

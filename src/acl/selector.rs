@@ -41,10 +41,7 @@ impl Selector {
         self.commands.is_all() && self.keys.is_all() && self.channels.is_all()
     }
 
-    /// Applies one rule.
-    ///
-    /// # Errors
-    /// The rule is invalid; the selector is unchanged.
+    /// Applies one rule. An invalid rule leaves the selector unchanged.
     pub(crate) fn set(&mut self, rule: &[u8], context: RuleContext<'_>) -> Result<(), RuleError> {
         match rule.to_ascii_lowercase().as_slice() {
             b"allkeys" | b"~*" => self.keys = AllowedPatterns::All,

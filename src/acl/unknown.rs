@@ -12,11 +12,8 @@ const FOREIGN_CATEGORIES: [&str; 8] =
     ["bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"];
 
 impl Selector {
-    /// Keeps a rule such as `+geoadd`, `-xinfo|help` or `+@json`.
-    ///
-    /// # Errors
-    /// The rule would forbid a single first argument of a command, which Redis does not support
-    /// either.
+    /// Keeps a rule such as `+geoadd`, `-xinfo|help` or `+@json`. Fails if the rule would forbid a
+    /// single first argument of a command, which Redis does not support either.
     pub(super) fn keep_unknown(&mut self, rule: &[u8], catalog: &Catalog) -> Result<(), RuleError> {
         let rule = rule.to_ascii_lowercase();
         let (is_removal, name) = (rule.starts_with(b"-"), rule.get(1..).unwrap_or_default());

@@ -64,7 +64,6 @@ impl<T> Chunks<T> {
         entry
     }
 
-    /// Gives back the spare capacity of the last chunk.
     pub(crate) fn shrink_to_fit(&mut self) {
         self.0.last_mut().into_iter().for_each(Vec::shrink_to_fit);
     }

@@ -59,7 +59,8 @@ pub struct MedianClock {
 }
 
 impl MedianClock {
-    /// Returns `None` for fewer than three clocks: of two that differ, either may be wrong.
+    /// Computes the median. Returns `None` for fewer than three clocks: of two that differ, either
+    /// may be wrong.
     pub fn of(mut clocks_ms: Vec<u64>) -> Option<MedianClock> {
         let count = clocks_ms.len();
         if count < 3 {
@@ -82,10 +83,11 @@ const LAG_MS: u64 = 5_000;
 /// [`follow`](CheckedClock::follow).
 #[derive(Debug)]
 pub struct CheckedClock {
-    /// The median at the moment when `elapsed_ms` was 0.
+    /// The median of the wall clocks at the moment when `elapsed_ms` was 0.
     low_ms: AtomicU64,
     high_ms: AtomicU64,
-    /// `u64::MAX` while no median is known, so that any wall clock is accepted.
+    /// How far the wall clock may differ from the median. It is `u64::MAX` while no median is
+    /// known, so that any wall clock is accepted.
     slack_ms: AtomicU64,
     /// The `elapsed_ms` at which the median began to lag behind; `u64::MAX` if it does not lag.
     lags_since_ms: AtomicU64,

@@ -48,7 +48,6 @@ impl<'a> Reader<'a> {
         Reader { rest: bytes }
     }
 
-    /// The remaining input.
     pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
@@ -57,10 +56,6 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
-    /// Reads a byte.
-    ///
-    /// # Errors
-    /// No input is left.
     pub fn byte(&mut self) -> Result<u8, Malformed> {
         let (first, rest) = self.rest.split_first().ok_or(CUT_SHORT)?;
         self.rest = rest;
@@ -68,9 +63,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the next `N` bytes.
-    ///
-    /// # Errors
-    /// Fewer than `N` bytes are left.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let (array, rest) = self.rest.split_first_chunk().ok_or(CUT_SHORT)?;
         self.rest = rest;
@@ -130,18 +122,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a zigzag varint.
-    ///
-    /// # Errors
-    /// The input is cut short, or the number has more than 64 bits.
     pub fn signed(&mut self) -> Result<i64, Malformed> {
         let zigzag = self.varint()?;
         Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
     }
 
     /// Reads a length, then as many bytes.
-    ///
-    /// # Errors
-    /// Fewer bytes are left.
     pub fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
         let len = usize::try_from(self.varint()?).map_err(|_| CUT_SHORT)?;
         let (bytes, rest) = self.rest.split_at_checked(len).ok_or(CUT_SHORT)?;

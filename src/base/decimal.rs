@@ -10,7 +10,7 @@ use std::ops::{AddAssign, Sub};
 
 /// Digits after the decimal point (`%.17Lf` in Redis).
 const PLACES: usize = 17;
-/// Units of a whole one.
+/// The number of units that make 1.
 const ONE: u64 = 10u64.pow(PLACES as u32);
 /// Longest string that is parsed. The largest x87 long double has 4932 digits before the point.
 const MAX_TEXT_LEN: usize = 5_000;
@@ -26,7 +26,7 @@ pub struct Decimal(Units);
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Units {
     Small(i128),
-    /// A number that does not fit.
+    /// A number that does not fit into 128 bits.
     Large(BigInt),
 }
 
@@ -77,7 +77,7 @@ impl From<Decimal> for Vec<u8> {
 }
 
 impl Decimal {
-    /// A number of 10⁻¹⁷ths.
+    /// Creates the number `units` × 10⁻¹⁷.
     pub(super) fn from_units(units: i128) -> Decimal {
         Decimal(Units::Small(units))
     }
@@ -140,7 +140,7 @@ impl Decimal {
     }
 }
 
-/// Parses up to 19 digits. No digits are 0.
+/// Parses up to 19 digits. An empty slice is 0.
 fn parse_digits(digits: &[u8]) -> Option<u64> {
     let push =
         |value: u64, byte: &u8| byte.is_ascii_digit().then(|| value * 10 + u64::from(byte - b'0'));
@@ -276,7 +276,7 @@ mod tests {
     }
 
     proptest! {
-        /// Files and peers hold these bytes.
+        /// The encoding must not change, because files and peers hold these bytes.
         #[test]
         fn bytes_are_the_shortest_twos_complement(units: i128, shift in 0..128u32) {
             let units = units >> shift;

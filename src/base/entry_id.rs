@@ -11,7 +11,7 @@ pub struct EntryId {
 }
 
 impl EntryId {
-    /// Is before the id of every entry.
+    /// An id that is lower than that of every entry.
     pub const MIN: EntryId = EntryId { ms: 0, seq: 0 };
     pub const MAX: EntryId = EntryId { ms: u64::MAX, seq: u64::MAX };
 

@@ -56,7 +56,6 @@ impl ExpiryQueue {
         self.due = living.map(Reverse).collect();
     }
 
-    /// Removes all entries.
     pub fn clear(&mut self) {
         self.due.clear();
         self.due.shrink_to(SLACK);

@@ -8,7 +8,7 @@ const PARTS: u64 = 64;
 /// An amount that counts until a time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Reservation {
-    /// Unix milliseconds.
+    /// The expiry time, in Unix milliseconds.
     pub expires_at_ms: u64,
     pub amount: u64,
 }

@@ -10,13 +10,13 @@ use hashbrown::HashTable;
 use std::iter::Flatten;
 use std::slice;
 
-/// What a [`NameTable`] holds.
+/// An entry of a [`NameTable`].
 pub trait Named {
     /// The name under which the entry is found. It must not change while the entry is in a table.
     fn name(&self) -> &[u8];
 }
 
-/// Entries with different names.
+/// A hash table of entries with distinct names.
 #[derive(Clone, Debug)]
 pub struct NameTable<T> {
     position_index: PositionIndex,
@@ -46,7 +46,6 @@ impl<T: Named> NameTable<T> {
         self.at(self.position(hash, |entry| entry.name() == name)?)
     }
 
-    /// The entry with this name, to be changed.
     pub fn find_mut(&mut self, hash: u64, name: &[u8]) -> Option<&mut T> {
         self.at_mut(self.position(hash, |entry| entry.name() == name)?)
     }
@@ -63,7 +62,6 @@ impl<T: Named> NameTable<T> {
         self.entries.get(position)
     }
 
-    /// The entry at a position below `len`, to be changed.
     pub fn at_mut(&mut self, position: usize) -> Option<&mut T> {
         self.entries.get_mut(position)
     }
@@ -84,7 +82,6 @@ impl<T: Named> NameTable<T> {
         NamedEntries { entries: self.entries.iter(), left: self.len() }
     }
 
-    /// All entries, to be changed.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.entries.iter_mut()
     }

@@ -69,7 +69,6 @@ impl PositionIndex {
         }
     }
 
-    /// Whether there is room for this number of positions in total.
     pub(crate) fn has_room_for(&self, entries: usize) -> bool {
         match self {
             PositionIndex::Few(position_index) => entries <= position_index.capacity().min(FEW_MAX),
@@ -138,7 +137,6 @@ impl PositionIndex {
         }
     }
 
-    /// Replaces a position by another one.
     pub(crate) fn replace(&mut self, hash: u64, from: usize, to: usize) {
         match self {
             PositionIndex::Few(position_index) => {

@@ -49,7 +49,6 @@ impl<T> SlimBox<T> {
         Box::new(value).into()
     }
 
-    /// The same allocation as a `Box`.
     pub fn into_box(self) -> Box<T> {
         let slim = ManuallyDrop::new(self);
         // SAFETY: `at` came from `Box::into_raw`, and `slim` does not free it.
@@ -114,7 +113,6 @@ impl SlimBytes {
         SlimBytes { at, len: [low, middle, high], zero: Zero::Zero }
     }
 
-    /// The same allocation as a `Box`.
     pub fn into_box(self) -> Box<[u8]> {
         let slim = ManuallyDrop::new(self);
         // SAFETY: the slice came from `Box::leak`, and `slim` does not free it.

@@ -16,7 +16,7 @@ pub struct Stamp(pub u64);
 const COUNT_BITS: u32 = 16;
 
 impl Stamp {
-    /// Is before every stamp that a clock issues.
+    /// A stamp that is lower than every stamp that a clock issues.
     pub const NEVER: Stamp = Stamp(0);
 
     /// The first stamp of a millisecond (Unix time).
@@ -56,7 +56,7 @@ impl Stamp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShortStamp([u8; 7]);
 
-/// As [`COUNT_BITS`], in a short stamp.
+/// Number of bits that count events within one millisecond in a [`ShortStamp`].
 const SHORT_COUNT_BITS: u32 = 14;
 
 impl ShortStamp {
@@ -70,7 +70,6 @@ impl ShortStamp {
         bits.to_le_bytes().first_chunk().map(|bytes| ShortStamp(*bytes))
     }
 
-    /// The stamp in full.
     pub const fn stamp(self) -> Stamp {
         let [a, b, c, d, e, f, g] = self.0;
         let bits = u64::from_le_bytes([a, b, c, d, e, f, g, 0]);
@@ -90,7 +89,7 @@ pub struct Tag {
 }
 
 impl Tag {
-    /// Is before every tag that a replica issues.
+    /// A tag that is lower than every tag that a replica issues.
     pub const NEVER: Tag = Tag { stamp: Stamp::NEVER, replica: Replica::NOBODY };
 
     pub const fn new(stamp: Stamp, replica: Replica) -> Tag {

@@ -33,9 +33,6 @@ pub struct Client {
 
 impl Client {
     /// Connects over TCP.
-    ///
-    /// # Errors
-    /// Returns the error of resolving the address or of connecting.
     pub fn connect(address: impl ToSocketAddrs) -> io::Result<Client> {
         let stream = TcpStream::connect(address)?;
         stream.set_nodelay(true)?;
@@ -62,9 +59,6 @@ impl Client {
     }
 
     /// Connects to a Unix domain socket.
-    ///
-    /// # Errors
-    /// Returns the error of connecting.
     pub fn connect_unix(path: impl AsRef<Path>) -> io::Result<Client> {
         Client::over(ClientSocket::Unix(UnixStream::connect(path)?))
     }
@@ -158,9 +152,6 @@ impl Client {
     }
 
     /// Switches to RESP3 and returns the server's reply to HELLO.
-    ///
-    /// # Errors
-    /// See [`Client::call`].
     pub fn hello3(&mut self) -> io::Result<Reply> {
         self.call(&["HELLO", "3"])
     }

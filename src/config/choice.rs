@@ -44,7 +44,6 @@ choice! {
 }
 
 choice! {
-    /// Format of the lines of the log.
     LogFormat {
         /// Time, level and message.
         Legacy = "legacy",

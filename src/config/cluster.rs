@@ -4,7 +4,6 @@ use super::kind::CustomSyntax;
 use super::settings::Config;
 use headcount_base::FIRST_GROUP;
 
-/// Error message for an invalid address.
 const NO_ADDRESS: &str = "argument must be host:port";
 /// Maximum length of a host name. DNS names are always shorter.
 const MAX_HOST_BYTES: usize = 255;
@@ -196,7 +195,6 @@ mod tests {
         }
     }
 
-    /// Parses lines that contain no quotes into a configuration.
     fn parse(lines: &[&str]) -> Config {
         let mut config = Config::default();
         for line in lines {

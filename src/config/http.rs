@@ -34,7 +34,6 @@ impl Default for Http {
 }
 
 impl Http {
-    /// Sets `http-allow-origin`.
     pub(super) fn set_allow_origin(&mut self, arguments: &[&[u8]]) -> Result<(), &'static str> {
         const INVALID: &str = "argument must be origins such as https://example.org:8443, or *";
         let origin = |argument: &&[u8]| parse_origin(argument);

@@ -39,11 +39,11 @@ pub enum Visibility {
 /// When a directive can be changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutability {
-    /// Only before the server starts.
+    /// The directive can be set only before the server starts.
     AtStart,
-    /// At any time, with CONFIG SET.
+    /// CONFIG SET can change the directive at any time.
     AtRunTime,
-    /// With CONFIG SET, if `enable-protected-configs` permits it.
+    /// CONFIG SET can change the directive if `enable-protected-configs` permits it.
     Protected,
 }
 
@@ -88,7 +88,6 @@ pub struct CustomSyntax {
 }
 
 impl Directive {
-    /// Creates a directive without special rules.
     pub(super) const fn new(
         name: &'static str,
         change: Mutability,
@@ -107,7 +106,6 @@ impl Directive {
         }
     }
 
-    /// Adds aliases.
     pub(super) const fn aliases(mut self, aliases: &'static [&'static str]) -> Directive {
         self.aliases = aliases;
         self
@@ -119,13 +117,11 @@ impl Directive {
         self
     }
 
-    /// Marks the value as secret.
     pub(super) const fn sensitive(mut self) -> Directive {
         self.sensitive = true;
         self
     }
 
-    /// Sets the visibility to CONFIG GET and CONFIG SET.
     pub(super) const fn visibility(mut self, visibility: Visibility) -> Directive {
         self.visibility = visibility;
         self
@@ -190,7 +186,6 @@ impl Directive {
         self.only_default.filter(|_| !self.is_default(config))
     }
 
-    /// Returns whether the directive has its default value.
     pub(crate) fn is_default(&self, config: &Config) -> bool {
         self.lines(config) == self.lines(&Config::default())
     }

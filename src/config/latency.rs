@@ -3,7 +3,6 @@
 use super::Config;
 use super::kind::CustomSyntax;
 
-/// Settings of SLOWLOG.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slowlog {
     /// Minimum duration of a logged command in microseconds. 0 logs every command and -1 none.

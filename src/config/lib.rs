@@ -64,7 +64,6 @@ pub enum ConfigError {
     /// There is no directive of this name. The text may suggest a similar name.
     #[error("Bad directive or wrong number of arguments{0}")]
     UnknownDirective(String),
-    /// The directive has too many or too few arguments.
     #[error("wrong number of arguments")]
     WrongNumberOfArguments,
     /// A quote is not closed, or a closing quote is not followed by a blank.

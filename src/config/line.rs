@@ -134,7 +134,6 @@ fn single_quoted(rest: &[u8]) -> Option<(Quoted, usize)> {
     })
 }
 
-/// Returns the value of a hexadecimal digit.
 fn hex_digit(digit: u8) -> u8 {
     match digit {
         b'0'..=b'9' => digit - b'0',

@@ -40,7 +40,8 @@ impl Default for Linearizable {
 
 impl Linearizable {}
 
-/// A line may name one or several prefixes, which cannot contain blanks.
+/// The directive for the prefixes of linearizable keys. A line may name one or several prefixes,
+/// which cannot contain blanks.
 pub(super) const PREFIX: CustomSyntax = CustomSyntax {
     syntax: "prefix …",
     show: |config| shown(config).join(" "),

@@ -7,8 +7,8 @@ use super::table;
 use super::users::written;
 
 const NAME: &str = "loadmodule";
-/// How the settings of modules begin: search, time series, Bloom and cuckoo filters and vector sets
-/// of Redis, and the modules of Valkey.
+/// Prefixes of the settings of modules: search, time series, Bloom and cuckoo filters and vector
+/// sets of Redis, and the modules of Valkey.
 const SETTINGS: &[&str] =
     &["search-", "ts-", "bf-", "cf-", "vset-", "search.", "bf.", "json.", "ldap."];
 
@@ -22,7 +22,8 @@ pub(super) fn is_setting(name: &[u8]) -> bool {
     SETTINGS.iter().any(|start| name.starts_with(start)) && !is_misspelt
 }
 
-/// The lines are kept as written, so that CONFIG REWRITE preserves them.
+/// The directive `loadmodule`. Its lines are kept as written, so that CONFIG REWRITE preserves
+/// them.
 pub(super) const LOAD_MODULE: CustomSyntax = CustomSyntax {
     syntax: "path argument …",
     show: |config| loaded_modules(config).join(" "),

@@ -12,7 +12,8 @@ pub struct RenamedCommand {
     pub name: Vec<u8>,
 }
 
-/// The lines are applied in order, so a command can take a name that an earlier line has freed.
+/// The directive `rename-command`. Its lines are applied in order, so a command can take a name
+/// that an earlier line has freed.
 pub(super) const RENAME_COMMAND: CustomSyntax = CustomSyntax {
     syntax: "command new-name",
     show: |config| lines(config).join(" "),

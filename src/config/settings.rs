@@ -115,7 +115,7 @@ pub struct Config {
     pub inert: Inert,
 }
 
-/// What has no effect, but is accepted from the files of Redis.
+/// Settings that have no effect, but are accepted from the files of Redis.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inert {
     /// Values of directives. Only those that differ from the default are stored.
@@ -124,7 +124,6 @@ pub struct Inert {
     pub(crate) module_settings: BTreeSet<String>,
 }
 
-/// Options of TCP connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tcp {
     /// Maximum number of connections that wait to be accepted.
@@ -133,10 +132,9 @@ pub struct Tcp {
     pub keepalive_s: u32,
 }
 
-/// The Unix socket for clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnixSocketSettings {
-    /// `None` for no socket.
+    /// Path of the socket, or `None` for no socket.
     pub path: Option<PathBuf>,
     /// Mode of the socket, or 0 to leave it to the umask.
     pub permissions: u32,
@@ -158,13 +156,12 @@ impl Default for Enable {
 /// Where and how messages are logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogOutput {
-    /// `None` for standard output.
+    /// Path of the log file, or `None` for standard output.
     pub file: Option<PathBuf>,
     pub level: LogLevel,
     pub format: LogFormat,
 }
 
-/// Settings of the server process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Process {
     /// Whether the process detaches from the terminal.
@@ -196,7 +193,6 @@ impl Default for Eviction {
     }
 }
 
-/// Settings of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackgroundSettings {
     /// Effort spent on expired keys, from 1 to 10.

@@ -30,10 +30,7 @@ impl MemoryAmount {
         }
     }
 
-    /// Parses a size or a percentage.
-    ///
-    /// # Errors
-    /// Returns Redis's error message.
+    /// Parses a size or a percentage. The error is Redis's message.
     pub(super) fn parse(text: &[u8]) -> Result<MemoryAmount, &'static str> {
         const NEITHER: &str = "argument must be a memory or percent value";
         let Some(percent) = text.strip_suffix(b"%") else {

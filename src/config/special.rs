@@ -93,7 +93,8 @@ pub(super) const CLIENT_OUTPUT_BUFFER_LIMIT: CustomSyntax = CustomSyntax {
     reset: |_| {},
 };
 
-/// CONFIG GET uses Redis's old name for the class of replicas.
+/// Formats the output buffer limits for CONFIG GET, which uses Redis's old name for the class of
+/// replicas.
 fn show_buffer_limits(config: &Config) -> String {
     let limits = &config.client_output_buffer_limit;
     let classes = [("normal", limits.normal), ("slave", limits.replica), ("pubsub", limits.pubsub)];

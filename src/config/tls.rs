@@ -56,7 +56,6 @@ impl TlsSettings {
         (has("TLSv1.2"), has("TLSv1.3"))
     }
 
-    /// Sets `tls-protocols`.
     pub(super) fn set_protocols(&mut self, value: &[u8]) -> Result<(), &'static str> {
         const INVALID: &str = "Invalid tls-protocols specified. Use a combination of 'TLSv1', \
             'TLSv1.1', 'TLSv1.2' and 'TLSv1.3'.";

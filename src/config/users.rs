@@ -6,7 +6,6 @@ use super::line::quote;
 use super::settings::Config;
 use std::path::PathBuf;
 
-/// Settings of ACL users.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UserSettings {
     /// `acl-pubsub-default`: the channels that a new user may access.

@@ -39,7 +39,6 @@ const BLOCK_BYTES: usize = 256 << 10;
 const RECORDS: u8 = 1;
 const VOTER: u8 = 2;
 
-/// The identity of this node as a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoterIdentity {
     pub node: u64,
@@ -49,7 +48,6 @@ pub struct VoterIdentity {
     pub bootstrap_hash: u64,
 }
 
-/// The contents of a log.
 #[derive(Default)]
 struct LogContents {
     voter: Option<VoterIdentity>,
@@ -135,9 +133,6 @@ impl VoterLog {
 impl<S: Storage + Clone> VoterLog<S> {
     /// Opens a log in any storage, like [`VoterLog::open`]. `random` must never return the same
     /// number twice.
-    ///
-    /// # Errors
-    /// See [`VoterLog::open`].
     pub fn open_in(
         directory: S,
         limits: VoterLogLimits,
@@ -207,7 +202,6 @@ impl<S: Storage + Clone> VoterLog<S> {
         self.log_bytes
     }
 
-    /// Whether a snapshot is in progress.
     pub fn is_saving(&self) -> bool {
         self.snapshot.is_some()
     }
@@ -252,9 +246,6 @@ impl<S: Storage + Clone> VoterLog<S> {
     }
 
     /// Closes the log with an end mark.
-    ///
-    /// # Errors
-    /// See [`VoterLog::write`].
     pub fn close(self) -> Result<(), String> {
         self.writer.close().map_err(text)
     }

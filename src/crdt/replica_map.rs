@@ -41,10 +41,7 @@ impl<T> ReplicaMap<T> {
         &mut self.entries[at].1
     }
 
-    /// Appends the value of a replica that sorts after all others.
-    ///
-    /// # Errors
-    /// The replica does not sort after the others.
+    /// Appends the value of a replica that sorts after all others. Fails if it does not.
     pub(crate) fn push(&mut self, replica: Replica, value: T) -> Result<(), Malformed> {
         if self.entries.last().is_some_and(|(last, _)| *last >= replica) {
             return Err(Malformed("replicas out of order"));

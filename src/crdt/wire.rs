@@ -145,9 +145,6 @@ pub struct Decoder<'a> {
 
 impl<'a> Decoder<'a> {
     /// Begins to read a batch.
-    ///
-    /// # Errors
-    /// The bytes are not the beginning of a batch.
     pub fn new(batch: &'a [u8]) -> Result<Decoder<'a>, Malformed> {
         let mut reader = Reader::new(batch);
         let base_ms = reader.varint()?;
@@ -178,26 +175,16 @@ impl<'a> Decoder<'a> {
         self.replicas.truncate(replicas);
     }
 
-    /// Reads a byte.
-    ///
-    /// # Errors
-    /// No input is left.
     pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         self.reader.byte()
     }
 
     /// Reads a varint.
-    ///
-    /// # Errors
-    /// The input is cut short, or the number has more than 64 bits.
     pub fn varint(&mut self) -> Result<u64, Malformed> {
         self.reader.varint()
     }
 
     /// Reads bytes that follow their length.
-    ///
-    /// # Errors
-    /// The input is cut short.
     pub fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
         self.reader.bytes()
     }
@@ -224,10 +211,7 @@ impl<'a> Decoder<'a> {
         Ok(self.replica_and(0)?.0)
     }
 
-    /// Reads a stamp.
-    ///
-    /// # Errors
-    /// The input is cut short, or the stamp is out of range.
+    /// Reads a stamp. Fails if the input is cut short or the stamp is out of range.
     pub(crate) fn stamp(&mut self) -> Result<Stamp, Malformed> {
         let Some(zigzag) = self.varint()?.checked_sub(1) else { return Ok(Stamp::NEVER) };
         let from_base = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);

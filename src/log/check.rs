@@ -10,7 +10,6 @@ use super::segment_reader::SegmentReader;
 use super::snapshot::{SnapshotReader, SnapshotTotals};
 use super::storage::{ReadAt, Storage};
 
-/// Result of checking one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileReport {
     pub file: String,
@@ -43,7 +42,6 @@ pub enum FileContents {
     Unreadable(DamageKind),
 }
 
-/// Result of checking a directory.
 #[derive(Debug)]
 pub struct DirectoryReport {
     /// Reports of the single files, sorted by name.

@@ -20,9 +20,6 @@ impl Directory {
 
     /// Creates the directory and its missing ancestors. Syncs the parent of each new directory, so
     /// that the directory survives a crash.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     pub fn create(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
         create_all(&path, |parent| File::open(parent)?.sync_all())?;

@@ -45,7 +45,6 @@ pub struct Damage {
     pub problem: DamageKind,
 }
 
-/// Reason why a log file cannot be read.
 #[derive(Debug, Error)]
 pub enum ReadError {
     #[error(transparent)]

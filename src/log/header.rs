@@ -69,9 +69,6 @@ impl FileHeader {
     }
 
     /// Decodes and verifies the header at the beginning of a file.
-    ///
-    /// # Errors
-    /// Returns the reason why the header is not valid.
     pub(crate) fn read(kind: FileKind, bytes: &[u8]) -> Result<FileHeader, DamageKind> {
         FileHeader::read_as(kind.magic(), bytes)
     }

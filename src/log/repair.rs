@@ -15,7 +15,6 @@ use super::writer::{Salts, WriteFault};
 use super::{segment_copy, segment_reader};
 use thiserror::Error;
 
-/// Result of repairing one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RepairedFile {
     pub file: String,
@@ -28,7 +27,6 @@ pub struct RepairedFile {
     pub left_out: u64,
 }
 
-/// Result of repairing a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RepairedDirectory {
     /// Results for the files that a start needs. Other files are not copied.
@@ -37,7 +35,6 @@ pub struct RepairedDirectory {
     pub start: Recovered,
 }
 
-/// Reason why a repair failed.
 #[derive(Debug, Error)]
 pub enum RepairError {
     #[error(transparent)]

@@ -35,9 +35,6 @@ pub fn remove_covered<S: Storage>(storage: &S, number: u64) -> io::Result<usize>
 
 /// Removes files that were never completed. Call this only at the start, because a snapshot in
 /// progress is such a file too.
-///
-/// # Errors
-/// Returns the error of the file system.
 pub fn remove_unfinished<S: Storage>(storage: &S) -> io::Result<()> {
     storage
         .list()?

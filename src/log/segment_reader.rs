@@ -11,7 +11,6 @@ use memchr::memmem;
 /// many.
 const MOVED_MAX_BYTES: u64 = 16 << 20;
 
-/// A record of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogRecord<'a> {
     pub number: u64,
@@ -51,9 +50,6 @@ enum Peeked {
 
 impl<R: ReadAt> SegmentReader<R> {
     /// Opens a segment.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read or is not a segment.
     pub(crate) fn open<S: Storage<Source = R>>(
         storage: &S,
         name: &str,
@@ -107,10 +103,7 @@ impl<R: ReadAt> SegmentReader<R> {
 
     /// Reads the records before `end`, which is the first record of the next segment. Stops at the
     /// end of the file, or at damage, which it returns. [`SegmentReader::resume`] continues after
-    /// that.
-    ///
-    /// # Errors
-    /// Returns I/O errors only.
+    /// that. Only I/O errors are returned as errors.
     pub(crate) fn read(
         &mut self,
         end: Option<u64>,
@@ -139,9 +132,6 @@ impl<R: ReadAt> SegmentReader<R> {
 
     /// Skips to the next intact mark after the current position. [`SegmentReader::durable`] takes
     /// every mark on the way into account.
-    ///
-    /// # Errors
-    /// Returns I/O errors.
     pub(crate) fn resume(&mut self) -> Result<SkippedBytes, ReadError> {
         let from = self.offset();
         self.skip(1);

@@ -9,9 +9,6 @@ pub trait Storage {
     type Source: ReadAt;
 
     /// Creates an empty file, replacing any existing file of this name.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn create(&self, name: &str) -> io::Result<Self::Appender>;
 
     /// Opens a file for reading.
@@ -21,22 +18,13 @@ pub trait Storage {
     fn open(&self, name: &str) -> io::Result<Self::Source>;
 
     /// Returns the names of all files in no particular order.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Renames a file atomically, replacing `to` if it exists. After a crash, `to` is either the
     /// old or the new file.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     /// Removes a file.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes all earlier creations, renames and removals durable.
@@ -75,14 +63,8 @@ pub trait WriteAt: Append {
 /// A file that can be read at any position.
 pub trait ReadAt {
     /// Returns the length of the file.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn bytes(&self) -> io::Result<u64>;
 
     /// Reads up to `into.len()` bytes and returns how many. Returns 0 only at the end of the file.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     fn read_at(&self, offset: u64, into: &mut [u8]) -> io::Result<usize>;
 }

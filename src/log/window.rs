@@ -26,7 +26,6 @@ impl<R: ReadAt> ReadWindow<R> {
         Ok(ReadWindow { source, end, start: 0, buffer: Vec::new(), passed: 0 })
     }
 
-    /// Returns the current position in the file.
     pub(super) fn position(&self) -> u64 {
         self.start + self.passed as u64
     }

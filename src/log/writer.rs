@@ -18,7 +18,6 @@ use super::storage::{Append, Storage};
 use std::io;
 use thiserror::Error;
 
-/// Settings of a log writer.
 #[derive(Clone, Copy, Debug)]
 pub struct LogSettings {
     /// Size at which a new segment begins. A single group may exceed it, because groups are never
@@ -50,7 +49,6 @@ pub struct WriteFault {
     pub error: io::Error,
 }
 
-/// A log that is being written.
 #[derive(Debug)]
 pub struct LogWriter<S: Storage> {
     storage: S,
@@ -178,9 +176,6 @@ impl<S: Storage> LogWriter<S> {
     }
 
     /// Writes all appended records without syncing them, and returns [`LogWriter::written`].
-    ///
-    /// # Errors
-    /// See [`LogWriter::commit`].
     pub fn write(&mut self) -> Result<u64, WriteFault> {
         let result = self.try_write();
         self.note_result(result)?;
@@ -188,9 +183,6 @@ impl<S: Storage> LogWriter<S> {
     }
 
     /// Syncs all written records, and returns [`LogWriter::durable`].
-    ///
-    /// # Errors
-    /// See [`LogWriter::commit`].
     pub fn sync(&mut self) -> Result<u64, WriteFault> {
         let result = self.try_sync();
         self.note_result(result)?;
@@ -199,9 +191,6 @@ impl<S: Storage> LogWriter<S> {
 
     /// Makes all records durable and begins a new segment, so that a snapshot that covers all
     /// records up to now can replace the older segments.
-    ///
-    /// # Errors
-    /// See [`LogWriter::commit`].
     pub fn rotate(&mut self) -> Result<(), WriteFault> {
         self.commit()?;
         let result = self.begin_segment();
@@ -223,9 +212,6 @@ impl<S: Storage> LogWriter<S> {
     /// Commits all records and ends the log with a mark. The mark states that every record is
     /// durable, so later damage to any of them cannot be mistaken for a torn tail. An empty file,
     /// whose name is the number of the last record, reveals if the end of the log is missing later.
-    ///
-    /// # Errors
-    /// See [`LogWriter::commit`].
     pub fn close(mut self) -> Result<(), WriteFault> {
         self.commit()?;
         self.frames.push_mark();

@@ -36,9 +36,6 @@ pub struct ZeroFilledFile<F> {
 
 /// Returns whether a torn tail consists only of the zeros written ahead of the log, so that it
 /// needs no warning.
-///
-/// # Errors
-/// Returns the error of the file system.
 pub fn is_zero_fill<S: Storage>(storage: &S, tail: &TornTail) -> io::Result<bool> {
     let (file, mut chunk) = (storage.open(&tail.file)?, vec![0; 64 << 10]);
     let mut offset = tail.offset;

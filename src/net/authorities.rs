@@ -26,9 +26,9 @@ const ANY_USAGE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37.0");
 
 #[derive(Debug)]
 pub(crate) struct Authorities {
-    /// What webpki verifies chains with.
+    /// The trust anchors with which webpki verifies chains.
     pub(crate) roots: Arc<RootCertStore>,
-    /// The same certificates, whole. Those of the system are not among them.
+    /// The whole certificates of `roots`, except those of the system.
     certificates: Vec<CertificateDer<'static>>,
 }
 

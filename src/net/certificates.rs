@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Reader, SliceReader};
 
-/// Why a certificate or a key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     #[error("Cannot read {}: {error}", path.display())]

@@ -25,9 +25,6 @@ pub struct ClientTls {
 
 impl ClientTls {
     /// Reads the certificates.
-    ///
-    /// # Errors
-    /// They cannot be read or used.
     pub fn config(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let provider = provider();
         let verifier = match self.is_insecure {

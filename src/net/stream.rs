@@ -26,9 +26,6 @@ pub enum Stream {
 
 impl Stream {
     /// Registers the socket with the current tokio runtime.
-    ///
-    /// # Errors
-    /// The runtime refuses the socket.
     pub fn adopt(socket: Socket) -> io::Result<Stream> {
         Ok(match socket {
             Socket::Tcp(socket) => Stream::Tcp(TcpStream::from_std(socket)?),
@@ -49,9 +46,6 @@ impl Stream {
     }
 
     /// Runs the server's side of the TLS handshake. Only TCP connections can use TLS.
-    ///
-    /// # Errors
-    /// The handshake fails, or the connection ends.
     pub async fn accept_tls(self, config: Arc<ServerConfig>) -> io::Result<Stream> {
         let Stream::Tcp(stream) = self else { return Err(io::ErrorKind::Unsupported.into()) };
         let stream = TlsAcceptor::from(config).accept(stream).await?;
@@ -59,9 +53,6 @@ impl Stream {
     }
 
     /// Runs the client's side of the TLS handshake with the server at this IP address.
-    ///
-    /// # Errors
-    /// The handshake fails, or the connection ends.
     pub async fn start_tls(stream: TcpStream, config: Arc<ClientConfig>) -> io::Result<Stream> {
         let name = stream.peer_addr()?.ip().into();
         let stream = TlsConnector::from(config).connect(name, stream).await?;

@@ -26,7 +26,6 @@ fn advice(error: &io::Error) -> &'static str {
     }
 }
 
-/// A TCP address to listen on.
 pub struct Address {
     socket: SocketAddr,
     /// Whether the address is skipped if the machine does not have it (`bind -ADDRESS`).
@@ -34,9 +33,6 @@ pub struct Address {
 }
 
 /// Resolves the addresses of `bind`. A host name may resolve to several, and resolving can block.
-///
-/// # Errors
-/// Fails if a host name cannot be resolved.
 pub fn resolve(bind: &[BindAddress], port: u16) -> Result<Vec<Address>, BindError> {
     let mut addresses = Vec::new();
     for bind in bind {
@@ -69,9 +65,6 @@ pub fn listen_on_all(addresses: &[Address], backlog: u32) -> Result<Vec<TcpListe
 }
 
 /// Listens on one address, in the current tokio runtime.
-///
-/// # Errors
-/// Fails if the address cannot be bound.
 pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     // A restarted server must not wait for old connections in TIME_WAIT.

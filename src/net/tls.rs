@@ -14,10 +14,9 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedProtocolVersion};
 use std::sync::Arc;
 
-/// Days before the end of a certificate from which on warnings are logged.
+/// Number of days before a certificate expires at which warnings begin.
 const WARNING_DAYS: u64 = 30;
 
-/// Why TLS cannot be used as configured.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     #[error(transparent)]
@@ -55,7 +54,7 @@ pub struct Tls(RwLock<Option<Arc<Contexts>>>);
 pub struct Contexts {
     pub clients: Arc<ServerConfig>,
     pub http: Arc<ServerConfig>,
-    /// `None` if `tls-cluster` is off.
+    /// The contexts for peers; `None` if `tls-cluster` is off.
     pub peers: Option<PeerContexts>,
     /// When the first of the certificates expires, in Unix seconds.
     pub expires_s: Option<u64>,
@@ -68,7 +67,6 @@ pub struct PeerContexts {
 }
 
 impl Tls {
-    /// Returns the contexts for new connections.
     pub fn contexts(&self) -> Option<Arc<Contexts>> {
         self.0.read().clone()
     }
@@ -147,8 +145,8 @@ struct Terms {
 }
 
 impl Terms {
-    /// `ciphersuites` restricts the suites of TLS 1.3, and orders them by preference. All suites of
-    /// TLS 1.2 that rustls has are strong.
+    /// Selects the versions and suites. `ciphersuites` restricts the suites of TLS 1.3, and orders
+    /// them by preference. All suites of TLS 1.2 that rustls has are strong.
     fn new(ciphersuites: &str, (tls12, tls13): (bool, bool)) -> Result<Terms, TlsError> {
         if !tls12 && !tls13 {
             return Err(TlsError::TooOld);

@@ -27,7 +27,7 @@ const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 /// Verifies servers, for the subcommands and for connections to peers.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
-    /// `None` if any certificate is accepted.
+    /// What the verifier trusts; `None` if any certificate is accepted.
     trust: Option<Trust>,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -127,7 +127,7 @@ pub(crate) struct ClientVerifier {
 }
 
 impl ClientVerifier {
-    /// `may_lack` says whether clients without a certificate are accepted.
+    /// Creates a verifier that accepts clients without a certificate if `may_lack` is set.
     pub(crate) fn new(
         authorities: Arc<Authorities>,
         may_lack: bool,

@@ -26,7 +26,7 @@ pub(super) struct Acceptor {
     since: u64,
     /// Longest lease ever granted, by the voter's own clock.
     longest_lease_ms: u64,
-    /// Until then, a lease granted before the last restart may still be in force.
+    /// The time until which a lease granted before the last restart may still be in force.
     quiet_until_ms: u64,
     ranges: BTreeMap<Range, RangeMemory>,
 }
@@ -86,7 +86,6 @@ impl Acceptor {
         self.ranges.values_mut().for_each(|memory| memory.marked.clear());
     }
 
-    /// Longest lease that this voter ever granted.
     pub(super) fn longest_lease_ms(&self) -> u64 {
         self.longest_lease_ms
     }

@@ -63,10 +63,8 @@ impl VoterSet {
     }
 
     /// Returns a set of other voters with quorums of the same kind: majorities stay majorities, and
-    /// configured sizes are kept as long as such quorums still intersect.
-    ///
-    /// # Errors
-    /// There are no voters or too many.
+    /// configured sizes are kept as long as such quorums still intersect. Fails if there are no
+    /// voters or too many.
     pub(super) fn of_others(&self, voters: BTreeSet<NodeId>) -> Result<VoterSet, QuorumError> {
         let majority = self.voters.len() / 2 + 1;
         if (self.read, self.write) != (majority, majority)
@@ -109,7 +107,6 @@ pub struct MissingQuorum {
     pub(crate) needed: usize,
 }
 
-/// A voter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct VoterInfo {
     /// Address at which the node was reached when it became a voter; empty if unknown.

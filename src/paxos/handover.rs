@@ -41,7 +41,7 @@ pub(super) struct Handover {
 }
 
 impl Handover {
-    /// Only a voter of the old set (`is_old_voter`) has states to hand over.
+    /// Starts a handover. Only a voter of the old set (`is_old_voter`) has states to hand over.
     pub(super) fn new(since_ms: u64, is_old_voter: bool) -> Handover {
         let range = (is_old_voter && !is_skipped()).then_some(Range(0));
         Handover { since_ms, range, ..Handover::default() }

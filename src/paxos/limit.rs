@@ -284,7 +284,7 @@ mod tests {
         assert_eq!(ask(state, NOW_MS + 200, 5, 0, "one"), "0 5 0 0");
     }
 
-    /// Others may have taken the amount since.
+    /// An expired reservation is not assigned, because others may have taken the amount since.
     #[test]
     fn a_reservation_that_has_ended_is_not_assigned() {
         let (state, name) = (&mut State::default(), Value::from(&b"one"[..]));

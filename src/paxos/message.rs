@@ -7,7 +7,7 @@ use super::{Ballot, Range, Version};
 use headcount_base::Name;
 use std::sync::Arc;
 
-/// Everything that one process has to say to another at one moment.
+/// All requests and replies that one process sends to another at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Message {
     /// Number of the configuration that the sender uses.

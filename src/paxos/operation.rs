@@ -74,8 +74,8 @@ pub enum Operation {
     /// INCREX BYFLOAT. Replies as [`AddWithin`](Operation::AddWithin) does; numbers are given as
     /// the bits of a [`LongDouble`](headcount_base::long_double::LongDouble).
     AddFloatWithin(AddWithin<u128>),
-    /// LIMIT. Replies with the four numbers of an [`LimitAnswer`](headcount_base::limit::LimitAnswer),
-    /// separated by spaces.
+    /// LIMIT. Replies with the four numbers of a
+    /// [`LimitAnswer`](headcount_base::limit::LimitAnswer), separated by spaces.
     Take {
         request: LimitRequest,
         /// The name of the holder of the reservation.

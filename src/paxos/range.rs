@@ -16,7 +16,6 @@ impl Range {
         Range((usize::from(key_slot(key)) / SLOTS_PER_RANGE) as u8)
     }
 
-    /// Iterates over all ranges.
     pub fn all() -> impl Iterator<Item = Range> {
         (0..=u8::MAX).map(Range)
     }

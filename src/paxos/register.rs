@@ -15,7 +15,6 @@ pub const LINEAGE_MAX: usize = 16;
 /// A stamp further ahead of the clock than this was made by a wrong clock.
 pub(super) const STAMP_AHEAD_MAX_MS: u64 = 10 * 60 * 1000;
 
-/// The value of a key.
 pub type Value = Arc<[u8]>;
 
 /// One state of a register.

@@ -22,7 +22,6 @@ pub struct TokenLimits {
     pub age_ms: u64,
 }
 
-/// Limits and intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PaxosSettings {
     pub tokens: TokenLimits,

@@ -13,11 +13,11 @@ pub struct ThrottleRequest {
     pub(crate) burst: i64,
     /// Nanoseconds in which the bucket gets another unit.
     pub(crate) interval_ns: i64,
-    /// Negative to give units back.
+    /// Units to take; negative to give units back.
     pub quantity: i64,
 }
 
-/// What becomes of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottleVerdict {
     /// The reply of CL.THROTTLE.
@@ -31,7 +31,7 @@ pub struct ThrottleVerdict {
 pub struct ThrottleBucket {
     /// When the bucket is full, in Unix nanoseconds.
     pub full_at_ns: i64,
-    /// Whether it was full before the request.
+    /// Whether the bucket was full before the request.
     pub was_full: bool,
     /// The key's deadline: when a bucket that is empty now would be full.
     pub expires_at_ms: u64,
@@ -45,8 +45,8 @@ impl ThrottleRequest {
         Some(ThrottleRequest { burst, interval_ns: interval_ns.try_into().ok()?, quantity })
     }
 
-    /// `full_at_ns` is the stored time. Returns `None` if a time that has to be stored is out of
-    /// range.
+    /// Decides a request. `full_at_ns` is the stored time. Returns `None` if a time that has to be
+    /// stored is out of range.
     pub fn judge(&self, full_at_ns: Option<i64>, now_ms: u64) -> Option<ThrottleVerdict> {
         let now_ns = i128::from(now_ms) * NS_PER_MS;
         let interval_ns = i128::from(self.interval_ns.max(1));

@@ -44,10 +44,8 @@ impl Tokens {
         self.0.is_empty()
     }
 
-    /// Returns the reply that was given under this token, if it was used before.
-    ///
-    /// # Errors
-    /// The token was used for another command.
+    /// Returns the reply that was given under this token, if it was used before. Fails if it was
+    /// used for another command.
     pub(super) fn find(&self, token: &Token) -> Result<Option<&Reply>, OperationError> {
         match self.0.iter().find(|used| used.token.name == token.name) {
             None => Ok(None),

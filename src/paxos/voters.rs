@@ -185,7 +185,8 @@ impl Engine {
         }
     }
 
-    /// Leases granted before the restart may still be in force, so their term counts from now on.
+    /// Starts the handover at the start of the process. Leases granted before the restart may still
+    /// be in force, so their term counts from now on.
     pub(super) fn start_handover(&mut self, now: Now) {
         if !self.shared.configuration.is_stable() {
             self.voters.handover.since_ms = now.elapsed_ms;

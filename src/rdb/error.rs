@@ -58,7 +58,6 @@ pub enum Problem {
     Command,
 }
 
-/// Damage at a position in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("byte {offset}: {problem}")]
 pub struct Damage {

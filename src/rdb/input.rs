@@ -17,9 +17,6 @@ pub trait ByteSource {
 
     /// Reads the next bytes into the beginning of `buffer`, which is not empty, and returns how
     /// many. Returns 0 at the end.
-    ///
-    /// # Errors
-    /// Returns the source's own error.
     fn read(&mut self, buffer: &mut [u8]) -> result::Result<usize, Self::Error>;
 
     /// The size of the buffer that suits the source.

@@ -1,7 +1,7 @@
 //! Reads the data files of Redis and Valkey: RDB files, and append-only files, which may begin with
 //! an RDB file. Writes values and DUMP payloads that both can read.
 //!
-//! The module has no file or socket I/O; bytes come from a [`ByteSource`]. Memory does not depend on
+//! The crate has no file or socket I/O; bytes come from a [`ByteSource`]. Memory does not depend on
 //! the size of the file: only the current element or packed value is kept, and the field names that
 //! hashes share. Lengths in the file allocate nothing in advance, so a damaged one cannot exhaust
 //! memory.

@@ -50,7 +50,7 @@ pub struct Reader<S> {
     deadline_ms: Option<i64>,
     /// Member to which KeyDB's next deadline belongs.
     member: Vec<u8>,
-    /// See [`Reader::begins_log`].
+    /// Whether the file is the first part of an append-only file.
     begins_log: bool,
     /// See [`Reader::stream_db`].
     stream_db: Option<u64>,
@@ -132,9 +132,6 @@ impl<S: ByteSource> Reader<S> {
 
     /// Reads the next entry and skips unread elements of the previous value. Returns `None` at the
     /// end of the file, once the checksum has been verified if there is one.
-    ///
-    /// # Errors
-    /// Returns the source's error, or the position of damage.
     pub fn next_entry(&mut self) -> Result<Option<Entry>, S> {
         while self.next_element()?.is_some() {}
         while !self.is_over {
@@ -152,9 +149,6 @@ impl<S: ByteSource> Reader<S> {
 
     /// Reads the next element of the last key's value. Returns `None` after the last element, and
     /// for values of unsupported types, which are skipped.
-    ///
-    /// # Errors
-    /// See [`Reader::next_entry`].
     pub fn next_element(&mut self) -> Result<Option<Element<'_>>, S> {
         self.value.next(&mut self.input)
     }

@@ -22,7 +22,7 @@ pub enum StreamElement<'a> {
         /// it.
         fields: &'a [u8],
     },
-    /// What is known of all entries that there ever were.
+    /// Statistics of all entries that were ever added to the stream.
     Totals {
         last: EntryId,
         max_deleted: EntryId,
@@ -32,7 +32,7 @@ pub enum StreamElement<'a> {
         name: &'a [u8],
         /// The last entry that was delivered.
         last: EntryId,
-        /// Number of entries up to that one, if it is known.
+        /// Number of entries up to the last delivered one, if it is known.
         read: Option<u64>,
     },
     Consumer {
@@ -49,7 +49,7 @@ pub enum StreamElement<'a> {
         delivered_ms: u64,
         count: u64,
     },
-    /// How long, and how many, tokens are kept for each producer. These follow.
+    /// How long, and how many, tokens are kept for each producer. The tokens follow this element.
     TokenLimits {
         duration_s: u64,
         max: u64,

@@ -20,7 +20,6 @@ const NODE_BYTES_MAX: usize = 4_096;
 
 const WRONG: Problem = Problem::Packed("stream");
 
-/// A node that is being read.
 #[derive(Debug)]
 pub(crate) struct StreamNode {
     first: EntryId,
@@ -169,7 +168,7 @@ fn texts(fields: &[u8]) -> Vec<&[u8]> {
 mod tests {
     use super::*;
 
-    /// Otherwise a small file could take all memory.
+    /// Unlimited repetition of field names would let a small file take all memory.
     #[test]
     fn long_names_are_not_repeated_without_end() {
         const ENTRIES: i64 = 5_000;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// number of deliveries.
 type Delivery = (u64, u64);
 
-/// Reads a stream. The numbers of things that were not read yet say where it is.
+/// Reads a stream. The counts of unread items determine which part of the stream comes next.
 #[derive(Debug)]
 pub(crate) struct StreamReader {
     form: StreamForm,

@@ -15,7 +15,6 @@ type Names = Arc<[Vec<u8>]>;
 #[derive(Debug, Default)]
 pub(crate) struct Templates(HashMap<u64, Names>);
 
-/// A hash that is being read.
 #[derive(Debug)]
 pub(crate) struct Templated {
     names: Names,
@@ -27,14 +26,12 @@ pub(crate) struct Templated {
 }
 
 impl Templates {
-    /// Reads a template and stores it under its number.
     pub(crate) fn add<S: ByteSource>(&mut self, input: &mut RdbInput<S>) -> Result<(), S> {
         let (number, names) = (input.length()?, names(input)?);
         self.0.insert(number, names);
         Ok(())
     }
 
-    /// Begins to read a hash.
     pub(crate) fn open<S: ByteSource>(
         &self,
         form: TemplateForm,

@@ -7,11 +7,9 @@ use super::{ProtocolError, Span};
 const END: u8 = 0;
 
 /// Appends the spans of the arguments, relative to the line. Quoted arguments are unescaped in
-/// place, which never makes them longer.
-///
-/// # Errors
-/// Returns [`ProtocolError::UnbalancedQuotes`] if a quote is not closed or a closing quote is not
-/// followed by a blank. The line may have been modified.
+/// place, which never makes them longer. Fails with [`ProtocolError::UnbalancedQuotes`] if a quote
+/// is not closed or a closing quote is not followed by a blank. The line may have been modified
+/// then.
 pub(super) fn split_args(line: &mut [u8], args: &mut Vec<Span>) -> Result<(), ProtocolError> {
     let mut splitter = Splitter { line, read: 0, write: 0 };
     while splitter.skip_blanks() {

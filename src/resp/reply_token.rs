@@ -53,10 +53,8 @@ pub enum MissingPart {
 }
 
 impl<'a> ReplyToken<'a> {
-    /// Returns the token at the start of `bytes`, and the bytes after it.
-    ///
-    /// # Errors
-    /// Fails if `bytes` end within the token.
+    /// Returns the token at the start of `bytes`, and the bytes after it. Fails if `bytes` end
+    /// within the token.
     // Inlining lets each caller drop the work for the values that it ignores.
     #[inline(always)]
     pub fn split(bytes: &'a [u8]) -> Result<(ReplyToken<'a>, &'a [u8]), MissingPart> {

@@ -51,12 +51,10 @@ enum Aggregate {
 }
 
 impl<'a> ReplyWriter<'a> {
-    /// Creates a writer that appends to `out`.
     pub fn new(out: &'a mut Vec<u8>, protocol: Protocol) -> ReplyWriter<'a> {
         ReplyWriter { out, protocol }
     }
 
-    /// Returns the protocol version of the replies.
     pub fn protocol(&self) -> Protocol {
         self.protocol
     }
@@ -71,12 +69,10 @@ impl<'a> ReplyWriter<'a> {
         self.out.len()
     }
 
-    /// Returns whether the output is empty.
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
     }
 
-    /// Writes `OK`.
     pub fn ok(&mut self) {
         self.out.extend_from_slice(b"+OK\r\n");
     }
@@ -101,7 +97,6 @@ impl<'a> ReplyWriter<'a> {
         self.out.extend_from_slice(reply);
     }
 
-    /// Writes an integer.
     pub fn integer(&mut self, value: i64) {
         self.header(b':', value);
     }
@@ -123,7 +118,6 @@ impl<'a> ReplyWriter<'a> {
         self.bulk(itoa::Buffer::new().format(value).as_bytes());
     }
 
-    /// Writes a null value.
     pub fn null(&mut self) {
         self.out.extend_from_slice(match self.protocol {
             Protocol::Resp2 => b"$-1\r\n",
@@ -150,7 +144,6 @@ impl<'a> ReplyWriter<'a> {
         words.iter().for_each(|word| self.bulk(word));
     }
 
-    /// Writes an empty array.
     pub fn empty_array(&mut self) {
         self.array(0);
     }
@@ -192,7 +185,6 @@ impl<'a> ReplyWriter<'a> {
         self.typed(b',', text.as_bytes());
     }
 
-    /// Writes a boolean.
     pub fn boolean(&mut self, value: bool) {
         match self.protocol {
             Protocol::Resp2 => self.integer(i64::from(value)),

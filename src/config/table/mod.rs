@@ -15,7 +15,6 @@ mod tls;
 
 pub use super::kind::{Directive, Mutability, ValueKind, Visibility};
 
-/// A group of related directives.
 pub struct DirectiveSection {
     pub title: &'static str,
     pub directives: &'static [Directive],

@@ -185,9 +185,6 @@ pub trait Value:
     }
 
     /// Reads what [`Value::encode`] wrote.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
 }
 

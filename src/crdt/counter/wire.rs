@@ -114,18 +114,12 @@ impl Counter {
     }
 
     /// Reads what [`Counter::to_bytes`] has written.
-    ///
-    /// # Errors
-    /// The bytes were not written by it.
     pub fn from_bytes(bytes: &[u8]) -> Result<Counter, Malformed> {
         Counter::decode(&mut Decoder::new(bytes)?)
     }
 
     /// Reads the stamp of the base from the output of [`Counter::to_bytes`]. Returns `None` unless
     /// the base was written when the counter was created.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn base_stamp_in(bytes: &[u8]) -> Result<Option<Stamp>, Malformed> {
         let mut from = Decoder::new(bytes)?;
         let is_first = from.byte()? & (CREATED | BASE_AT_CREATION) == CREATED | BASE_AT_CREATION;

@@ -45,7 +45,6 @@ pub enum HllError {
 /// The rank of every register.
 pub type Ranks = [u8; REGISTERS];
 
-/// The encoding of a HyperLogLog string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HllEncoding {
     Dense,
@@ -60,9 +59,6 @@ pub fn empty() -> Vec<u8> {
 }
 
 /// The encoding of a string, according to its header and length.
-///
-/// # Errors
-/// The string is not a HyperLogLog.
 pub fn form(text: &[u8]) -> Result<HllEncoding, HllError> {
     if text.len() < HEADER || !text.starts_with(MAGIC) {
         return Err(HllError::NotOne);
@@ -76,9 +72,6 @@ pub fn form(text: &[u8]) -> Result<HllEncoding, HllError> {
 
 /// Adds an element. Returns true if that raised a register. A sparse string that would grow beyond
 /// `sparse_max_bytes` becomes dense.
-///
-/// # Errors
-/// The string is not a HyperLogLog, or is corrupted.
 pub fn add(text: &mut Vec<u8>, element: &[u8], sparse_max_bytes: usize) -> Result<bool, HllError> {
     let (register, rank) = hash(element);
     raise(text, register, rank, sparse_max_bytes)
@@ -86,9 +79,6 @@ pub fn add(text: &mut Vec<u8>, element: &[u8], sparse_max_bytes: usize) -> Resul
 
 /// Raises a register to a rank. Returns true if it was lower: the cached cardinality is wrong then,
 /// and the caller has to call [`make_stale`].
-///
-/// # Errors
-/// As for [`add`].
 pub fn raise(
     text: &mut Vec<u8>,
     register: u16,
@@ -128,9 +118,6 @@ pub fn dense_bytes(register: u16) -> Range<usize> {
 }
 
 /// Converts a string to the dense encoding. Returns false if it was dense already.
-///
-/// # Errors
-/// As for [`add`].
 pub fn to_dense(text: &mut Vec<u8>) -> Result<bool, HllError> {
     if form(text)? == HllEncoding::Dense {
         return Ok(false);
@@ -144,9 +131,6 @@ pub fn to_dense(text: &mut Vec<u8>) -> Result<bool, HllError> {
 }
 
 /// Reads the rank of every register.
-///
-/// # Errors
-/// As for [`add`].
 pub fn ranks(text: &[u8]) -> Result<Box<Ranks>, HllError> {
     let mut ranks = Box::new([0; REGISTERS]);
     match form(text)? {
@@ -184,9 +168,6 @@ pub(crate) fn keep_unused(text: &mut [u8], from: &[u8]) {
 }
 
 /// Computes the approximate number of distinct elements, without using the cached cardinality.
-///
-/// # Errors
-/// As for [`add`].
 pub fn count(text: &[u8]) -> Result<u64, HllError> {
     Ok(match form(text)? {
         HllEncoding::Sparse => estimate_by(&sparse::histogram(&text[HEADER..])?),
@@ -200,14 +181,12 @@ pub fn cardinality(text: &[u8]) -> Option<u64> {
     (bytes[7] & STALE == 0).then(|| u64::from_le_bytes(bytes))
 }
 
-/// Caches the cardinality.
 pub fn put_cardinality(text: &mut [u8], count: u64) {
     if let Some(place) = text.get_mut(CARDINALITY) {
         place.copy_from_slice(&count.to_le_bytes());
     }
 }
 
-/// Marks the cached cardinality as stale.
 pub fn make_stale(text: &mut [u8]) {
     if let Some(last) = text.get_mut(CARDINALITY.end - 1) {
         *last |= STALE;
@@ -215,9 +194,6 @@ pub fn make_stale(text: &mut [u8]) {
 }
 
 /// Formats the sparse encoding as PFDEBUG DECODE does.
-///
-/// # Errors
-/// The string is not a HyperLogLog.
 pub fn decode_sparse(text: &[u8]) -> Result<String, HllError> {
     form(text)?;
     Ok(sparse::describe(&text[HEADER..]))

@@ -161,9 +161,6 @@ impl KeyDelta<'_> {
 impl<'a> Decoder<'a> {
     /// Reads a key like [`Decoder::key`], but leaves a [`Plain`] one in its compact form. It also
     /// reads the patches and removals that only logs contain.
-    ///
-    /// # Errors
-    /// The bytes are malformed or incomplete.
     pub fn delta(&mut self) -> Result<KeyDelta<'a>, Malformed> {
         let start = self.checkpoint();
         // If the bytes are malformed, `Decoder::key` fails too, and says why.
@@ -191,9 +188,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.
-    ///
-    /// # Errors
-    /// The bytes were not written by [`Encoder::key`], or are incomplete.
     pub fn key(&mut self) -> Result<Key, Malformed> {
         let mut incarnations: SmallVec<[Incarnation; 1]> = SmallVec::new();
         loop {

@@ -29,7 +29,8 @@ impl LimitIndex {
         });
     }
 
-    /// Computes the usage of the limit as [`LimitUsage::of`] does, without visiting each reservation.
+    /// Computes the usage of the limit as [`LimitUsage::of`] does, without visiting each
+    /// reservation.
     pub fn usage(&self, own: Reservation, now_ms: u64) -> LimitUsage {
         let own = if own.is_live(now_ms) { own } else { Reservation::default() };
         let live = self.amounts.total() - self.amounts.sum_upto(now_ms);
@@ -41,8 +42,8 @@ impl LimitIndex {
         usage
     }
 
-    /// Computes how long a request has to wait as [`LimitUsage::wait_ms`] does, without visiting each
-    /// reservation.
+    /// Computes how long a request has to wait as [`LimitUsage::wait_ms`] does, without visiting
+    /// each reservation.
     pub fn wait_ms(&self, usage: &LimitUsage, amount: u64, max: u64, now_ms: u64) -> Option<u64> {
         let most_before = u128::from(max.checked_sub(amount)?);
         Some(match usage.others <= most_before {

@@ -61,9 +61,6 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn heap_bytes(&self) -> usize;
     fn encode(&self, out: &mut super::wire::Encoder);
     /// Reads what `encode` wrote.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     fn decode(
         from: &mut super::wire::Decoder<'_>,
     ) -> Result<Self, headcount_base::codec::Malformed>;

@@ -123,9 +123,6 @@ impl GroupProgress {
     }
 
     /// Decodes the body of a group or progress part.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<GroupProgress, Malformed> {
         let mut reader = Reader::new(body);
         let since = reader.varint()?;
@@ -153,9 +150,6 @@ impl ConsumerActivity {
     }
 
     /// Decodes the body of a consumer part.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<ConsumerActivity, Malformed> {
         let mut reader = Reader::new(body);
         Ok(ConsumerActivity { seen_ms: reader.varint()?, active_ms: read_known(&mut reader)? })
@@ -206,9 +200,6 @@ impl PendingEntry {
     }
 
     /// Decodes the body of a pending part.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<PendingEntry, Malformed> {
         let mut reader = Reader::new(body);
         let consumer = Name::from_slice(reader.bytes()?);
@@ -244,9 +235,6 @@ impl TokenSettings {
     }
 
     /// Decodes the body of the settings part.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<TokenSettings, Malformed> {
         let mut reader = Reader::new(body);
         let (duration_s, max) = (reader.varint()?, reader.varint()?);

@@ -58,9 +58,6 @@ impl Ledger {
     }
 
     /// Decodes the [`Ledger`] with which the body of a ledger part begins.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<Ledger, Malformed> {
         NodeLedger::of_body(body).map(|of_node| of_node.ledger)
     }
@@ -92,9 +89,6 @@ impl NodeLedger {
     }
 
     /// Decodes the body of a ledger part.
-    ///
-    /// # Errors
-    /// The bytes are malformed.
     pub fn of_body(body: &[u8]) -> Result<NodeLedger, Malformed> {
         let mut reader = Reader::new(body);
         let (last, max_deleted) = (read_id(&mut reader)?, read_id(&mut reader)?);

@@ -13,7 +13,7 @@
 //! | group | each group | where it begins to read: [`GroupProgress`] |
 //! | progress | each group and node | what the node has delivered: [`GroupProgress`] |
 //! | consumer | each consumer | when it was last active: [`ConsumerActivity`] |
-//! | pending | each entry that was delivered but not acknowledged | its deliveries: [`PendingEntry`] |
+//! | pending | each delivered, unacknowledged entry | its deliveries: [`PendingEntry`] |
 //! | settings | the stream | how long tokens are kept: [`TokenSettings`] |
 //! | token | each idempotent message | the id of its entry |
 

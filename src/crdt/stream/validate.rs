@@ -12,9 +12,6 @@ impl Stream {
     ///
     /// The parts are not compared with each other, because merges leave pending entries without
     /// their group or consumer, and tokens without their entry.
-    ///
-    /// # Errors
-    /// A part is damaged.
     pub fn validate(&self) -> Result<(), Malformed> {
         let entries = self.ids().map(|id| PartName::Entry(id).to_name());
         for name in entries.chain(self.index().with_prefix(&[]).cloned()) {
@@ -27,9 +24,6 @@ impl Stream {
 
 /// Checks the name and the contents of a part. Unknown kinds of parts pass, because a later release
 /// may add them.
-///
-/// # Errors
-/// The part is damaged.
 pub fn validate_part(name: &[u8], body: &[u8]) -> Result<(), Malformed> {
     if name.first().is_some_and(|kind| *kind > PartKind::Token as u8) {
         return Ok(());

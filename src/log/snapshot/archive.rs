@@ -11,7 +11,6 @@ use thiserror::Error;
 
 const MAGIC: &Magic = b"HCBACKUP";
 
-/// Reason why an archive cannot be read.
 #[derive(Debug, Error)]
 pub enum ArchiveError {
     #[error("byte {offset}: {problem}")]
@@ -20,7 +19,6 @@ pub enum ArchiveError {
     Io(#[from] io::Error),
 }
 
-/// An archive that is being written.
 pub struct ArchiveWriter<W> {
     out: W,
     salted: Salted,
@@ -31,9 +29,6 @@ pub struct ArchiveWriter<W> {
 impl<W: Write> ArchiveWriter<W> {
     /// Writes the header. `header.number` is any number from 1 on by which the caller distinguishes
     /// its files.
-    ///
-    /// # Errors
-    /// Returns the error of the output.
     pub fn begin(out: W, header: &FileHeader) -> io::Result<ArchiveWriter<W>> {
         let salted = Salted::new(header.salt);
         let mut writer = ArchiveWriter { out, salted, bytes: 0, footer: Footer::default() };
@@ -42,9 +37,6 @@ impl<W: Write> ArchiveWriter<W> {
     }
 
     /// Appends a block.
-    ///
-    /// # Errors
-    /// Returns the error of the output.
     pub fn add(&mut self, block: &Block) -> io::Result<()> {
         let head = BlockOrFooter::Block(block.head).encode(self.salted, self.bytes);
         self.write(&head)?;
@@ -59,9 +51,6 @@ impl<W: Write> ArchiveWriter<W> {
     }
 
     /// Writes the footer, which proves to a reader that the archive is complete.
-    ///
-    /// # Errors
-    /// Returns the error of the output.
     pub fn finish(mut self) -> io::Result<SnapshotTotals> {
         let footer = BlockOrFooter::Footer(self.footer).encode(self.salted, self.bytes);
         self.write(&footer)?;
@@ -76,7 +65,6 @@ impl<W: Write> ArchiveWriter<W> {
     }
 }
 
-/// An archive that is being read.
 pub struct ArchiveReader<R> {
     input: R,
     header: FileHeader,
@@ -88,9 +76,6 @@ pub struct ArchiveReader<R> {
 
 impl<R: Read> ArchiveReader<R> {
     /// Reads the header.
-    ///
-    /// # Errors
-    /// Fails if the input cannot be read or is not an archive.
     pub fn open(mut input: R) -> Result<ArchiveReader<R>, ArchiveError> {
         let begin = read_up_to(&mut input, HEADER_BYTES)?;
         let header = FileHeader::read_as(MAGIC, &begin)
@@ -121,9 +106,6 @@ impl<R: Read> ArchiveReader<R> {
 
     /// Reads the next block and returns its kind, its number of entries and their bytes. Returns
     /// `None` after the last block, once the footer has been verified.
-    ///
-    /// # Errors
-    /// Fails if the input cannot be read, or if it is damaged or cut short.
     pub fn next_block(&mut self) -> Result<Option<(u8, u32, Vec<u8>)>, ArchiveError> {
         if self.is_done {
             return Ok(None);

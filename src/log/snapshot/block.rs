@@ -16,7 +16,6 @@ const FOOTER: u8 = 255;
 /// Maximum compression ratio of LZ4. A block that claims a higher one is damaged.
 const LZ4_RATIO_MAX: usize = 255;
 
-/// Compression of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
     None,
@@ -73,9 +72,6 @@ impl Block {
     }
 
     /// Verifies the block and returns its uncompressed entries.
-    ///
-    /// # Errors
-    /// Fails if the block is damaged.
     pub fn open(&self) -> Result<Vec<u8>, DamageKind> {
         if crc32c::crc32c(&self.stored) != self.head.checksum {
             return Err(DamageKind::Checksum);

@@ -33,9 +33,6 @@ pub struct StoredBlock {
 
 impl StoredBlock {
     /// Verifies the block and returns its uncompressed entries.
-    ///
-    /// # Errors
-    /// Fails if the block is damaged.
     pub fn open(&self) -> Result<Vec<u8>, ReadError> {
         self.block.open().map_err(|problem| ReadError::damaged(&self.file, self.offset, problem))
     }
@@ -53,9 +50,6 @@ impl StoredBlock {
 
 impl<R: ReadAt> SnapshotReader<R> {
     /// Opens a snapshot.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read or is not a snapshot.
     pub fn open<S: Storage<Source = R>>(
         storage: &S,
         name: &str,
@@ -92,9 +86,6 @@ impl<R: ReadAt> SnapshotReader<R> {
 
     /// Reads the next block. Returns `None` after the last block, once the footer has been
     /// verified.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read or is damaged at this position.
     pub fn next_block(&mut self) -> Result<Option<StoredBlock>, ReadError> {
         if self.is_done {
             return Ok(None);
@@ -108,9 +99,6 @@ impl<R: ReadAt> SnapshotReader<R> {
 
     /// Reads and verifies all remaining blocks, and returns how many blocks and entries were read
     /// in total.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read or any block is damaged.
     pub fn read_through(mut self) -> Result<SnapshotTotals, ReadError> {
         while let Some(block) = self.next_block()? {
             block.open()?;
@@ -120,9 +108,6 @@ impl<R: ReadAt> SnapshotReader<R> {
 
     /// Skips to the next intact head of a block after damage. Returns `false` if none follows. The
     /// footer will not match any more, because it also covers the skipped blocks.
-    ///
-    /// # Errors
-    /// Returns I/O errors.
     pub(crate) fn resume(&mut self) -> Result<bool, ReadError> {
         self.window.peek_some().map_err(ReadError::io(&self.file))?;
         self.window.skip(1);

@@ -11,7 +11,6 @@ use crate::storage::{Append, Storage};
 use crate::writer::WriteFault;
 use thiserror::Error;
 
-/// Reason why a snapshot could not be written.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
     #[error(transparent)]
@@ -39,9 +38,6 @@ pub struct SnapshotWriter<S: Storage> {
 impl<S: Storage> SnapshotWriter<S> {
     /// Creates a snapshot and replaces an existing one with the same number. `header.number` is the
     /// first record of the log that the snapshot does not cover.
-    ///
-    /// # Errors
-    /// Returns the error of the file system.
     pub fn create(storage: S, header: FileHeader) -> Result<SnapshotWriter<S>, WriteFault> {
         let name = file_name(FileKind::Snapshot, header.number);
         let unfinished = unfinished(&name);

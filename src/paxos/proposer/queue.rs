@@ -12,7 +12,6 @@ use std::collections::VecDeque;
 /// [`Outcome::Unknown`].
 const ATTEMPTS_MAX: usize = 16;
 
-/// An unfinished operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PendingOperation {
     pub(crate) id: OperationId,

@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct BootstrapConfig {
     /// Addresses at which the voters are reached.
     pub voters: BTreeSet<Name>,
-    /// Sizes of the quorums.
+    /// Sizes of the read quorum and the write quorum.
     pub read: usize,
     pub write: usize,
 }

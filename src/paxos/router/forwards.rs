@@ -25,8 +25,8 @@ pub(super) struct Forwards {
 }
 
 impl Forwards {
-    /// Ids begin after `start`, which differs at every start of the process. So a reply to a
-    /// message of an earlier process matches no current one.
+    /// Creates an empty set whose ids begin after `start`, which differs at every start of the
+    /// process. So a reply to a message of an earlier process matches no current one.
     pub(super) fn new(start: u64) -> Forwards {
         Forwards { unanswered: BTreeMap::new(), last_id: start }
     }

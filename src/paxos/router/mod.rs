@@ -56,12 +56,11 @@ pub struct RouterIdentity {
     pub rules: u64,
 }
 
-/// Routes the operations of one node.
 pub struct Router {
     me: RouterIdentity,
     settings: PaxosSettings,
     seed: u64,
-    /// `None` until the first configuration is known.
+    /// The Paxos engine; `None` until the first configuration is known.
     engine: Option<Engine>,
     bootstrap: Bootstrap,
     /// See [`Hello::bootstrap_config`](super::envelope::Hello::bootstrap_config).

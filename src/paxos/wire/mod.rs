@@ -13,7 +13,6 @@ use headcount_base::Name;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
 use std::sync::Arc;
 
-/// Version of the encoding.
 const VERSION: u8 = 1;
 
 pub fn encode_message(message: &Message) -> Vec<u8> {
@@ -21,9 +20,6 @@ pub fn encode_message(message: &Message) -> Vec<u8> {
 }
 
 /// Decodes a message.
-///
-/// # Errors
-/// The bytes are not a message of this version.
 pub fn decode_message(bytes: &[u8]) -> Result<Message, Malformed> {
     decode(bytes)
 }
@@ -33,9 +29,6 @@ pub fn encode_envelope(envelope: &Envelope) -> Vec<u8> {
 }
 
 /// Decodes an envelope.
-///
-/// # Errors
-/// The bytes are not an envelope of this version.
 pub fn decode_envelope(bytes: &[u8]) -> Result<Envelope, Malformed> {
     decode(bytes)
 }
@@ -46,9 +39,6 @@ pub fn encode_record(record: &VoterRecord) -> Vec<u8> {
 }
 
 /// Decodes a record.
-///
-/// # Errors
-/// The bytes are not a record of this version.
 pub fn decode_record(bytes: &[u8]) -> Result<VoterRecord, Malformed> {
     decode(bytes)
 }
@@ -59,9 +49,6 @@ pub(crate) fn encode_configuration(configuration: &Configuration) -> Vec<u8> {
 }
 
 /// Decodes a configuration.
-///
-/// # Errors
-/// The bytes are not a configuration of this version.
 pub(crate) fn decode_configuration(bytes: &[u8]) -> Result<Configuration, Malformed> {
     decode(bytes)
 }
@@ -90,9 +77,6 @@ trait Coded: Sized {
     fn put(&self, out: &mut Vec<u8>);
 
     /// Decodes a value.
-    ///
-    /// # Errors
-    /// The bytes do not encode a value of this type.
     fn get(reader: &mut Reader<'_>) -> Result<Self, Malformed>;
 }
 

@@ -1,6 +1,5 @@
 //! Writes listpacks.
 
-/// A listpack that is being written.
 #[derive(Debug, Default)]
 pub(crate) struct ListpackWriter {
     items: Vec<u8>,

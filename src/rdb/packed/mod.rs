@@ -37,7 +37,8 @@ pub(crate) struct PackedValue {
     format: PackedFormat,
     /// Number of items according to the header, or `None` if the header does not state it.
     count: Option<u64>,
-    /// Number of calls of [`PackedValue::next`], the last of which finds the end instead of an item.
+    /// Number of calls of [`PackedValue::next`], the last of which finds the end instead of an
+    /// item.
     read: u64,
     /// Size of each integer of an intset.
     int_bytes: usize,

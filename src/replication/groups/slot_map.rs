@@ -226,9 +226,6 @@ impl SlotMap {
     }
 
     /// Checks that none of these slots is being handed over.
-    ///
-    /// # Errors
-    /// One of the slots is being handed over.
     pub fn check(&self, slots: &SlotSet) -> Result<(), HandingOver> {
         let is_over = |slot: &u16| self.assignment(*slot).phase == SlotPhase::HandingOver;
         slots.iter().find(is_over).map_or(Ok(()), |slot| Err(HandingOver { slot }))

@@ -232,9 +232,6 @@ impl JournalReplay {
     }
 
     /// Applies a change. All states before it have to be merged.
-    ///
-    /// # Errors
-    /// A state in the change is malformed.
     pub fn change(
         &mut self,
         keyspace: &Keyspace,

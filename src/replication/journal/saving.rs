@@ -22,9 +22,6 @@ pub fn sizes(keyspace: &Keyspace) -> JournalRecord {
 
 /// Reserves capacity for the keys that a record of kind [`SIZES`] announces. `keys_max` is the most
 /// that the file can contain, and limits the reservation.
-///
-/// # Errors
-/// The record is malformed.
 pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(), InputFault> {
     let sizes: Vec<(u16, u64)> = postcard::from_bytes(sizes)
         .map_err(|_| InputFault::Malformed("the sizes of the databases"))?;

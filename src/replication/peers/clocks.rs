@@ -57,10 +57,7 @@ impl PeerTable {
     }
 
     /// Refuses states of a peer whose latest stamp would take this node's clock more than
-    /// `max_ahead_ms` ahead.
-    ///
-    /// # Errors
-    /// The states must not be merged yet.
+    /// `max_ahead_ms` ahead. After an error the states must not be merged yet.
     pub(crate) fn check_stamps(
         &mut self,
         keyspace: &Keyspace,

@@ -19,10 +19,7 @@ use std::cmp::Ordering;
 /// has to fit in a handshake.
 const BRIEF_MAX: usize = 1_000;
 
-/// Checks whether a node may be a peer.
-///
-/// # Errors
-/// The node is refused, and has to be sent the reason.
+/// Checks whether a node may be a peer. A node that is refused has to be sent the reason.
 pub(crate) fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
     let VersionReports { identity, view, peers, .. } = reports;
     if peer.node == identity.settings().node {

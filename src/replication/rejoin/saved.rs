@@ -33,8 +33,8 @@ impl EncodedKey {
         EncodedKey(encoder.finish().into())
     }
 
-    /// # Errors
-    /// The bytes are damaged. This cannot happen after deserializing, which checks them.
+    /// Fails if the bytes are damaged, which cannot happen after deserializing, because that checks
+    /// them.
     pub(crate) fn decode(&self) -> Result<Key, Malformed> {
         Decoder::new(&self.0)?.key()
     }

@@ -192,9 +192,6 @@ pub struct EncodedStates<'a> {
 
 /// Decodes a whole batch, so that nothing of an invalid one is merged, and appends its states to
 /// `received`.
-///
-/// # Errors
-/// The payload is not a valid batch.
 pub fn read_batch(
     payload: &[u8],
     received: &mut Vec<ReceivedState>,
@@ -205,18 +202,12 @@ pub fn read_batch(
 }
 
 /// Splits a batch into its header and its states, which are not decoded.
-///
-/// # Errors
-/// The payload has no valid header.
 pub fn split_batch(payload: &[u8]) -> Result<(BatchHead, EncodedStates<'_>), InputFault> {
     let (head, bytes) = take_head::<BatchHead>(payload)?;
     Ok((head, EncodedStates { bytes, count: head.deltas }))
 }
 
 /// Decodes the states that a peer has sent as an answer, and appends them to `received`.
-///
-/// # Errors
-/// The payload is not a valid frame of states.
 pub fn read_answer(
     payload: &[u8],
     received: &mut Vec<ReceivedState>,
@@ -227,9 +218,6 @@ pub fn read_answer(
 }
 
 /// Splits an answer into its header and its states, which are not decoded.
-///
-/// # Errors
-/// The payload has no valid header.
 pub(crate) fn split_answer(payload: &[u8]) -> Result<(StatesHead, EncodedStates<'_>), InputFault> {
     let (head, bytes) = take_head::<StatesHead>(payload)?;
     let count = head.states;
@@ -255,10 +243,7 @@ impl<'a> EncodedStates<'a> {
     }
 
     /// Calls `read` with each key's database and name, and with the decoder, from which `read` has
-    /// to decode the key's state.
-    ///
-    /// # Errors
-    /// The bytes are not `count` states, or `read` has failed.
+    /// to decode the key's state. Fails if the bytes are not `count` states, or if `read` fails.
     pub(crate) fn each(
         self,
         mut read: impl FnMut(u16, &'a [u8], &mut Decoder<'a>) -> Result<(), Malformed>,

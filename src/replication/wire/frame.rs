@@ -291,10 +291,7 @@ impl FrameReader {
     }
 }
 
-/// Decompresses a payload.
-///
-/// # Errors
-/// The payload is damaged, or longer than `limit_bytes` when decompressed.
+/// Decompresses a payload. Fails if it is damaged, or longer than `limit_bytes` when decompressed.
 pub(crate) fn decompress(payload: &[u8], limit_bytes: usize) -> Result<Vec<u8>, FrameError> {
     let damaged = |_| FrameError::Damaged;
     let (len, block) = lz4_flex::block::uncompressed_size(payload).map_err(damaged)?;

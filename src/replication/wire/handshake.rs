@@ -199,7 +199,7 @@ impl HandshakeServer {
     /// Answers the dialler's hello with a challenge.
     ///
     /// # Errors
-    /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
+    /// The hello is invalid. The caller sends the reply, if there is one, closes the connection and
     /// logs the error.
     pub fn greeted(self, frame: &PeerFrame) -> Result<(Greeted, EncodedFrame), Rejected> {
         let challenge = opening(kind::CHALLENGE, self.nonce);

@@ -29,9 +29,6 @@ impl<'a> Post<'a> {
     }
 
     /// Decodes the messages in a frame.
-    ///
-    /// # Errors
-    /// The frame is malformed.
     pub fn read_all(frame: &'a [u8]) -> Result<Vec<Post<'a>>, Malformed> {
         let (mut reader, mut posts) = (Reader::new(frame), Vec::new());
         while !reader.is_empty() {

@@ -19,9 +19,6 @@ impl Keyspace {
     /// Reads all keys of one part of a database, a few at a time under a shared lock. `sink` gets
     /// each key's whole state, and the deadline tags of its causally stable incarnations. A large
     /// collection comes in several states, which have to be merged.
-    ///
-    /// # Errors
-    /// `sink` has returned an error.
     pub fn save<E>(
         &self,
         db: u16,

@@ -414,11 +414,9 @@ impl<'k> Keys<'k> {
         self.shard_by_lock(lock)
     }
 
-    /// A shard that this scope holds exclusively.
-    ///
-    /// # Panics
-    /// Panics if the scope does not hold the shard exclusively, which means that the command's
-    /// table row is wrong. Nothing has been changed by then, and the dispatcher answers the client.
+    /// A shard that this scope holds exclusively. Panics if the scope does not hold it so, which
+    /// means that the command's table row is wrong. Nothing has been changed by then, and the
+    /// dispatcher answers the client.
     pub(crate) fn shard_by_lock(&mut self, lock: u32) -> &mut Shard {
         match self.guards.get_mut(lock) {
             Some(Guard::Exclusive(guard)) => guard,

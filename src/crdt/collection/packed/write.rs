@@ -25,10 +25,8 @@ impl<V: Value> Packed<V> {
     }
 
     /// Adds a member or changes its value, for a write that [`Packed::takes`] has accepted. Returns
-    /// true if the member is new.
-    ///
-    /// # Errors
-    /// Returns the changed value if the member cannot be packed. The members are then unchanged.
+    /// true if the member is new. If the member cannot be packed, the error is the changed value,
+    /// and the members are unchanged.
     pub(crate) fn change(
         &mut self,
         write: &Write,
