@@ -385,7 +385,7 @@ impl PartialEq for UnstableCell {
 
 impl<C: OverlayCells> Eq for Overlay<C> {}
 
-/// The range of the keys of all unstable cells at a position, whoever wrote them.
+/// The range of the keys of all unstable cells at a position, from any replica.
 fn keys_of<C: OverlayCells>(position: u32) -> RangeInclusive<C::Key> {
     const LAST: Replica = Replica { node: u32::MAX, epoch: u32::MAX };
     C::key(position, Replica::NOBODY)..=C::key(position, LAST)

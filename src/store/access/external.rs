@@ -413,10 +413,8 @@ impl ExternalChange<'_> {
             ExternalChange::WriteFields { fields } => key.edit_members_external(write, |hash| {
                 for (name, value) in fields {
                     let edit = |field: &mut Field| {
-                        field.write(
-                            external.tag_after(headcount_crdt::Value::max_stamp(field)),
-                            value,
-                        )
+                        let stamp = headcount_crdt::Value::max_stamp(field);
+                        field.write(external.tag_after(stamp), value)
                     };
                     hash.write_external(external, me, name, MemberDeadline::Set(None), edit);
                 }
