@@ -43,7 +43,14 @@ const IMPURE: &[&[&str]] = &[
 ];
 
 /// Folders that exist to be used by their siblings.
-const SHARED: &[&str] = &["command/request", "command/shared", "command/table", "crdt/hll", "crdt/rank_tree", "server/link"];
+const SHARED: &[&str] = &[
+    "command/request",
+    "command/shared",
+    "command/table",
+    "crdt/hll",
+    "crdt/rank_tree",
+    "server/link",
+];
 
 type Module = Vec<String>;
 
