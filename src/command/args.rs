@@ -26,7 +26,7 @@ impl<'a> Args<'a> {
     }
 
     /// Copies the arguments, to store the request.
-    pub(crate) fn to_words(&self) -> Words {
+    pub(crate) fn to_words(self) -> Words {
         Words::new(self.iter())
     }
 
@@ -34,7 +34,7 @@ impl<'a> Args<'a> {
         self.spans.len()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.spans.is_empty()
     }
 

@@ -32,7 +32,7 @@ impl Plain<'_> {
     }
 
     /// Converts the key's string into a [`Counter`], without the deadline.
-    pub(crate) fn to_counter(&self) -> Counter {
+    pub(crate) fn to_counter(self) -> Counter {
         let cell = self.counted.map(|counted| counted.to_cell());
         match (self.base, cell) {
             (None, Some(cell)) => Counter::counted(self.replica, cell),

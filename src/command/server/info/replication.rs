@@ -189,7 +189,7 @@ mod tests {
         for (warning_ms, off) in [(500, "clocks_off:2\r\n"), (501, "clocks_off:0\r\n")] {
             let mut report = InfoReport::default();
             write(&status, warning_ms, &mut report);
-            assert!(report.to_string().contains(off), "{off} in {}", report.to_string());
+            assert!(report.to_string().contains(off), "{off} in {report}");
             assert!(report.to_string().contains("peers:2\r\npeer0:node=00000001,"));
         }
     }
