@@ -152,3 +152,11 @@ fn truncate(number: f64) -> i64 {
 fn verbatim_format(format: &str) -> String {
     format.chars().chain("   ".chars()).take(3).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_verbatim_format_is_cut_or_padded() {
+        assert_eq!(["markdown", "a"].map(super::three), ["mar", "a  "]);
+    }
+}

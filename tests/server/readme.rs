@@ -89,7 +89,9 @@ fn architecture_md_names_files_that_exist() {
 fn cargo_install_finds_one_package() {
     let (mut folders, mut packages) = (vec![root().to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {
-        if folder.join("Cargo.toml").exists() {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml"));
+        let is_found = ["src/main.rs", "src/bin"].iter().any(|path| folder.join(path).exists());
+        if manifest.is_ok_and(|manifest| is_found || manifest.contains("[[bin]]")) {
             packages.push(folder.clone());
         }
         for entry in fs::read_dir(&folder).expect("a folder").map(|entry| entry.expect("an entry"))
