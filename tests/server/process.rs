@@ -182,9 +182,11 @@ fn ping_logs_in() {
         let output = ping(options);
         assert!(output.status.success() && said(&output) == "PONG\n", "{}", said(&output));
     }
-    let by_variable =
-        Command::new(program()).args(["ping", "-p", &port]).env("REDISCLI_AUTH", "secret").output();
-    assert!(by_variable.expect("the program to run").status.success());
+    for user in [&[][..], &["--user", "default"]] {
+        let mut command = Command::new(program());
+        command.args(["ping", "-p", &port]).args(user).env("REDISCLI_AUTH", "secret");
+        assert!(command.output().expect("the program to run").status.success(), "{user:?}");
+    }
     for (options, why) in [(&[][..], "needs a password"), (&["-a", "no"], "WRONGPASS")] {
         let output = ping(options);
         assert_eq!(output.status.code(), Some(1));

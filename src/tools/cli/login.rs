@@ -10,6 +10,9 @@ use std::fmt;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
+/// Environment variable from which the password is read if no flag sets it, as redis-cli does.
+pub(crate) const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
+
 /// Address of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerAddress {
@@ -92,7 +95,7 @@ impl LoginArgs {
         if user.as_ref().is_some_and(Vec::is_empty) {
             return Err("--user needs a value".to_owned());
         }
-        if user.is_some() && password.is_none() {
+        if user.is_some() && password.is_none() && std::env::var_os(PASSWORD_VARIABLE).is_none() {
             return Err("--user needs --pass".to_owned());
         }
         let tls = ClientTls {

@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 pub use error::CliError;
 pub(crate) use error::ConfigSource;
 pub(crate) use key_map::KeyMap;
+pub(crate) use login::PASSWORD_VARIABLE;
 pub use login::{Login, ServerAddress};
 pub(crate) use options::{
     ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,

@@ -6,15 +6,13 @@ use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
 use super::error::RemoteError;
-use crate::cli::{Login, ServerAddress};
+use crate::cli::{Login, PASSWORD_VARIABLE, ServerAddress};
 use headcount_client::{Client, Reply};
 
 /// Maximum time to wait for the replies to a batch.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time to wait for a connection and for the reply to PING.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
-/// Environment variable from which the password is read if no flag sets it, as redis-cli does.
-const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
 
 /// Opens a connection that is ready for commands. Fails if the server cannot be reached, refuses
 /// the login, or is still loading.
