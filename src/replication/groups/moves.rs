@@ -13,7 +13,7 @@
 //! exchanged writes the next phase into the slot map. So no member is more than one step behind,
 //! and every step has the consent of all. Any change of the view restarts the step.
 //!
-//! [`SlotPhase`]: super::Phase
+//! [`SlotPhase`]: super::SlotPhase
 
 use super::division::Division;
 use super::slot_map::{SlotAssignment, SlotMap};

@@ -48,7 +48,7 @@ pub(crate) const REMOVED: u8 = 7;
 /// node.
 pub(crate) const REMOVED_AND_BATCH: u8 = 11;
 /// Record kind: no states are recorded from here on. The payload is the time (Unix ms); see
-/// [`super::coverage`].
+/// [`coverage`].
 pub(crate) const SUSPENDED: u8 = 9;
 /// Record kind: the node continues from the state at the last [`SUSPENDED`] record, and records
 /// everything again.

@@ -5,7 +5,7 @@
 //! first batch, perhaps because it is cut off from its writer, would see half of the command.
 //!
 //! Therefore a node announces ahead of each batch which of its keys multi-key commands have changed
-//! ([`Marks`]). The receivers remember these keys until all members have the batch. They do the
+//! (`Marks`). The receivers remember these keys until all members have the batch. They do the
 //! same for keys that they have pulled in one answer. A node that writes to one of the keys
 //! meanwhile adds the current states of the others to its own batch, and marks them again.
 //!

@@ -22,8 +22,8 @@ impl RisingCounter {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// As [`AtomicCounter::add`]. A decrement needs an exclusive lock, which turns this counter
-    /// into an [`AtomicCounter`].
+    /// As `AtomicCounter::add`. A decrement needs an exclusive lock, which turns this counter
+    /// into an `AtomicCounter`.
     pub(crate) fn add(&self, by: i64) -> Result<i64, AccessError> {
         let is_shared = (0..=SHARED_STEP_MAX as i64).contains(&by);
         if !is_shared || self.value().unsigned_abs() > SHARED_SUM_MAX {

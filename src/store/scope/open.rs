@@ -286,7 +286,7 @@ impl Keys<'_> {
         while self.purge_opened_step(key) {}
     }
 
-    /// As [`Keys::purge_opened`], but purges at most [`PURGE_STEP`] members. Returns whether more
+    /// As [`Keys::purge_opened`], but purges at most `PURGE_STEP` members. Returns whether more
     /// have expired.
     pub(crate) fn purge_opened_step(&mut self, key: KeyRef<'_>) -> bool {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);

@@ -38,7 +38,7 @@ pub(crate) struct Shard {
     /// hash of the key's name.
     pub(crate) stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
-    /// [`watch`](crate::watchers::watch).
+    /// `watchers::watch`.
     pub(crate) watched: Option<Box<WatchTable>>,
     /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
