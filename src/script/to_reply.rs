@@ -148,7 +148,7 @@ fn truncate(number: f64) -> i64 {
     if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
-/// Pads or truncates the format of a verbatim string to verbatim_format characters.
+/// Pads or truncates the format of a verbatim string to three characters.
 fn verbatim_format(format: &str) -> String {
     format.chars().chain("   ".chars()).take(3).collect()
 }
@@ -157,6 +157,6 @@ fn verbatim_format(format: &str) -> String {
 mod tests {
     #[test]
     fn a_verbatim_format_is_cut_or_padded() {
-        assert_eq!(["markdown", "a"].map(super::three), ["mar", "a  "]);
+        assert_eq!(["markdown", "a"].map(super::verbatim_format), ["mar", "a  "]);
     }
 }
