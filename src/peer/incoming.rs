@@ -25,6 +25,11 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 /// longer pause the peer would seem to be silent.
 const STAMP_PAUSE: Duration = Duration::from_secs(1);
 
+/// Bytes of frames after which other tasks get a turn; a frame counts as at least an eighth of it.
+/// A peer sends several small frames for each tick. A busy node ticks after every turn, so with one
+/// frame in a turn it would fall ever further behind.
+const TURN_BYTES: usize = 4096;
+
 /// Serves a connection from its handshake to its end.
 pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
     let PendingPeer { stream, from, permit } = pending;
@@ -144,19 +149,25 @@ async fn receive_some(
     wire: &mut FramedSocket,
     deferred_frames: &mut DeferredFrames,
 ) -> Result<(), LinkError> {
+    let mut turn_bytes = 0;
     while let Some(frame) = wire.read_frame()? {
         link.shared.room().await;
-        let is_envelope = frame.kind == KIND_ENVELOPES;
+        // Consensus messages are only queued, which takes no time.
+        if frame.kind != KIND_ENVELOPES {
+            turn_bytes += frame.payload.len().max(TURN_BYTES / 8);
+        }
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
             _ => deferred_frames.take_in(link, frame)?,
         }
-        // A merge may have taken a while, and other tasks wait. Consensus messages are only
-        // queued.
-        if !is_envelope {
+        if turn_bytes >= TURN_BYTES {
+            turn_bytes = 0;
             yield_now().await;
         }
+    }
+    if turn_bytes > 0 {
+        yield_now().await;
     }
     if !deferred_frames.is_empty() {
         deferred_frames.retry(link)?;
