@@ -25,10 +25,11 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 /// longer pause the peer would seem to be silent.
 const STAMP_PAUSE: Duration = Duration::from_secs(1);
 
-/// Bytes of frames after which other tasks get a turn; a frame counts as at least an eighth of it.
-/// A peer sends several small frames for each tick. A busy node ticks after every turn, so with one
-/// frame in a turn it would fall ever further behind.
+/// Other tasks get a turn after frames of this many bytes. A peer sends several small frames for
+/// each tick, and a busy node ticks after every turn, so one frame in a turn would not keep up.
 const TURN_BYTES: usize = 4096;
+/// Maximum number of frames in a turn, however small they are.
+const TURN_FRAMES: usize = 8;
 
 /// Serves a connection from its handshake to its end.
 pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
@@ -154,7 +155,7 @@ async fn receive_some(
         link.shared.room().await;
         // Consensus messages are only queued, which takes no time.
         if frame.kind != KIND_ENVELOPES {
-            turn_bytes += frame.payload.len().max(TURN_BYTES / 8);
+            turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
         }
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,

@@ -349,7 +349,7 @@ mod tests {
         BatchFrames { marks: None, batch: EncodedFrame::new(2, vec![0; 100]) }
     }
 
-    /// Adds batch `n`, which raises this node's count on one key from `n - 1` to `n`.
+    /// Adds batch `n`, in which this node increments one key from `n - 1` to `n`.
     fn push(batch_log: &mut BatchLog, n: u64) {
         let mut baselines = Baselines::default();
         baselines.note(0, b"hot", Baseline { own: own(n - 1), since: Stamp(n) });
