@@ -129,6 +129,11 @@ impl Server {
             let all = [&prepare(&directory), flags].concat();
             let mut server = Server::spawn(kind, program, directory, &all);
             if server.is_up() {
+                // Other programs and HTTP requests would get LOADING. A node of a cluster is not
+                // waited for, because it loads until it has met its peers.
+                if server.loads && !flags.contains(&"--cluster-port") {
+                    server.connect();
+                }
                 return server;
             }
         }
