@@ -127,6 +127,9 @@ Example:
         /// Include the expiry times of hash fields. Only Redis 7.4 and later load such a file
         #[arg(long)]
         field_deadlines: bool,
+        /// A file name, which is refused with a hint
+        #[arg(hide = true)]
+        file: Option<PathBuf>,
         #[command(flatten)]
         login: LoginArgs,
     },
@@ -158,7 +161,7 @@ Examples:
         new: bool,
         /// Merge as into nodes that have started empty since the backup, although the cluster does
         /// not know that. On nodes that have had the keys, it undoes deletions and can count twice
-        #[arg(long, conflicts_with = "new")]
+        #[arg(long)]
         lost: bool,
         /// Restore only the keys of this group. May be repeated
         #[arg(long = "group", value_name = "GROUP", value_parser = NonEmpty::new())]
@@ -232,11 +235,17 @@ impl Subcommand {
             Subcommand::Compare { sample, migration } => {
                 Invocation::Compare(Box::new(MigrateOptions { sample, ..migration.check()? }))
             }
-            Subcommand::Export { field_deadlines, login } => {
+            Subcommand::Export { file: Some(_), .. } => {
+                return Err("export takes no file: it writes to standard output".to_owned());
+            }
+            Subcommand::Export { field_deadlines, login, file: None } => {
                 let login = login.check()?;
                 Invocation::Export(Box::new(ExportOptions { login, field_deadlines }))
             }
             Subcommand::Dump { login, .. } => Invocation::Dump(Box::new(login.check()?)),
+            Subcommand::Restore { new: true, lost: true, .. } => {
+                return Err("--new overwrites keys and --lost merges them: choose one".to_owned());
+            }
             Subcommand::Restore { file, new, lost, groups, login } => {
                 let (login, file) = (login.check()?, file.filter(|file| file.as_os_str() != "-"));
                 Invocation::Restore(Box::new(RestoreOptions { login, file, new, lost, groups }))

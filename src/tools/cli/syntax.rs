@@ -38,9 +38,11 @@ pub(crate) fn parse(name: &str, words: &[&[u8]]) -> Result<Invocation, CliError>
     let invocation = disambiguate(subcommand, words).and_then(|words| {
         let words = words.into_iter().map(OsString::from_vec);
         command
-            .try_get_matches_from(["headcount", name].map(OsString::from).into_iter().chain(words))
+            .try_get_matches_from_mut(
+                ["headcount", name].map(OsString::from).into_iter().chain(words),
+            )
             .and_then(|matches| Subcommand::from_arg_matches(&matches))
-            .map_err(|error| describe(&error))?
+            .map_err(|error| describe(&error, command.find_subcommand(name)))?
             .into_invocation()
     });
     invocation.map_err(|problem| {
@@ -117,13 +119,19 @@ fn unknown_option(word: &[u8]) -> String {
 
 /// Words an error of clap in one line. Clap's own text is used only where it quotes no argument,
 /// because an argument in the wrong position may be a password or an address that contains one.
-fn describe(error: &clap::Error) -> String {
+fn describe(error: &clap::Error, subcommand: Option<&Command>) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let argument = context(ContextKind::InvalidArg);
     let name = argument.split(' ').next().unwrap_or_default();
     match (error.kind(), error.source()) {
         (ErrorKind::ValueValidation, Some(message)) => message.to_string(),
         (ErrorKind::UnknownArgument, _) => "there are too many arguments".to_owned(),
+        (ErrorKind::MissingRequiredArgument, _) => {
+            let missing = argument.split(", ").next().unwrap_or_default();
+            let mut known = subcommand.into_iter().flat_map(Command::get_arguments);
+            let help = known.find(|it| it.to_string() == missing).and_then(Arg::get_help);
+            format!("{missing} is missing. {}", help.map(ToString::to_string).unwrap_or_default())
+        }
         (ErrorKind::TooManyValues, _) => format!("{name} takes no value"),
         (ErrorKind::InvalidValue, _) => match &*context(ContextKind::ValidValue) {
             "" => needs_value(name.as_bytes()),
