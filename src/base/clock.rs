@@ -128,8 +128,7 @@ impl CheckedClock {
 
     /// Returns `wall_ms`, the time of the wall clock, or the median if the two differ too much.
     pub fn check(&self, wall_ms: u64, elapsed_ms: u64) -> u64 {
-        #[cfg(debug_assertions)]
-        if super::planted::is(super::planted::Bug::ClockNotChecked) {
+        if crate::is_planted!(ClockNotChecked) {
             return wall_ms;
         }
         let slack_ms = self.slack_ms.load(Ordering::Relaxed);

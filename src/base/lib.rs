@@ -19,7 +19,6 @@ mod name;
 pub mod name_table;
 pub mod number;
 mod one_line;
-#[cfg(debug_assertions)]
 pub mod planted;
 mod position_index;
 mod replica;

@@ -1,5 +1,5 @@
-//! Defects that tests plant, one at a time, to check that the simulators find them. They exist only
-//! in builds with debug assertions, so a release does not contain them.
+//! Defects that tests plant, one at a time, to check that the simulators find them. They take
+//! effect only in builds with debug assertions, so a release does not contain them.
 
 use std::cell::Cell;
 
@@ -98,4 +98,13 @@ pub fn plant(bug: Option<Bug>) {
 /// Whether the defect is planted in this thread.
 pub fn is(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
+}
+
+/// Whether the defect of this name is planted. Without debug assertions it is the constant `false`,
+/// so the compiler removes the defect.
+#[macro_export]
+macro_rules! is_planted {
+    ($bug:ident) => {
+        cfg!(debug_assertions) && $crate::planted::is($crate::planted::Bug::$bug)
+    };
 }

@@ -3,6 +3,7 @@
 //! disks, networks and clocks.
 
 use super::store::VoterLog;
+use headcount_base::is_planted;
 use headcount_log::Storage;
 use headcount_paxos::Outcome;
 use headcount_paxos::envelope::Envelope;
@@ -55,12 +56,7 @@ pub fn run_effects<S: Storage + Clone>(
         let records = written.iter().flat_map(|(_, records): &(_, Vec<VoterRecord>)| records);
         match log.write(records) {
             Ok(()) => router.persisted(*position, runtime.now()),
-            #[cfg(debug_assertions)]
-            Err(_)
-                if headcount_base::planted::is(headcount_base::planted::Bug::VotesAfterFailure) =>
-            {
-                router.persisted(*position, runtime.now());
-            }
+            Err(_) if is_planted!(VotesAfterFailure) => router.persisted(*position, runtime.now()),
             Err(error) => {
                 (store, failed) = (None, Err(error));
                 router.stop_voting();

@@ -10,6 +10,7 @@ mod inspect;
 pub use inspect::{check_log, is_voters, repair_log};
 
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
+use headcount_base::is_planted;
 use headcount_log::{
     Block, Compression, Directory, LogIdentity, LogSettings, LogWriter, RecordKind, SnapshotReader,
     SnapshotWriter, Storage, WriteFault, ZeroFilled, find, remove_covered, remove_unfinished,
@@ -190,8 +191,7 @@ impl<S: Storage + Clone> VoterLog<S> {
             self.writer.append(kind, &bytes).map_err(text)?;
         }
         self.fsyncs += 1;
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::NotSynced) {
+        if is_planted!(NotSynced) {
             return self.writer.write().map(drop).map_err(text);
         }
         self.writer.commit().map_err(text)?;

@@ -153,7 +153,6 @@ impl Counter {
 
     /// Runs DEL with the planted defect `DelWritesBase`, which writes the base instead of resetting
     /// it.
-    #[cfg(debug_assertions)]
     pub(super) fn write_nothing(&mut self, tag: Tag) {
         self.base.write_nothing(tag);
     }

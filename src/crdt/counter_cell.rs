@@ -1,7 +1,7 @@
 //! Counter cells: one replica's entry in a PN-Counter with observed reset.
 
 use super::PlainCell;
-use headcount_base::Stamp;
+use headcount_base::{Stamp, is_planted};
 
 /// One replica's entry in a PN-Counter: what it has added (`p`) and subtracted (`n`) since the cell
 /// was `opened`, and how much of each DEL and SET have reset.
@@ -129,33 +129,14 @@ impl CounterCell {
     /// Merges another state of the cell. A cell that was opened later replaces the other one.
     /// Otherwise each sum takes the maximum.
     pub fn merge(&mut self, other: &CounterCell) {
-        #[cfg(debug_assertions)]
-        if self.merge_wrongly(other) {
-            return;
-        }
-        if other.opened > self.opened {
+        let is_later = other.opened > self.opened && !is_planted!(OpeningIgnored);
+        if is_later || is_planted!(LastWriteMerge) {
             *self = other.clone();
-        } else if other.opened == self.opened {
+        } else if other.opened == self.opened || is_planted!(OpeningIgnored) {
             for sum in SUMS {
                 self.set(sum, self.get(sum).max(other.get(sum)));
             }
         }
-    }
-
-    /// Merges as the planted defect does. Returns false if none is planted.
-    #[cfg(debug_assertions)]
-    fn merge_wrongly(&mut self, other: &CounterCell) -> bool {
-        use headcount_base::planted::{self, Bug};
-        if planted::is(Bug::LastWriteMerge) {
-            *self = other.clone();
-        } else if planted::is(Bug::OpeningIgnored) {
-            for sum in SUMS {
-                self.set(sum, self.get(sum).max(other.get(sum)));
-            }
-        } else {
-            return false;
-        }
-        true
     }
 
     /// The heap bytes of the cell, without the cell itself.

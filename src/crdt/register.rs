@@ -50,7 +50,6 @@ impl Register {
     }
 
     /// Writes the absence of a value as if it were a value, for the planted defect `DelWritesBase`.
-    #[cfg(debug_assertions)]
     pub(crate) fn write_nothing(&mut self, tag: Tag) {
         *self = Register { tag, value: None };
     }

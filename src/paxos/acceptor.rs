@@ -8,7 +8,7 @@ use super::outbox::Outbox;
 use super::register::{STAMP_AHEAD_MAX_MS, State, StateChange};
 use super::settings::TokenLimits;
 use super::{Ballot, NodeId, Range, Version};
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl Acceptor {
     /// stored before: it has missed deletions that were collected meanwhile, and would bring those
     /// keys back. Leases stay in force.
     pub(super) fn vote_since(&mut self, since: u64) {
-        if since != self.since && discards_old_state() {
+        if since != self.since && !is_planted!(StaleStateAfterRejoin) {
             self.ranges.retain(|_, memory| {
                 *memory = RangeMemory { lease: memory.lease, ..RangeMemory::default() };
                 memory.lease.is_some()
@@ -179,7 +179,7 @@ impl Acceptor {
         let quiet_ms = self.quiet_ms(elapsed_ms);
         let memory = self.ranges.entry(range).or_default();
         let wait_ms = quiet_ms.max(memory.lease_left_ms(ballot, elapsed_ms));
-        if (ballot < memory.promise && promises_count()) || wait_ms > 0 {
+        if (ballot < memory.promise && !is_planted!(PromiseIgnored)) || wait_ms > 0 {
             let promise = memory.promise;
             return outbox.send_when_durable(from, Part::Nack { range, ballot, promise, wait_ms });
         }
@@ -231,8 +231,7 @@ impl Acceptor {
     /// Starts voting. Leases granted before a restart are not recorded, so the voter grants,
     /// promises and accepts nothing for as long as the longest lease it ever granted.
     pub(super) fn start(&mut self, elapsed_ms: u64) {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::VotesRightAfterStart) {
+        if is_planted!(VotesRightAfterStart) {
             return;
         }
         self.quiet_until_ms = elapsed_ms + self.longest_lease_ms;
@@ -355,22 +354,6 @@ impl Acceptor {
     }
 }
 
-fn discards_old_state() -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::StaleStateAfterRejoin) {
-        return false;
-    }
-    true
-}
-
-fn promises_count() -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::PromiseIgnored) {
-        return false;
-    }
-    true
-}
-
 impl RangeMemory {
     /// Remaining time of a lease that another process holds. A process that takes a new ballot has
     /// given up the lease of its previous one, so its own lease never blocks it.
@@ -458,8 +441,7 @@ impl RangeMemory {
 
 /// Returns the verdict on a version that must not be stored, or `None` if it may be stored.
 fn objection(version: Version, held: Option<Version>, floor: Version) -> Option<AcceptVerdict> {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::OlderVersionAccepted) {
+    if is_planted!(OlderVersionAccepted) {
         return None;
     }
     match held {

@@ -6,6 +6,7 @@ use super::configuration::Configuration;
 use super::register::State;
 use super::settings::TokenLimits;
 use super::{NodeId, Version};
+use headcount_base::is_planted;
 use std::collections::BTreeSet;
 
 /// A step of the collection of a tombstone.
@@ -75,8 +76,7 @@ impl Collecting {
 
 /// Whether `has` holds for every voter, and no change of voters is in progress.
 pub(super) fn all(configuration: &Configuration, has: impl Fn(NodeId) -> bool) -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::QuorumCollects) {
+    if is_planted!(QuorumCollects) {
         return configuration.can_write(has);
     }
     configuration.is_stable() && configuration.voters().into_iter().all(has)

@@ -1,7 +1,7 @@
 //! Voters and their quorums. Read and write quorums have separate sizes (Flexible Paxos).
 
 use super::NodeId;
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -152,8 +152,7 @@ impl Configuration {
 
     /// The sets in each of which a quorum is needed.
     fn sets(&self) -> impl Iterator<Item = &VoterSet> {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::NewVotersDecideAlone) {
+        if is_planted!(NewVotersDecideAlone) {
             return std::iter::once(self.next.as_ref().unwrap_or(&self.current)).chain(&None);
         }
         std::iter::once(&self.current).chain(&self.next)
@@ -171,8 +170,7 @@ impl Configuration {
     /// Whether the nodes for which `votes` returns true form a read quorum, which prepares a ballot
     /// or answers a read.
     pub(crate) fn can_read(&self, votes: impl Fn(NodeId) -> bool) -> bool {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::DisjointQuorums) {
+        if is_planted!(DisjointQuorums) {
             return self.sets().all(|set| set.has(set.voters.len() - set.write, &votes));
         }
         self.sets().all(|set| set.has(set.read, &votes))

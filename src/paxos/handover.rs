@@ -10,7 +10,7 @@ use super::acceptor::Acceptor;
 use super::configuration::Configuration;
 use super::message::Part;
 use super::{NodeId, Range};
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use std::collections::BTreeSet;
 
 /// Maximum number of keys in a copy request.
@@ -43,7 +43,7 @@ pub(super) struct Handover {
 impl Handover {
     /// Starts a handover. Only a voter of the old set (`is_old_voter`) has states to hand over.
     pub(super) fn new(since_ms: u64, is_old_voter: bool) -> Handover {
-        let range = (is_old_voter && !is_skipped()).then_some(Range(0));
+        let range = (is_old_voter && !is_planted!(HandoverSkipped)).then_some(Range(0));
         Handover { since_ms, range, ..Handover::default() }
     }
 
@@ -113,12 +113,4 @@ impl Handover {
         let has_finished = |voter| self.finished.contains(&voter);
         configuration.can_read(has_finished) && configuration.can_write(has_finished)
     }
-}
-
-fn is_skipped() -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::HandoverSkipped) {
-        return true;
-    }
-    false
 }

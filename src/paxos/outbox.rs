@@ -3,6 +3,7 @@
 
 use super::NodeId;
 use super::message::{Part, VoterRecord};
+use headcount_base::is_planted;
 use std::collections::VecDeque;
 
 /// Number of a batch of records that an engine has handed out to be written. When a batch is
@@ -70,13 +71,7 @@ impl Outbox {
     /// Sends a part once everything recorded so far is durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, part: Part) {
         let after = self.latest_batch();
-        #[cfg(debug_assertions)]
-        let after =
-            match headcount_base::planted::is(headcount_base::planted::Bug::RepliedBeforeDurable) {
-                true => RecordBatch(0),
-                false => after,
-            };
-        if after <= self.durable {
+        if after <= self.durable || is_planted!(RepliedBeforeDurable) {
             self.send(to, part);
         } else if self.waiting.len() < WAITING_PARTS_MAX {
             self.waiting.push_back(WaitingPart { after, to, part });

@@ -2,6 +2,7 @@
 
 use super::tokens::{TOKEN_BYTES_MAX, Tokens, UsedToken};
 use super::{Ballot, Version};
+use headcount_base::is_planted;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -50,12 +51,7 @@ impl State {
     /// than in an earlier call, which is harmless: no client is told about the expiry before a
     /// tombstone is chosen.
     pub(crate) fn is_overdue(&self, now_ms: u64) -> bool {
-        #[cfg(debug_assertions)]
-        let now_ms = if headcount_base::planted::is(headcount_base::planted::Bug::ClockNotChecked) {
-            now_ms.max(self.stamp_ms)
-        } else {
-            now_ms
-        };
+        let now_ms = if is_planted!(ClockNotChecked) { now_ms.max(self.stamp_ms) } else { now_ms };
         self.value.is_some() && self.deadline_ms.is_some_and(|end_ms| end_ms <= now_ms)
     }
 }

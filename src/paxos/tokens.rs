@@ -3,6 +3,7 @@
 use super::operation::{OperationError, Reply};
 use super::register::STAMP_AHEAD_MAX_MS;
 use super::settings::TokenLimits;
+use headcount_base::is_planted;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -70,8 +71,7 @@ impl Tokens {
     }
 
     pub(super) fn remember(&mut self, token: &Token, reply: &Reply, stamp_ms: u64) {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::TokensForgotten) {
+        if is_planted!(TokensForgotten) {
             return;
         }
         self.0.push_back(UsedToken { token: token.clone(), reply: reply.clone(), stamp_ms });

@@ -4,8 +4,6 @@ use super::caller::Now;
 use super::groups::{Sender, SlotTable};
 use super::wire::batch::ReceivedState;
 use headcount_base::hash::hash_name;
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
 use headcount_base::{Name, key_slot};
 use headcount_store::{KeyRef, Keyspace, Readers};
 use smallvec::SmallVec;
@@ -92,8 +90,8 @@ impl Merger {
     #[cfg(debug_assertions)]
     pub(crate) fn delay_if_planted(&mut self, deltas: &mut Vec<ReceivedState>) {
         let merged_now = match () {
-            () if planted::is(Bug::AckBeforeMerge) => 0,
-            () if planted::is(Bug::BatchMergedInParts) => deltas.len().min(1),
+            () if headcount_base::is_planted!(AckBeforeMerge) => 0,
+            () if headcount_base::is_planted!(BatchMergedInParts) => deltas.len().min(1),
             () => return,
         };
         self.delayed.extend(deltas.drain(merged_now..));

@@ -39,9 +39,7 @@ use super::{GcEpoch, ReplicaMap, Tombstones, Write};
 use dots::DotState;
 use either::Either::{self, Left};
 use headcount_base::expiry_queue::ExpiryQueue;
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
-use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_base::{Name, Replica, Stamp, Tag, is_planted};
 use packed::table::{MemberRef, MemberTable};
 use packed::{BLOCK_BYTES_MAX, plain_bytes};
 use series::NameRef;
@@ -81,8 +79,7 @@ impl MemberDeadline {
     /// while their value does, so a dot alone cannot bring them back.
     fn writer<V: Value>(self, write: &Write) -> Replica {
         let is_addition = V::COUNTS || !matches!(self, MemberDeadline::Change(_));
-        #[cfg(debug_assertions)]
-        let is_addition = is_addition || planted::is(Bug::DeadlineAdds);
+        let is_addition = is_addition || is_planted!(DeadlineAdds);
         match is_addition || write.tombstones == Tombstones::Drop {
             true => write.replica(),
             false => write.replica().for_deadlines(),

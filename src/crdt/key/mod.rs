@@ -20,9 +20,7 @@ use super::{
 };
 use super::{Set, StringParts, Tombstones, Value, Visible, Write};
 use headcount_base::decimal::Decimal;
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag, is_planted};
 use smallvec::SmallVec;
 
 /// How a write affects the deadline of a key.
@@ -242,8 +240,7 @@ impl Key {
     pub fn delete(&mut self, write: &Write) {
         for incarnation in &mut self.incarnations {
             incarnation.reset(write.tombstones);
-            #[cfg(debug_assertions)]
-            if planted::is(Bug::DelWritesBase) {
+            if is_planted!(DelWritesBase) {
                 incarnation.counter.write_nothing(write.tag);
             }
         }
@@ -305,8 +302,7 @@ impl Key {
     /// The id of the new one is the tag of the expired deadline, so all nodes that see the same
     /// deadline pass open the same incarnation.
     fn writable(&mut self, write: &Write) -> &mut Incarnation {
-        #[cfg(debug_assertions)]
-        if planted::is(Bug::SingleIncarnation) {
+        if is_planted!(SingleIncarnation) {
             return self.writable_again(write);
         }
         let id = match self.incarnations.last() {
@@ -336,7 +332,6 @@ impl Key {
 
     /// [`Key::writable`] with the planted defect `SingleIncarnation`, which empties an expired
     /// incarnation and reuses it.
-    #[cfg(debug_assertions)]
     fn writable_again(&mut self, write: &Write) -> &mut Incarnation {
         if self.incarnations.is_empty() {
             self.incarnations.push(Incarnation::new(Tag::NEVER));

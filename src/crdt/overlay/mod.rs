@@ -20,7 +20,7 @@ pub(crate) use registers::RegisterRanks;
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
 use delta::UnsentChanges;
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag, is_planted};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -213,11 +213,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// Makes the cells up to the GC epoch `upto` stable, which all nodes must have. If the `whole`
     /// key is causally stable, also drops the reset vectors.
     pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        #[cfg(debug_assertions)]
-        let upto = match headcount_base::planted::is(headcount_base::planted::Bug::PlainTooEarly) {
-            true => GcEpoch(u32::MAX),
-            false => upto,
-        };
+        let upto = if is_planted!(PlainTooEarly) { GcEpoch(u32::MAX) } else { upto };
         let stable = &mut self.stable;
         self.unstable.retain(|_, unstable| {
             let stays = unstable.gc_epoch > upto;

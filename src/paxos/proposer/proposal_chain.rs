@@ -167,7 +167,7 @@ impl ProposalChain {
     /// The state to build on. With the last *chosen* state, the proposals in flight would be lost.
     fn basis(&self) -> &State {
         #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::BuildsOnChosen) {
+        if headcount_base::is_planted!(BuildsOnChosen) {
             return &self.chosen;
         }
         &self.state

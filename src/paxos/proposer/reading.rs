@@ -5,7 +5,7 @@ use crate::configuration::Configuration;
 use crate::message::{AcceptEntry, AcceptVerdict, RequestId, StoredState};
 use crate::register::{State, StateChange};
 use crate::{Ballot, NodeId, Version};
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -116,7 +116,9 @@ impl ReadRound {
 
     fn progress(&self, configuration: &Configuration, otherwise: ReadStep) -> ReadStep {
         let Some(seen) = &self.seen else { return ReadStep::Waiting };
-        if configuration.can_write(|voter| seen.holders.contains(&voter)) || !writes_back() {
+        if configuration.can_write(|voter| seen.holders.contains(&voter))
+            || is_planted!(ReadWithoutWriteBack)
+        {
             ReadStep::Answer(seen.state.clone())
         } else {
             otherwise
@@ -151,12 +153,4 @@ impl ReadRound {
         *self = ReadRound { refusals, ..ReadRound::new(since, operations, sent_ms) };
         refusals <= REFUSALS_MAX
     }
-}
-
-fn writes_back() -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::ReadWithoutWriteBack) {
-        return false;
-    }
-    true
 }

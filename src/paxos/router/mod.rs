@@ -31,7 +31,7 @@ use super::{Ballot, Engine, NodeId, OperationId, Outcome, ProcessId, Range, Reco
 use bootstrap::Bootstrap;
 use forwarding::LocalOperation;
 use forwards::{ForwardedBatch, Forwards};
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use peers::{HELLO_MS, KnownPeers, choose_proposer};
 use request_batches::{BatchPosition, RequestBatches, Submitter};
 use std::collections::BTreeMap;
@@ -402,7 +402,7 @@ impl Router {
         for ForwardedBatch { hops, requests, deadline_ms, .. } in lost {
             self.counts.forwards_lost += requests.len() as u64;
             let may_repeat = |request: &Request| {
-                (request.token.is_some() || request.is_read() || repeats_all())
+                (request.token.is_some() || request.is_read() || is_planted!(ForwardedAgain))
                     && deadline_ms > now.elapsed_ms
             };
             let (again, unknown): (Vec<_>, Vec<_>) =
@@ -447,12 +447,4 @@ impl Router {
             }
         }
     }
-}
-
-fn repeats_all() -> bool {
-    #[cfg(debug_assertions)]
-    if headcount_base::planted::is(headcount_base::planted::Bug::ForwardedAgain) {
-        return true;
-    }
-    false
 }

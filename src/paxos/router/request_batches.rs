@@ -3,7 +3,7 @@
 use super::peers::PeerId;
 use crate::Outcome;
 use crate::operation::Request;
-use headcount_base::Name;
+use headcount_base::{Name, is_planted};
 use std::collections::BTreeMap;
 
 /// The driver's id of a batch.
@@ -78,8 +78,7 @@ impl RequestBatches {
     /// Notes that an operation may have been executed, so that it can no longer end as
     /// [`Outcome::NoQuorum`].
     pub(super) fn mark_uncertain(&mut self, position: BatchPosition) {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::UncertaintyForgotten) {
+        if is_planted!(UncertaintyForgotten) {
             return;
         }
         if let Some(batch) = self.request_batches.get_mut(&position.batch) {

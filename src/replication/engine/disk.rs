@@ -9,9 +9,7 @@ use crate::journal::{
 use crate::rejoin::Rejoining;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
-use headcount_base::Stamp;
-#[cfg(debug_assertions)]
-use headcount_base::planted;
+use headcount_base::{Stamp, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -71,8 +69,7 @@ impl ReplicationEngine {
     /// to be on disk first. Otherwise a crash could lose a write that a peer already has, and the
     /// client's retry would take effect twice.
     pub(super) fn last_sendable(&self) -> u64 {
-        #[cfg(debug_assertions)]
-        if planted::is(planted::Bug::SentBeforeDurable) {
+        if is_planted!(SentBeforeDurable) {
             return u64::MAX;
         }
         let journal = self.journal.as_ref().filter(|_| self.settings().syncs_before_sending);

@@ -23,8 +23,7 @@ use crate::caller::Now;
 use crate::settings::ReplicationSettings;
 use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
+use headcount_base::is_planted;
 use headcount_store::{Keyspace, SlotSet};
 use std::sync::Arc;
 
@@ -233,8 +232,7 @@ impl Moves {
     ) {
         let Some(exchange) = self.step.exchange_at(MoveProgress::Exchanged) else { return };
         let has_consent = facts.have_reached(MoveProgress::Exchanged);
-        #[cfg(debug_assertions)]
-        let has_consent = has_consent || planted::is(Bug::MovedWithoutConsent);
+        let has_consent = has_consent || is_planted!(MovedWithoutConsent);
         if !has_consent {
             return;
         }
@@ -302,8 +300,7 @@ impl Moves {
     /// Whether tombstones may be collected. Until all members have dropped, one of them may have
     /// keys that it does not keep, or confirm batches without having their keys.
     pub(crate) fn allows_collection(&self, facts: &impl MoveFacts) -> bool {
-        #[cfg(debug_assertions)]
-        if planted::is(Bug::CollectsDuringMoves) {
+        if is_planted!(CollectsDuringMoves) {
             return true;
         }
         self.division.is_none()

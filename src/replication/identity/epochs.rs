@@ -102,7 +102,6 @@ impl Epochs {
     }
 
     /// Planted defect: the node ignores that peers may have more of an epoch.
-    #[cfg(debug_assertions)]
     pub(crate) fn close_all(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_open = false);
     }

@@ -11,9 +11,7 @@ use super::caller::Now;
 use super::outbound::ConfirmedPrefix;
 use super::settings::ReplicationSettings;
 use super::wire::{BootId, ClientAddress, Greeting, ViewEntry};
-use headcount_base::Replica;
-#[cfg(debug_assertions)]
-use headcount_base::planted;
+use headcount_base::{Replica, is_planted};
 
 pub(crate) use epochs::Epochs;
 
@@ -192,8 +190,7 @@ impl ReplicaIdentity {
             self.epochs.abandon_open();
         }
         (self.boot_id.start, self.record_groups_at_start) = (self.epochs.starts, record_groups);
-        #[cfg(debug_assertions)]
-        if planted::is(planted::Bug::EpochNotHeard) {
+        if is_planted!(EpochNotHeard) {
             self.epochs.close_all();
         }
         let fresh = self.settings.epoch;

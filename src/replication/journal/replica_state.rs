@@ -10,9 +10,7 @@ use crate::members::InSyncReplicas;
 use crate::rejoin::UnreplicatedKeys;
 use crate::versions::Inbound;
 use crate::wire::{VersionVector, ViewEntry, vector};
-#[cfg(debug_assertions)]
-use headcount_base::planted;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -209,8 +207,7 @@ impl ReplicaState {
 /// gone back by more than that, it has passed every stamp of that boot. Continuing from `reserved`
 /// would then let this node's writes win over later writes of other nodes.
 pub(crate) fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
-    #[cfg(debug_assertions)]
-    if planted::is(planted::Bug::ReservedStampsUsed) {
+    if is_planted!(ReservedStampsUsed) {
         return reserved;
     }
     let has_gone_back = wall_ms.saturating_add(RESERVED_MS) < reserved.ms();

@@ -7,9 +7,7 @@ use crate::groups::Division;
 use crate::progress::DrainProgress;
 use crate::wire::batch::Deltas;
 use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, is_planted};
 use headcount_crdt::Delta;
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
@@ -142,8 +140,7 @@ impl Outbound {
         draft: &mut Draft<'_>,
         may: &VersionVector,
     ) {
-        #[cfg(debug_assertions)]
-        if planted::is(Bug::ForwardedAlone) {
+        if is_planted!(ForwardedAlone) {
             return;
         }
         let keyspace = context.keyspace;

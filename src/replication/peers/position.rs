@@ -1,8 +1,7 @@
 //! Tracks how much of this node's batch log a peer has.
 
 use crate::wire::message::Ack;
-#[cfg(debug_assertions)]
-use headcount_base::planted;
+use headcount_base::is_planted;
 use std::ops::RangeInclusive;
 
 /// A peer's position in this node's batch log, as far as acknowledgements and sent frames tell.
@@ -24,11 +23,7 @@ impl PeerPosition {
     /// Records that the peer has become a member. At that time no other node had any batch after
     /// `last`.
     pub(crate) fn note_joined(&mut self, last: u64) {
-        self.joined_after = last;
-        #[cfg(debug_assertions)]
-        if planted::is(planted::Bug::OldBatchesSent) {
-            self.joined_after = 0;
-        }
+        self.joined_after = if is_planted!(OldBatchesSent) { 0 } else { last };
     }
 
     /// Discards what an earlier boot of the peer has acknowledged.

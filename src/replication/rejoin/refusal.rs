@@ -10,9 +10,7 @@ use crate::versions::VersionReports;
 use crate::wire::{
     Awaiting, Away, Greeting, KnownBatchLog, MemberState, PeerRefusal, RemovalNotice,
 };
-use headcount_base::Replica;
-#[cfg(debug_assertions)]
-use headcount_base::planted;
+use headcount_base::{Replica, is_planted};
 use std::cmp::Ordering;
 
 /// Maximum number of former members that a refusal names in addition to all members. The refusal
@@ -52,8 +50,7 @@ pub(crate) fn check(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), 
 /// Whether an earlier boot of the peer had reported more durable records than its current boot
 /// began with.
 fn had_more(peers: &PeerTable, peer: &Greeting) -> bool {
-    #[cfg(debug_assertions)]
-    if planted::is(planted::Bug::RunNotAsked) {
+    if is_planted!(RunNotAsked) {
         return false;
     }
     peers.get(&peer.node).is_some_and(|known| known.had_more_than(peer))

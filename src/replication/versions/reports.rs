@@ -8,7 +8,7 @@ use crate::peers::{ArrivedReport, PeerState, PeerTable};
 use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};
 use crate::wire::{BootId, VersionVector};
-use headcount_base::Replica;
+use headcount_base::{Replica, is_planted};
 
 /// The latest version reports of the other members, together with this node's own state.
 #[derive(Clone, Copy)]
@@ -188,8 +188,7 @@ impl<'a> VersionReports<'a> {
     /// and those of ended batch logs, which only rounds bring. Either may delete what the report
     /// confirms.
     fn has_heard(&self) -> bool {
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::GapCollects) {
+        if is_planted!(GapCollects) {
             return true;
         }
         let has_all = |node| {
@@ -208,8 +207,7 @@ impl<'a> VersionReports<'a> {
         let confirms = |arrived: Option<&ArrivedReport>| {
             arrived.is_some_and(|arrived| arrived.report.view == view && is_met(arrived))
         };
-        #[cfg(debug_assertions)]
-        if headcount_base::planted::is(headcount_base::planted::Bug::MajorityCollects) {
+        if is_planted!(MajorityCollects) {
             let (yes, no): (Vec<_>, Vec<_>) = self.members().partition(|member| confirms(*member));
             return yes.len() + 1 > no.len();
         }

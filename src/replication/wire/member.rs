@@ -1,7 +1,6 @@
 //! What nodes tell each other about the members of the cluster.
 
-#[cfg(debug_assertions)]
-use headcount_base::planted;
+use headcount_base::is_planted;
 use serde::{Deserialize, Serialize};
 
 /// Identifies one boot of a node: the life of one process.
@@ -20,8 +19,7 @@ impl BootId {
     /// Whether this boot started from an older disk than the one that `known`, a boot of the same
     /// incarnation, has left behind.
     pub(crate) fn is_outdated_by(&self, known: BootId) -> bool {
-        #[cfg(debug_assertions)]
-        if planted::is(planted::Bug::RunNotAsked) {
+        if is_planted!(RunNotAsked) {
             return false;
         }
         self.start < known.start || self.start == known.start && self.mark != known.mark

@@ -2,9 +2,7 @@
 
 use super::form::{Form, FormContext, own_of};
 use super::state::State;
-#[cfg(debug_assertions)]
-use headcount_base::planted::{self, Bug};
-use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag};
+use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag, is_planted};
 use headcount_crdt::{Counter, Kind, LocalContribution, PlainCell};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -32,8 +30,7 @@ impl State {
     /// The tombstone that deleting this state leaves; `None` unless the state has one of the two
     /// commonest forms.
     pub(crate) fn deleted(&self) -> Option<State> {
-        #[cfg(debug_assertions)]
-        if planted::is(Bug::DelWritesBase) {
+        if is_planted!(DelWritesBase) {
             return None;
         }
         match self {
