@@ -99,6 +99,14 @@ impl Catalog {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::{RuleContext, User};
+
+    pub(crate) fn user(rules: &str) -> User {
+        let catalog = catalog();
+        let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
+        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false };
+        User::new(false).with_rules(&words, rules).expect("they are rules")
+    }
 
     pub(crate) fn catalog() -> Catalog {
         let commands = [

@@ -112,16 +112,8 @@ impl Selector {
 
 #[cfg(test)]
 mod tests {
-    use super::super::RuleContext;
-    use super::super::catalog::tests::catalog;
+    use super::super::catalog::tests::{catalog, user};
     use super::*;
-
-    fn user(rules: &str) -> User {
-        let catalog = catalog();
-        let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false };
-        User::new(false).with_rules(&words, rules).expect("they are rules")
-    }
 
     fn check(user: &User, command: &str, keys: &[(&str, AccessMode)]) -> Result<(), Denied> {
         let command = catalog().find(command.as_bytes()).expect("it is known");

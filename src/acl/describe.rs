@@ -150,17 +150,10 @@ fn best(categories: &[&Category], left: &CommandSet, adds: bool) -> Option<usize
 
 #[cfg(test)]
 mod tests {
-    use super::super::RuleContext;
-    use super::super::catalog::tests::catalog;
+    use super::super::catalog::tests::{catalog, user};
     use super::*;
+    use crate::RuleContext;
     use proptest::prelude::*;
-
-    fn user(rules: &str) -> User {
-        let catalog = catalog();
-        let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false };
-        User::new(false).with_rules(&words, rules).expect("they are rules")
-    }
 
     fn described(rules: &str) -> String {
         String::from_utf8(user(rules).describe(&catalog())).expect("it is text")

@@ -7,10 +7,9 @@ mod field_type;
 mod ones;
 mod operation;
 
+use super::table::common::{GROW, READS, READS_AND_UPDATES};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
-const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
-const UPDATED: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
 const FIELDS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update", "variable_flags"])];
 const COMBINED: &[KeySpec] = &[
     KeySpec {
@@ -23,8 +22,6 @@ const COMBINED: &[KeySpec] = &[
     },
 ];
 
-const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
-
 const BASE: Command = Command { group: CommandGroup::Bitmap, ..Command::routed(Route::ByKey) };
 
 pub(crate) const ROWS: &[Command] = &[
@@ -32,7 +29,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "bitcount",
         arity: -2,
         flags: Flags::READONLY,
-        keys: READ,
+        keys: READS,
         since: "2.6.0",
         summary: "Replies with how many bits of a string, or of a part of it, are 1.",
         complexity: "O(N)",
@@ -59,7 +56,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "bitfield_ro",
         arity: -2,
         flags: Flags::READONLY.or(Flags::FAST),
-        keys: READ,
+        keys: READS,
         since: "6.0.0",
         summary: "Reads integers of any width at bit offsets in a string.",
         complexity: "O(1) per operation",
@@ -83,7 +80,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "bitpos",
         arity: -3,
         flags: Flags::READONLY,
-        keys: READ,
+        keys: READS,
         since: "2.8.7",
         summary: "Replies with the offset of the first bit that has the given value.",
         complexity: "O(N)",
@@ -95,7 +92,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "getbit",
         arity: 3,
         flags: Flags::READONLY.or(Flags::FAST),
-        keys: READ,
+        keys: READS,
         since: "2.2.0",
         summary: "Reads one bit of a string.",
         syntax: "key offset",
@@ -106,7 +103,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "setbit",
         arity: 4,
         flags: GROW,
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         since: "2.2.0",
         summary: "Writes one bit of a string, which grows as needed, and replies with the old bit.",
         syntax: "key offset value",

@@ -1,6 +1,6 @@
 //! HSETEX, HGETEX and HGETDEL, which access fields together with their deadlines.
 
-use super::{GROW, INSERTS, READ, fields, notify, notify_removed, reply_count};
+use super::{ADDS, GROW, READ, fields, notify, notify_removed, reply_count};
 use crate::shared::member_deadline::deadline_of;
 use crate::shared::time_unit::TimeOption;
 use crate::table::{Command, Flags, KeySpec};
@@ -10,7 +10,7 @@ use headcount_store::{HashEdit, KeyRef, MemberDeadline, Missing};
 pub(crate) const HSETEX: Command = Command {
     name: "hsetex",
     arity: -6,
-    keys: INSERTS,
+    keys: ADDS,
     since: "8.0.0",
     summary: "Writes hash fields together with their expiry time.",
     complexity: "O(N) for N given fields",

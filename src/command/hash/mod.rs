@@ -10,17 +10,10 @@ mod read;
 mod scan;
 
 use super::shared::member_deadline::removed;
-use super::table::{Command, CommandGroup, Flags, KeySpec, Route};
+use super::table::common::{ADDS, LOOKS, READS, READS_AND_UPDATES, REMOVES, UPDATES};
+use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
 use headcount_store::{EventClasses, KeyRef};
-
-/// Key access of commands that return metadata of the hash but none of its content.
-const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
-const READS: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
-const INSERTS: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
-const UPDATES: &[KeySpec] = &[KeySpec::first(&["RW", "update"])];
-const COUNTS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
-const REMOVES: &[KeySpec] = &[KeySpec::first(&["RW", "delete"])];
 
 /// Defaults for the rows of reading commands.
 const READ: Command = Command {
@@ -62,7 +55,7 @@ pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "hsetnx",
         arity: 4,
-        keys: INSERTS,
+        keys: ADDS,
         summary: "Writes a hash field unless it exists.",
         syntax: "key field value",
         run: edit::hsetnx,
@@ -147,7 +140,7 @@ pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "hincrby",
         arity: 4,
-        keys: COUNTS,
+        keys: READS_AND_UPDATES,
         summary: "Adds an integer to a hash field. A missing field counts as 0.",
         syntax: "key field increment",
         run: count::hincrby,
@@ -156,7 +149,7 @@ pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "hincrbyfloat",
         arity: 4,
-        keys: COUNTS,
+        keys: READS_AND_UPDATES,
         since: "2.6.0",
         summary: "Adds a decimal number to a hash field. A missing field counts as 0.",
         syntax: "key field increment",

@@ -4,9 +4,9 @@ mod add;
 mod count;
 mod debug;
 
+use super::table::common::ADDS;
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
-const ADDED: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
 /// PFCOUNT needs write access because it caches the cardinality in the string.
 const COUNTED: &[KeySpec] = &[KeySpec {
     place: KeyPositions::Range { first: 1, last: -1, step: 1 },
@@ -31,7 +31,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "pfadd",
         arity: -2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
-        keys: ADDED,
+        keys: ADDS,
         since: "2.8.9",
         summary: "Records elements in a HyperLogLog, starting a new one if needed.",
         complexity: "O(1) per element",

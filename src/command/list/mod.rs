@@ -9,46 +9,19 @@ mod read;
 mod transfer;
 mod transfer_many;
 
-use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use super::table::common::{
+    ADDS, GROW, GROW_FAST, LOOKS, MOVES, POPS, POPS_ALL, POPS_COUNTED, POPS_COUNTED_SECOND, READS,
+    REMOVES, UPDATES, WRITE_FAST,
+};
+use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
 use headcount_store::{End, Missing};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
-const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
-const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
-const GROW_FAST: Flags = GROW.or(Flags::FAST);
 const POP_MANY: Flags = Flags::WRITE.or(Flags::MOVABLEKEYS);
 
 const BLOCKING_POP: Flags = Flags::WRITE.or(Flags::BLOCKING);
 const BLOCKING_MOVE: Flags = GROW.or(Flags::BLOCKING);
-
-const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
-const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
-
-/// Key access of commands that return metadata of the list but none of its content.
-const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
-const READS: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
-const ADDS: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
-const REMOVES: &[KeySpec] = &[KeySpec::first(&["RW", "delete"])];
-const POPS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "delete"])];
-const UPDATES: &[KeySpec] = &[KeySpec::first(&["RW", "update"])];
-const MOVES: &[KeySpec] = &[
-    KeySpec { place: FIRST, access: &["RW", "access", "delete"] },
-    KeySpec { place: SECOND, access: &["RW", "insert"] },
-];
-const POPS_COUNTED: &[KeySpec] = &[KeySpec {
-    place: KeyPositions::Counted { at: 1, step: 1 },
-    access: &["RW", "access", "delete"],
-}];
-
-const POPS_ALL: &[KeySpec] = &[KeySpec {
-    place: KeyPositions::Range { first: 1, last: -2, step: 1 },
-    access: &["RW", "access", "delete"],
-}];
-const POPS_COUNTED_SECOND: &[KeySpec] = &[KeySpec {
-    place: KeyPositions::Counted { at: 2, step: 1 },
-    access: &["RW", "access", "delete"],
-}];
 
 const BASE: Command = Command { group: CommandGroup::List, ..Command::routed(Route::ByKey) };
 

@@ -12,42 +12,25 @@ mod saddex;
 mod scan;
 
 use super::Call;
+use super::table::common::{
+    ADDS, GROW, GROW_FAST, LOOKS, MOVES, POPS, READS, REMOVES, UPDATES, WRITE_FAST,
+};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
-const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
-const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
-const GROW_FAST: Flags = GROW.or(Flags::FAST);
 
-const FIRST: KeyPositions = KeyPositions::Range { first: 1, last: 1, step: 1 };
-const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
 const FROM_FIRST: KeyPositions = KeyPositions::Range { first: 1, last: -1, step: 1 };
 const FROM_SECOND: KeyPositions = KeyPositions::Range { first: 2, last: -1, step: 1 };
 
-/// Key access of commands that return metadata of the set but none of its content.
-const LOOKS: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RO"] }];
-const READS: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RO", "access"] }];
-const ADDS: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RW", "insert"] }];
-const REMOVES: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RW", "delete"] }];
-const POPS: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RW", "access", "delete"] }];
-const UPDATES: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RW", "update"] }];
-const MOVES: &[KeySpec] = &[
-    KeySpec { place: FIRST, access: &["RW", "access", "delete"] },
-    KeySpec { place: SECOND, access: &["RW", "insert"] },
-];
 const READS_ALL: &[KeySpec] = &[KeySpec { place: FROM_FIRST, access: &["RO", "access"] }];
 const READS_COUNTED: &[KeySpec] =
     &[KeySpec { place: KeyPositions::Counted { at: 1, step: 1 }, access: &["RO", "access"] }];
-const STORES: &[KeySpec] = &[
-    KeySpec { place: FIRST, access: &["OW", "update"] },
-    KeySpec { place: FROM_SECOND, access: &["RO", "access"] },
-];
+const STORES: &[KeySpec] =
+    &[KeySpec::first(&["OW", "update"]), KeySpec { place: FROM_SECOND, access: &["RO", "access"] }];
 /// Like [`STORES`], but with read access to the destination, which Redis reports for SINTERSTORE
 /// only.
-const STORES_RW: &[KeySpec] = &[
-    KeySpec { place: FIRST, access: &["RW", "update"] },
-    KeySpec { place: FROM_SECOND, access: &["RO", "access"] },
-];
+const STORES_RW: &[KeySpec] =
+    &[KeySpec::first(&["RW", "update"]), KeySpec { place: FROM_SECOND, access: &["RO", "access"] }];
 
 const BASE: Command = Command { group: CommandGroup::Set, ..Command::routed(Route::ByKey) };
 

@@ -13,39 +13,23 @@ mod remove;
 mod reply;
 mod scan;
 
+use super::table::common::{
+    GROW, GROW_FAST, LOOKS, POPS, POPS_ALL, POPS_COUNTED, POPS_COUNTED_SECOND, READS,
+    READS_AND_UPDATES, REMOVES, SECOND, UPDATES, WRITE_FAST,
+};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 use headcount_store::ScoreEnd;
 
 const READ: Flags = Flags::READONLY;
 const READ_FAST: Flags = READ.or(Flags::FAST);
 const READ_MOVABLE: Flags = READ.or(Flags::MOVABLEKEYS);
-const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
 const WRITE_MOVABLE: Flags = Flags::WRITE.or(Flags::MOVABLEKEYS);
-const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
-const GROW_FAST: Flags = GROW.or(Flags::FAST);
 const GROW_MOVABLE: Flags = GROW.or(Flags::MOVABLEKEYS);
 
 const BLOCKING_POP: Flags = WRITE_FAST.or(Flags::BLOCKING);
 
-const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
 const COUNTED: KeyPositions = KeyPositions::Counted { at: 1, step: 1 };
 
-/// Key access of commands that return metadata of the set but none of its content.
-const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
-const READS: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
-const UPDATES: &[KeySpec] = &[KeySpec::first(&["RW", "update"])];
-const COUNTS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
-const REMOVES: &[KeySpec] = &[KeySpec::first(&["RW", "delete"])];
-const POPS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "delete"])];
-const POPS_COUNTED: &[KeySpec] = &[KeySpec { place: COUNTED, access: &["RW", "access", "delete"] }];
-const POPS_ALL: &[KeySpec] = &[KeySpec {
-    place: KeyPositions::Range { first: 1, last: -2, step: 1 },
-    access: &["RW", "access", "delete"],
-}];
-const POPS_COUNTED_SECOND: &[KeySpec] = &[KeySpec {
-    place: KeyPositions::Counted { at: 2, step: 1 },
-    access: &["RW", "access", "delete"],
-}];
 const READS_COUNTED: &[KeySpec] = &[KeySpec { place: COUNTED, access: &["RO", "access"] }];
 const STORES: &[KeySpec] =
     &[KeySpec::first(&["OW", "update"]), KeySpec { place: SECOND, access: &["RO", "access"] }];
@@ -73,7 +57,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "zincrby",
         arity: 4,
         flags: GROW_FAST,
-        keys: COUNTS,
+        keys: READS_AND_UPDATES,
         since: "1.2.0",
         summary: "Adds a number to a member's score. A missing member counts as 0.",
         complexity: "O(log(N)) for N members in the sorted set",

@@ -20,24 +20,15 @@ mod xread;
 pub(crate) use xread::has_new_entries;
 pub(crate) use xread::serve;
 
+use super::table::common::{GROW, GROW_FAST, LOOKS, READS, REMOVES, SECOND, UPDATES, WRITE_FAST};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, help};
 use super::{Call, CommandError};
 use crate::shared::known_types;
 use headcount_store::{EventClasses, KeyRef, Kind};
 
 const READ: Flags = Flags::READONLY;
-const WRITE_FAST: Flags = Flags::WRITE.or(Flags::FAST);
-const GROW: Flags = Flags::WRITE.or(Flags::DENYOOM);
-const GROW_FAST: Flags = GROW.or(Flags::FAST);
 const WAIT: Flags = Flags::BLOCKING.or(Flags::MOVABLEKEYS);
 
-const SECOND: KeyPositions = KeyPositions::Range { first: 2, last: 2, step: 1 };
-
-/// Key access of XLEN, which returns none of the content.
-const LOOKS: &[KeySpec] = &[KeySpec::first(&["RO"])];
-const READS: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
-const UPDATES: &[KeySpec] = &[KeySpec::first(&["RW", "update"])];
-const DELETES: &[KeySpec] = &[KeySpec::first(&["RW", "delete"])];
 const DELETES_ACKNOWLEDGED: &[KeySpec] = &[KeySpec::first(&["RW", "update", "delete"])];
 const READS_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RO", "access"] }];
 const UPDATES_SECOND: &[KeySpec] = &[KeySpec { place: SECOND, access: &["RW", "update"] }];
@@ -140,7 +131,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "xdel",
         arity: -3,
         flags: WRITE_FAST,
-        keys: DELETES,
+        keys: REMOVES,
         since: "5.0.0",
         summary: "Removes stream entries by ID, and replies with how many existed.",
         complexity: "O(1) per given ID",
@@ -152,7 +143,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "xdelex",
         arity: -5,
         flags: WRITE_FAST,
-        keys: DELETES,
+        keys: REMOVES,
         since: "8.2.0",
         summary: "Removes stream entries by ID, with a choice of what happens to those that groups \
                   still need.",
@@ -177,7 +168,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "xtrim",
         arity: -4,
         flags: Flags::WRITE,
-        keys: DELETES,
+        keys: REMOVES,
         since: "5.0.0",
         summary: "Drops the oldest entries of a stream, down to a length or up to an ID.",
         complexity: "O(N) for N trimmed entries",
@@ -281,7 +272,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "xautoclaim",
         arity: -6,
         flags: WRITE_FAST,
-        keys: DELETES,
+        keys: REMOVES,
         since: "6.2.0",
         summary: "Searches a group's pending entries for idle ones, and assigns them to a \
                   consumer.",

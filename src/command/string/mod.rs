@@ -15,19 +15,14 @@ mod size_limit;
 mod value;
 
 use super::shared::time_unit::TimeOption;
+use super::table::common::{ADDS, LOOKS, POPS, READS, READS_AND_UPDATES, UPDATES};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, Split};
 
-const READ: &[KeySpec] = &[KeySpec::first(&["RO", "access"])];
 const READ_TWO: &[KeySpec] = &[over(1, 2, &["RO", "access"])];
 const READ_ALL: &[KeySpec] = &[over(1, -1, &["RO", "access"])];
-const MEASURED: &[KeySpec] = &[KeySpec::first(&["RO"])];
-const UPDATED: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update"])];
 const SET_KEY: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update", "variable_flags"])];
-const TAKEN: &[KeySpec] = &[KeySpec::first(&["RW", "access", "delete"])];
 const DELETED: &[KeySpec] = &[KeySpec::first(&["RM", "delete"])];
 const DELETED_IF: &[KeySpec] = &[KeySpec::first(&["RW", "delete", "variable_flags"])];
-const APPENDED: &[KeySpec] = &[KeySpec::first(&["RW", "insert"])];
-const PATCHED: &[KeySpec] = &[KeySpec::first(&["RW", "update"])];
 const INSERTED: &[KeySpec] = &[KeySpec::first(&["OW", "insert"])];
 const INSERTED_PAIRS: &[KeySpec] = &[over(2, -1, &["OW", "insert"])];
 const OVERWRITTEN: &[KeySpec] = &[KeySpec::first(&["OW", "update"])];
@@ -49,7 +44,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "append",
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
-        keys: APPENDED,
+        keys: ADDS,
         linearizable: Some(linearizable::append),
         since: "2.0.0",
         summary: "Extends a string at its end, and replies with the new length. A missing key \
@@ -63,7 +58,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "decr",
         arity: 2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(linearizable::decr),
         since: "1.0.0",
         summary: "Subtracts 1 from a counter. A missing key counts as 0.",
@@ -76,7 +71,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "decrby",
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(linearizable::decrby),
         since: "1.0.0",
         summary: "Subtracts an integer from a counter. A missing key counts as 0.",
@@ -116,7 +111,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "digest",
         arity: 2,
         flags: Flags::READONLY.or(Flags::FAST),
-        keys: READ,
+        keys: READS,
         linearizable: Some(compare::linearizable_digest),
         since: "8.4.0",
         summary: "Computes the digest of a string (XXH3), for the conditions of SET and DELEX.",
@@ -129,7 +124,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "get",
         arity: 2,
         flags: Flags::READONLY.or(Flags::FAST),
-        keys: READ,
+        keys: READS,
         linearizable: Some(linearizable::get),
         since: "1.0.0",
         summary: "Reads a string or counter.",
@@ -142,7 +137,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "getdel",
         arity: 2,
         flags: Flags::WRITE.or(Flags::FAST),
-        keys: TAKEN,
+        keys: POPS,
         linearizable: Some(linearizable::getdel),
         since: "6.2.0",
         summary: "Reads a string or counter and removes the key.",
@@ -154,7 +149,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "getex",
         arity: -2,
         flags: Flags::WRITE.or(Flags::FAST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         since: "6.2.0",
         summary: "Reads a string or counter, and can change or cancel its expiry.",
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT \
@@ -166,7 +161,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "getrange",
         arity: 4,
         flags: Flags::READONLY,
-        keys: READ,
+        keys: READS,
         since: "2.4.0",
         summary: "Reads the bytes of a string between two offsets.",
         complexity: SUBSTRING_COST,
@@ -178,7 +173,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "getset",
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(linearizable::getset),
         since: "1.0.0",
         summary: "Writes a string and replies with the one that it replaces.",
@@ -190,7 +185,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "incr",
         arity: 2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(linearizable::incr),
         since: "1.0.0",
         summary: "Adds 1 to a counter. A missing key counts as 0.",
@@ -203,7 +198,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "incrby",
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(linearizable::incrby),
         since: "1.0.0",
         summary: "Adds an integer to a counter. A missing key counts as 0.",
@@ -216,7 +211,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "incrbyfloat",
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         since: "2.6.0",
         summary: "Adds a decimal number to a counter. A missing key counts as 0.",
         syntax: "key increment",
@@ -227,7 +222,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "increx",
         arity: -2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
-        keys: UPDATED,
+        keys: READS_AND_UPDATES,
         linearizable: Some(increx::linearizable::increx),
         since: "8.8.0",
         summary: "Adds a number to a counter, within optional bounds, and can set its expiry. A \
@@ -362,7 +357,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "setrange",
         arity: 4,
         flags: Flags::WRITE.or(Flags::DENYOOM),
-        keys: PATCHED,
+        keys: UPDATES,
         since: "2.2.0",
         summary: "Writes bytes at an offset into a string, which is padded with zeros as needed.",
         complexity: "O(M) for M written bytes, unless the string must be copied",
@@ -374,7 +369,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "strlen",
         arity: 2,
         flags: Flags::READONLY.or(Flags::FAST),
-        keys: MEASURED,
+        keys: LOOKS,
         linearizable: Some(linearizable::strlen),
         since: "2.2.0",
         summary: "Replies with the size of a string in bytes.",
@@ -386,7 +381,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "substr",
         arity: 4,
         flags: Flags::READONLY,
-        keys: READ,
+        keys: READS,
         since: "1.0.0",
         summary: "The old name of GETRANGE.",
         complexity: SUBSTRING_COST,

@@ -2,6 +2,7 @@
 //! it: dispatch, locking, COMMAND, COMMAND DOCS, ACL categories and docs/commands.md.
 
 pub mod categories;
+pub(crate) mod common;
 pub(crate) mod help;
 pub mod key_range;
 pub mod reference;
