@@ -70,7 +70,7 @@ struct Answer {
 }
 
 /// Reads the counts of keys. Reads that are in progress end when it is dropped.
-pub(crate) struct Reader {
+pub(crate) struct CountReader {
     query: Arc<CountsQuery>,
     readings: Vec<Reading>,
     idle_links: Vec<Link>,
@@ -79,10 +79,10 @@ pub(crate) struct Reader {
     tasks: JoinSet<Answer>,
 }
 
-impl Reader {
+impl CountReader {
     /// Creates a reader. `link` has logged in with the credentials of the query.
-    pub(crate) fn new(query: CountsQuery, link: Link) -> Reader {
-        Reader {
+    pub(crate) fn new(query: CountsQuery, link: Link) -> CountReader {
+        CountReader {
             readings: vec![None; query.keys.len()],
             query: Arc::new(query),
             idle_links: vec![link],

@@ -4,7 +4,7 @@
 //! So a thousand viewers cost no more than one.
 
 use super::access::Credentials;
-use super::counts::{self, Reader, Reading};
+use super::counts::{self, CountReader, Reading};
 use super::error::Failure;
 use super::parameters::Query;
 use super::permits::ViewerPermit;
@@ -79,7 +79,7 @@ async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
     let query = counts::CountsQuery { app: app.clone(), addr, credentials, keys: keys.clone() };
-    let mut reader = Reader::new(query, link);
+    let mut reader = CountReader::new(query, link);
     // The first reading also finds out whether the user may read the keys.
     let readings = reader.read().await?;
     let readings = watch(&app, subject, reader, readings);
@@ -102,7 +102,7 @@ fn retry(after: Duration, reason: &str) -> Response {
 fn watch(
     app: &Arc<App>,
     subject: Subject,
-    reader: Reader,
+    reader: CountReader,
     readings: Vec<Reading>,
 ) -> watch::Receiver<Vec<Reading>> {
     let mut watches = app.watches.0.lock();
@@ -116,7 +116,7 @@ fn watch(
 }
 
 /// Reads the counts until nobody looks at them, or the server refuses them.
-async fn keep_watching(app: Arc<App>, subject: Subject, mut reader: Reader) {
+async fn keep_watching(app: Arc<App>, subject: Subject, mut reader: CountReader) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let readings = reader.read().await;

@@ -19,7 +19,7 @@ const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
 const TOKEN_PREFIX: &[u8] = b"once:";
 
 /// The arguments of LIMIT.
-struct Request<'a> {
+struct LimitRequest<'a> {
     key: &'a str,
     max: i64,
     seconds: f64,
@@ -43,7 +43,7 @@ pub(crate) async fn ask(
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let request = Request { by: 0, ..Request::of(&key, &inputs)? };
+    let request = LimitRequest { by: 0, ..LimitRequest::of(&key, &inputs)? };
     let answer = request.send(&mut commands.link, &inputs).await?;
     Ok(request.respond(&mut commands.link, &answer).await)
 }
@@ -59,7 +59,7 @@ pub(crate) async fn take(
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let mut request = Request::of(&key, &inputs)?;
+    let mut request = LimitRequest::of(&key, &inputs)?;
     if request.id.is_none() && request.by > 0 {
         request.id = inputs.token.as_ref().map(|token| [TOKEN_PREFIX, token].concat());
     }
@@ -76,7 +76,7 @@ pub(crate) async fn give_back(
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let request = Request { by: 0, ..Request::of(&key, &inputs)? };
+    let request = LimitRequest { by: 0, ..LimitRequest::of(&key, &inputs)? };
     if request.id.is_none() {
         return Err(Failure::bad_request("`id` is missing: only what an id holds can be returned"));
     }
@@ -84,13 +84,13 @@ pub(crate) async fn give_back(
     Ok(request.respond(&mut commands.link, &answer).await)
 }
 
-impl<'a> Request<'a> {
-    fn of(key: &'a str, inputs: &Inputs) -> Result<Request<'a>, Failure> {
+impl<'a> LimitRequest<'a> {
+    fn of(key: &'a str, inputs: &Inputs) -> Result<LimitRequest<'a>, Failure> {
         let missing = |name| Failure::bad_request(format!("`{name}` is missing"));
         let is_period = |seconds: &f64| seconds.is_finite() && *seconds > 0.0;
         let seconds = inputs.get("seconds", "a number above 0", is_period)?;
         let id = inputs.get("id", "a string that is not empty", |id: &String| !id.is_empty())?;
-        Ok(Request {
+        Ok(LimitRequest {
             key,
             max: inputs.integer("max", 0..=i64::MAX)?.ok_or_else(|| missing("max"))?,
             seconds: seconds.ok_or_else(|| missing("seconds"))?,
@@ -142,7 +142,7 @@ impl<'a> Request<'a> {
             return latest_ms;
         }
         // A limit whose maximum is what is in use has room as soon as any reservation expires.
-        let question = Request { max: in_use, by: 0, id: None, is_forced: false, ..*self };
+        let question = LimitRequest { max: in_use, by: 0, id: None, is_forced: false, ..*self };
         // The request may have taken its amount, so it must not fail any more.
         let wait_ms = question.send(link, &Inputs::default()).await.ok().and_then(|it| it.retry_ms);
         wait_ms.map_or(latest_ms, |wait_ms| wait_ms.min(latest_ms))

@@ -49,7 +49,7 @@ pub(crate) use lifecycle::shutdown::Shutdown;
 pub use lifecycle::shutdown::ShutdownRequest;
 pub use pubsub::Space;
 pub(crate) use pubsub::{PubSub, Subscriptions};
-pub(crate) use scripts::Kind as ScriptKind;
+pub(crate) use scripts::ScriptKind;
 pub use scripts::{NotKilled, Scripts};
 pub use stats::Recorder;
 pub(crate) use stats::Stats;

@@ -189,7 +189,7 @@ fn unpack(lua: &Lua, args: &MultiValue, name: &str, limit: i64, offset: i64) -> 
         return Ok(Err(format!("Start offset {offset} greater than input length {len}.")));
     };
     let is_all = limit == 0 && offset == 0;
-    let mut reader = Reader { lua, rest };
+    let mut reader = Unpacker { lua, rest };
     let mut values = MultiValue::new();
     let mut left = if is_all { i64::MAX } else { limit };
     while left > 0 && !reader.rest.is_empty() {
@@ -209,14 +209,14 @@ fn unpack(lua: &Lua, args: &MultiValue, name: &str, limit: i64, offset: i64) -> 
     Ok(Ok(values))
 }
 
-struct Reader<'a> {
+struct Unpacker<'a> {
     lua: &'a Lua,
     rest: &'a [u8],
 }
 
 type Read = Result<std::result::Result<Value, &'static str>>;
 
-impl Reader<'_> {
+impl Unpacker<'_> {
     fn take<const N: usize>(&mut self) -> std::result::Result<[u8; N], &'static str> {
         let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(MISSING)?;
         self.rest = rest;

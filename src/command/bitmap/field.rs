@@ -115,12 +115,12 @@ fn run(call: &mut Call<'_, '_>, steps: &[Step], last: Option<u64>) -> Result<(),
     for step in steps {
         let before = read(call, key, step)?;
         match step.outcome(before) {
-            Outcome::Read => call.reply.integer(before),
-            Outcome::Refused => {
+            StepOutcome::Read => call.reply.integer(before),
+            StepOutcome::Refused => {
                 call.keys.make_raw(key);
                 call.reply.null();
             }
-            Outcome::Write { value, answer } => {
+            StepOutcome::Write { value, answer } => {
                 write(call, key, step, value)?;
                 is_changed |= is_grown || value != before;
                 call.reply.integer(answer);
@@ -135,7 +135,7 @@ fn run(call: &mut Call<'_, '_>, steps: &[Step], last: Option<u64>) -> Result<(),
 }
 
 /// The result of a step.
-enum Outcome {
+enum StepOutcome {
     Read,
     /// The value does not fit, and OVERFLOW FAIL is in effect.
     Refused,
@@ -146,16 +146,16 @@ enum Outcome {
 }
 
 impl Step {
-    fn outcome(&self, before: i64) -> Outcome {
+    fn outcome(&self, before: i64) -> StepOutcome {
         let (value, overflow, answers_before) = match self.action {
-            Action::Get => return Outcome::Read,
+            Action::Get => return StepOutcome::Read,
             Action::Set(value, overflow) => (self.field.taken(value), overflow, true),
             Action::Add(by, overflow) => (i128::from(before) + i128::from(by), overflow, false),
         };
         match self.field.fit(value, overflow) {
-            None => Outcome::Refused,
+            None => StepOutcome::Refused,
             Some(value) => {
-                Outcome::Write { value, answer: if answers_before { before } else { value } }
+                StepOutcome::Write { value, answer: if answers_before { before } else { value } }
             }
         }
     }

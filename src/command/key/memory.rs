@@ -1,7 +1,7 @@
 //! MEMORY: the memory use of a key and of the server.
 
 use super::index::every_database;
-use super::memory_report::{self, Value};
+use super::memory_report::{self, Statistic};
 use super::{SECOND, memory_doctor};
 use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, KeySpec, Reach, Route};
@@ -105,9 +105,9 @@ fn stats(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     for (name, value) in report {
         call.reply.bulk(name.as_bytes());
         match value {
-            Value::Count(count) => call.reply.integer(i64::try_from(count).unwrap_or(i64::MAX)),
-            Value::Difference(difference) => call.reply.integer(difference),
-            Value::Ratio(ratio) => call.reply.double(ratio),
+            Statistic::Count(count) => call.reply.integer(i64::try_from(count).unwrap_or(i64::MAX)),
+            Statistic::Difference(difference) => call.reply.integer(difference),
+            Statistic::Ratio(ratio) => call.reply.double(ratio),
         }
     }
     Ok(())

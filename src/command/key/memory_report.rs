@@ -4,7 +4,7 @@ use headcount_node::MemoryStats;
 
 /// The value of a statistic, in one of the types of the reply.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Value {
+pub(crate) enum Statistic {
     Count(u64),
     Difference(i64),
     Ratio(f64),
@@ -15,8 +15,8 @@ pub(crate) enum Value {
 ///
 /// Statistics that do not apply to this server, such as a replication backlog, are 0. Allocator
 /// statistics are derived from the memory of the whole process, as in a Redis without jemalloc.
-pub(crate) fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Value)> {
-    use Value::{Count, Difference, Ratio};
+pub(crate) fn report(memory: &MemoryStats, keys: u64) -> Vec<(&'static str, Statistic)> {
+    use Statistic::{Count, Difference, Ratio};
     let overhead_bytes = memory.startup_bytes.saturating_add(memory.clients_bytes);
     let dataset_bytes = memory.used_bytes.saturating_sub(overhead_bytes);
     // Memory used since the start. At least 1, because the percentage below divides by it.
@@ -72,7 +72,7 @@ pub(crate) fn difference(left: u64, right: u64) -> i64 {
 mod tests {
     use super::*;
 
-    fn value(report: &[(&str, Value)], name: &str) -> Option<Value> {
+    fn value(report: &[(&str, Statistic)], name: &str) -> Option<Statistic> {
         report.iter().find(|(entry, _)| *entry == name).map(|(_, value)| *value)
     }
 
@@ -88,21 +88,21 @@ mod tests {
         };
         let report = report(&memory, 10);
         assert_eq!(report.len(), 27);
-        assert_eq!(value(&report, "overhead.total"), Some(Value::Count(1_500)));
-        assert_eq!(value(&report, "dataset.bytes"), Some(Value::Count(1_500)));
-        assert_eq!(value(&report, "dataset.percentage"), Some(Value::Ratio(75.0)));
-        assert_eq!(value(&report, "keys.bytes-per-key"), Some(Value::Count(200)));
-        assert_eq!(value(&report, "peak.percentage"), Some(Value::Ratio(50.0)));
-        assert_eq!(value(&report, "fragmentation"), Some(Value::Ratio(1.5)));
-        assert_eq!(value(&report, "fragmentation.bytes"), Some(Value::Difference(1_500)));
+        assert_eq!(value(&report, "overhead.total"), Some(Statistic::Count(1_500)));
+        assert_eq!(value(&report, "dataset.bytes"), Some(Statistic::Count(1_500)));
+        assert_eq!(value(&report, "dataset.percentage"), Some(Statistic::Ratio(75.0)));
+        assert_eq!(value(&report, "keys.bytes-per-key"), Some(Statistic::Count(200)));
+        assert_eq!(value(&report, "peak.percentage"), Some(Statistic::Ratio(50.0)));
+        assert_eq!(value(&report, "fragmentation"), Some(Statistic::Ratio(1.5)));
+        assert_eq!(value(&report, "fragmentation.bytes"), Some(Statistic::Difference(1_500)));
     }
 
     #[test]
     fn ratios_are_zero_without_measurements() {
         let report = report(&MemoryStats::default(), 0);
-        assert_eq!(value(&report, "keys.bytes-per-key"), Some(Value::Count(0)));
-        assert_eq!(value(&report, "peak.percentage"), Some(Value::Ratio(0.0)));
-        assert_eq!(value(&report, "fragmentation"), Some(Value::Ratio(0.0)));
+        assert_eq!(value(&report, "keys.bytes-per-key"), Some(Statistic::Count(0)));
+        assert_eq!(value(&report, "peak.percentage"), Some(Statistic::Ratio(0.0)));
+        assert_eq!(value(&report, "fragmentation"), Some(Statistic::Ratio(0.0)));
         assert_eq!(difference(0, u64::MAX), i64::MIN);
     }
 }

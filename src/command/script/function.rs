@@ -7,7 +7,7 @@ use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{Call, CommandError, busy_with, subcommand_refused};
 use headcount_base::glob;
-use headcount_node::scripts::Kind;
+use headcount_node::scripts::ScriptKind;
 use headcount_rdb::{read_functions, write_functions};
 use headcount_resp::KnownError;
 use headcount_script::{Libraries, Library, LoadedLibrary, Registered};
@@ -78,7 +78,7 @@ const KILL: Command = Command {
     reach: Reach::Keys,
     summary: "Aborts the running function, unless it has written.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
-    run: |call| kill_one(call, Kind::Function),
+    run: |call| kill_one(call, ScriptKind::Function),
     route: Route::AllGroups(Needs::Any),
     ..ROW
 };
@@ -328,7 +328,7 @@ fn stats(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (running, is_held_up) = (&call.node.scripts.running, call.node.keyspace.locks.is_held_up());
     let function = running.function().filter(|_| is_held_up);
     if is_held_up && function.is_none() {
-        return Err(CommandError::fixed(busy_with(Kind::Script)));
+        return Err(CommandError::fixed(busy_with(ScriptKind::Script)));
     }
     let libraries = look_at_functions(call.node, call.now_ms());
     call.reply.map(2);

@@ -7,7 +7,7 @@ use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
 use crate::{Call, CommandError, busy};
 use headcount_node::NotKilled;
-use headcount_node::scripts::Kind;
+use headcount_node::scripts::ScriptKind;
 
 /// Defaults for the rows of the subcommands.
 const ROW: Command = Command {
@@ -70,7 +70,7 @@ const KILL: Command = Command {
     flags: Flags::NOSCRIPT.or(Flags::ALLOW_BUSY),
     summary: "Aborts the running script, unless it has written.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
-    run: |call| kill_one(call, Kind::Script),
+    run: |call| kill_one(call, ScriptKind::Script),
     route: Route::AllGroups(Needs::Any),
     ..ROW
 };
@@ -140,7 +140,7 @@ fn flush(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-pub(crate) fn kill_one(call: &mut Call<'_, '_>, kind: Kind) -> Result<(), CommandError> {
+pub(crate) fn kill_one(call: &mut Call<'_, '_>, kind: ScriptKind) -> Result<(), CommandError> {
     match call.node.scripts.running.kill_one(kind) {
         Ok(()) => {
             call.reply.ok();

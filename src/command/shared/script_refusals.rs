@@ -5,7 +5,7 @@ use crate::CommandError;
 use headcount_acl::Denied;
 use headcount_config::Config;
 use headcount_node::Node;
-use headcount_node::scripts::Kind;
+use headcount_node::scripts::ScriptKind;
 use headcount_script::ScriptFlags;
 
 pub(crate) const UNKNOWN: &str = "ERR Unknown Redis command called from script";
@@ -34,10 +34,10 @@ const BUSY_FUNCTION: &str =
     "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
 
 /// Returns the error for other clients while a script or function has been running for too long.
-pub(crate) const fn busy_with(kind: Kind) -> &'static str {
+pub(crate) const fn busy_with(kind: ScriptKind) -> &'static str {
     match kind {
-        Kind::Script => BUSY_SCRIPT,
-        Kind::Function => BUSY_FUNCTION,
+        ScriptKind::Script => BUSY_SCRIPT,
+        ScriptKind::Function => BUSY_FUNCTION,
     }
 }
 

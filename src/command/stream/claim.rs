@@ -36,7 +36,7 @@ struct Claim<'a> {
 
 /// The result of trying to claim an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outcome {
+enum ClaimOutcome {
     Claimed,
     /// Another consumer has the entry, which has not been idle for long enough.
     Kept,
@@ -64,7 +64,7 @@ impl<'a> Claim<'a> {
         })
     }
 
-    fn run(&self, stream: &mut StreamEdit<'_>, id: EntryId) -> Outcome {
+    fn run(&self, stream: &mut StreamEdit<'_>, id: EntryId) -> ClaimOutcome {
         let count = {
             let view = stream.view();
             let group = view.all().group(self.group);
@@ -79,13 +79,13 @@ impl<'a> Claim<'a> {
                 match pending {
                     Some(of) if is_idle(&of) => Some(of.count),
                     None if self.force => Some(1),
-                    _ => return Outcome::Kept,
+                    _ => return ClaimOutcome::Kept,
                 }
             }
         };
         let part = PartName::Pending { group: self.group, id };
         let Some(count) = count else {
-            return if stream.drop_part(part) { Outcome::Deleted } else { Outcome::Kept };
+            return if stream.drop_part(part) { ClaimOutcome::Deleted } else { ClaimOutcome::Kept };
         };
         let count = self
             .count
@@ -97,7 +97,7 @@ impl<'a> Claim<'a> {
             count,
         };
         stream.put(part, &pending.to_body());
-        Outcome::Claimed
+        ClaimOutcome::Claimed
     }
 
     fn reply(&self, reply: &mut ReplyWriter<'_>, stream: &StreamEdit<'_>, ids: &[EntryId]) {
@@ -134,7 +134,7 @@ pub(super) fn xclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         }
         let is_new = touch(stream, claim.group, claim.consumer, claim.now_ms, false);
         let claimed: Vec<EntryId> =
-            ids.into_iter().filter(|id| claim.run(stream, *id) == Outcome::Claimed).collect();
+            ids.into_iter().filter(|id| claim.run(stream, *id) == ClaimOutcome::Claimed).collect();
         if !claimed.is_empty() {
             touch(stream, claim.group, claim.consumer, claim.now_ms, true);
         }
@@ -233,9 +233,9 @@ pub(super) fn xautoclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             }
             looked += 1;
             match claim.run(stream, *id) {
-                Outcome::Claimed => claimed.push(*id),
-                Outcome::Deleted => deleted.push(*id),
-                Outcome::Kept => {}
+                ClaimOutcome::Claimed => claimed.push(*id),
+                ClaimOutcome::Deleted => deleted.push(*id),
+                ClaimOutcome::Kept => {}
             }
         }
         if !claimed.is_empty() {

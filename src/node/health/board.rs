@@ -28,10 +28,10 @@ pub(crate) type Check = fn(&Facts, &Rises) -> Option<Problem>;
 
 /// The problems that were found last.
 #[derive(Default)]
-pub struct Board(Mutex<State>);
+pub struct Board(Mutex<BoardState>);
 
 #[derive(Default)]
-struct State {
+struct BoardState {
     rises: Rises,
     /// The errors that clients got, by their codes.
     errors: Rises<String>,
@@ -100,7 +100,7 @@ impl Board {
     }
 }
 
-impl State {
+impl BoardState {
     fn update(&mut self, facts: &Facts) {
         for (code, count) in &facts.errors {
             self.errors.note(code.clone(), *count, facts.now_ms);
@@ -164,13 +164,13 @@ mod tests {
     use super::*;
     use headcount_config::Config;
 
-    fn kinds(state: &State) -> Vec<(&str, u64)> {
+    fn kinds(state: &BoardState) -> Vec<(&str, u64)> {
         state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms)).collect()
     }
 
     #[test]
     fn an_idle_node_reports_every_five_seconds() {
-        let mut state = State::default();
+        let mut state = BoardState::default();
         let mut must_send = |now_s: u64, memory_bytes, clients, connected_ms| {
             let mut peer = peers::tests::peer(1);
             peer.out_age_ms = Some(connected_ms);
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_problem_keeps_the_time_when_it_began() {
-        let mut state = State::default();
+        let mut state = BoardState::default();
         let healthy = Facts { now_ms: 10_000, ..Facts::healthy() };
         state.update(&healthy);
         assert_eq!(kinds(&state), []);
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn events_are_a_problem_for_a_while() {
-        let mut state = State::default();
+        let mut state = BoardState::default();
         let facts = |now_ms, refused| Facts {
             now_ms,
             events: vec![(Event::RefusedClient, refused)],
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn a_higher_limit_ends_full_memory_at_once() {
-        let mut state = State::default();
+        let mut state = BoardState::default();
         let facts = |now_ms, refused, limit_mb: u64| {
             let config = Config { maxmemory_bytes: limit_mb << 20, ..Config::default() };
             let events = vec![(Event::OutOfMemory, refused)];

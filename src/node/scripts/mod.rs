@@ -2,7 +2,7 @@
 
 mod running;
 
-pub use running::{Kind, NotKilled, Running, Started};
+pub use running::{NotKilled, Running, ScriptKind, Started};
 
 use hashbrown::HashMap;
 use headcount_script::{Digest, Libraries, Script};

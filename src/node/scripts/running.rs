@@ -36,7 +36,7 @@ pub enum NotKilled {
 
 /// Whether a script (EVAL) or a function (FCALL) runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ScriptKind {
     Script,
     Function,
 }
@@ -73,10 +73,10 @@ struct Execution {
 }
 
 impl Execution {
-    fn kind(&self) -> Kind {
+    fn kind(&self) -> ScriptKind {
         match self.function {
-            Some(_) => Kind::Function,
-            None => Kind::Script,
+            Some(_) => ScriptKind::Function,
+            None => ScriptKind::Script,
         }
     }
 }
@@ -122,8 +122,8 @@ impl Running {
     }
 
     /// Whether a script or a function runs.
-    pub fn kind(&self) -> Kind {
-        self.current.lock().as_ref().map_or(Kind::Script, Execution::kind)
+    pub fn kind(&self) -> ScriptKind {
+        self.current.lock().as_ref().map_or(ScriptKind::Script, Execution::kind)
     }
 
     /// The running function, and the time since it began.
@@ -151,7 +151,7 @@ impl Running {
     }
 
     /// Kills the running script or function if it is of this kind (SCRIPT KILL, FUNCTION KILL).
-    pub fn kill_one(&self, kind: Kind) -> Result<(), NotKilled> {
+    pub fn kill_one(&self, kind: ScriptKind) -> Result<(), NotKilled> {
         match self.stage.load(Acquire) {
             stage::READS | stage::KILLED if self.kind() != kind => Err(NotKilled::OfOtherKind),
             _ => self.kill(),
@@ -183,7 +183,7 @@ impl Running {
         let Some(execution) = execution.as_ref().filter(|_| self.overrun.look()) else { return };
         if !self.is_slow_logged.swap(true, AcqRel) {
             let elapsed_ms = execution.started.elapsed().as_millis();
-            let kind = if execution.kind() == Kind::Function { "FUNCTION" } else { "SCRIPT" };
+            let kind = if execution.kind() == ScriptKind::Function { "FUNCTION" } else { "SCRIPT" };
             tracing::warn!(
                 "Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the \
                  script using the {kind} KILL command."

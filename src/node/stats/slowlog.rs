@@ -22,11 +22,11 @@ pub struct SlowEntry {
 /// The slow log of the node, with the newest request first.
 #[derive(Default)]
 pub struct SlowLog {
-    state: Mutex<State>,
+    state: Mutex<SlowEntries>,
 }
 
 #[derive(Default)]
-struct State {
+struct SlowEntries {
     next_id: u64,
     entries: VecDeque<SlowEntry>,
 }

@@ -18,11 +18,11 @@ pub struct TimerTotals {
 
 #[derive(Default)]
 pub struct TimerStats {
-    state: Mutex<State>,
+    state: Mutex<TimerHistory>,
 }
 
 #[derive(Default)]
-struct State {
+struct TimerHistory {
     totals: TimerTotals,
     over_limit_since: Option<Instant>,
 }
@@ -59,7 +59,7 @@ impl TimerStats {
 
     /// Resets all statistics (CONFIG RESETSTAT).
     pub fn reset(&self) {
-        *self.state.lock() = State::default();
+        *self.state.lock() = TimerHistory::default();
     }
 }
 

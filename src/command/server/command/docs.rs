@@ -27,14 +27,14 @@ fn docs(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     } else {
         names.iter().filter_map(registry::find_full).collect()
     };
-    Value::Commands(entries).write(&mut call.reply);
+    DocsField::Commands(entries).write(&mut call.reply);
     Ok(())
 }
 
 /// The name and value of a field in the description of a command.
-type Field<'a> = (&'static str, Value<'a>);
+type Field<'a> = (&'static str, DocsField<'a>);
 
-enum Value<'a> {
+enum DocsField<'a> {
     Text(&'a str),
     Integer(i64),
     Flags(Vec<&'static str>),
@@ -45,26 +45,26 @@ enum Value<'a> {
 
 /// Creates a text field, if there is a value.
 fn text<'a>(name: &'static str, value: Option<&'a str>) -> Option<Field<'a>> {
-    value.map(|value| (name, Value::Text(value)))
+    value.map(|value| (name, DocsField::Text(value)))
 }
 
 /// Creates a field for flags, if any is set.
 fn flags<'a>(name: &'static str, flags: Vec<&'static str>) -> Option<Field<'a>> {
-    (!flags.is_empty()).then_some((name, Value::Flags(flags)))
+    (!flags.is_empty()).then_some((name, DocsField::Flags(flags)))
 }
 
-impl Value<'_> {
+impl DocsField<'_> {
     /// Writes the value. Subcommands have no further ones, and arguments are nested only as deep as
     /// the synopses of the table.
     fn write(self, reply: &mut ReplyWriter<'_>) {
         match self {
-            Value::Text(text) => reply.bulk(text.as_bytes()),
-            Value::Integer(number) => reply.integer(number),
-            Value::Flags(names) => {
+            DocsField::Text(text) => reply.bulk(text.as_bytes()),
+            DocsField::Integer(number) => reply.integer(number),
+            DocsField::Flags(names) => {
                 reply.set(names.len());
                 names.iter().for_each(|name| reply.simple(name));
             }
-            Value::Changes(changes) => {
+            DocsField::Changes(changes) => {
                 reply.set(changes.len());
                 for (version, change) in changes {
                     reply.array(2);
@@ -72,11 +72,11 @@ impl Value<'_> {
                     reply.bulk(change.as_bytes());
                 }
             }
-            Value::Arguments(arguments) => {
+            DocsField::Arguments(arguments) => {
                 reply.array(arguments.len());
                 arguments.iter().for_each(|argument| write_argument(reply, argument));
             }
-            Value::Commands(entries) => {
+            DocsField::Commands(entries) => {
                 reply.map(entries.len());
                 for entry in entries {
                     reply.bulk(entry.full_name.as_bytes());
@@ -112,9 +112,9 @@ fn write_command(reply: &mut ReplyWriter<'_>, entry: &CommandEntry) {
             flags("doc_flags", doc_flags(entry)),
             text("deprecated_since", deprecated.map(|(since, _)| since)),
             text("replaced_by", deprecated.map(|(_, replacement)| replacement)),
-            (!changes.is_empty()).then_some(("history", Value::Changes(changes))),
-            (!arguments.is_empty()).then_some(("arguments", Value::Arguments(&arguments))),
-            (!subcommands.is_empty()).then_some(("subcommands", Value::Commands(subcommands))),
+            (!changes.is_empty()).then_some(("history", DocsField::Changes(changes))),
+            (!arguments.is_empty()).then_some(("arguments", DocsField::Arguments(&arguments))),
+            (!subcommands.is_empty()).then_some(("subcommands", DocsField::Commands(subcommands))),
         ],
     );
 }
@@ -139,12 +139,12 @@ fn write_argument(reply: &mut ReplyWriter<'_>, argument: &Argument) {
             text("name", Some(&argument.name)),
             text("type", Some(argument.kind.name())),
             text("display_text", argument.display_text.as_deref()),
-            key_spec.map(|index| ("key_spec_index", Value::Integer(index))),
+            key_spec.map(|index| ("key_spec_index", DocsField::Integer(index))),
             text("token", argument.token),
             text("since", argument.since),
             text("deprecated_since", argument.deprecated_since),
             flags("flags", argument.flags()),
-            (!within.is_empty()).then_some(("arguments", Value::Arguments(within))),
+            (!within.is_empty()).then_some(("arguments", DocsField::Arguments(within))),
         ],
     );
 }

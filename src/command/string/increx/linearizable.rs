@@ -1,7 +1,7 @@
 //! INCREX on linearizable keys.
 
 use super::amount::Counted;
-use super::options::{IncrexOptions, Kind};
+use super::options::{IncrexOptions, NumberKind};
 use crate::CommandError;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, deadline,
@@ -16,8 +16,8 @@ pub(crate) fn increx(
     let (args, now_ms) = (request.args, request.now_ms);
     let options = IncrexOptions::parse(args.from(2))?;
     let operation = match options.kind {
-        Kind::Integer => Operation::AddWithin(add(&options, now_ms)?),
-        Kind::Float => {
+        NumberKind::Integer => Operation::AddWithin(add(&options, now_ms)?),
+        NumberKind::Float => {
             let add: AddWithin<LongDouble> = add(&options, now_ms)?;
             Operation::AddFloatWithin(add.map(LongDouble::to_bits))
         }

@@ -10,13 +10,13 @@ use amount::Counted;
 use headcount_base::long_double::LongDouble;
 use headcount_paxos::bounded::{BoundedSum, add_within};
 use headcount_store::{Deadline, EventClasses};
-use options::{IncrexOptions, Kind};
+use options::{IncrexOptions, NumberKind};
 
 pub(super) fn increx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let options = IncrexOptions::parse(call.args.from(2))?;
     match options.kind {
-        Kind::Integer => run::<i64>(call, &options),
-        Kind::Float => run::<LongDouble>(call, &options),
+        NumberKind::Integer => run::<i64>(call, &options),
+        NumberKind::Float => run::<LongDouble>(call, &options),
     }
 }
 

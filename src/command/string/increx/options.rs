@@ -14,7 +14,7 @@ const BOUNDS_CROSSED: CommandError = CommandError::fixed("ERR LBOUND can't be gr
 
 /// The type of the increment and the bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum NumberKind {
     Integer,
     Float,
 }
@@ -22,7 +22,7 @@ pub(super) enum Kind {
 /// The options after the key.
 #[derive(Debug)]
 pub(super) struct IncrexOptions<'a> {
-    pub(crate) kind: Kind,
+    pub(crate) kind: NumberKind,
     /// SATURATE: an increment that would exceed a bound stops there.
     pub(crate) saturate: bool,
     /// ENX: an existing deadline is kept.
@@ -37,7 +37,7 @@ impl<'a> IncrexOptions<'a> {
     /// Parses the options. Unlike elsewhere in Redis, none may be repeated.
     pub(super) fn parse(words: Args<'a>) -> Result<IncrexOptions<'a>, CommandError> {
         let mut options = IncrexOptions {
-            kind: Kind::Integer,
+            kind: NumberKind::Integer,
             saturate: false,
             only_without_deadline: false,
             expiry: ExpiryOptions::of_update(),
@@ -61,7 +61,7 @@ impl<'a> IncrexOptions<'a> {
         if word.eq_ignore_ascii_case(b"BYINT") {
             put(&mut self.increment, words)
         } else if word.eq_ignore_ascii_case(b"BYFLOAT") {
-            self.kind = Kind::Float;
+            self.kind = NumberKind::Float;
             put(&mut self.increment, words)
         } else if word.eq_ignore_ascii_case(b"LBOUND") {
             put(&mut self.lower, words)
@@ -147,8 +147,8 @@ mod tests {
         let outcome = with_words(words, |words| {
             let options = IncrexOptions::parse(words)?;
             match options.kind {
-                Kind::Integer => numbers::<i64>(&options).map(|_| ()),
-                Kind::Float => numbers::<LongDouble>(&options).map(|_| ()),
+                NumberKind::Integer => numbers::<i64>(&options).map(|_| ()),
+                NumberKind::Float => numbers::<LongDouble>(&options).map(|_| ()),
             }
         });
         match outcome {

@@ -11,7 +11,7 @@ use crate::registry::CommandEntry;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Argument {
     pub name: String,
-    pub kind: Kind,
+    pub kind: ArgumentKind,
     /// The name in the synopsis. `None` for groups, which the synopsis does not name.
     pub display_text: Option<String>,
     /// Index of the command's key spec that describes this argument, if it is a key.
@@ -31,7 +31,7 @@ pub struct Argument {
 
 /// The type of an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ArgumentKind {
     String,
     Integer,
     Double,
@@ -46,28 +46,33 @@ pub enum Kind {
     Block,
 }
 
-impl Kind {
+impl ArgumentKind {
     /// The types that `facts.txt` names.
-    const OF_VALUES: [Kind; 5] =
-        [Kind::String, Kind::Integer, Kind::Double, Kind::Pattern, Kind::UnixTime];
+    const OF_VALUES: [ArgumentKind; 5] = [
+        ArgumentKind::String,
+        ArgumentKind::Integer,
+        ArgumentKind::Double,
+        ArgumentKind::Pattern,
+        ArgumentKind::UnixTime,
+    ];
 
     /// Returns the type of a value that COMMAND DOCS calls `name`.
-    fn named(name: &str) -> Option<Kind> {
-        Kind::OF_VALUES.into_iter().find(|kind| kind.name() == name)
+    fn named(name: &str) -> Option<ArgumentKind> {
+        ArgumentKind::OF_VALUES.into_iter().find(|kind| kind.name() == name)
     }
 
     /// Returns the name that COMMAND DOCS uses for the type.
     pub const fn name(self) -> &'static str {
         match self {
-            Kind::String => "string",
-            Kind::Integer => "integer",
-            Kind::Double => "double",
-            Kind::Key => "key",
-            Kind::Pattern => "pattern",
-            Kind::UnixTime => "unix-time",
-            Kind::PureToken => "pure-token",
-            Kind::OneOf => "oneof",
-            Kind::Block => "block",
+            ArgumentKind::String => "string",
+            ArgumentKind::Integer => "integer",
+            ArgumentKind::Double => "double",
+            ArgumentKind::Key => "key",
+            ArgumentKind::Pattern => "pattern",
+            ArgumentKind::UnixTime => "unix-time",
+            ArgumentKind::PureToken => "pure-token",
+            ArgumentKind::OneOf => "oneof",
+            ArgumentKind::Block => "block",
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Properties of arguments that cannot be derived from a command's synopsis: types, names of
 //! groups, and versions. `facts.txt` has them.
 
-use super::Kind;
+use super::ArgumentKind;
 use crate::server::command::facts::find;
 use crate::table::KeyPositions;
 
@@ -12,8 +12,10 @@ pub(crate) const REPEATED: &str = "data";
 const ANY: &str = "*";
 
 /// Returns the type of the value `word`, which may follow a `token`.
-pub(crate) fn kind(command: &str, token: &str, word: &str) -> Kind {
-    find(&[command, token, ANY], "type", word).and_then(Kind::named).unwrap_or(Kind::String)
+pub(crate) fn kind(command: &str, token: &str, word: &str) -> ArgumentKind {
+    find(&[command, token, ANY], "type", word)
+        .and_then(ArgumentKind::named)
+        .unwrap_or(ArgumentKind::String)
 }
 
 /// Returns the name of the value `word`, which may follow a `token`.

@@ -2,7 +2,7 @@
 
 use super::names;
 use super::synopsis::{self, Piece, is_token};
-use super::{Argument, Kind};
+use super::{Argument, ArgumentKind};
 use crate::registry::CommandEntry;
 use crate::server::command::facts::find;
 use crate::table::{KeyPositions, KeySpec};
@@ -11,7 +11,7 @@ use crate::table::{KeyPositions, KeySpec};
 pub(crate) fn read(entry: &CommandEntry) -> Vec<Argument> {
     // A subcommand's arguments start after its own name.
     let first = if entry.parent.is_some() { 2 } else { 1 };
-    let mut reader = Reader { entry, position: Some(first), token: "" };
+    let mut reader = SyntaxReader { entry, position: Some(first), token: "" };
     let mut arguments = reader.sequence(&synopsis::read(entry.command.syntax));
     date(&mut arguments, &entry.full_name);
     arguments
@@ -26,7 +26,7 @@ fn date(arguments: &mut [Argument], command: &str) {
     }
 }
 
-struct Reader<'e> {
+struct SyntaxReader<'e> {
     entry: &'e CommandEntry,
     /// Position of the next value in the request, as long as it is certain.
     position: Option<i16>,
@@ -34,7 +34,7 @@ struct Reader<'e> {
     token: &'static str,
 }
 
-impl Reader<'_> {
+impl SyntaxReader<'_> {
     fn sequence(&mut self, pieces: &[Piece]) -> Vec<Argument> {
         let (mut read, mut taken) = (Vec::new(), 0);
         for (at, piece) in pieces.iter().enumerate() {
@@ -83,7 +83,9 @@ impl Reader<'_> {
         let keys = || self.entry.command.keys.iter();
         let key_spec = keys().position(covers).or_else(|| keys().position(stands_there));
         let kind = match key_spec {
-            Some(at) if self.entry.command.keys[at].place != KeyPositions::Unknown => Kind::Key,
+            Some(at) if self.entry.command.keys[at].place != KeyPositions::Unknown => {
+                ArgumentKind::Key
+            }
             _ => names::kind(&self.entry.full_name, self.token, word),
         };
         Argument { key_spec, display_text: Some(word.to_owned()), ..named(name, kind) }
@@ -99,7 +101,7 @@ impl Reader<'_> {
             several => {
                 let name = self.group_name(several.first().map_or("", |first| lead(first)));
                 let arguments = several.iter().map(|pieces| self.alternative(pieces)).collect();
-                Argument { arguments, ..named(name, Kind::OneOf) }
+                Argument { arguments, ..named(name, ArgumentKind::OneOf) }
             }
         };
         argument.optional |= optional;
@@ -172,7 +174,7 @@ impl Reader<'_> {
     fn token(&self, word: &'static str) -> Argument {
         let name = names::token(&self.entry.full_name, word);
         let display_text = Some(name.clone());
-        Argument { token: Some(word), display_text, ..named(name, Kind::PureToken) }
+        Argument { token: Some(word), display_text, ..named(name, ArgumentKind::PureToken) }
     }
 
     fn group_name(&self, lead: &str) -> String {
@@ -241,12 +243,12 @@ fn together(mut arguments: Vec<Argument>, name: String) -> Argument {
         Some(only) if arguments.is_empty() => only,
         last => {
             arguments.extend(last);
-            Argument { arguments, ..named(name, Kind::Block) }
+            Argument { arguments, ..named(name, ArgumentKind::Block) }
         }
     }
 }
 
-fn named(name: String, kind: Kind) -> Argument {
+fn named(name: String, kind: ArgumentKind) -> Argument {
     Argument {
         name,
         kind,
