@@ -198,3 +198,44 @@ impl PeerLink {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::tests::engine;
+    use headcount_config::Config;
+    use headcount_node::{Cluster, InternalConnector, Node};
+    use headcount_replication::{EncodedFrame, Now, Post};
+    use headcount_store::{ChangeHistory, Keyspace};
+    use std::sync::Arc;
+    use std::sync::atomic::Ordering::Relaxed;
+    use std::task::{Context, Waker};
+
+    #[tokio::test]
+    async fn a_turn_takes_several_small_frames_but_not_all() {
+        let now = Now { wall_ms: 1, mono_ms: 0 };
+        let mut mine = engine(1, now);
+        mine.accept(1, engine(2, now).greeting(), now).expect("admission");
+        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);
+        let node = Arc::new(Node::new(Config::default(), keyspace, 1));
+        let cluster = Arc::new(Cluster::new(mine));
+        let shared = PeerContext::new(node, cluster.clone(), InternalConnector::new().0);
+        let link = PeerLink::new(shared, (1, 2), false, String::new(), &Config::default());
+
+        let (near, far) = tokio::net::UnixStream::pair().expect("two sockets");
+        let [mut near, mut far] =
+            [near, far].map(|socket| FramedSocket::new(headcount_net::Stream::Unix(socket)));
+        let mut post = Vec::new();
+        Post { is_sharded: false, channel: b"news", payload: b"" }.write(&mut post);
+        for _ in 0..3 * TURN_FRAMES {
+            far.send(&EncodedFrame::new(KIND_POSTS, post.clone())).await.expect("room");
+        }
+        near.fill().await.expect("the frames");
+
+        let mut receiving = std::pin::pin!(receive(&link, &mut near));
+        for turn in 1..=3 {
+            assert!(receiving.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+            assert_eq!(cluster.posts.received.load(Relaxed), turn * TURN_FRAMES as u64);
+        }
+    }
+}

@@ -322,13 +322,13 @@ impl Drop for PeerLink {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::settings::{NodeIdentity, settings};
     use headcount_node::Disk;
     use headcount_store::ChangeHistory;
 
-    fn engine(node: u32, now: Now) -> ReplicationEngine {
+    pub(crate) fn engine(node: u32, now: Now) -> ReplicationEngine {
         let address = format!("node-{node}:7000");
         let id = NodeIdentity { node, epoch: node, incarnation: 1, address, survives: true };
         ReplicationEngine::new(settings(&Config::default(), id), 1, now)
