@@ -224,7 +224,7 @@ impl Subcommand {
             }
             Subcommand::Ping(login) => Invocation::Ping(login.check()?),
             Subcommand::Import { file, keep_existing, map, login } => {
-                let (login, map) = (login.check()?, map.check()?);
+                let (file, login, map) = (check_file(file)?, login.check()?, map.check()?);
                 Invocation::Import(Box::new(ImportOptions { file, login, map, keep_existing }))
             }
             Subcommand::Follow { again, dir, memory: memory_max_bytes, back, migration } => {
@@ -248,6 +248,7 @@ impl Subcommand {
             }
             Subcommand::Restore { file, new, lost, groups, login } => {
                 let (login, file) = (login.check()?, file.filter(|file| file.as_os_str() != "-"));
+                let file = file.map(check_file).transpose()?;
                 Invocation::Restore(Box::new(RestoreOptions { login, file, new, lost, groups }))
             }
             Subcommand::Rebalance(rebalance) => Invocation::Rebalance(Box::new(rebalance.check()?)),
@@ -355,5 +356,13 @@ impl ScaleArgs {
             (Finish, ..) => return Err("finish needs --among, and takes no --from".into()),
         };
         Ok(ScaleOptions { login: login.check()?, phase, to, timeout })
+    }
+}
+
+/// Refuses the address of a server, because an error about the file would show its password.
+fn check_file(file: PathBuf) -> Result<PathBuf, String> {
+    match file.to_string_lossy().contains("://") && !file.exists() {
+        true => Err("<FILE> is an address. `headcount follow` copies from a server".to_owned()),
+        false => Ok(file),
     }
 }

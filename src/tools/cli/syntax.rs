@@ -100,12 +100,15 @@ fn needs_value(name: &[u8]) -> String {
     format!("{} needs a value", name.escape_ascii())
 }
 
-/// Words the error for an unknown option. The rest of a word such as `-aSECRET` or `--pass SECRET`
+/// Words the error for an unknown option. The rest of a word such as `-aSECRET` or `--passSECRET`
 /// is left out.
 fn unknown_option(word: &[u8]) -> String {
-    let name_len = match word.starts_with(b"--") {
-        true => word.iter().take_while(|it| it.is_ascii_alphanumeric() || **it == b'-').count(),
-        false => 2,
+    let name_len = match word {
+        [b'-', b'-', b'p', b'a', b's', b's', ..] => "--pass".len(),
+        [b'-', b'-', ..] => {
+            word.iter().take_while(|it| it.is_ascii_alphanumeric() || **it == b'-').count()
+        }
+        _ => 2,
     };
     match word.split_at_checked(name_len) {
         Some((name, [_, ..])) => format!(
