@@ -113,7 +113,7 @@ pub(crate) const TABLE: &[Metric] = &[
     counter("stream_batches", "headcount_cluster_batches_total", "Batches of changes that this node has sent."),
     gauge("window_bytes", "headcount_cluster_window_bytes", "Batches that are kept for peers that lag."),
     gauge("keys_waiting", "headcount_cluster_keys_waiting", "Changed keys that are not in a batch yet."),
-    gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Keys that are still to be compared with the others, after they had forgotten this node."),
+    gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Keys that are still to be compared with the others, after they had removed this node."),
     gauge("tombstones_waiting", "headcount_cluster_tombstones", "Keys with deletions that not all members have confirmed."),
     counter("full_resyncs", "headcount_cluster_full_resyncs_total", "Times that the node has fetched the whole state."),
     counter("sync_rounds", "headcount_cluster_sync_rounds_total", "Comparisons with peers."),
