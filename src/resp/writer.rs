@@ -200,12 +200,12 @@ impl<'a> ReplyWriter<'a> {
     }
 
     /// Writes a verbatim string. `format` has three letters, such as `txt` or `mkd`.
-    pub fn verbatim(&mut self, format: &str, text: &[u8]) {
+    pub fn verbatim(&mut self, format: &[u8; 3], text: &[u8]) {
         if self.protocol == Protocol::Resp2 {
             return self.bulk(text);
         }
         self.length(b'=', format.len() + 1 + text.len());
-        for part in [format.as_bytes(), b":", text, CRLF] {
+        for part in [&format[..], b":", text, CRLF] {
             self.out.extend_from_slice(part);
         }
     }
@@ -339,7 +339,7 @@ mod tests {
         assert_eq!(both(|reply| reply.set(3)), ["*3\r\n", "~3\r\n"]);
         assert_eq!(both(|reply| reply.map(3)), ["*6\r\n", "%3\r\n"]);
         assert_eq!(both(|reply| reply.push(2)), ["*2\r\n", ">2\r\n"]);
-        let verbatim = both(|reply| reply.verbatim("txt", b"This is a verbatim\nstring"));
+        let verbatim = both(|reply| reply.verbatim(b"txt", b"This is a verbatim\nstring"));
         let text = "This is a verbatim\nstring\r\n";
         assert_eq!(verbatim, [format!("$25\r\n{text}"), format!("=29\r\ntxt:{text}")]);
         let number = "1234567999999999999999999999999999999";

@@ -82,8 +82,7 @@ impl ToReply<'_> {
             && let Value::String(format) = verbatim.raw_get::<Value>("format")?
             && let Value::String(text) = verbatim.raw_get::<Value>("string")?
         {
-            let format = String::from_utf8_lossy(&format.as_bytes()).into_owned();
-            self.writer().verbatim(&verbatim_format(&format), &text.as_bytes());
+            self.writer().verbatim(&verbatim_format(&format.as_bytes()), &text.as_bytes());
             return Ok(());
         }
         self.array(table, depth)
@@ -148,15 +147,16 @@ fn truncate(number: f64) -> i64 {
     if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
-/// Pads or truncates the format of a verbatim string to three characters.
-fn verbatim_format(format: &str) -> String {
-    format.chars().chain("   ".chars()).take(3).collect()
+/// Pads or truncates the format of a verbatim string to three bytes.
+fn verbatim_format(format: &[u8]) -> [u8; 3] {
+    std::array::from_fn(|index| format.get(index).copied().unwrap_or(b' '))
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_verbatim_format_is_cut_or_padded() {
-        assert_eq!(["markdown", "a"].map(super::verbatim_format), ["mar", "a  "]);
+        let formats = ["markdown", "a", "äöü"].map(|it| super::verbatim_format(it.as_bytes()));
+        assert_eq!(formats, [*b"mar", *b"a  ", *b"\xc3\xa4\xc3"]);
     }
 }

@@ -72,7 +72,7 @@ fn write(reply: &Reply, out: &mut ReplyWriter) {
         Reply::Double(value) => out.double(*value),
         Reply::Boolean(value) => out.boolean(*value),
         Reply::BigNumber(value) => out.big_number(&value.to_string()),
-        Reply::Verbatim(text) => out.verbatim("txt", text),
+        Reply::Verbatim(text) => out.verbatim(b"txt", text),
         Reply::Array(replies) => {
             out.array(replies.len());
             replies.iter().for_each(|reply| write(reply, out));

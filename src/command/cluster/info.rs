@@ -19,7 +19,7 @@ pub(crate) const INFO: Command = Command {
 
 fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let text = text(&status(call)?);
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 

@@ -21,7 +21,7 @@ fn nodes(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let status = status(call)?;
     let lines = lines(&status, gets_tls_ports(call), call.now_ms());
     let text: String = lines.iter().map(|line| format!("{}\n", line.text)).collect();
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 

@@ -115,7 +115,7 @@ fn stats(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let text = memory_doctor::diagnosis(&call.node.memory(), call.node.clients.len());
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 

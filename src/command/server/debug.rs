@@ -244,7 +244,7 @@ fn protocol(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         b"bignum" => reply.big_number("1234567999999999999999999999999999999"),
         b"true" => reply.boolean(true),
         b"false" => reply.boolean(false),
-        b"verbatim" => reply.verbatim("txt", b"This is a verbatim\nstring"),
+        b"verbatim" => reply.verbatim(b"txt", b"This is a verbatim\nstring"),
         b"attrib" => {
             if reply.protocol() == headcount_resp::Protocol::Resp3 {
                 reply.attribute(1);

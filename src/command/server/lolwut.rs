@@ -28,7 +28,7 @@ fn lolwut(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.integer(2)?;
     }
     let text = picture(call.node.clients.len());
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 

@@ -59,7 +59,7 @@ fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         text.push_str(&line(&client, now_ms));
         text.push('\n');
     }
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 
@@ -89,6 +89,6 @@ pub(crate) fn class(name: &[u8]) -> Result<Class, CommandError> {
 fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut text = line(&call.session.client, clock::unix_ms());
     text.push('\n');
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }

@@ -45,7 +45,7 @@ mod tests {
             |reply| reply.null(),
             |reply| reply.double(1.5),
             |reply| reply.boolean(true),
-            |reply| reply.verbatim("txt", b"text"),
+            |reply| reply.verbatim(b"txt", b"text"),
             |reply| {
                 reply.set(2);
                 reply.bulk(b"");

@@ -86,7 +86,7 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.session.after = After::TakeInfo(report);
         call.reply.ok();
     } else {
-        call.reply.verbatim("txt", report.to_string().as_bytes());
+        call.reply.verbatim(b"txt", report.to_string().as_bytes());
     }
     Ok(())
 }

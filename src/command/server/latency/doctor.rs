@@ -40,7 +40,7 @@ fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     } else {
         HEALTHY.to_owned()
     };
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 

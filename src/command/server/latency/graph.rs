@@ -29,7 +29,7 @@ fn graph(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::text(format!("ERR No samples available for event '{event}'")));
     };
     let text = draw(event, &history, clock::since_epoch().as_secs());
-    call.reply.verbatim("txt", text.as_bytes());
+    call.reply.verbatim(b"txt", text.as_bytes());
     Ok(())
 }
 
