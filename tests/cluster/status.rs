@@ -104,7 +104,14 @@ fn info_tells_what_a_cut_does() {
         eventually("it lags", || number(&cluster.peer(0, 2), "lag_ms") > 500);
         eventually("it is silent", || number(&cluster.peer(0, 2), "last_contact_ms") > 500);
         eventually("it is down", || cluster.peer(0, 2).contains(",health=down,"));
-        assert_eq!(cluster.peer(0, 2).contains(",link=down,"), way == Way::Reset);
+        let peer = cluster.peer(0, 2);
+        let is_closed = peer.contains(",link=down,");
+        if way == Way::Reset {
+            assert!(is_closed, "{peer}");
+        } else {
+            // A link that is only silent stays open for a second and a half.
+            assert!(!is_closed || number(&peer, "last_contact_ms") >= 1_500, "{peer}");
+        }
         eventually("the others are well", || {
             let peer = cluster.peer(0, 1);
             peer.contains(",health=alive,link=up,") && peer.contains(",unconfirmed_deltas=0,")

@@ -1,7 +1,7 @@
 //! The server is killed with SIGKILL while clients write and snapshots are taken.
 
 use crate::durability::server::DurableServer;
-use crate::support::patience;
+use crate::support::{eventually, patience};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::net::SocketAddr;
@@ -59,14 +59,16 @@ fn kill_again_and_again(
     check: impl Fn(&Counts, [u64; KEYS]),
 ) {
     let counts = Mutex::new(Counts::default());
+    let acknowledged = || counts.lock().expect("counts").acknowledged.iter().sum::<u64>();
     for kill in 0..kills {
         durable.start();
-        let address = durable.address();
+        let (address, before) = (durable.address(), acknowledged());
         std::thread::scope(|scope| {
             for seed in 0..CONNECTIONS {
                 let counts = &counts;
                 scope.spawn(move || count_until_it_ends(address, seed + kill, counts));
             }
+            eventually("increments are acknowledged", || acknowledged() > before + 10);
             if kill % 3 == 0 {
                 // Some of the kills happen while the server takes a snapshot or removes the files
                 // that it covers.
@@ -86,8 +88,6 @@ fn kill_again_and_again(
         check(&counts.lock().expect("counts"), there);
         durable.signal(Signal::KILL);
     }
-    let acknowledged: u64 = counts.lock().expect("counts").acknowledged.iter().sum();
-    assert!(acknowledged > 100, "{acknowledged} increments were acknowledged only");
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn everysec_writes_counts_by_itself() {
     for _ in 0..100 {
         client.call(&["INCR", "k"]).expect("a reply");
     }
-    crate::support::eventually("the log has all counts", || is_logged(&durable));
+    eventually("the log has all counts", || is_logged(&durable));
 }
 
 #[test]
