@@ -71,6 +71,7 @@ impl User {
     }
 
     /// Whether the user may do everything, so that requests need no checks.
+    #[inline]
     pub fn is_unrestricted(&self) -> bool {
         self.all_selectors().any(Selector::is_everything)
     }

@@ -9,6 +9,7 @@ use thiserror::Error;
 pub struct Malformed(pub &'static str);
 
 /// Appends a LEB128 varint: 7 bits per byte, the lowest first.
+#[inline]
 pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -27,11 +28,13 @@ pub fn put_varint_128(out: &mut Vec<u8>, mut value: u128) {
 }
 
 /// Appends a signed number as a zigzag varint, which is short for small numbers of either sign.
+#[inline]
 pub fn put_signed(out: &mut Vec<u8>, value: i64) {
     put_varint(out, ((value << 1) ^ (value >> 63)) as u64);
 }
 
 /// Appends the length of the bytes, then the bytes.
+#[inline]
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
@@ -122,12 +125,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a zigzag varint.
+    #[inline]
     pub fn signed(&mut self) -> Result<i64, Malformed> {
         let zigzag = self.varint()?;
         Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
     }
 
     /// Reads a length, then as many bytes.
+    #[inline]
     pub fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
         let len = usize::try_from(self.varint()?).map_err(|_| CUT_SHORT)?;
         let (bytes, rest) = self.rest.split_at_checked(len).ok_or(CUT_SHORT)?;

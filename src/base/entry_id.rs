@@ -56,6 +56,7 @@ impl EntryId {
     }
 
     /// Reads what [`EntryId::to_bytes`] has written, of which missing bytes count as 0.
+    #[inline]
     pub fn of_bytes(bytes: &[u8]) -> EntryId {
         let number = u128::from_be_bytes(bytes.first_chunk().copied().unwrap_or_default());
         EntryId { ms: (number >> 64) as u64, seq: number as u64 }

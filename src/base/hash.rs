@@ -23,6 +23,7 @@ fn seed() -> u64 {
 pub struct NameHasher(FixedState);
 
 impl Default for NameHasher {
+    #[inline]
     fn default() -> Self {
         NameHasher(FixedState::with_seed(seed()))
     }

@@ -18,6 +18,7 @@ impl Default for Latencies {
 }
 
 impl Latencies {
+    #[inline]
     pub fn bucket_of(duration_ns: u64) -> usize {
         ((u64::BITS - duration_ns.leading_zeros()) as usize).min(LATENCY_BUCKETS - 1)
     }

@@ -14,6 +14,7 @@ use std::ops::Deref;
 pub struct Name(CompactBytes);
 
 impl Name {
+    #[inline]
     pub fn from_slice(bytes: &[u8]) -> Name {
         Name(CompactBytes::new(bytes))
     }
@@ -55,6 +56,7 @@ impl PartialEq for Name {
 impl Eq for Name {}
 
 impl PartialOrd for Name {
+    #[inline]
     fn partial_cmp(&self, other: &Name) -> Option<Ordering> {
         Some(self.cmp(other))
     }

@@ -46,6 +46,7 @@ impl<T: Named> NameTable<T> {
         self.at(self.position(hash, |entry| entry.name() == name)?)
     }
 
+    #[inline]
     pub fn find_mut(&mut self, hash: u64, name: &[u8]) -> Option<&mut T> {
         self.at_mut(self.position(hash, |entry| entry.name() == name)?)
     }

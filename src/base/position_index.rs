@@ -103,6 +103,7 @@ impl PositionIndex {
     }
 
     /// All positions whose hashes may be `hash`.
+    #[inline]
     pub(crate) fn iter_hash(&self, hash: u64) -> impl Iterator<Item = usize> {
         let position_index: Either<_, _> = match self {
             PositionIndex::Few(position_index) => {

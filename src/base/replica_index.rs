@@ -47,6 +47,7 @@ impl ReplicaIndex {
         NonZeroU16::new(u16::from_le_bytes(bytes)).map(ReplicaIndex)
     }
 
+    #[inline]
     pub fn replica(self) -> Replica {
         let bits = REPLICAS[usize::from(self.0.get())].load(Ordering::Relaxed);
         Replica { node: (bits >> 32) as u32, epoch: bits as u32 }

@@ -151,6 +151,7 @@ impl Drop for SlimBytes {
 }
 
 impl Default for SlimBytes {
+    #[inline]
     fn default() -> SlimBytes {
         SlimBytes::new(Box::default())
     }

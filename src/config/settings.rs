@@ -228,6 +228,7 @@ const DEFAULT_SAVE_POINTS: [SavePoint; 3] = [
 impl Config {
     /// Returns the save points that apply. If the configuration has none, these are Redis's
     /// defaults without a log, and none with a log, which already contains all writes.
+    #[inline]
     pub fn save_points(&self) -> &[SavePoint] {
         match &self.save {
             Some(points) => points,

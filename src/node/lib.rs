@@ -207,6 +207,7 @@ impl Node {
 
     /// The state of the log and snapshots; `None` while the node keeps its data in memory only.
     /// CONFIG SET can turn persistence on later.
+    #[inline]
     pub fn disk(&self) -> Option<&Arc<Disk>> {
         self.disk.get()
     }
@@ -237,6 +238,7 @@ impl Node {
     }
 
     /// The current configuration. Serving threads use a [`CachedConfig`] instead, which is cheaper.
+    #[inline]
     pub fn config(&self) -> Arc<Config> {
         self.config.get()
     }
@@ -251,12 +253,14 @@ impl Node {
 
     /// Whether the data is still being loaded from the disk or from peers. Clients are answered
     /// `-LOADING` until then.
+    #[inline]
     pub fn is_loading(&self) -> bool {
         self.is_reading()
             || self.cluster.as_ref().is_some_and(|cluster| !cluster.readiness.is_ready())
     }
 
     /// Whether the data is still being read from the disk, or imported.
+    #[inline]
     pub fn is_reading(&self) -> bool {
         self.is_importing.load(Relaxed) || self.disk().is_some_and(|disk| disk.is_loading())
     }
@@ -267,6 +271,7 @@ impl Node {
     }
 
     /// Memory of the records that wait to be written to disk, in bytes.
+    #[inline]
     pub fn log_buffer_bytes(&self) -> u64 {
         self.disk().map_or(0, |disk| {
             disk.stats.buffer_bytes.load(Relaxed)
@@ -277,6 +282,7 @@ impl Node {
 
     /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node
     /// has neither peers nor a disk.
+    #[inline]
     pub fn progress(&self) -> Option<&DrainProgress> {
         Some(&self.engine()?.progress)
     }

@@ -35,6 +35,7 @@ pub struct DrainProgress {
 
 impl DrainProgress {
     /// Returns the number of a drain by whose end every write made before this call is drained.
+    #[inline]
     pub fn ticket(&self) -> u64 {
         self.begun.load(Ordering::SeqCst) + 1
     }

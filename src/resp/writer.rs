@@ -73,6 +73,7 @@ impl<'a> ReplyWriter<'a> {
         self.out.is_empty()
     }
 
+    #[inline]
     pub fn ok(&mut self) {
         self.out.extend_from_slice(b"+OK\r\n");
     }
@@ -97,6 +98,7 @@ impl<'a> ReplyWriter<'a> {
         self.out.extend_from_slice(reply);
     }
 
+    #[inline]
     pub fn integer(&mut self, value: i64) {
         self.header(b':', value);
     }

@@ -24,6 +24,7 @@ struct DirectRequest<'a> {
 
 impl Plan {
     /// The next requests, up to the maximum of a group.
+    #[inline]
     fn ahead(&self) -> &[Planned] {
         let ahead = self.requests.get(self.next..).unwrap_or_default();
         &ahead[..ahead.len().min(DIRECT_MAX_KEYS)]

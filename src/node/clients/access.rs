@@ -26,6 +26,7 @@ impl Account {
     }
 
     /// Whether the user may do everything. This costs one atomic load.
+    #[inline]
     pub fn is_unrestricted(&self) -> bool {
         self.unrestricted.load(Acquire)
     }

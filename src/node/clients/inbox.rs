@@ -65,6 +65,7 @@ impl Inbox {
     }
 
     /// Takes the oldest message.
+    #[inline]
     pub(crate) fn pop(&self) -> Option<Bytes> {
         let mut messages = self.messages.lock();
         let message = messages.queue.pop_front()?;

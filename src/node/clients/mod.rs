@@ -338,11 +338,13 @@ impl ClientHandle {
     }
 
     /// Takes the next message out of the inbox, for the connection to send.
+    #[inline]
     pub fn pop(&self) -> Option<Bytes> {
         self.inbox.get()?.pop()
     }
 
     /// Memory of the messages in the inbox, in bytes.
+    #[inline]
     pub fn inbox_bytes(&self) -> usize {
         self.inbox.get().map_or(0, |inbox| inbox.bytes())
     }

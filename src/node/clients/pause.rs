@@ -43,6 +43,7 @@ impl Pause {
     }
 
     /// Whether there may be a pause. This costs one relaxed load, for the hot path.
+    #[inline]
     pub fn is_set(&self) -> bool {
         self.state.load(Ordering::Relaxed) != 0
     }

@@ -114,6 +114,7 @@ impl Disk {
     }
 
     /// Whether the data on disk is still being loaded.
+    #[inline]
     pub fn is_loading(&self) -> bool {
         // A relaxed load suffices: readers see the loaded data by the locks of its shards.
         !self.is_loaded.load(Ordering::Relaxed)

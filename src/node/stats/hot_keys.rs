@@ -67,6 +67,7 @@ pub struct HotKeysReport {
 
 impl HotKeys {
     /// Whether commands have to be recorded. This costs one atomic load.
+    #[inline]
     pub fn is_active(&self) -> bool {
         self.is_active.load(Relaxed)
     }

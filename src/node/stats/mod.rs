@@ -110,6 +110,7 @@ impl Recorder {
 
     /// Counts `calls` runs of the command with this index in the registry. They took `duration_ns`
     /// together, and `failed` of them replied with an error.
+    #[inline]
     pub fn ran(&self, command: usize, calls: u64, failed: u64, duration_ns: u64) {
         let Some(block) = self.block.commands.get(command) else { return };
         block.calls.add(calls);
@@ -130,11 +131,13 @@ impl Recorder {
     }
 
     /// Counts a command that has changed visible data.
+    #[inline]
     pub fn changed(&self) {
         self.block.changes.add(1);
     }
 
     /// Counts keys that a command looked up: found (`hits`) and missing (`misses`).
+    #[inline]
     pub fn looked_up(&self, hits: u32, misses: u32) {
         self.block.hits.add(hits.into());
         self.block.misses.add(misses.into());

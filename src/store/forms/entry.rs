@@ -92,6 +92,7 @@ impl Entry {
 
     /// The earliest time at which the key or one of its members may expire. Until then the entry
     /// can be read without a purge.
+    #[inline]
     pub(crate) fn first_expiry_ms(&self) -> u64 {
         with_form!(&*self.state, form => form.first_expiry_ms(self.expires_at_ms()))
     }

@@ -63,6 +63,7 @@ impl<'a> From<Visible<'a>> for StringValue<'a> {
 impl Deref for StringValue<'_> {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         match self {
             StringValue::Integer(_, digits) => &digits.bytes[..usize::from(digits.len)],

@@ -148,6 +148,7 @@ impl Keyspace {
     }
 
     /// The replica id under which this node writes.
+    #[inline]
     pub fn me(&self) -> Replica {
         let packed = self.me.load(Ordering::Relaxed);
         Replica { node: (packed >> 32) as u32, epoch: packed as u32 }

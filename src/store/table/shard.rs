@@ -46,6 +46,7 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
+    #[inline]
     pub(crate) fn find(&self, hash: u64, name: &[u8]) -> Option<&Entry> {
         self.table.find(hash, name)
     }
@@ -64,6 +65,7 @@ impl Shard {
     }
 
     /// The position of an entry in the table. Positions change with every removal.
+    #[inline]
     pub(crate) fn position(&self, hash: u64, name: &[u8]) -> Option<usize> {
         self.table.position(hash, |entry| *entry.name == *name)
     }

@@ -99,6 +99,7 @@ impl<'a> PackedRecord<'a> {
         length_bytes(self.0.len()) + self.0.len()
     }
 
+    #[inline]
     pub(crate) fn value(&self) -> PackedValue<'a> {
         let mut reader = self.after_name();
         let first = reader.byte().unwrap_or_default();
@@ -117,6 +118,7 @@ impl<'a> PackedRecord<'a> {
 
     /// Decodes the dot and the value, if the record has a single dot and no baseline. `base` is the
     /// stamp of the collection.
+    #[inline]
     pub(crate) fn simple(&self, base: Stamp) -> Option<(SimpleHead, PackedValue<'a>)> {
         let mut reader = self.after_name();
         let head = reader.byte().unwrap_or_default();
@@ -371,6 +373,7 @@ pub(super) fn put_stamp(out: &mut Vec<u8>, stamp: Stamp, base: Stamp) {
     put_varint(out, stamp.count());
 }
 
+#[inline]
 pub(super) fn read_stamp(reader: &mut Reader<'_>, base: Stamp) -> Stamp {
     let Some(zigzag) = reader.varint().unwrap_or_default().checked_sub(1) else { return base };
     let since_ms = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);
