@@ -6,7 +6,7 @@
 use crate::cli::KeyMap;
 use crate::remote::CommandBatch;
 use crate::transfer::push_arguments;
-use headcount_base::number::parse_i64;
+use headcount_base::number::{parse_i64, parse_u64};
 use headcount_crdt::{ConsumerActivity, PartKind, PlainPart};
 use headcount_node::clock::unix_ms;
 use headcount_rdb::Element;
@@ -17,6 +17,8 @@ use std::mem::discriminant;
 
 /// Maximum number of elements in one command.
 const CHUNK: usize = 1_000;
+/// The index of `age-ms` among the words of GUEST.
+const AGE: usize = 3;
 const NO_DEADLINE: &[u8] = b"-1";
 /// Time before its deadline from which a key or member counts as expired, because it may expire in
 /// Headcount before its renewal arrives.
@@ -81,6 +83,17 @@ pub(crate) fn increment_of(before: Option<&[u8]>, after: &[u8]) -> Option<Vec<u8
 /// Formats a deadline as a command argument.
 pub(crate) fn deadline_word(at_ms: Option<u64>) -> Vec<u8> {
     at_ms.map_or_else(|| NO_DEADLINE.to_vec(), |at_ms| at_ms.to_string().into_bytes())
+}
+
+/// Adds a command that has waited to `batch`. The age in GUEST grows by that time, or the change
+/// would count as later than what clients of Headcount have written meanwhile.
+pub(crate) fn push_aged<T>(batch: &mut CommandBatch<T>, tag: T, words: &[&[u8]], waited_ms: u64) {
+    let has_aged = waited_ms > 0 && matches!(words, [b"GUEST", ..]);
+    let Some(age_ms) = words.get(AGE).filter(|_| has_aged).and_then(|word| parse_u64(word)) else {
+        return batch.push(tag, words);
+    };
+    let age_ms = age_ms.saturating_add(waited_ms).to_string();
+    batch.push(tag, &[&words[..AGE], &[age_ms.as_bytes()], &words[AGE + 1..]].concat());
 }
 
 impl<'m> ExternalWrites<'m> {

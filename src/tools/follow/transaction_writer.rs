@@ -6,7 +6,7 @@
 
 use super::checkpoint::{self, Checkpoint, StoredCheckpoint};
 use super::error::FollowError;
-use super::external_writes::WriteBatch;
+use super::external_writes::{WriteBatch, push_aged};
 use super::left_out::LeftOut;
 use crate::cli::{Login, MigrateOptions};
 use crate::remote::{
@@ -17,7 +17,7 @@ use headcount_client::{Client, Reply};
 use headcount_resp::{ErrorCode, KnownError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Time between two attempts to reach the server, or to write while it refuses that.
 const RETRY: Duration = Duration::from_millis(500);
@@ -92,8 +92,10 @@ impl<'o> TransactionWriter<'o> {
         checkpoint: Option<&Checkpoint>,
     ) -> Result<CommitOutcome, FollowError> {
         let (mut reported, mut skipped) = (None, BTreeSet::new());
+        let begun = Instant::now();
         loop {
-            match self.try_to_write(writes, &mut skipped, checkpoint) {
+            let waited_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+            match self.try_to_write(writes, waited_ms, &mut skipped, checkpoint) {
                 Ok(()) => {
                     self.left_out.save();
                     if let Some(checkpoint) = checkpoint {
@@ -169,6 +171,7 @@ impl<'o> TransactionWriter<'o> {
     fn try_to_write(
         &mut self,
         writes: &WriteBatch,
+        waited_ms: u64,
         skipped: &mut BTreeSet<usize>,
         checkpoint: Option<&Checkpoint>,
     ) -> Result<(), TransactionFailure> {
@@ -190,7 +193,8 @@ impl<'o> TransactionWriter<'o> {
             if selected.replace(edit.db) != Some(edit.db) {
                 batch.push(own("SELECT"), &[b"SELECT", edit.db.to_string().as_bytes()]);
             }
-            batch.push(QueuedCommand { label: edit.label, edit: Some(at) }, &words);
+            let queued = QueuedCommand { label: edit.label, edit: Some(at) };
+            push_aged(&mut batch, queued, &words, waited_ms);
         }
         batch.push(own("SELECT"), &[b"SELECT", b"0"]);
         if let Some(checkpoint) = checkpoint {

@@ -86,6 +86,35 @@ fn changes_that_wait_for_a_restart_of_follow_do_not_count_as_later() {
     assert_eq!(headcount.ask(&["GET", "plan"]), "\"paid\"");
 }
 
+/// `follow` sends a transaction again after a refusal, as it does after a restart of Headcount.
+#[needs("redis-server")]
+#[test]
+fn changes_that_wait_for_headcount_do_not_count_as_later() {
+    let redis = redis();
+    let mut headcount = DurableServer::new(&[]);
+    headcount.start();
+    let has_said = |text: &str| {
+        fs::read_to_string(headcount.path().join("follow")).is_ok_and(|said| said.contains(text))
+    };
+    let mut old = redis.connect();
+    ask(&mut old, "SET window 1");
+    let _following = follow(redis.port, &headcount);
+    eventually("it is in step", || has_said("In step"));
+    headcount.ask(&["CONFIG", "SET", "maxmemory", "1"]);
+    for command in ["MULTI", "SET plan free", "EXPIRE window 1000", "SET arrived 1", "EXEC"] {
+        ask(&mut old, command);
+    }
+    eventually("the change waits", || has_said("refuses writes"));
+    // The writes below fall between two attempts, long after the source's transaction.
+    std::thread::sleep(std::time::Duration::from_millis(700));
+    headcount.ask(&["CONFIG", "SET", "maxmemory", "0"]);
+    headcount.ask(&["SET", "plan", "paid"]);
+    headcount.ask(&["EXPIREAT", "window", "4000000000"]);
+    eventually("it has the changes", || headcount.ask(&["GET", "arrived"]) == "\"1\"");
+    assert_eq!(headcount.ask(&["GET", "plan"]), "\"paid\"");
+    assert_eq!(headcount.ask(&["EXPIRETIME", "window"]), "(integer) 4000000000");
+}
+
 /// The source may choose the same number at the same time for another entry. So the id of a node
 /// that is alone has its number only as long as nothing was copied to it.
 #[test]
