@@ -34,7 +34,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let flags = GROUPS.map(|group| ["--cluster-group", group]);
     let divided = Group::nodes_with(&flags.each_ref().map(|flags| &flags[..]))?;
     let memory = memory(&divided, extent.keys)?;
-    let (alone, with_port) = (Group::alone(false)?, Group::alone(true)?);
+    let (alone, with_port) = (Group::alone(false, &[])?, Group::alone(true, &[])?);
     let counted = COUNTED.min(extent.keys);
     let all = || vec![(Request::new(&INCR), counted)];
     let sides = [

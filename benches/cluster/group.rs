@@ -59,11 +59,10 @@ impl Group {
     ///
     /// # Errors
     /// Fails if the node does not start.
-    pub fn alone(with_cluster_port: bool) -> io::Result<Group> {
+    pub fn alone(with_cluster_port: bool, flags: &[&str]) -> io::Result<Group> {
         let port = free_port()?.to_string();
-        let flags = ["--cluster-port", &port];
-        let flags = if with_cluster_port { &flags[..] } else { &[] };
-        let servers = vec![Server::headcount_with(flags)?];
+        let port_flags = if with_cluster_port { vec!["--cluster-port", &port] } else { vec![] };
+        let servers = vec![Server::headcount_with(&[&port_flags, flags].concat())?];
         Ok(Group { kind: Kind::Nodes, servers, proxies: Vec::new() })
     }
 

@@ -44,7 +44,7 @@ pub struct Extent {
 }
 
 const FULL: Extent = Extent {
-    turns: 5,
+    turns: 9,
     turn_ms: 1_500,
     many_nodes: 30,
     lags: 400,

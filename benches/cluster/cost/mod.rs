@@ -68,15 +68,24 @@ fn of_writes(extent: &Extent) -> io::Result<Option<String>> {
         }
         rows.extend(measured);
     }
-    let head =
-        ["load", "redis, µs", "nodes, µs", "ratio", "all turns", "redis, bytes", "nodes, bytes"];
+    let head = [
+        "load",
+        "redis, µs",
+        "nodes, µs",
+        "ratio",
+        "all turns",
+        "floor",
+        "redis, bytes",
+        "nodes, bytes",
+    ];
     Ok((!rows.is_empty()).then(|| {
         format!(
             "User and system time of all three processes per write, and the bytes that they sent each other for it. \
              {CONNECTIONS} connections write to the primary, or evenly to all nodes, each of which has written every key \
              before: as fast as they can with a pipeline of {PIPELINE} (`pipelined`) and without one (`single`), and \
              {PACED_PER_S} requests a second (`paced`). \"All turns\" is the ratio of the sums, which includes work that \
-             is too rare for the median.\n\n{}\n{legend}",
+             is too rare for the median. The floor is the ratio of one node without peers that takes all writes: what the \
+             nodes would cost if replication were free.\n\n{}\n{legend}",
             table(&head, &rows)
         )
     }))

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 pub fn idle_rows(extent: &Extent) -> io::Result<Vec<Vec<String>>> {
     let sides = start_sides()?;
     sleep(turn(extent));
-    let mut cpu_percent = Meter::start(sides.each_ref(), Group::cpu_ns)?;
-    let mut wakeups = Meter::start(sides.each_ref(), Group::wakeups)?;
+    let mut cpu_percent = Meter::start(&sides.each_ref(), Group::cpu_ns)?;
+    let mut wakeups = Meter::start(&sides.each_ref(), Group::wakeups)?;
     for _ in 0..extent.turns {
         let start = Instant::now();
         sleep(turn(extent));
@@ -35,7 +35,7 @@ pub fn idle_rows(extent: &Extent) -> io::Result<Vec<Vec<String>>> {
 /// # Errors
 /// Fails if a server ends or returns an error.
 pub fn lag_row(extent: &Extent) -> io::Result<Vec<String>> {
-    let (sides, mut lags_ms) = (start_sides()?, Turns::default());
+    let (sides, mut lags_ms) = (start_sides()?, Turns::new(2));
     for turn in 0..extent.turns {
         for side in [turn % 2, 1 - turn % 2] {
             let of_turn = lag::from_request_ms(&sides[side], extent.lags / extent.turns)?;

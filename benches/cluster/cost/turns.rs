@@ -1,54 +1,57 @@
-//! Collects what both sides take in each turn.
+//! Collects what each side takes in each turn.
 
 use crate::group::Group;
 use crate::tools::{median, spread};
 use std::io;
 
-/// A value for each turn: those of Redis, and those of Headcount.
-#[derive(Default)]
-pub struct Turns(pub [Vec<f64>; 2]);
+/// The values of each side, one for each turn. The first side is Redis, and the second the nodes.
+pub struct Turns(pub Vec<Vec<f64>>);
 
 impl Turns {
+    pub fn new(sides: usize) -> Turns {
+        Turns(vec![Vec::new(); sides])
+    }
+
+    /// Returns the medians of Redis and of the nodes.
     pub fn medians(&self) -> [f64; 2] {
-        self.0.each_ref().map(|values| median(values))
+        [0, 1].map(|side| median(&self.0[side]))
+    }
+
+    /// Returns the ratio of a side to Redis in each turn.
+    pub fn ratios(&self, side: usize) -> Vec<f64> {
+        self.0[side].iter().zip(&self.0[0]).map(|(ours, theirs)| ours / theirs).collect()
     }
 
     /// Returns the columns with both medians, and with the median and range of the turns' ratios.
     pub fn columns(&self) -> [String; 3] {
-        let [redis, nodes] = &self.0;
-        let ratios: Vec<f64> =
-            nodes.iter().zip(redis).map(|(ours, theirs)| ours / theirs).collect();
         let [redis, nodes] = self.medians().map(|value| format!("{value:.2}"));
-        [redis, nodes, spread(&ratios)]
+        [redis, nodes, spread(&self.ratios(1))]
     }
 
     /// Returns the ratio over all turns together. Unlike the median, it includes rare work.
     pub fn ratio_of_sums(&self) -> f64 {
-        let [redis, nodes] = self.0.each_ref().map(|values| values.iter().sum::<f64>());
+        let [redis, nodes] = [0, 1].map(|side| self.0[side].iter().sum::<f64>());
         nodes / redis
     }
 }
 
-/// Reads a rising counter of both sides, and records how much it rises in each turn.
+/// Reads a rising counter of each side, and records how much it rises in each turn.
 pub struct Meter<'g> {
-    groups: [&'g Group; 2],
+    groups: Vec<&'g Group>,
     read: fn(&Group) -> io::Result<u64>,
     /// The counters at the end of the last turn.
-    last: [u64; 2],
+    last: Vec<u64>,
     pub turns: Turns,
 }
 
-impl Meter<'_> {
+impl<'g> Meter<'g> {
     /// Begins the first turn.
     ///
     /// # Errors
     /// Fails if `read` does.
-    pub fn start(
-        groups: [&Group; 2],
-        read: fn(&Group) -> io::Result<u64>,
-    ) -> io::Result<Meter<'_>> {
-        let last = [read(groups[0])?, read(groups[1])?];
-        Ok(Meter { groups, read, last, turns: Turns::default() })
+    pub fn start(groups: &[&'g Group], read: fn(&Group) -> io::Result<u64>) -> io::Result<Self> {
+        let last = groups.iter().map(|group| read(group)).collect::<io::Result<_>>()?;
+        Ok(Meter { groups: groups.to_vec(), read, last, turns: Turns::new(groups.len()) })
     }
 
     /// Records the rise divided by `divisor`, and begins the next turn.

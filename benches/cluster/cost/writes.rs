@@ -1,12 +1,13 @@
 //! Measures the CPU time and the network traffic of a workload under each kind of load.
 
-use super::start_sides;
 use super::turns::{Meter, Turns};
 use super::workloads::Workload;
+use super::{LOG, start_sides};
 use crate::Extent;
 use crate::group::Group;
 use crate::poll::PATIENCE;
 use crate::tools::load::{CONNECTIONS, Load, Numbers, Request};
+use crate::tools::median;
 use crate::tools::replies::ReplyCounter;
 use crate::tools::selection::is_selected;
 use rand::rngs::SmallRng;
@@ -19,6 +20,8 @@ use std::time::{Duration, Instant};
 /// Requests per second of the paced load.
 pub const PACED_PER_S: usize = 2_000;
 pub const PIPELINE: usize = 16;
+/// New nodes rest for this many turns, in which they compare their data for the second time.
+const TURNS_AFTER_START: u32 = 4;
 
 /// How requests are sent.
 #[derive(Clone, Copy)]
@@ -27,7 +30,7 @@ pub enum Sending {
     Pipelined,
     /// As fast as possible, one at a time on each connection.
     Single,
-    /// One at a time at even intervals, to both sides at once.
+    /// One at a time at even intervals, to all sides at once.
     Paced,
 }
 
@@ -49,7 +52,7 @@ impl Sending {
         match self {
             Sending::Pipelined => 24 * extent.turn_ms,
             Sending::Single => 6 * extent.turn_ms,
-            // Five turns of a full run take 10 s, which is the default of `cluster-sync-interval`.
+            // A turn of a full run takes 2 s.
             Sending::Paced => PACED_PER_S * extent.turn_ms / 750,
         }
     }
@@ -73,13 +76,17 @@ pub fn rows(workload: &Workload, extent: &Extent) -> io::Result<Vec<Vec<String>>
     }
     let items = workload.items.min(extent.keys);
     let [redis, nodes] = start_sides()?;
-    let sides = [fill(redis, workload, items)?, fill(nodes, workload, items)?];
+    let alone = Group::alone(false, &LOG)?;
+    sleep(Duration::from_millis(extent.turn_ms as u64) * TURNS_AFTER_START);
+    let fill = |group| fill(group, workload, items);
+    let sides = [fill(redis)?, fill(nodes)?, fill(alone)?];
     let mut rows = Vec::new();
     for sending in loads {
         let (cpu_us, wire_bytes) = measure(&sides, sending, items, extent)?;
         let mut row = vec![sending.row_name(workload)];
         row.extend(cpu_us.columns());
         row.push(format!("{:.2}", cpu_us.ratio_of_sums()));
+        row.push(format!("{:.2}", median(&cpu_us.ratios(2))));
         row.extend(wire_bytes.medians().map(|bytes| format!("{bytes:.0}")));
         println!("{}", row.join("  "));
         rows.push(row);
@@ -103,15 +110,15 @@ fn fill(group: Group, workload: &Workload, items: usize) -> io::Result<Side> {
 /// Returns the CPU time in µs and the bytes between the servers, both per request. A side's turn
 /// is counted until its next one begins, so that work which it defers is not left out.
 fn measure(
-    sides: &[Side; 2],
+    sides: &[Side; 3],
     sending: Sending,
     items: usize,
     extent: &Extent,
 ) -> io::Result<(Turns, Turns)> {
     let requests = sending.requests(extent);
     let groups = sides.each_ref().map(|side| &side.group);
-    let mut cpu_us = Meter::start(groups, Group::cpu_ns)?;
-    let mut wire_bytes = Meter::start(groups, Group::wire_bytes)?;
+    let mut cpu_us = Meter::start(&groups, Group::cpu_ns)?;
+    let mut wire_bytes = Meter::start(&groups, Group::wire_bytes)?;
     for turn in 0..extent.turns {
         // Each load has its own seeds, or it would find the keys of the one before in the cache.
         let seed = (sending as usize * extent.turns + turn) as u64;
@@ -120,8 +127,8 @@ fn measure(
         } else {
             let pipeline = if let Sending::Pipelined = sending { PIPELINE } else { 1 };
             let numbers = Numbers::Below { bound: items, seed };
-            // The order alternates, so that no side benefits from it.
-            for Side { group, request } in [&sides[turn % 2], &sides[1 - turn % 2]] {
+            // The order rotates, so that no side benefits from it.
+            for Side { group, request } in sides.iter().cycle().skip(turn).take(sides.len()) {
                 Load { request, numbers, pipeline, requests }.run(&group.writers())?;
                 group.confirm()?;
             }
@@ -132,10 +139,11 @@ fn measure(
     Ok((cpu_us.turns, wire_bytes.turns))
 }
 
-/// Sends each request to both sides, at even intervals. The replies are read at the end, so that a
-/// slow side does not delay the other one's requests.
-fn pace(sides: &[Side; 2], items: usize, requests: usize, seed: u64) -> io::Result<()> {
-    let mut streams = [connect(&sides[0].group)?, connect(&sides[1].group)?];
+/// Sends each request to all sides, at even intervals. The replies are read at the end, so that a
+/// slow side does not delay the others' requests.
+fn pace(sides: &[Side], items: usize, requests: usize, seed: u64) -> io::Result<()> {
+    let mut streams =
+        sides.iter().map(|side| connect(&side.group)).collect::<io::Result<Vec<_>>>()?;
     let (mut random, mut output) = (SmallRng::seed_from_u64(seed), Vec::new());
     let start = Instant::now();
     for nth in 0..requests {
