@@ -31,6 +31,15 @@ struct LateRange {
     are_entries: [bool; 2],
 }
 
+/// An entry that has arrived after one with a higher id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LateEntry {
+    pub(crate) writer: Replica,
+    pub(crate) id: EntryId,
+    /// The highest id that the writer had added when the entry arrived.
+    pub(crate) previous: EntryId,
+}
+
 /// The notes on the late entries of a stream. The ranges of one writer do not overlap.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arrivals {
@@ -98,22 +107,24 @@ impl Arrivals {
     /// note, because a range could include a deleted entry at which a reader has stopped.
     pub(crate) fn note(
         &mut self,
-        mut late: Vec<(Replica, EntryId)>,
+        mut late: Vec<LateEntry>,
         after: EntryId,
         deleted: impl Fn(Replica) -> EntryId,
         entries: &StreamEntries,
     ) {
         late.sort_unstable();
-        let is_next = |(writer, id): &(Replica, EntryId), next: &(Replica, EntryId)| {
-            let mut between = entries.range(*id..=next.1).skip(1);
-            *writer == next.0
-                && *id > deleted(*writer)
-                && between
-                    .find(|it| it.tag().replica == *writer)
-                    .is_some_and(|it| it.id() == next.1)
+        let is_next = |&LateEntry { writer, id, .. }: &LateEntry, next: &LateEntry| {
+            let is_found_next = || {
+                let mut between = entries.range(id..=next.id).skip(1);
+                between.find(|it| it.tag().replica == writer).is_some_and(|it| it.id() == next.id)
+            };
+            writer == next.writer
+                && id > deleted(writer)
+                && (next.previous == id || is_found_next())
         };
         let runs = late.chunk_by(is_next).filter_map(|run| run.first().zip(run.last()));
-        let mut runs: Vec<_> = runs.map(|(first, last)| (first.1, last.1, first.0)).collect();
+        let mut runs: Vec<_> =
+            runs.map(|(first, last)| (first.id, last.id, first.writer)).collect();
         runs.sort_unstable();
         for (first, last, writer) in runs {
             let number = self.notes.back().map_or(0, |late| late.number + 1);
@@ -142,7 +153,14 @@ impl Arrivals {
     fn index_before(&self, writer: Replica, id: EntryId) -> Option<usize> {
         let ((_, first), number) =
             self.numbers.range((writer, EntryId::MIN)..=(writer, id)).next_back()?;
-        self.notes.binary_search_by_key(&(*number, *first), |late| (late.number, late.first)).ok()
+        let key = |late: &LateRange| (late.number, late.first);
+        // The numbers are consecutive unless notes were split or dropped.
+        let from_end = self.notes.back()?.number.saturating_sub(*number) as usize;
+        let likely = (self.notes.len() - 1).saturating_sub(from_end);
+        if key(&self.notes[likely]) == (*number, *first) {
+            return Some(likely);
+        }
+        self.notes.binary_search_by_key(&(*number, *first), key).ok()
     }
 
     /// The index of the note on the entry that a client has seen last, which may be deleted by now.

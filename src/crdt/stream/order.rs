@@ -1,7 +1,7 @@
 //! The index of a stream: the writers and the order of arrival of its entries, and its other parts
 //! by name.
 
-use super::arrivals::Arrivals;
+use super::arrivals::{Arrivals, LateEntry};
 use super::ledger::Ledgers;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
@@ -28,7 +28,7 @@ struct OpenMerge {
     /// The highest id that the stream had before the merge.
     top: EntryId,
     /// The merged entries with ids up to `top`.
-    late: Vec<(Replica, EntryId)>,
+    late: Vec<LateEntry>,
     /// The entry that was removed last, and [`WriterEntries::deleted`] before that. A merge removes
     /// an entry and adds it again to change it, which must not count as a deletion.
     removed: Option<(EntryId, EntryId)>,
@@ -135,6 +135,7 @@ impl StreamOrder {
 
     fn add_entry(&mut self, id: EntryId, writer: Replica) {
         let added = self.writers.get_or_insert_with(writer, WriterEntries::default);
+        let previous = added.top;
         *added = WriterEntries { top: id.max(added.top), live: added.live + 1, ..*added };
         match &mut self.merge {
             Some(OpenMerge { removed: Some((same, deleted)), .. }) if *same == id => {
@@ -142,7 +143,7 @@ impl StreamOrder {
             }
             // The id may equal `top`, because a ledger can announce the highest id before its entry
             // arrives.
-            Some(merge) if id <= merge.top => merge.late.push((writer, id)),
+            Some(merge) if id <= merge.top => merge.late.push(LateEntry { writer, id, previous }),
             // XSETID has lowered the last id, so the recorded order of arrival no longer fits new
             // entries.
             None if id < self.arrivals.top() && id == added.top => self.clear_arrival_order(),

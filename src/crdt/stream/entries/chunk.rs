@@ -9,6 +9,8 @@ use headcount_base::{Replica, Stamp};
 /// entries would save little memory, but a search reads half a chunk.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 4 << 10;
+/// The capacity with which a record and its successor are encoded. It suffices for most.
+const SPLICED_BYTES: usize = 128;
 
 /// A run of consecutive entries of a stream, usually no more than [`ENTRIES_MAX`].
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,9 @@ pub(crate) struct EntryChunk {
     /// The id and stamp to which the first record is relative.
     before: EntryAnchor,
     last: EntryAnchor,
+    /// The offset after the record that was last inserted before others, and that record's id and
+    /// stamp. The late entries of a batch come in order, so the search for the next begins there.
+    inserted: Option<(usize, EntryAnchor)>,
 }
 
 /// The number and size of the entries in a chunk.
@@ -80,6 +85,20 @@ impl EntryChunk {
         EntryRecords { writers, names, rest, before: self.before }
     }
 
+    /// The records from `id` on, and perhaps some before it.
+    pub(crate) fn records_near<'c>(
+        &'c self,
+        id: EntryId,
+        writers: &'c [Replica],
+    ) -> EntryRecords<'c> {
+        match self.inserted {
+            Some((at, before)) if before.id < id && at >= self.start => {
+                EntryRecords { rest: &self.bytes[at..], before, ..self.records(writers) }
+            }
+            _ => self.records(writers),
+        }
+    }
+
     /// Adds an entry, or replaces the one with its id. `body` is `None` if the entry is stored out
     /// of line.
     pub(crate) fn put(
@@ -133,6 +152,7 @@ impl EntryChunk {
         (right.len, right.last) = (self.len - left, self.last);
         let first = first.map_or(self.last.id, |first| first.id);
         self.bytes.truncate(end);
+        self.inserted = None;
         (self.len, self.last) = (left, last.unwrap_or(self.before));
         (first, right)
     }
@@ -140,7 +160,7 @@ impl EntryChunk {
     /// Inserts or replaces the record with this id, or removes it if `new` is `None`. The next
     /// record is relative to it, and is therefore encoded again.
     fn splice(&mut self, id: EntryId, new: Option<&EntryRecord<'_>>, writers: &[Replica]) {
-        let mut records = self.records(writers);
+        let mut records = self.records_near(id, writers);
         let offset = |records: &EntryRecords<'_>| self.bytes.len() - records.rest.len();
         let (mut start, mut before) = (offset(&records), records.before);
         let mut next = records.next();
@@ -152,14 +172,17 @@ impl EntryChunk {
         if is_known {
             next = records.next();
         }
-        let (end, mut out) = (offset(&records), Vec::new());
-        for record in new.into_iter().chain(&next) {
-            record.put(&mut out, before, writers);
-            before = record.mark();
+        let (end, mut out) = (offset(&records), Vec::with_capacity(SPLICED_BYTES));
+        if let Some(new) = new {
+            new.put(&mut out, before, writers);
+            before = new.mark();
         }
-        if next.is_none() {
-            self.last = before;
+        let inserted = (start + out.len(), before);
+        match next {
+            Some(next) => next.put(&mut out, before, writers),
+            None => self.last = before,
         }
+        self.inserted = new.map(|_| inserted);
         self.len = self.len + usize::from(new.is_some()) - usize::from(is_known);
         self.bytes.splice(start..end, out);
     }

@@ -91,7 +91,7 @@ impl StreamEntries {
         if chunk.last_id() < id {
             return None;
         }
-        let mut records = chunk.records(self.writers.all());
+        let mut records = chunk.records_near(id, self.writers.all());
         let record = records.find(|record| record.id >= id).filter(|record| record.id == id)?;
         Some(StreamEntry { entries: self, record })
     }

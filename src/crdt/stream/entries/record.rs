@@ -134,6 +134,7 @@ pub(crate) struct EntryRecords<'c> {
 impl<'c> Iterator for EntryRecords<'c> {
     type Item = EntryRecord<'c>;
 
+    #[inline]
     fn next(&mut self) -> Option<EntryRecord<'c>> {
         let mut reader = Reader::new(self.rest);
         let head = reader.byte().ok()?;
