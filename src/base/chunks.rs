@@ -35,6 +35,12 @@ impl<T> Chunks<T> {
         self.0.iter_mut().flatten()
     }
 
+    /// Prefetches the list of chunks, which [`Chunks::get`] reads before the entry.
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        crate::prefetch(&*self.0);
+    }
+
     pub fn get(&self, position: usize) -> Option<&T> {
         self.0.get(position / CHUNK)?.get(position % CHUNK)
     }

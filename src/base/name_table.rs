@@ -72,9 +72,11 @@ impl<T: Named> NameTable<T> {
         self.position_index.iter_hash(hash).filter_map(|position| self.at(position))
     }
 
-    /// Prefetches the bucket where the search for an entry begins. The entry's position is nearly
-    /// always in or near that bucket, so a later search finds it in the CPU's cache.
+    /// Prefetches what a search reads before the entry: the list of chunks, and the bucket where
+    /// it begins. The entry's position is nearly always in or near that bucket.
+    #[inline]
     pub fn load_bucket(&self, hash: u64) {
+        self.entries.prefetch();
         self.position_index.load_bucket(hash);
     }
 

@@ -6,7 +6,6 @@ use super::hash::hash_name;
 use super::name_table::Named;
 use either::{Either, Left, Right};
 use hashbrown::HashTable;
-use std::hint::black_box;
 
 /// Up to [`FEW_MAX`] positions are in one hash table, in 2 bytes each. More are in [`TABLES`]
 /// tables, in 4 bytes each. These grow one at a time, so an insertion never has to move millions of
@@ -183,5 +182,7 @@ impl PositionIndex {
 
 fn load<P: Copy>(position_index: &HashTable<P>, hash: u64) {
     let bucket = hash as usize & (position_index.num_buckets() - 1);
-    black_box(position_index.get_bucket(bucket).copied());
+    if let Some(position) = position_index.get_bucket(bucket) {
+        crate::prefetch(position);
+    }
 }

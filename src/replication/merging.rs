@@ -56,7 +56,7 @@ impl Merger {
             let hashes: SmallVec<[u64; FETCHED_AHEAD]> =
                 states.iter().map(|received| hash_name(&received.name)).collect();
             if let [first, _, ..] = states {
-                keyspace.prefetch(first.db, &hashes);
+                keyspace.prefetch(first.db, &hashes, false);
             }
             for (ReceivedState { db, name, state }, hash) in states.iter().zip(hashes) {
                 let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));

@@ -102,7 +102,7 @@ impl Batch<'_, '_> {
             names.iter().map(|name| (KeyRef::new(session.db, name), ())).collect();
         let (start, protocol) = (out.len(), session.protocol);
         let (id, no_touch) = (session.client.id, session.modes.no_touch);
-        let access = DirectAccess { client: id, no_touch, now_ms: self.now_ms };
+        let access = DirectAccess { client: id, no_touch, will_write: false, now_ms: self.now_ms };
         ReplyWriter::new(out, protocol).array(keys.len());
         let mut hits = 0;
         let read = |(): &(), key: &DirectKey<'_>| {
@@ -139,7 +139,9 @@ impl Batch<'_, '_> {
         // A request may name one key twice, and its neighbours may name the same.
         hashes.dedup();
         if hashes.len() > 1 {
-            self.node.keyspace.prefetch(db, &hashes);
+            let mut entries = plan.ahead().iter().filter_map(|planned| planned.entry);
+            let will_write = entries.any(|entry| entry.command.flags.has(Flags::WRITE));
+            self.node.keyspace.prefetch(db, &hashes, will_write);
         }
         plan.loaded = plan.next + DIRECT_MAX_KEYS;
     }
@@ -172,7 +174,8 @@ impl Batch<'_, '_> {
         let node = self.node;
         let (mut done, mut end, mut has_written) = (0, out.len(), false);
         let (id, no_touch) = (session.client.id, session.modes.no_touch);
-        let access = DirectAccess { client: id, no_touch, now_ms: self.now_ms };
+        let will_write = group.iter().any(|(_, it)| it.entry.command.flags.has(Flags::WRITE));
+        let access = DirectAccess { client: id, no_touch, will_write, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
         let slot_table = self.slot_table(session);
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {

@@ -5,13 +5,13 @@
 //! more, because a counter is missing or data has expired, are left to a scope.
 
 use super::set::SetView;
-use crate::forms::{AccessError, AccessTime, Entry, StringValue};
+use crate::forms::{AccessError, AccessTime, DIRTY, Entry, StringValue};
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
 use crate::table::{Keyspace, SHARDS, Shard};
+use headcount_base::prefetch;
 use headcount_config::EventClasses;
 use smallvec::SmallVec;
-use std::hint::black_box;
 
 /// Maximum number of keys that are accessed together. More would not overlap more cache misses.
 pub const DIRECT_MAX_KEYS: usize = 16;
@@ -23,6 +23,8 @@ pub struct DirectAccess {
     pub client: u64,
     /// CLIENT NO-TOUCH: accesses do not count for LRU and LFU.
     pub no_touch: bool,
+    /// Whether a request may change its key, which decides what is prefetched.
+    pub will_write: bool,
     /// The current time in Unix milliseconds, which decides what has expired.
     pub now_ms: u64,
 }
@@ -64,8 +66,9 @@ impl Keyspace {
             return 0;
         }
         let number = |key: &KeyRef<'_>| self.lock_of(*key) as usize % SHARDS;
-        if requests.len() > 1 {
-            requests.iter().for_each(|(key, _)| _ = black_box(shards[number(key)].is_locked()));
+        let is_one_key = requests.iter().all(|(key, _)| key.hash == requests[0].0.hash);
+        if !is_one_key {
+            requests.iter().for_each(|(key, _)| prefetch(&*shards[number(key)]));
         }
         let mut guards: SmallVec<[(usize, RwLockReadGuard<'_, Shard>); DIRECT_MAX_KEYS]> =
             SmallVec::new();
@@ -88,7 +91,12 @@ impl Keyspace {
             let Some((_, shard)) = held else { break };
             probes.push((shard, key.hash, None));
         }
-        find(&mut probes);
+        if is_one_key {
+            let entry = probes.first().and_then(|(shard, hash, _)| shard.probe(*hash));
+            probes.iter_mut().for_each(|probe| probe.2 = entry);
+        } else {
+            find(&mut probes, access.will_write && self.history.tracks_changes());
+        }
         let access_time = self.access_clock.time(access.now_ms);
         let context = &DirectContext { keyspace: self, access, access_time };
         for (done, ((key, request), (shard, _, candidate))) in
@@ -102,28 +110,20 @@ impl Keyspace {
     }
 }
 
-/// Finds the candidate entry of each lookup, and prefetches the entries if there are several keys.
-///
-/// Each loop that causes cache misses does nothing else. The CPU executes a limited number of
-/// instructions ahead, so the shorter the loop, the more of its misses overlap.
-fn find(probes: &mut [Probe<'_>]) {
-    let is_same = |two: &[Probe<'_>]| two[0].1 == two[1].1;
-    let is_one_key = probes.windows(2).all(is_same);
-    if !is_one_key {
-        probes.iter().for_each(|(shard, hash, _)| shard.load_bucket(*hash));
-    }
-    let mut last = None;
+/// Finds the candidate entry of each lookup, and prefetches it. `will_mark` says that the entries
+/// will be added to the dirty lists.
+fn find(probes: &mut [Probe<'_>], will_mark: bool) {
+    probes.iter().for_each(|(shard, hash, _)| shard.load_bucket(*hash));
     for (shard, hash, entry) in &mut *probes {
-        *entry = match last {
-            Some((known, entry)) if known == *hash => entry,
-            _ => shard.probe(*hash),
-        };
-        last = Some((*hash, *entry));
+        *entry = shard.probe(*hash).inspect(|entry| prefetch(*entry));
     }
-    if !is_one_key {
-        let entries = || probes.iter().filter_map(|(_, _, entry)| *entry);
-        entries().for_each(Entry::load);
-        entries().for_each(Entry::load_state);
+    probes.iter().filter_map(|probe| probe.2).for_each(|entry| entry.state.load_box());
+    for (shard, _, entry) in probes {
+        let Some(entry) = entry else { continue };
+        entry.load_state();
+        if will_mark && !entry.flags.has(DIRTY) {
+            shard.dirty().lock().prefetch_end();
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 use super::Readers;
 use crate::forms::{Entry, State, StringChange};
 use crate::key::KeyRef;
-use crate::table::{EntrySummary, Keyspace, SHARDS, Shard, lock_number};
+use crate::table::{EntrySummary, Keyspace, SHARDS, Shard, load_entries, lock_number};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{DecodedState, KeyDelta, StringPatch};
 use std::sync::atomic::Ordering::Relaxed;
@@ -67,8 +67,7 @@ impl Keyspace {
                 states.clone().for_each(|loaded| self.purge_in_steps(loaded.key, now_ms));
             }
             let mut shard = self.shard(lock).write();
-            // Looking up all keys first makes their cache misses overlap.
-            states.clone().for_each(|loaded| shard.touch(loaded.key.hash));
+            load_entries(states.clone().map(|loaded| (&*shard, loaded.key.hash)));
             states.for_each(|loaded| fits &= self.load_one(&mut shard, loaded, now_ms));
         }
         !fits

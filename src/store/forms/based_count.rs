@@ -6,7 +6,6 @@ use super::form::{Form, FormContext, own_of};
 use super::string_value::StringValue;
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{Counter, CounterCell, LocalContribution};
-use std::hint::black_box;
 
 #[derive(Debug)]
 pub(crate) struct BasedCount {
@@ -41,10 +40,6 @@ impl Form for BasedCount {
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
         own_of(&self.to_cell())
-    }
-
-    fn load(&self) {
-        black_box(self.atomic_counter.value());
     }
 
     fn heap_bytes(&self) -> usize {

@@ -2,9 +2,8 @@
 
 use super::entry::NEVER_EXPIRES;
 use super::form::Form;
-use headcount_base::Replica;
+use headcount_base::{Replica, prefetch};
 use headcount_crdt::{Collections, Compact, Kind, Members, Value};
-use std::hint::black_box;
 
 /// A collection with more members than this takes long to free.
 pub(crate) const LARGE: usize = 64;
@@ -29,7 +28,7 @@ impl<V: Value> Form for Compact<V> {
     fn load(&self) {
         match self {
             Compact::Packed(packed) => packed.load(),
-            Compact::Full(full) => _ = black_box(full.len()),
+            Compact::Full(full) => prefetch(&**full),
         }
     }
 

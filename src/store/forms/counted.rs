@@ -8,7 +8,6 @@ use super::string_value::StringValue;
 use super::whole::Whole;
 use headcount_base::Replica;
 use headcount_crdt::{Key, Kind, LocalContribution, Visible};
-use std::hint::black_box;
 
 #[derive(Debug)]
 pub(crate) struct Counted {
@@ -78,10 +77,6 @@ impl Form for Counted {
 
     fn first_expiry_ms(&self, _expires_at_ms: u64) -> u64 {
         self.whole.first_expiry_ms
-    }
-
-    fn load(&self) {
-        black_box((self.atomic_counter.value(), self.start, self.whole.first_expiry_ms));
     }
 
     fn heap_bytes(&self) -> usize {

@@ -9,9 +9,8 @@ use super::state::{State, with_form};
 use super::string_value::StringValue;
 use super::usage::AccessStats;
 use headcount_base::name_table::Named;
-use headcount_base::{Name, Replica, ReplicaIndex};
+use headcount_base::{Name, Replica, ReplicaIndex, prefetch};
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
-use std::hint::black_box;
 
 /// The expiry time of what never expires.
 pub(crate) const NEVER_EXPIRES: u64 = u64::MAX;
@@ -69,24 +68,16 @@ impl Entry {
         Entry::new(name, State::whole(Key::default()))
     }
 
-    /// Prefetches both cache lines of the entry, by reading the fields at its two ends.
-    #[inline]
-    pub(crate) fn load(&self) {
-        black_box((self.encoding, self.state.is_boxed()));
-    }
-
-    /// Prefetches what the entry points to, once [`Entry::load`] has loaded the entry.
+    /// Prefetches what the entry points to, once the entry itself is in the cache.
     pub(crate) fn load_state(&self) {
-        black_box(self.name.first().copied());
+        prefetch(&*self.name);
         with_form!(&*self.state, form => form.load());
-        black_box(self.expires_at_ms());
     }
 
     /// Prefetches the contributions to a counter, once [`Entry::load_state`] has loaded its key.
     pub(crate) fn load_parts(&self) {
-        let newest = self.key().and_then(Key::newest);
-        for (_, cell) in newest.into_iter().flat_map(|incarnation| incarnation.counter().cells()) {
-            black_box((cell.opened(), cell.added(), cell.subtracted()));
+        if let Some(newest) = self.key().and_then(Key::newest) {
+            newest.counter().cells().for_each(|(_, cell)| prefetch(cell));
         }
     }
 

@@ -5,7 +5,7 @@ use super::flags::SHARES_STRING_STAMP;
 use super::smallest_form::named_writer;
 use super::stamped_string::StampedString;
 use super::state::State;
-use headcount_base::{Replica, ReplicaIndex, Stamp};
+use headcount_base::{Replica, ReplicaIndex, Stamp, prefetch};
 use headcount_crdt::{Deadline, DeadlineRegister, Members};
 use std::ops::Deref;
 
@@ -214,9 +214,14 @@ impl StateAndExtras {
         }
     }
 
-    /// Whether the state is in a box. This does not read the box.
-    pub(crate) fn is_boxed(&self) -> bool {
-        !matches!(self.0, StateStorage::Inline(_))
+    /// Prefetches the box that holds the state, if there is one.
+    #[inline]
+    pub(crate) fn load_box(&self) {
+        match &self.0 {
+            StateStorage::Inline(_) => {}
+            StateStorage::WithDeadline(boxed) => prefetch(&**boxed),
+            StateStorage::WithAll(boxed) => prefetch(&**boxed),
+        }
     }
 
     /// Heap bytes of the box.

@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
 use super::string_value::StringValue;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, prefetch};
 use headcount_crdt::{
     Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell,
     PlainCells,
@@ -69,8 +69,10 @@ pub(crate) trait Form {
         expires_at_ms
     }
 
-    /// Reads the memory to which the form points, so that it is in the cache.
-    fn load(&self) {}
+    /// Prefetches the memory of the form.
+    fn load(&self) {
+        prefetch(self);
+    }
 
     /// Bytes of heap to which the form points.
     fn heap_bytes(&self) -> usize {

@@ -6,7 +6,6 @@ use super::form::{Form, FormContext, plain};
 use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Counter, Plain, StringPatch};
-use std::hint::black_box;
 use std::ops::Range;
 
 /// Up to this length the memory of a string doubles when it grows. Above it, a quarter is added.
@@ -104,10 +103,6 @@ impl Form for GrowingString {
 
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {
         Some(plain(self.stamp(), Some(self.bytes()), None))
-    }
-
-    fn load(&self) {
-        black_box(self.stamp());
     }
 
     fn heap_bytes(&self) -> usize {

@@ -4,7 +4,6 @@ use super::form::Form;
 use super::state::State;
 use headcount_base::Replica;
 use headcount_crdt::{Collections, Compact, Kind, LongList, Members};
-use std::hint::black_box;
 
 impl State {
     /// Converts a packed list that has outgrown its block to the chunked form.
@@ -49,10 +48,6 @@ impl Form for LongList {
 
     fn to_collections(&self, _me: Replica) -> Collections {
         Members::to_collections(self)
-    }
-
-    fn load(&self) {
-        black_box(self.len());
     }
 
     fn heap_bytes(&self) -> usize {

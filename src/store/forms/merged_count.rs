@@ -8,7 +8,6 @@ use super::string_value::StringValue;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
 use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainCell, PlainCells};
-use std::hint::black_box;
 
 /// A counter that was never set or reset. It holds the cells of the other replicas as of the last
 /// merge, in `INLINE` bytes if they fit, and the value in an atomic counter `C`. The sums of this
@@ -137,10 +136,6 @@ impl<C: MergedAtomic, const INLINE: usize> Form for MergedCount<C, INLINE> {
 
     fn own(&self, context: &FormContext) -> LocalContribution {
         self.cells(context.created).1.as_ref().map(own_of).unwrap_or_default()
-    }
-
-    fn load(&self) {
-        black_box(self.atomic_counter.shared().value());
     }
 
     fn heap_bytes(&self) -> usize {

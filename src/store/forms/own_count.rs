@@ -6,7 +6,6 @@ use super::form::{Form, FormContext, own_of, plain};
 use super::string_value::StringValue;
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, LocalContribution, Plain, PlainCell};
-use std::hint::black_box;
 
 #[derive(Debug)]
 pub(crate) struct OwnCount {
@@ -36,10 +35,6 @@ impl Form for OwnCount {
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
         own_of(&self.atomic_counter.to_cell(self.created, 0))
-    }
-
-    fn load(&self) {
-        black_box(self.atomic_counter.value());
     }
 
     fn heap_bytes(&self) -> usize {

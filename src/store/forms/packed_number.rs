@@ -10,10 +10,9 @@ use super::state::State;
 use super::string_value::StringValue;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
-use headcount_base::{Replica, SlimBytes, Stamp};
+use headcount_base::{Replica, SlimBytes, Stamp, prefetch};
 use headcount_crdt::{Counter, LocalContribution, LocalFloat, StringParts, Visible};
 use smallvec::SmallVec;
-use std::hint::black_box;
 
 /// Number of bytes that this replica's cell takes if its increments are small.
 const OWN_BYTES: usize = 32;
@@ -133,7 +132,7 @@ impl Form for PackedNumber {
     }
 
     fn load(&self) {
-        black_box(self.0.first().copied());
+        prefetch(&*self.0);
     }
 
     fn heap_bytes(&self) -> usize {

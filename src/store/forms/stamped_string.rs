@@ -3,9 +3,8 @@
 use super::access_error::AccessError;
 use super::form::{Form, FormContext, plain};
 use super::string_value::StringValue;
-use headcount_base::{SlimBytes, Stamp, Tag};
+use headcount_base::{SlimBytes, Stamp, Tag, prefetch};
 use headcount_crdt::{Counter, Plain};
-use std::hint::black_box;
 
 const STAMP_BYTES: usize = 8;
 
@@ -72,7 +71,7 @@ impl Form for StampedString {
     }
 
     fn load(&self) {
-        black_box(self.stamp());
+        prefetch(&*self.bytes);
     }
 
     fn heap_bytes(&self) -> usize {

@@ -5,7 +5,6 @@ use super::cached_cardinality::CachedCardinality;
 use super::form::{Form, FormContext};
 use super::string_value::StringValue;
 use headcount_crdt::{Key, Kind, LocalContribution};
-use std::hint::black_box;
 
 #[derive(Debug)]
 pub(crate) struct Whole {
@@ -56,10 +55,6 @@ impl Form for Whole {
 
     fn first_expiry_ms(&self, _expires_at_ms: u64) -> u64 {
         self.first_expiry_ms
-    }
-
-    fn load(&self) {
-        black_box(self.first_expiry_ms);
     }
 
     fn heap_bytes(&self) -> usize {

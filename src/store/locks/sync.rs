@@ -91,10 +91,6 @@ mod model {
         pub(crate) fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
             self.0.try_write().ok()
         }
-
-        pub(crate) fn is_locked(&self) -> bool {
-            self.0.try_write().is_err()
-        }
     }
 
     /// The model checker's mutex, with the interface of `parking_lot`.

@@ -8,7 +8,7 @@
 use super::keyspace::{Keyspace, SHARDS};
 use crate::forms::{DIRTY, Entry, GROUPED};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
-use headcount_base::Stamp;
+use headcount_base::{Stamp, prefetch};
 use headcount_crdt::LocalContribution;
 
 /// An entry to be drained.
@@ -34,6 +34,18 @@ pub(crate) struct DirtyEntries {
 impl DirtyEntries {
     pub(crate) fn hashes(&self) -> &[u64] {
         &self.hashes
+    }
+
+    /// Prefetches the list, for a drain.
+    pub(crate) fn prefetch(&self) {
+        prefetch(&*self.hashes);
+        prefetch(&*self.baselines);
+    }
+
+    /// Prefetches the place where the next entry will be added.
+    pub(crate) fn prefetch_end(&mut self) {
+        self.hashes.spare_capacity_mut().first().inspect(|place| prefetch(*place));
+        self.baselines.spare_capacity_mut().first().inspect(|place| prefetch(*place));
     }
 
     /// Takes the entries out, with their baselines.

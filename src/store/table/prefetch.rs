@@ -1,15 +1,17 @@
-//! Prefetching the entries of a pipeline before its first command runs.
+//! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
 use super::keyspace::{Keyspace, SHARDS};
 use super::shard::Shard;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
+use headcount_base::prefetch;
 use smallvec::SmallVec;
-use std::hint::black_box;
 
 /// Number of keys that are prefetched together. More would not overlap more cache misses.
 pub(crate) const AT_ONCE: usize = 16;
+/// Number of dirty keys of a shard that are prefetched together with those of other shards.
+pub(super) const OF_EACH: usize = 4;
 
 /// Prefetches entries, each given by its shard and the hash of its name, and returns them. Each
 /// loop does one step for all of them, so that their cache misses overlap.
@@ -17,8 +19,12 @@ pub(crate) fn load_entries<'s>(
     keys: impl Iterator<Item = (&'s Shard, u64)> + Clone,
 ) -> SmallVec<[&'s Entry; AT_ONCE]> {
     keys.clone().for_each(|(shard, hash)| shard.load_bucket(hash));
-    let entries: SmallVec<_> = keys.filter_map(|(shard, hash)| shard.probe(hash)).collect();
-    entries.iter().for_each(|entry: &&Entry| entry.load());
+    let mut entries = SmallVec::<[&Entry; AT_ONCE]>::new();
+    for entry in keys.filter_map(|(shard, hash)| shard.probe(hash)) {
+        prefetch(entry);
+        entries.push(entry);
+    }
+    entries.iter().for_each(|entry| entry.state.load_box());
     entries.iter().for_each(|entry| entry.load_state());
     entries
 }
@@ -28,9 +34,9 @@ impl Keyspace {
     /// overlap instead of following one another.
     ///
     /// Each loop does one step for all keys, and no step depends on another key's. The shards are
-    /// locked shared meanwhile, and those that are not free are skipped. No atomic operation comes
-    /// between locking and unlocking, because it would keep the CPU from running ahead.
-    pub fn prefetch(&self, db: u16, hashes: &[u64]) {
+    /// locked shared meanwhile, and those that are not free are skipped. `will_write` says that
+    /// commands will change the keys, and so add them to the dirty lists.
+    pub fn prefetch(&self, db: u16, hashes: &[u64], will_write: bool) {
         let shards = self.shards_in_use(db);
         // Two keys may share a shard, which is then locked twice. Under the model checker that
         // `try_read` fails but still counts a reader, so writers would wait for ever.
@@ -39,12 +45,13 @@ impl Keyspace {
         }
         let shard = |hash| &shards[self.lock_of(KeyRef { db, name: b"", hash }) as usize % SHARDS];
         for hashes in hashes.chunks(AT_ONCE) {
-            for &hash in hashes {
-                black_box(shard(hash).is_locked());
-            }
+            hashes.iter().for_each(|&hash| prefetch(&**shard(hash)));
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
             held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).try_read()?, hash))));
             let entries = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
+            if will_write && self.history.tracks_changes() {
+                held.iter().for_each(|(shard, _)| shard.dirty().lock().prefetch_end());
+            }
             if self.history.keeps_invisible_entries() {
                 entries.iter().for_each(|entry| entry.load_parts());
             }
@@ -53,13 +60,18 @@ impl Keyspace {
 
     /// Prefetches keys that wait to be drained: the first few of each of these shards.
     pub(crate) fn prefetch_dirty(&self, db: u16, shards: &[usize]) {
-        const OF_EACH: usize = 4;
-        let mut hashes: SmallVec<[u64; AT_ONCE * OF_EACH]> = SmallVec::new();
-        for shard in shards.iter().filter_map(|shard| self.shards_in_use(db).get(*shard)) {
-            if let Some(shard) = shard.try_read() {
-                hashes.extend(shard.dirty().lock().hashes().iter().take(OF_EACH).copied());
-            }
+        let all = self.shards_in_use(db);
+        let shards = shards.iter().filter_map(|shard| all.get(*shard));
+        shards.clone().for_each(|shard| prefetch(&**shard));
+        let held: SmallVec<[_; AT_ONCE]> = shards.filter_map(|shard| shard.try_read()).collect();
+        held.iter().for_each(|shard| shard.dirty().lock().prefetch());
+        let mut keys: SmallVec<[(&Shard, u64); AT_ONCE * OF_EACH]> = SmallVec::new();
+        for shard in &held {
+            let dirty = shard.dirty().lock();
+            keys.extend(dirty.hashes().iter().take(OF_EACH).map(|hash| (&**shard, *hash)));
         }
-        self.prefetch(db, &hashes);
+        for keys in keys.chunks(AT_ONCE) {
+            load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::expiry::ExpirySweep;
 use super::expiry_tree::ExpiryTree;
 use super::fingerprints::Fingerprints;
 use super::mark::{Dirty, DirtyList};
-use super::prefetch::AT_ONCE;
+use super::prefetch::{AT_ONCE, OF_EACH, load_entries};
 use super::removals::Removal;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::KeyRef;
@@ -15,7 +15,6 @@ use headcount_base::name_table::NameTable;
 use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
-use std::hint::black_box;
 
 /// The entries whose hashes map to this shard, under one lock. Frequent operations on existing
 /// counters need the lock only shared.
@@ -89,14 +88,6 @@ impl Shard {
         self.table.at_mut(position)
     }
 
-    /// Prefetches several entries at once, so that their cache misses overlap.
-    pub(crate) fn load(&self, hashes: &[u64]) {
-        let mut entries: SmallVec<[&Entry; 16]> = SmallVec::new();
-        entries.extend(hashes.iter().filter_map(|hash| self.probe(*hash)));
-        entries.iter().for_each(|entry| entry.load());
-        entries.iter().for_each(|entry| entry.load_state());
-    }
-
     /// The list of entries changed since the last drain.
     pub(crate) fn dirty(&self) -> &DirtyList {
         &self.dirty
@@ -105,8 +96,9 @@ impl Shard {
     /// Passes each entry that changed since the last drain to `drain`, which must not mark others.
     pub(crate) fn drain_dirty(&mut self, mut drain: impl FnMut(&mut Shard, Dirty)) {
         let mut dirty = std::mem::take(self.dirty.get_mut());
-        for hashes in dirty.hashes().chunks(AT_ONCE) {
-            self.load(hashes);
+        // `Keyspace::prefetch_dirty` has loaded the first few.
+        for hashes in dirty.hashes().get(OF_EACH..).unwrap_or_default().chunks(AT_ONCE) {
+            load_entries(hashes.iter().map(|hash| (&*self, *hash)));
         }
         dirty.drain().for_each(|dirty| drain(self, dirty));
         dirty.free_excess();
@@ -145,13 +137,9 @@ impl Shard {
     }
 
     /// Prefetches the bucket where the search for an entry begins.
+    #[inline]
     pub(crate) fn load_bucket(&self, hash: u64) {
         self.table.load_bucket(hash);
-    }
-
-    /// Looks up an entry so that a later lookup finds the table in the cache.
-    pub(crate) fn touch(&self, hash: u64) {
-        black_box(self.probe(hash).is_some());
     }
 
     /// Reserves capacity for this number of entries in total.

@@ -66,7 +66,7 @@ pub(super) struct PackedDots<'a> {
 impl Iterator for PackedDots<'_> {
     type Item = PackedDot;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<PackedDot> {
         let reader = self.has_more.then_some(&mut self.reader)?;
         let head = reader.byte().unwrap_or_default();
@@ -311,7 +311,7 @@ pub(super) fn put_stamp(out: &mut Vec<u8>, stamp: Stamp, base: Stamp) {
     put_varint(out, stamp.count());
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn read_stamp(reader: &mut Reader<'_>, base: Stamp) -> Stamp {
     let Some(zigzag) = reader.varint().unwrap_or_default().checked_sub(1) else { return base };
     let since_ms = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);

@@ -33,9 +33,8 @@ use super::tracking::{self, DeltaTracking};
 use super::{Collection, Index, Value};
 use crate::LocalContribution;
 use body::PackedHeader;
-use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag};
+use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag, prefetch};
 use record::{PackedRecord, PackedRecords};
-use std::hint::black_box;
 use std::marker::PhantomData;
 
 /// The maximum number of members. Beyond it, a linear search is slower than a hash table.
@@ -45,9 +44,6 @@ pub(super) const MEMBERS_MAX: usize = 128;
 pub(super) const BLOCK_BYTES_MAX: usize = 8 << 10;
 /// The estimated average length of a record.
 const RECORD_BYTES: usize = 24;
-const CACHE_LINE: usize = 64;
-/// The number of cache lines at the beginning of a block that are prefetched.
-const LINES_PREFETCHED: usize = 8;
 const MEMBERS: usize = 0;
 const FLAGS: usize = 1;
 
@@ -268,8 +264,7 @@ impl<V: Value> Packed<V> {
 
     /// Prefetches the beginning and the end of the block into the CPU cache.
     pub fn load(&self) {
-        let lines = self.block.iter().step_by(CACHE_LINE).take(LINES_PREFETCHED);
-        black_box(lines.chain(self.block.last()).fold(0, |all, byte| all | byte));
+        prefetch(&*self.block);
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = (Name, Member<V>)> {

@@ -8,7 +8,7 @@ use super::super::{PackedValue, Unpacker};
 use super::record::{self, TableRecord, mark_of};
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, SlimBox, SlimBytes};
+use headcount_base::{Name, SlimBox, SlimBytes, prefetch};
 use std::borrow::Cow;
 use std::ops::Range;
 use std::slice;
@@ -118,6 +118,8 @@ impl<V: Value> MemberBlock<V> {
     /// Finds the member whose name has this hash and satisfies `is_it`.
     #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
+        // Each record tells where the next one begins, so their cache misses would not overlap.
+        prefetch(&*self.records);
         if let Some(span) = TableRecord::find(&self.records, mark_of(hash), &is_it) {
             return BlockPosition::Record(span);
         }

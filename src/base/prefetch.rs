@@ -1,0 +1,30 @@
+//! Asks the CPU to load memory that will be needed soon.
+//!
+//! Unlike a read, a prefetch does not wait. So the cache misses of several keys overlap, however
+//! many instructions lie between their prefetches.
+
+const CACHE_LINE: usize = 64;
+/// The number of bytes of a long value that are prefetched from its beginning.
+const BYTES_MAX: usize = 12 * CACHE_LINE;
+
+/// Prefetches a value, without what it points to. Of a long one, only the beginning and the end
+/// are prefetched.
+#[inline]
+pub fn prefetch<T: ?Sized>(value: &T) {
+    let (first, len) = (std::ptr::from_ref(value).cast::<u8>(), size_of_val(value));
+    let mut at = 0;
+    while at < len && at < BYTES_MAX {
+        prefetch_line(first.wrapping_add(at));
+        at += CACHE_LINE;
+    }
+    if len > 1 {
+        prefetch_line(first.wrapping_add(len - 1));
+    }
+}
+
+#[inline(always)]
+fn prefetch_line(address: *const u8) {
+    /// The line is loaded into all levels of the cache.
+    const NEAREST: i32 = 0;
+    branches::prefetch_read_data::<u8, NEAREST>(address);
+}
