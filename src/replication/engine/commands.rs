@@ -193,13 +193,6 @@ impl ReplicationEngine {
         peer.status((node, group), health, unconfirmed, now)
     }
 
-    /// The batch of this node up to which a peer has all that it needs, at least in memory.
-    fn lacks_none_upto(&self, node: u32, peer: &PeerState) -> u64 {
-        self.outbound
-            .batch_log()
-            .empty_until(peer.has(self.me()), peer.audience(self.view.is_in_my_group(node)))
-    }
-
     /// Number of other members.
     pub fn peer_count(&self) -> usize {
         self.view.others().count()

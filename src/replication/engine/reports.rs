@@ -4,7 +4,6 @@ use super::ReplicationEngine;
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
-use crate::outbound::BatchAudience;
 use crate::peers::PeerState;
 use crate::progress::Confirmed;
 use crate::wire::message::{
@@ -176,14 +175,18 @@ impl ReplicationEngine {
             true => batch_log.drain_of(seq),
             false => 0,
         };
-        let reader = peer.audience(self.view.is_in_my_group(node));
-        let has = batch_log.empty_until(peer.has(me), reader);
         // A peer that has sent no version report yet has confirmed nothing.
         let (has, keeps) = match peer.version_report() {
-            Some(_) => (drain_of(has), drain_of(peer.holds(me))),
+            Some(_) => (drain_of(self.lacks_none_upto(node, peer)), drain_of(peer.holds(me))),
             None => (0, 0),
         };
-        Confirmed { node, is_in_my_group: reader == BatchAudience::OwnGroup, has, keeps }
+        Confirmed { node, is_in_my_group: self.view.is_in_my_group(node), has, keeps }
+    }
+
+    /// The batch of this node up to which a peer has all that it needs, at least in memory.
+    pub(super) fn lacks_none_upto(&self, node: u32, peer: &PeerState) -> u64 {
+        let reader = peer.audience(self.view.is_in_my_group(node));
+        self.outbound.batch_log().empty_until(peer.has(self.me()), reader)
     }
 
     /// Publishes the facts about the members that DUMP and RESTORE need.
