@@ -20,6 +20,7 @@ mod cells;
 mod clocks;
 mod comeback;
 mod drains;
+mod forwarded_writes;
 mod journal;
 mod laws;
 mod limits;

@@ -95,7 +95,9 @@ impl Mesh {
 
     /// Delivers the frames that were held back, and returns their number.
     pub fn speed_up(&mut self, ms: u64) -> usize {
-        let Some(slow) = self.slow.take() else { return 0 };
+        let Some(slow) = self.slow.take() else {
+            return 0;
+        };
         let to = &mut self.nodes[slow.link as usize % NODES_MAX];
         slow.on_its_way.iter().for_each(|frame| deliver(frame, to, slow.link, ms));
         slow.on_its_way.len()
@@ -119,7 +121,9 @@ impl Mesh {
         for ms in times_ms {
             loop {
                 self.exchange_all(ms);
-                let Some(node) = self.nodes.iter_mut().find(|node| node.is_due(ms)) else { break };
+                let Some(node) = self.nodes.iter_mut().find(|node| node.is_due(ms)) else {
+                    break;
+                };
                 node.tick(ms);
                 // Nothing answers at the addresses of nodes that are cut off.
                 node.engine.dials(at(ms));

@@ -1,13 +1,17 @@
-//! Remembers which keys were merged atomically recently, so that an answer to a peer contains all
-//! of them.
+//! Remembers which keys multi-key commands have changed recently, so that an answer to a peer
+//! contains all of them, and says which they are.
 //!
 //! A node that has lost its connection to a writer gets the writes from other nodes, by
 //! anti-entropy. Keys are compared before their states are read, so if one command writes two keys
 //! in between, the answer might contain only one of them. Therefore an answer with a key that was
-//! merged atomically with others also has the states of those others, read at the same moment. The
+//! written atomically with others also has the states of those others, read at the same moment. The
 //! receiver merges an answer atomically.
+//!
+//! `Marks` ahead of the answer name these keys, and the receiver forwards only them together (see
+//! `atomic_writes`). A node that may have lost track of a command sends no marks, as earlier
+//! releases do. The receiver then has to take the whole answer for one command.
 
-use crate::wire::batch::ReceivedState;
+use crate::wire::batch::DbKey;
 use crate::wire::{VersionVector, vector};
 use foldhash::fast::FixedState;
 use headcount_base::Name;
@@ -17,13 +21,15 @@ use std::collections::{HashSet, VecDeque};
 /// some of their keys.
 const BYTES_MAX: usize = 1 << 20;
 
-/// The keys of recently merged batches and answers.
+/// The keys of the multi-key commands that some member may lack.
 #[derive(Debug, Default)]
 pub(crate) struct RecentMerges {
     merged: VecDeque<MergedKeys>,
     /// Number of the last merge.
     last: u64,
     bytes: usize,
+    /// Upper bound of the commands whose keys are not listed, although some member may lack them.
+    unlisted: VersionVector,
 }
 
 /// Keys that were merged atomically.
@@ -31,7 +37,7 @@ pub(crate) struct RecentMerges {
 struct MergedKeys {
     /// Upper bound of the keys' states.
     within: VersionVector,
-    keys: Vec<(u16, Name)>,
+    keys: Vec<DbKey>,
 }
 
 /// The recently merged keys whose latest changes a peer may lack.
@@ -40,6 +46,8 @@ pub(crate) struct Lacked<'a> {
     keys: HashSet<(u16, &'a [u8]), FixedState>,
     /// Number of the last merge that was taken into account.
     pub(crate) upto: u64,
+    /// Whether the peer lacks no command whose keys are not listed.
+    pub(crate) is_complete: bool,
 }
 
 impl MergedKeys {
@@ -52,14 +60,13 @@ impl MergedKeys {
 }
 
 impl RecentMerges {
-    /// Records the keys of states that were merged atomically, and takes their names out of
-    /// `states`. `within` is the upper bound of the states.
-    pub(crate) fn note(&mut self, within: &VersionVector, states: &mut [ReceivedState<'_>]) {
-        if states.len() < 2 {
+    /// Records keys that were written or merged atomically. `within` is the upper bound of their
+    /// states.
+    pub(crate) fn note(&mut self, within: &VersionVector, keys: Vec<DbKey>) {
+        if keys.len() < 2 {
             return;
         }
-        let keys = states.iter_mut().map(|state| (state.db, std::mem::take(&mut state.name)));
-        let atomic_writes = MergedKeys { within: within.clone(), keys: keys.collect() };
+        let atomic_writes = MergedKeys { within: within.clone(), keys };
         self.bytes += atomic_writes.bytes();
         self.last += 1;
         self.merged.push_back(atomic_writes);
@@ -67,6 +74,24 @@ impl RecentMerges {
             && let Some(oldest) = self.merged.pop_front()
         {
             self.bytes -= oldest.bytes();
+            self.note_unlisted(&oldest.within);
+        }
+    }
+
+    /// Records that the batches `within` this bound may have commands whose keys are not known.
+    pub(crate) fn note_unlisted(&mut self, within: &VersionVector) {
+        vector::join(&mut self.unlisted, within);
+    }
+
+    /// Discards the oldest commands, as long as `all_hold` says that all members have them.
+    pub(crate) fn discard_confirmed(&mut self, all_hold: impl Fn(&VersionVector) -> bool) {
+        while self.merged.front().is_some_and(|oldest| all_hold(&oldest.within))
+            && let Some(oldest) = self.merged.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+        }
+        if !self.unlisted.is_empty() && all_hold(&self.unlisted) {
+            self.unlisted.clear();
         }
     }
 
@@ -78,7 +103,8 @@ impl RecentMerges {
         let lacked = new.filter(|atomic_writes| !vector::covers(held, &atomic_writes.within));
         let keys =
             lacked.flat_map(|atomic_writes| &atomic_writes.keys).map(|(db, name)| (*db, &**name));
-        Lacked { keys: keys.collect(), upto: self.last }
+        let is_complete = vector::covers(held, &self.unlisted);
+        Lacked { keys: keys.collect(), upto: self.last, is_complete }
     }
 }
 
@@ -97,14 +123,9 @@ impl<'a> Lacked<'a> {
 mod tests {
     use super::*;
     use headcount_base::Replica;
-    use headcount_crdt::Key;
 
-    fn states(names: &[&str]) -> Vec<ReceivedState<'static>> {
-        let state = |name: &&str| {
-            let name = Name::from_slice(name.as_bytes());
-            ReceivedState { db: 0, name, state: Key::default().into() }
-        };
-        names.iter().map(state).collect()
+    fn keys(names: &[&str]) -> Vec<DbKey> {
+        names.iter().map(|name| (0, Name::from_slice(name.as_bytes()))).collect()
     }
 
     fn lacked(recent_merges: &RecentMerges, held: u64, sent: u64) -> Vec<String> {
@@ -121,9 +142,9 @@ mod tests {
     #[test]
     fn what_a_peer_holds_or_was_told_it_does_not_lack() {
         let mut recent_merges = RecentMerges::default();
-        recent_merges.note(&upto(1), &mut states(&["a", "b"]));
-        recent_merges.note(&upto(2), &mut states(&["alone"]));
-        recent_merges.note(&upto(3), &mut states(&["b", "c"]));
+        recent_merges.note(&upto(1), keys(&["a", "b"]));
+        recent_merges.note(&upto(2), keys(&["alone"]));
+        recent_merges.note(&upto(3), keys(&["b", "c"]));
         assert_eq!(lacked(&recent_merges, 0, 0), ["a", "b", "c"]);
         assert_eq!(lacked(&recent_merges, 2, 0), ["b", "c"]);
         assert_eq!(lacked(&recent_merges, 3, 0), [""; 0]);
@@ -136,10 +157,15 @@ mod tests {
         let mut recent_merges = RecentMerges::default();
         let long = "x".repeat(BYTES_MAX / 3);
         for seq in 1..=5 {
-            recent_merges.note(&upto(seq), &mut states(&[&format!("{seq}"), &long]));
+            recent_merges.note(&upto(seq), keys(&[&format!("{seq}"), &long]));
         }
         assert_eq!(lacked(&recent_merges, 0, 0).len(), 3);
         assert_eq!(lacked(&recent_merges, 0, 4), ["5", &long]);
         assert!(recent_merges.bytes <= BYTES_MAX);
+        let is_complete = |it: &RecentMerges, held| it.lacked_by(&upto(held), 0).is_complete;
+        assert!(!is_complete(&recent_merges, 2) && is_complete(&recent_merges, 3));
+        recent_merges.discard_confirmed(|within| vector::covers(&upto(4), within));
+        assert!(is_complete(&recent_merges, 0));
+        assert_eq!(lacked(&recent_merges, 0, 0), ["5", &long]);
     }
 }

@@ -4,7 +4,7 @@ use super::recent_merges::{Lacked, RecentMerges};
 use crate::garbage::{Collector, SharedTombstones};
 use crate::wire::batch::{AnswerKind, Deltas, StatesHead};
 use crate::wire::message::{KIND_STATES, SyncQuestion, SyncReply, SyncRequest};
-use crate::wire::{EncodedFrame, VersionVector, vector};
+use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
 use headcount_base::{Name, Stamp, key_slot};
 use headcount_crdt::Key;
 use headcount_store::{Keyspace, SlotSet, TOKENS, is_hidden};
@@ -77,18 +77,25 @@ pub(crate) enum PreparedAnswer {
 /// An answer with the states of keys.
 pub(crate) struct FoundStates {
     deltas: Deltas,
+    /// The states that multi-key commands have changed; `None` if that may be any of them.
+    marks: Option<Marks>,
     of: AnswerKind,
 }
 
 impl FoundStates {
-    /// Encodes the answer as a frame. `may` is an upper bound of the states in it. Peers must get
-    /// the frame after all batches that were drained when the states were read. Otherwise a peer
-    /// could learn of only one of the keys that a command wrote, and if this node died then, no
-    /// peer would ever learn of the others.
-    pub(crate) fn into_frame(self, round: u64, may: &VersionVector) -> EncodedFrame {
-        let FoundStates { deltas, of } = self;
+    /// Encodes the answer and its marks. `may` is an upper bound of the states in it. Peers must
+    /// get the frames after all batches that were drained when the states were read. Otherwise a
+    /// peer could learn of only one of the keys that a command wrote, and if this node died then,
+    /// no peer would ever learn of the others.
+    pub(crate) fn into_frames(
+        self,
+        round: u64,
+        may: &VersionVector,
+    ) -> impl Iterator<Item = EncodedFrame> + use<> {
+        let FoundStates { deltas, marks, of } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
-        EncodedFrame::new(KIND_STATES, deltas.finish(&head))
+        let marks = marks.filter(|_| head.states > 1).and_then(Marks::into_answer_frame);
+        marks.into_iter().chain([EncodedFrame::new(KIND_STATES, deltas.finish(&head))])
     }
 }
 
@@ -177,6 +184,7 @@ impl SyncServer {
         self.sent_merges = answer.upto.unwrap_or(self.sent_merges);
         PreparedAnswer::States(FoundStates {
             deltas: answer.deltas,
+            marks: answer.marks,
             of: AnswerKind::Page { answered: answer.answered },
         })
     }
@@ -219,6 +227,7 @@ impl SyncServer {
         }
         PreparedAnswer::States(FoundStates {
             deltas: answer.deltas,
+            marks: answer.marks,
             of: AnswerKind::Tombstones { next },
         })
     }
@@ -235,6 +244,7 @@ impl SyncServer {
         let answer = states(named, self.lacked(known), known, push);
         PreparedAnswer::States(FoundStates {
             deltas: answer.deltas,
+            marks: answer.marks,
             of: AnswerKind::Named { answered: answer.answered },
         })
     }
@@ -249,6 +259,7 @@ impl SyncServer {
 /// The states that go into an answer.
 struct CollectedStates {
     deltas: Deltas,
+    marks: Option<Marks>,
     /// Number of requested keys that were handled.
     answered: u32,
     /// If set, the answer completes the keys of all merges up to this number.
@@ -273,6 +284,14 @@ fn states<'n>(
 ) -> CollectedStates {
     let mut deltas = Deltas::new(Stamp::at_ms(known.now_ms));
     let (mut answered, mut has_atomic_keys) = (0, false);
+    let mut marks = lacked.is_complete.then(Marks::default);
+    let mut push_marked = |deltas: &mut Deltas, db, name: &[u8]| {
+        let first = deltas.count();
+        whole(known)(deltas, db, name);
+        if let Some(marks) = &mut marks {
+            (first..deltas.count()).for_each(|position| marks.add(position, 0));
+        }
+    };
     for named in named {
         if deltas.bytes() >= ANSWER_BYTES {
             break;
@@ -283,21 +302,21 @@ fn states<'n>(
         has_atomic_keys |= is_lacked;
         // A partial state of an atomically merged key could be half of what a command did.
         match is_lacked {
-            true => whole(known)(&mut deltas, db, name),
+            true => push_marked(&mut deltas, db, name),
             false => push(&mut deltas, db, name),
         }
     }
     if !has_atomic_keys {
-        return CollectedStates { deltas, answered, upto: None };
+        return CollectedStates { deltas, marks, answered, upto: None };
     }
     let (upto, bytes_max) = (lacked.upto, deltas.bytes() + ATOMIC_KEYS_BYTES);
-    let mut rest = lacked.into_keys();
+    let mut rest = lacked.into_keys().filter(|(db, name)| known.is_needed(*db, key_slot(name)));
     while deltas.bytes() < bytes_max
         && let Some((db, name)) = rest.next()
     {
-        whole(known)(&mut deltas, db, name);
+        push_marked(&mut deltas, db, name);
     }
-    CollectedStates { deltas, answered, upto: rest.next().is_none().then_some(upto) }
+    CollectedStates { deltas, marks, answered, upto: rest.next().is_none().then_some(upto) }
 }
 
 impl AnswerContext<'_> {
@@ -425,7 +444,7 @@ mod tests {
         let known = state.known(&keyspace, 1);
         let ask = SyncRequest { round: 0, what: SyncQuestion::States { positions: vec![7] } };
         let answer = SyncServer::default().answer(&ask, known);
-        let Some(PreparedAnswer::States(FoundStates { deltas, of })) = answer else {
+        let Some(PreparedAnswer::States(FoundStates { deltas, of, .. })) = answer else {
             panic!("no states");
         };
         assert!(deltas.count() == 0 && matches!(of, AnswerKind::Page { answered: 1 }));

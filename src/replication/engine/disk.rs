@@ -240,6 +240,7 @@ impl ReplicationEngine {
             replica_state.inbound,
             replica_state.ends,
         );
+        engine.recent_merges.note_unlisted(engine.versions.may());
         engine.view.restore_quorum(replica_state.quorum);
         engine.view.restore_in_sync_replicas(replica_state.in_sync_replicas);
         engine.rejoining = Rejoining::restored(

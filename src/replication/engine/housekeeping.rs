@@ -23,6 +23,9 @@ impl ReplicationEngine {
             self.collect(keyspace, now);
         }
         self.trim_batch_log();
+        let ReplicationEngine { identity, versions, view, peers, .. } = self;
+        let reports = VersionReports { identity, versions, view, peers };
+        self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
         self.merge_undelivered(keyspace, now);
         self.remove_missing(now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms()) {

@@ -2,6 +2,7 @@
 //! new incarnation after it was removed or reset (R8).
 
 use super::ReplicationEngine;
+use crate::anti_entropy::RecentMerges;
 use crate::caller::Now;
 use crate::identity::Decision;
 use crate::journal::FreshState;
@@ -203,6 +204,7 @@ impl ReplicationEngine {
         self.gate.release();
         self.outbound.restart(0, ConfirmedPrefix::default());
         self.versions = Versions::default();
+        self.recent_merges = RecentMerges::default();
         self.collector.start_from_scratch();
         self.clear_members();
         self.ticks.put_off_housekeeping(now);
@@ -234,6 +236,7 @@ impl ReplicationEngine {
             let context = BatchContext { keyspace, me, division: None, progress, now };
             let frame = self.outbound.append_atomic(&context, deltas);
             self.record_batches(&[frame]);
+            self.recent_merges.note_unlisted(self.versions.may());
             self.progress.set_journal_bytes(self.journal_bytes() as u64);
             // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();

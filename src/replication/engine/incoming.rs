@@ -14,8 +14,8 @@ use crate::wire::message::{
     SyncRequest, SyncResponse, VersionReport,
 };
 use crate::wire::{
-    HealthReport, Marked, Marks, MemberState, Notice, PeerFrame, Service, VersionVector, ViewEntry,
-    ack_request, batch, vector,
+    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, Service, VersionVector,
+    ViewEntry, ack_request, batch, vector,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -121,6 +121,7 @@ impl ReplicationEngine {
         payload: &[u8],
         now: Now,
     ) -> Result<(), InputFault> {
+        #[cfg_attr(not(debug_assertions), expect(unused_mut))]
         let (head, mut deltas) = batch::read_batch(payload)?;
         if head.epoch != sender.epoch {
             return Err(InputFault::OutOfSequence);
@@ -133,12 +134,10 @@ impl ReplicationEngine {
         #[cfg(debug_assertions)]
         self.merger.delay_if_planted(&mut deltas);
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
-        let marks = marks.unwrap_or_default();
         // This node's upper bound has to cover forwarded states before they enter the store.
-        self.versions.expect(&marks.may);
+        marks.iter().for_each(|marks| self.versions.expect(&marks.may));
         let gap_keys = self.merge(keyspace, &deltas, now);
-        let within = VersionVector::from([(sender, head.seq)]);
-        self.note_atomic_write(&within, |all| marks.select(all), &mut deltas, payload.len());
+        self.note_atomic_batch((sender, head.seq), marks, &deltas, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
         }
@@ -184,7 +183,7 @@ impl ReplicationEngine {
         now: Now,
     ) -> Result<(), InputFault> {
         self.ticks.wake_soon();
-        let (head, mut states) = batch::read_answer(payload)?;
+        let (head, states) = batch::read_answer(payload)?;
         self.check_states(keyspace, node, Stamp::NEVER, &states, now)?;
         // The upper bound has to cover these states before any of them is in the store.
         self.versions.expect(&head.may);
@@ -194,8 +193,9 @@ impl ReplicationEngine {
         {
             peer.sync.pulled(states.iter().map(|state| (state.db, &*state.name)));
         }
-        let pulled = |all: &[ReceivedState<'_>]| all.iter().map(|it| it.to_marked(0)).collect();
-        self.note_atomic_write(&head.may, pulled, &mut states, payload.len());
+        let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
+        let marks = marks.unwrap_or_else(|| Marks::all(head.states));
+        self.note_atomic_write(&head.may, &marks, &states, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.states(payload);
         }
@@ -273,26 +273,6 @@ impl ReplicationEngine {
         self.peers.note_revived(&revived);
         self.progress.note_merged(states.len() as u64);
         gap_keys
-    }
-
-    /// Remembers that these keys were merged atomically. The states are needed if this node writes
-    /// to one of the keys before all members have the rest. The names are needed when peers pull
-    /// one of the keys. `within` is the upper bound of the states.
-    fn note_atomic_write(
-        &mut self,
-        within: &VersionVector,
-        marked: impl FnOnce(&[ReceivedState<'_>]) -> Vec<Marked>,
-        all: &mut [ReceivedState<'_>],
-        bytes: usize,
-    ) {
-        if self.view.others().nth(1).is_some() {
-            // Nodes that have been removed since may have forwarded the states, too.
-            let nodes = self.view.count_known();
-            self.outbound.note_atomic_write(within.clone(), marked(all), bytes, nodes);
-        }
-        if self.peers.iter().nth(1).is_some() {
-            self.recent_merges.note(within, all);
-        }
     }
 
     #[cfg(debug_assertions)]
@@ -471,11 +451,11 @@ impl ReplicationEngine {
             Some(PreparedAnswer::States(states)) => {
                 // The states may contain undrained writes, which `may` has to cover.
                 self.drain(keyspace, now);
-                let frame = states.into_frame(ask.round, self.versions.may());
+                let frames = states.into_frames(ask.round, self.versions.may());
                 let last = self.outbound.batch_log().last();
                 self.outbound.note_sent(last);
                 if let Some(peer) = self.peers.get_mut(&node) {
-                    peer.send_states(last, frame);
+                    peer.send_states(last, frames);
                 }
             }
         }

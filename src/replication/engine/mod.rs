@@ -14,6 +14,7 @@
 //! disk would also wait for the peer thread, which may be busy with a large merge. On a node
 //! without peers, the disk thread also ticks the engine.
 
+mod atomic_writes;
 mod commands;
 mod disk;
 mod housekeeping;
@@ -42,6 +43,7 @@ use super::settings::ReplicationSettings;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{EncodedFrame, Service};
+use crate::wire::VersionVector;
 use headcount_base::Replica;
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
@@ -341,6 +343,11 @@ impl ReplicationEngine {
         }
         if !frames.is_empty() {
             self.versions.wrote(self.identity.replica(), self.outbound.batch_log().last());
+        }
+        let keys = self.outbound.take_atomic_keys();
+        if !keys.is_empty() && !self.settings().is_alone() {
+            let within = VersionVector::from([(self.me(), self.outbound.batch_log().last())]);
+            self.recent_merges.note(&within, keys);
         }
     }
 }

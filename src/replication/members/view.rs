@@ -286,6 +286,11 @@ impl MembershipView {
         self.nodes.len()
     }
 
+    /// Like [`MembershipView::count_known`], for this node's group.
+    pub(crate) fn count_known_in_my_group(&self) -> usize {
+        self.nodes.keys().filter(|node| self.is_in_my_group(**node)).count()
+    }
+
     /// The nodes of which an incarnation was removed, each with the latest such incarnation.
     pub(crate) fn removed(&self) -> impl Iterator<Item = (u32, u64)> {
         let removed = self.nodes.values().filter(|entry| entry.removed > 0);

@@ -6,12 +6,12 @@
 //!
 //! Therefore a node announces ahead of each batch which of its keys multi-key commands have changed
 //! (`Marks`). The receivers remember these keys until all members have the batch. They do the
-//! same for keys that they have pulled in one answer. A node that writes to one of the keys
-//! meanwhile adds the current states of the others to its own batch, and marks them again.
+//! same for the marked keys of an answer (see `recent_merges`). A node that writes to one of the
+//! keys meanwhile adds the current states of the others to its own batch, and marks them again.
 //!
 //! Nodes that keep writing to the same keys would send an ever growing set of states back and
 //! forth, for as long as confirmations lag. So the marks count how often a state has been
-//! forwarded, and a node discards it once it can have passed every node.
+//! forwarded, and a node discards it once it can have passed every node that keeps it.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{Marked, VersionVector};

@@ -5,9 +5,9 @@ use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
 use crate::progress::DrainProgress;
-use crate::wire::batch::Deltas;
+use crate::wire::batch::{DbKey, Deltas};
 use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
-use headcount_base::{Replica, Stamp, is_planted};
+use headcount_base::{Name, Replica, Stamp, is_planted};
 use headcount_crdt::Delta;
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
@@ -36,6 +36,8 @@ pub(super) struct MarkedStates {
 pub(super) struct Draft<'a> {
     pub(crate) states: MarkedStates,
     pub(crate) baselines: Baselines,
+    /// The keys that this node's multi-key commands have changed.
+    pub(crate) atomic_keys: Vec<DbKey>,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
     pub(crate) remote: Option<(&'a Division, MarkedStates)>,
 }
@@ -60,7 +62,8 @@ impl MarkedStates {
 impl<'a> Draft<'a> {
     /// Creates a draft that has these deltas, and neither baselines nor marks.
     pub(crate) fn new(deltas: Deltas) -> Draft<'a> {
-        Draft { states: MarkedStates::new(deltas), baselines: Baselines::default(), remote: None }
+        let (states, baselines) = (MarkedStates::new(deltas), Baselines::default());
+        Draft { states, baselines, atomic_keys: Vec::new(), remote: None }
     }
 
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
@@ -71,6 +74,9 @@ impl<'a> Draft<'a> {
 
     fn add(&mut self, Drained { db, name, delta, baseline, is_multi_key }: Drained<'_>) {
         self.push(db, name, delta, is_multi_key.then_some(0));
+        if is_multi_key {
+            self.atomic_keys.push((db, Name::from_slice(name)));
+        }
         if let Some(baseline) = baseline {
             self.baselines.note(db, name, &baseline, delta);
         }

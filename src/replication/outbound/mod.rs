@@ -13,9 +13,9 @@ mod dropped_baselines;
 mod shared_batches;
 
 use super::settings::ReplicationSettings;
-use super::wire::batch::{BatchBuffers, BatchHead, Deltas};
+use super::wire::batch::{BatchBuffers, BatchHead, DbKey, Deltas};
 use super::wire::message::KIND_BATCH;
-use super::wire::{EncodedFrame, Marked, VersionVector};
+use super::wire::{EncodedFrame, Marked, Marks, VersionVector};
 use atomic_writes::AtomicWrites;
 use batch_log::BatchFrames;
 use drain::{Draft, MarkedStates};
@@ -32,6 +32,8 @@ pub(crate) struct Outbound {
     /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
     atomic_writes: AtomicWrites,
+    /// The keys that multi-key commands have changed in the latest batches.
+    atomic_keys: Vec<DbKey>,
 }
 
 impl Outbound {
@@ -94,6 +96,12 @@ impl Outbound {
         self.atomic_writes.note(within, states, bytes, nodes);
     }
 
+    /// Takes the keys that this node's multi-key commands have changed in the batches since the
+    /// last call.
+    pub(crate) fn take_atomic_keys(&mut self) -> Vec<DbKey> {
+        std::mem::take(&mut self.atomic_keys)
+    }
+
     /// Appends a batch without baselines, and returns its frame. All of its states are marked as
     /// written atomically.
     pub(crate) fn append_atomic(
@@ -102,15 +110,16 @@ impl Outbound {
         deltas: Deltas,
     ) -> EncodedFrame {
         let mut draft = Draft::new(deltas);
-        let MarkedStates { deltas, marks } = &mut draft.states;
-        (0..deltas.count()).for_each(|position| marks.add(position, 0));
+        draft.states.marks = Marks::all(draft.states.deltas.count());
         self.push(context, draft, Stamp::NEVER)
     }
 
     /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an
     /// earlier one.
     fn push(&mut self, context: &BatchContext<'_>, draft: Draft<'_>, upto: Stamp) -> EncodedFrame {
-        let Draft { states: MarkedStates { deltas, marks }, baselines, remote } = draft;
+        let Draft { states: MarkedStates { deltas, marks }, baselines, atomic_keys, remote } =
+            draft;
+        self.atomic_keys.extend(atomic_keys);
         let head = BatchHead {
             epoch: context.me.epoch,
             seq: self.batch_log.last() + 1,

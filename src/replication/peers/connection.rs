@@ -57,7 +57,7 @@ pub(crate) struct IncomingLink {
     pieces: u32,
     /// When another process first tried to connect as the same node (monotonic ms).
     duplicate_ms: Option<u64>,
-    /// The marks that have arrived for the next batch.
+    /// The marks that have arrived for the next batch or answer.
     marks: Option<Marks>,
 }
 

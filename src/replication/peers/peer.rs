@@ -362,7 +362,7 @@ impl PeerState {
         }
     }
 
-    /// Keeps the marks of a batch that is about to arrive.
+    /// Keeps the marks of a batch or an answer that is about to arrive.
     pub(crate) fn marked(&mut self, marks: Marks) {
         self.incoming.iter_mut().for_each(|incoming| incoming.marked(marks.clone()));
     }
@@ -370,6 +370,11 @@ impl PeerState {
     /// Takes the marks of batch `seq`, if there are any.
     pub(crate) fn take_marks(&mut self, seq: u64) -> Option<Marks> {
         self.incoming.as_mut()?.take_marks(seq)
+    }
+
+    /// Whether the peer's release is known to mark the keys of multi-key commands in its batches.
+    pub(crate) fn marks_batches(&self) -> bool {
+        self.requests_acks
     }
 
     /// Handles a notice, which was read from `packet`.

@@ -1,5 +1,5 @@
-//! Marks name the keys of a batch that multi-key commands have changed, so that receivers can keep
-//! these changes atomic (see `atomic_writes`).
+//! Marks name the keys of a batch or an answer that multi-key commands have changed, so that
+//! receivers can keep these changes atomic (see `atomic_writes`).
 //!
 //! Marks travel as packets of the failure detector, as notices do (see `notice`): releases that do
 //! not know marks ignore them.
@@ -15,12 +15,15 @@ use serde::{Deserialize, Serialize};
 const MARK: [u8; 5] = [0xfe; 5];
 /// Maximum number of keys that the marks of a batch name. Beyond it, as after FLUSHALL, the batch
 /// has none.
-const MARKED_MAX: usize = 10_000;
+pub(crate) const MARKED_MAX: usize = 10_000;
+/// The number that the marks of an answer have in place of a batch's. Batches begin with 1, so
+/// earlier releases apply these marks to nothing.
+pub(crate) const OF_ANSWER: u64 = 0;
 
 /// Which keys of a batch were changed by multi-key commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marks {
-    /// Number of the batch.
+    /// Number of the batch, or [`OF_ANSWER`].
     seq: u64,
     /// Positions of the keys in the batch.
     positions: Vec<u32>,
@@ -50,18 +53,24 @@ impl Marks {
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
-    pub(crate) fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
-        if !(2..=MARKED_MAX).contains(&self.positions.len()) {
-            return None;
-        }
-        self.seq = seq;
+    pub(crate) fn into_frame(self, seq: u64) -> Option<EncodedFrame> {
+        (2..=MARKED_MAX).contains(&self.positions.len()).then(|| Marks { seq, ..self }.to_frame())
+    }
+
+    /// Returns the frame that has to precede an answer; `None` if there are too many marks. Without
+    /// that frame, all states of the answer count as marked.
+    pub(crate) fn into_answer_frame(self) -> Option<EncodedFrame> {
+        (self.positions.len() <= MARKED_MAX).then(|| Marks { seq: OF_ANSWER, ..self }.to_frame())
+    }
+
+    fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        let marks = postcard::to_stdvec(&self).unwrap_or_default();
+        let marks = postcard::to_stdvec(self).unwrap_or_default();
         let hops = match self.hops.iter().all(|hops| *hops == 0) {
             true => Vec::new(),
             false => postcard::to_stdvec(&self.hops).unwrap_or_default(),
         };
-        Some(ControlMessage::Gossip([&MARK[..], &marks, &hops].concat()).to_frame())
+        ControlMessage::Gossip([&MARK[..], &marks, &hops].concat()).to_frame()
     }
 
     /// Reads marks; `None` if the packet has none. Later releases may append fields.
@@ -76,12 +85,20 @@ impl Marks {
         self.seq == seq
     }
 
-    /// Copies the marked deltas of the batch.
-    pub(crate) fn select(&self, batch: &[ReceivedState<'_>]) -> Vec<Marked> {
-        let marked = self.positions.iter().enumerate().filter_map(|(at, position)| {
-            let delta = batch.get(usize::try_from(*position).ok()?)?;
-            Some(delta.to_marked(self.hops.get(at).copied().unwrap_or(0)))
-        });
-        marked.collect()
+    /// Iterates over the marked states of the frame, each with the number of nodes that have
+    /// forwarded it.
+    pub(crate) fn select<'s, 'f>(
+        &self,
+        states: &'s [ReceivedState<'f>],
+    ) -> impl Iterator<Item = (&'s ReceivedState<'f>, u8)> + Clone {
+        self.positions.iter().enumerate().filter_map(|(at, position)| {
+            let state = states.get(usize::try_from(*position).ok()?)?;
+            Some((state, self.hops.get(at).copied().unwrap_or(0)))
+        })
+    }
+
+    /// Marks all of so many states.
+    pub(crate) fn all(count: u32) -> Marks {
+        Marks { positions: (0..count).collect(), ..Marks::default() }
     }
 }

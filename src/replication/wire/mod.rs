@@ -21,7 +21,7 @@ pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalN
 pub use health_report::{
     HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
 };
-pub(crate) use marks::{Marked, Marks};
+pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};
 pub use member::BootId;
 pub(crate) use member::{MemberState, ViewEntry};
 pub use notice::Service;

@@ -46,9 +46,9 @@ impl PeerState {
     }
 
     /// Sends states that contain writes up to batch `seq`, after that batch.
-    pub(crate) fn send_states(&mut self, seq: u64, frame: EncodedFrame) {
+    pub(crate) fn send_states(&mut self, seq: u64, frames: impl Iterator<Item = EncodedFrame>) {
         self.position.note_sent_states(seq);
-        self.send_after(seq, frame);
+        frames.for_each(|frame| self.send_after(seq, frame));
     }
 
     /// Takes the next frame to write to the connection that this node has dialled. No batch after

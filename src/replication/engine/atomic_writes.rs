@@ -1,0 +1,58 @@
+//! Remembers which of the states that peers send were written by multi-key commands.
+
+use super::ReplicationEngine;
+use crate::peers::PeerState;
+use crate::wire::batch::ReceivedState;
+use crate::wire::{MARKED_MAX, Marks, VersionVector};
+use headcount_base::Replica;
+
+impl ReplicationEngine {
+    /// Remembers the multi-key commands of a batch that has `bytes`.
+    pub(super) fn note_atomic_batch(
+        &mut self,
+        (sender, seq): (Replica, u64),
+        marks: Option<Marks>,
+        deltas: &[ReceivedState<'_>],
+        bytes: usize,
+    ) {
+        let within = || VersionVector::from([(sender, seq)]);
+        let is_marking = self.peers.get(&sender.node).is_some_and(PeerState::marks_batches);
+        if let Some(marks) = marks {
+            self.note_atomic_write(&within(), &marks, deltas, bytes);
+        } else if !is_marking || deltas.len() > MARKED_MAX {
+            // The batch may have such commands although it has no marks.
+            let keys = deltas.iter().map(|delta| (delta.db, delta.name.clone()));
+            self.recent_merges.note(&within(), keys.collect());
+        }
+    }
+
+    /// Remembers the marked states of a frame that has `bytes`. The states are needed if this node
+    /// writes to one of the keys before all members have the rest. The names are needed when peers
+    /// pull one of the keys. `within` is the upper bound of the states.
+    pub(super) fn note_atomic_write(
+        &mut self,
+        within: &VersionVector,
+        marks: &Marks,
+        states: &[ReceivedState<'_>],
+        bytes: usize,
+    ) {
+        let marked = marks.select(states);
+        let keys = marked.clone().map(|(state, _)| (state.db, state.name.clone()));
+        self.recent_merges.note(within, keys.collect());
+        // Only a third node can see half of a command.
+        let nodes = self.count_keepers();
+        if nodes > 2 && self.view.others().nth(1).is_some() {
+            let marked = marked.map(|(state, hops)| state.to_marked(hops)).collect();
+            self.outbound.note_atomic_write(within.clone(), marked, bytes, nodes);
+        }
+    }
+
+    /// The number of nodes that can forward a state of this node's group. It includes nodes that
+    /// have been removed, which may have done so before.
+    fn count_keepers(&self) -> usize {
+        match self.view.slot_map().is_moving() {
+            true => self.view.count_known(),
+            false => self.view.count_known_in_my_group(),
+        }
+    }
+}
