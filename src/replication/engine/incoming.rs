@@ -348,25 +348,28 @@ impl ReplicationEngine {
                 self.versions.learn_end(*batch_log, *held);
             }
         }
-        let collected = report.collected.clone();
+        let (me, collected) = (self.me(), report.collected.clone());
         let has_all = self.versions.has_all_from(node, &report.holds);
         if let Some(peer) = self.peers.get_mut(&node) {
             if !has_all {
                 peer.sync.note_gap();
             }
-            if peer.reported(report, self.view.hash(), self.versions.holds(), now) {
+            let knew_types = peer.types.is_some();
+            if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
                 // From now on the member collects only with this node's consent, so later reports
                 // add nothing.
                 self.collector.record().learn(&collected);
             }
+            if !knew_types {
+                self.peers.publish_types();
+            }
         }
-        self.peers.publish_types();
         if !self.view.is_quorum() && self.reports().agreed() {
             self.view.note_agreed();
         }
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
-        self.report_progress();
+        self.report_progress_of(node);
     }
 
     /// Handles a gossip packet: a slot map, notice, marks, health report or request for an

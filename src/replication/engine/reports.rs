@@ -10,7 +10,6 @@ use crate::wire::message::{
     ControlMessage, EmptyStart, MoveProgress, TrailingField, VersionReport,
 };
 use crate::wire::{VersionVector, vector};
-use std::cell::LazyCell;
 
 /// What this node has told its peers in version reports.
 #[derive(Debug, Default)]
@@ -66,8 +65,9 @@ impl ReplicationEngine {
         if self.peers.values().all(|peer| now.mono_ms < peer.ack_due_ms()) {
             return;
         }
-        let report = ControlMessage::VersionReport(self.version_report());
-        let report = LazyCell::new(|| report.to_frame());
+        let is_due = self.peers.values().any(|peer| peer.is_report_due(now));
+        let report =
+            is_due.then(|| ControlMessage::VersionReport(self.version_report()).to_frame());
         let (versions, last) = (&self.versions, self.outbound.batch_log().last());
         let certain = versions.certain(self.identity.settings().survives);
         for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms) {
@@ -76,7 +76,7 @@ impl ReplicationEngine {
                 let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
                 [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
             };
-            peer.acknowledge(arrived, || report.clone(), last, now);
+            peer.acknowledge(arrived, report.as_ref(), last, now);
         }
     }
 

@@ -11,5 +11,6 @@ mod step;
 pub(crate) use division::Division;
 pub(crate) use moves::{MoveEffect, MoveFacts, Moves};
 pub use owners::{Owner, Owners, Sender};
+pub(crate) use slot_map::GroupNodes;
 pub use slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase};
 pub use slot_table::SlotTable;

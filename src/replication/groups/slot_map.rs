@@ -128,6 +128,20 @@ pub struct SlotMap {
     hash: u64,
 }
 
+/// The nodes of one group. The first group has all nodes that are in no other.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GroupNodes {
+    is_first: bool,
+    /// The ids of the group's nodes or, for the first group, of all others, in their order.
+    listed: Vec<u32>,
+}
+
+impl GroupNodes {
+    pub(crate) fn contains(&self, node: u32) -> bool {
+        self.listed.binary_search(&node).is_ok() != self.is_first
+    }
+}
+
 impl SlotMap {
     /// Whether there is more than one group, or ever was.
     pub fn is_divided(&self) -> bool {
@@ -156,6 +170,14 @@ impl SlotMap {
     /// The group of a node.
     pub(crate) fn group_of(&self, node: u32) -> &str {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
+    }
+
+    /// The nodes of the group that `node` is in.
+    pub(crate) fn nodes_with(&self, node: u32) -> GroupNodes {
+        let group = self.group_of(node);
+        let is_first = group == FIRST_GROUP;
+        let listed = self.groups.iter().filter(|(_, (_, theirs))| (theirs == group) != is_first);
+        GroupNodes { is_first, listed: listed.map(|(node, _)| *node).collect() }
     }
 
     pub fn assignment(&self, slot: u16) -> &SlotAssignment {

@@ -5,7 +5,7 @@
 //! so nodes that have heard of the same events agree. Each node confirms under the hash of its
 //! view.
 
-use crate::groups::SlotMap;
+use crate::groups::{GroupNodes, SlotMap};
 use crate::wire::{MemberState, ViewEntry};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +32,8 @@ pub(crate) struct MembershipView {
     /// them.
     met_earlier: Vec<(u32, u64)>,
     slot_map: SlotMap,
+    /// The nodes of this node's group according to `slot_map`. Each tick asks for every peer.
+    own_group: GroupNodes,
     in_sync_replicas: InSyncReplicas,
 }
 
@@ -45,7 +47,9 @@ impl MembershipView {
     pub(crate) fn new(me: ViewEntry, group: &str) -> MembershipView {
         let mut slot_map = SlotMap::default();
         slot_map.join_group(me.node, me.incarnation, group);
-        let mut view = MembershipView { me: me.node, slot_map, ..MembershipView::default() };
+        let own_group = slot_map.nodes_with(me.node);
+        let mut view =
+            MembershipView { me: me.node, slot_map, own_group, ..MembershipView::default() };
         view.merge(&me);
         view
     }
@@ -62,12 +66,16 @@ impl MembershipView {
 
     /// Merges another node's slot map. Returns true if this node's map has changed.
     pub(crate) fn merge_slot_map(&mut self, slot_map: &SlotMap) -> bool {
-        self.slot_map.merge(slot_map)
+        let has_changed = self.slot_map.merge(slot_map);
+        if has_changed {
+            self.own_group = self.slot_map.nodes_with(self.me);
+        }
+        has_changed
     }
 
     /// Whether a node is in the same group as this one, so that both keep the same keys.
     pub(crate) fn is_in_my_group(&self, node: u32) -> bool {
-        self.are_in_one_group(node, self.me)
+        self.own_group.contains(node)
     }
 
     pub(crate) fn are_in_one_group(&self, one: u32, other: u32) -> bool {

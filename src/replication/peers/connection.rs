@@ -300,19 +300,19 @@ impl OutgoingLink {
         }
     }
 
-    /// Queues a version report after batch `after_seq` if one is due. It stays due while an earlier
-    /// one is queued, perhaps behind a batch that waits for the disk.
-    pub(crate) fn push_report(
-        &mut self,
-        report: impl FnOnce() -> EncodedFrame,
-        after_seq: u64,
-        now: Now,
-    ) {
-        let kind = QueuedKind::VersionReport;
-        if now.mono_ms >= self.report_due_ms && !self.has_queued(kind) {
+    /// Whether a version report is due, and no earlier one is queued, perhaps behind a batch that
+    /// waits for the disk.
+    pub(crate) fn is_report_due(&self, now: Now) -> bool {
+        now.mono_ms >= self.report_due_ms && !self.has_queued(QueuedKind::VersionReport)
+    }
+
+    /// Queues a version report after batch `after_seq` if one is due.
+    pub(crate) fn push_report(&mut self, report: &EncodedFrame, after_seq: u64, now: Now) {
+        if self.is_report_due(now) {
             self.report_due_ms = u64::MAX;
             self.flush(after_seq);
-            self.queue.push_back(QueuedFrame { after_seq, frame: report(), kind });
+            let (frame, kind) = (report.clone(), QueuedKind::VersionReport);
+            self.queue.push_back(QueuedFrame { after_seq, frame, kind });
         }
     }
 

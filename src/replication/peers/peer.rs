@@ -76,6 +76,8 @@ pub(crate) struct ArrivedReport {
     pub(crate) report: VersionReport,
     /// When the report arrived (monotonic ms).
     pub(crate) at_ms: u64,
+    /// This node's batch log, and its entry in the report's `holds`, which each tick reads.
+    held: (Replica, u64),
     /// The [`boots_digest`] of the boots that the peer is connected with.
     pub(crate) met_digest: u64,
     /// Upper bound of the peer's state, at least for all batch logs of which it may have more than
@@ -335,12 +337,12 @@ impl PeerState {
     }
 
     /// Handles a version report. Returns true if it is the first one under this node's membership
-    /// view, which has the hash `view`. `holds` is what this node has of each batch log.
+    /// view, which has the hash `view`. This node writes as `me`, and `holds` these batches.
     pub(crate) fn reported(
         &mut self,
         report: VersionReport,
         view: u64,
-        holds: &VersionVector,
+        (me, holds): (Replica, &VersionVector),
         now: Now,
     ) -> bool {
         let is_first = !self.has_reported_collected && report.view == view;
@@ -351,7 +353,8 @@ impl PeerState {
         let met_digest = boots_digest(report.met.iter().copied());
         let mut ahead = vector::beyond(&report.holds, holds);
         vector::join(&mut ahead, &report.may);
-        self.version_report = Some(ArrivedReport { report, at_ms: now.mono_ms, met_digest, ahead });
+        let (at_ms, held) = (now.mono_ms, (me, report.holds.get(&me).copied().unwrap_or(0)));
+        self.version_report = Some(ArrivedReport { report, at_ms, held, met_digest, ahead });
         is_first
     }
 

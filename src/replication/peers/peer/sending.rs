@@ -107,13 +107,18 @@ impl PeerState {
         self.out.as_ref().map_or(u64::MAX, OutgoingLink::due_ms)
     }
 
+    /// Whether a version report is due.
+    pub(crate) fn is_report_due(&self, now: Now) -> bool {
+        self.out.as_ref().is_some_and(|out| out.is_report_due(now))
+    }
+
     /// Sends an acknowledgement of the peer's batch log, and queues a version report after this
     /// node's batch `last`, as far as they are due. For a replica, `arrived` returns the values of
     /// [`Ack::delivered`], [`Ack::held`] and [`Ack::durable`].
     pub(crate) fn acknowledge(
         &mut self,
         arrived: impl Fn(Replica) -> [u64; 3],
-        report: impl FnOnce() -> EncodedFrame,
+        report: Option<&EncodedFrame>,
         last: u64,
         now: Now,
     ) {
@@ -125,13 +130,16 @@ impl PeerState {
             Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable }
         };
         out.push_ack(ack, last, now);
-        out.push_report(report, last, now);
+        report.into_iter().for_each(|report| out.push_report(report, last, now));
     }
 
     /// The last batch of this node's batch log `me` that the peer is known to hold durably.
     pub(crate) fn holds(&self, me: Replica) -> u64 {
         let Some(arrived) = &self.version_report else { return 0 };
-        self.position.keeps(arrived.report.holds.get(&me).copied().unwrap_or(0))
+        self.position.keeps(match arrived.held {
+            (batch_log, seq) if batch_log == me => seq,
+            _ => arrived.report.holds.get(&me).copied().unwrap_or(0),
+        })
     }
 
     /// The batch up to which the peer has all of this node's batch log `me`, at least in memory.
