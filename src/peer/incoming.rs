@@ -130,9 +130,9 @@ async fn receive_until_closed(link: &PeerLink, wire: &mut FramedSocket) -> LinkE
 }
 
 async fn receive(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
-    let mut deferred_frames = DeferredFrames::default();
+    let (mut deferred_frames, mut turn_bytes) = (DeferredFrames::default(), 0);
     loop {
-        if let Err(error) = receive_some(link, wire, &mut deferred_frames).await {
+        if let Err(error) = receive_some(link, wire, &mut deferred_frames, &mut turn_bytes).await {
             if matches!(error, LinkError::Fault(InputFault::StampAhead)) {
                 // The peer dials again at once, and it takes longer to set a clock right.
                 sleep(STAMP_PAUSE).await;
@@ -142,31 +142,29 @@ async fn receive(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
     }
 }
 
-/// Handles the frames that have arrived completely, then waits for more.
+/// Handles the frames that have arrived completely, then waits for more. `turn_bytes` counts what
+/// was handled since the task last yielded. A yield costs a system call, so one heartbeat has none.
 async fn receive_some(
     link: &PeerLink,
     wire: &mut FramedSocket,
     deferred_frames: &mut DeferredFrames,
+    turn_bytes: &mut usize,
 ) -> Result<(), LinkError> {
-    let mut turn_bytes = 0;
     while let Some(frame) = wire.read_frame()? {
         link.shared.room().await;
         // Consensus messages are only queued, which takes no time.
         if frame.kind != KIND_ENVELOPES {
-            turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
+            *turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
         }
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
             _ => deferred_frames.take_in(link, frame)?,
         }
-        if turn_bytes >= TURN_BYTES {
-            turn_bytes = 0;
+        if *turn_bytes >= TURN_BYTES {
+            *turn_bytes = 0;
             yield_now().await;
         }
-    }
-    if turn_bytes > 0 {
-        yield_now().await;
     }
     if !deferred_frames.is_empty() {
         deferred_frames.retry(link)?;

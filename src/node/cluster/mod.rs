@@ -165,10 +165,10 @@ impl Cluster {
         changed
     }
 
-    /// Sends this node's health report to all connected peers.
+    /// Sends this node's health report to all connected peers, with the next heartbeat at the
+    /// latest.
     pub(crate) fn send_health_report(&self, report: &HealthReport) {
         self.engine.lock().send_health_report(report);
-        self.wake.notify_one();
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.

@@ -182,6 +182,10 @@ impl ReplicationEngine {
         #[cfg(debug_assertions)]
         self.merge_delayed(keyspace, now);
         self.detector.tick(now);
+        let heartbeat_ms = self.settings().heartbeat_ms();
+        if self.ticks.is_heartbeat_due(heartbeat_ms, now) {
+            self.detector.run_ahead(heartbeat_ms, now);
+        }
         self.follow_detector(now);
         self.close_silent_links(now);
         // A client that begins to wait later may have written after the drain.

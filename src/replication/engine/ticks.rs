@@ -2,6 +2,10 @@
 //!
 //! The engine has no regular tick. It sleeps until a deadline, or until something happens. Events
 //! that come in quick succession share a tick, so that a busy node ticks once in `tick_ms`.
+//!
+//! Heartbeats and housekeeping are due at round times of the wall clock. So the heartbeats of all
+//! peers arrive together, and wake an idle node once instead of once for each peer. The monotonic
+//! clock measures the wait, which is never longer than the interval, whatever the wall clock does.
 
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
@@ -18,6 +22,17 @@ const LATE_MS: u64 = 400;
 /// times often come close together even if there are few.
 const DRAINS_AT_ONCE: u64 = 8;
 
+/// A tick that is at most this much ahead of a round time counts as being on it. The two clocks are
+/// rounded separately, and drift.
+const AHEAD_MS: u64 = 10;
+
+/// Returns the monotonic time at which the wall clock next shows a whole second, or a multiple of
+/// the interval after one.
+fn next_round_ms(interval_ms: u64, now: Now) -> u64 {
+    let left_ms = interval_ms - now.wall_ms % HOUSEKEEPING_MS % interval_ms;
+    now.mono_ms + if left_ms <= AHEAD_MS { interval_ms } else { left_ms }
+}
+
 /// Times of ticks, on the monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticks {
@@ -32,8 +47,10 @@ pub(crate) struct Ticks {
     drain_ms: u64,
     /// Time of the last tick that came late.
     woke_ms: u64,
-    housekept_ms: u64,
-    heartbeat_ms: u64,
+    /// When the next housekeeping is due.
+    housekeeping_ms: u64,
+    /// When the last heartbeat was sent.
+    heartbeat: Now,
 }
 
 impl Ticks {
@@ -46,8 +63,8 @@ impl Ticks {
             soon_ms: now_ms,
             drain_ms: now_ms,
             woke_ms: now_ms,
-            housekept_ms: now_ms,
-            heartbeat_ms: now_ms,
+            housekeeping_ms: now_ms + HOUSEKEEPING_MS,
+            heartbeat: now,
         }
     }
 
@@ -69,8 +86,10 @@ impl Ticks {
 
     /// Ends a tick. The next one is due at `deadline_ms`, or for a heartbeat or housekeeping.
     pub(crate) fn plan(&mut self, deadline_ms: u64, settings: &ReplicationSettings) {
-        let heartbeat_ms = self.heartbeat_ms + settings.heartbeat_ms();
-        let first_ms = deadline_ms.min(heartbeat_ms).min(self.housekept_ms + HOUSEKEEPING_MS);
+        let heartbeat_ms = next_round_ms(settings.heartbeat_ms(), self.heartbeat);
+        let first_ms = deadline_ms.min(heartbeat_ms).min(self.housekeeping_ms);
+        // What is due a rounding error ahead of housekeeping shares its tick.
+        let first_ms = if first_ms + 1 == self.housekeeping_ms { first_ms + 1 } else { first_ms };
         self.soon_ms = self.last_ms + settings.tick_ms;
         self.planned_ms = first_ms.max(self.soon_ms);
         self.due_ms = self.planned_ms;
@@ -106,28 +125,33 @@ impl Ticks {
         self.woke_ms
     }
 
-    /// Whether a heartbeat is due. If so, the next one is due an interval later.
+    /// Whether a heartbeat is due, by itself or with housekeeping.
+    pub(crate) fn is_heartbeat_due(&self, interval_ms: u64, now: Now) -> bool {
+        now.mono_ms >= next_round_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)
+    }
+
+    /// Whether a heartbeat is due. If so, the next one is due within an interval.
     pub(crate) fn take_heartbeat(&mut self, interval_ms: u64, now: Now) -> bool {
-        let is_due = now.mono_ms >= self.heartbeat_ms + interval_ms;
+        let is_due = now.mono_ms >= next_round_ms(interval_ms, self.heartbeat);
         if is_due {
-            self.heartbeat_ms = now.mono_ms;
+            self.heartbeat = now;
         }
         is_due
     }
 
-    /// Whether housekeeping is due. If so, the next one is due an interval later. Its version
+    /// Whether housekeeping is due. If so, the next one is due within an interval. Its version
     /// reports serve as a heartbeat, so that both share a tick.
     pub(crate) fn take_housekeeping(&mut self, now: Now) -> bool {
-        let is_due = now.mono_ms >= self.housekept_ms + HOUSEKEEPING_MS;
+        let is_due = now.mono_ms >= self.housekeeping_ms;
         if is_due {
-            (self.housekept_ms, self.heartbeat_ms) = (now.mono_ms, now.mono_ms);
+            (self.housekeeping_ms, self.heartbeat) = (next_round_ms(HOUSEKEEPING_MS, now), now);
         }
         is_due
     }
 
     /// Postpones the next housekeeping by a whole interval.
     pub(crate) fn put_off_housekeeping(&mut self, now: Now) {
-        self.housekept_ms = now.mono_ms;
+        self.housekeeping_ms = now.mono_ms + HOUSEKEEPING_MS;
     }
 }
 
@@ -145,6 +169,18 @@ mod tests {
             pause_ms
         };
         (0..10).map(|_| drain()).collect()
+    }
+
+    #[test]
+    fn heartbeats_meet_the_wall_clock_and_are_never_late() {
+        for wall_ms in 7_000..9_000 {
+            for interval_ms in [200, 300, 500, HOUSEKEEPING_MS] {
+                let wait_ms = next_round_ms(interval_ms, Now { wall_ms, mono_ms: 0 });
+                assert!((AHEAD_MS + 1..=interval_ms).contains(&wait_ms));
+            }
+        }
+        let next_ms = |wall_ms| next_round_ms(500, Now { wall_ms, mono_ms: 40 });
+        assert_eq!([7_000, 7_003, 7_320, 7_499].map(next_ms), [540, 537, 220, 540]);
     }
 
     #[test]

@@ -75,6 +75,8 @@ pub(crate) struct FailureDetector {
     /// The timers, by their due time and a sequence number that breaks ties.
     timers: BTreeMap<(u64, u64), Timer<Id>>,
     timer_count: u64,
+    /// The duration of the shortest timer, which is the wait for the answer to a probe.
+    shortest_ms: u64,
     events: PendingEvents,
 }
 
@@ -88,11 +90,13 @@ impl FailureDetector {
         let ReplicationSettings { node, incarnation, ref address, .. } = *settings;
         let me = Id { node, incarnation, rejoin: 0, address: address.clone() };
         let config = config(settings.node_timeout_ms);
+        let shortest_ms = u64::try_from(config.probe_rtt.as_millis()).unwrap_or(u64::MAX);
         let foca = Foca::new(me, config, SmallRng::seed_from_u64(seed), PostcardCodec);
         FailureDetector {
             foca,
             timers: BTreeMap::new(),
             timer_count: 0,
+            shortest_ms,
             events: PendingEvents::default(),
         }
     }
@@ -124,6 +128,22 @@ impl FailureDetector {
                 self.keep_timers(now);
             }
         }
+    }
+
+    /// Runs the timers that are due within `interval_ms`, so that they share the tick and the
+    /// writes of a heartbeat. A suspected member keeps all of its time to answer.
+    pub(crate) fn run_ahead(&mut self, interval_ms: u64, now: Now) {
+        if self.shortest_ms <= interval_ms {
+            return;
+        }
+        let near = self.timers.range(..(now.mono_ms + interval_ms, u64::MAX));
+        let early = near.filter(|(_, timer)| !matches!(timer, Timer::ChangeSuspectToDown { .. }));
+        for key in early.map(|(key, _)| *key).collect::<Vec<_>>() {
+            if let Some(timer) = self.timers.remove(&key) {
+                let _ = self.foca.handle_timer(timer, &mut self.events);
+            }
+        }
+        self.keep_timers(now);
     }
 
     /// When the next timer is due (monotonic ms).
