@@ -60,6 +60,8 @@ pub struct ShortStamp([u8; 7]);
 const SHORT_COUNT_BITS: u32 = 14;
 
 impl ShortStamp {
+    pub const NEVER: ShortStamp = ShortStamp([0; 7]);
+
     /// Shortens a stamp, if it has a short form.
     pub fn new(stamp: Stamp) -> Option<ShortStamp> {
         let is_short = stamp.ms() < 1 << (56 - SHORT_COUNT_BITS);

@@ -4,7 +4,7 @@
 use super::{Counter, CounterCell, DeadlineRegister, FloatCell, Kind};
 use headcount_base::codec::{put_varint, put_varint_128};
 use headcount_base::{Replica, Stamp, Tag};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64, xxh3_64_with_seed};
 
 /// The canonical bytes of a state's live part. Everything that is reset or removed is left out.
 pub(super) struct CanonicalForm {
@@ -32,17 +32,13 @@ impl CanonicalForm {
         CanonicalForm { bytes: Vec::with_capacity(192) }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.bytes.is_empty()
-    }
-
     pub(crate) fn hash(&self, seed: u64) -> u64 {
         xxh3_64_with_seed(&self.bytes, seed)
     }
 
     /// The fingerprint of a key with this live state; 0 if nothing is live, and never 0 otherwise.
     pub(crate) fn fingerprint(&self, name: &[u8]) -> u64 {
-        match self.is_empty() {
+        match self.bytes.is_empty() {
             true => 0,
             false => self.hash(xxh3_64(name)).max(1),
         }
@@ -142,4 +138,11 @@ impl CanonicalForm {
         let replica = u64::from(replica.epoch) << 32 | u64::from(replica.node);
         self.bytes.extend_from_slice([stamp.0, replica].map(u64::to_le_bytes).as_flattened());
     }
+}
+
+/// Adds a tag to a hash, in the same way in every process.
+pub(super) fn hash_tag(hasher: &mut Xxh3Default, tag: Tag) {
+    hasher.update(&tag.stamp.0.to_le_bytes());
+    hasher.update(&tag.replica.node.to_le_bytes());
+    hasher.update(&tag.replica.epoch.to_le_bytes());
 }

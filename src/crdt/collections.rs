@@ -17,9 +17,9 @@ macro_rules! collections {
         }
 
         impl Collections {
-            pub fn each(&self) -> impl Iterator<Item = (Kind, &dyn Members)> {
-                fn any<V: Value>(of: &Option<Box<Collection<V>>>) -> Option<(Kind, &dyn Members)> {
-                    of.as_deref().map(|members| (V::KIND, members as &dyn Members))
+            pub fn each(&self) -> impl Iterator<Item = (Kind, &dyn FullMembers)> {
+                fn any<V: Value>(of: &Option<Box<Collection<V>>>) -> Option<(Kind, &dyn FullMembers)> {
+                    of.as_deref().map(|members| (V::KIND, members as &dyn FullMembers))
                 }
                 [$($(#[$only])* any(&self.$field),)*].into_iter().flatten()
             }
@@ -229,7 +229,7 @@ impl Collections {
     /// The only collection, or `None` if there are none or several.
     pub fn only(&self) -> Option<&dyn Members> {
         let mut each = self.each();
-        each.next().filter(|_| each.next().is_none()).map(|(_, members)| members)
+        each.next().filter(|_| each.next().is_none()).map(|(_, members)| members as _)
     }
 
     /// Removes and returns the collection whose values are of type `V`.

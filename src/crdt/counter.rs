@@ -4,6 +4,7 @@ mod overlays;
 mod undelivered;
 mod wire;
 
+use super::canonical::hash_tag;
 use super::{
     CounterCell, FloatCell, LocalContribution, LocalFloat, Overlays, Register, ReplicaMap,
 };
@@ -91,10 +92,7 @@ impl Counter {
 
     /// Whether the counter has a visible value.
     pub fn has_value(&self) -> bool {
-        self.base.is_live()
-            || self.cells.iter().any(|(_, cell)| !cell.is_reset())
-            || self.floats.iter().any(|(_, cell)| !cell.is_reset())
-            || self.is_overlaid()
+        self.base.is_live() || self.is_counted() || self.is_overlaid()
     }
 
     /// Adds `by` to the integer cell of the replica of `tag`.
@@ -195,9 +193,7 @@ impl Counter {
         }
         let mut hasher = Xxh3Default::new();
         let mut note = |tag: Tag, sum: u128| {
-            hasher.update(&tag.stamp.0.to_le_bytes());
-            hasher.update(&tag.replica.node.to_le_bytes());
-            hasher.update(&tag.replica.epoch.to_le_bytes());
+            hash_tag(&mut hasher, tag);
             hasher.update(&sum.to_le_bytes());
         };
         note(self.base.tombstone().tag(), 0);
@@ -241,16 +237,8 @@ impl Counter {
             let [(seq, sum), _] = cell.sums();
             Box::new(LocalFloat { opened: cell.opened(), seq, sum: sum.clone() })
         });
-        let own = LocalContribution { float, ..LocalContribution::default() };
-        match self.cells.get(me) {
-            Some(cell) => LocalContribution {
-                opened: cell.opened(),
-                added: cell.added(),
-                subtracted: cell.subtracted(),
-                ..own
-            },
-            None => own,
-        }
+        let own = self.cells.get(me).map(CounterCell::contribution).unwrap_or_default();
+        LocalContribution { float, ..own }
     }
 
     /// The part of the counter that the replicas of `node` have written or incremented, without

@@ -1,6 +1,6 @@
 //! Counter cells: one replica's entry in a PN-Counter with observed reset.
 
-use super::PlainCell;
+use super::{LocalContribution, PlainCell};
 use headcount_base::{Stamp, is_planted};
 
 /// One replica's entry in a PN-Counter: what it has added (`p`) and subtracted (`n`) since the cell
@@ -84,6 +84,12 @@ impl CounterCell {
         let Sums::Narrow([added, subtracted, 0, 0]) = self.sums else { return None };
         let (opened, is_counted) = (self.opened, (added, subtracted) != (0, 0));
         is_counted.then_some(PlainCell { opened, added, subtracted })
+    }
+
+    /// The contribution of a replica that has only this cell.
+    pub fn contribution(&self) -> LocalContribution {
+        let (opened, added, subtracted) = (self.opened, self.added(), self.subtracted());
+        LocalContribution { opened, added, subtracted, float: None, score: None, members: None }
     }
 
     /// The sum of the live increments: (p − p_reset) − (n − n_reset).

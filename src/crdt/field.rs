@@ -4,7 +4,7 @@ use super::canonical::CanonicalForm;
 use super::collection::{Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
-use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, MemberDeadline, Plain};
+use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, Plain};
 use super::{DeliveredWrites, PlainCell, StringParts, Visible, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::decimal::Decimal;
@@ -178,23 +178,10 @@ impl Value for Field {
     type Series = ();
 
     fn joined(key: &Key, write: &Write) -> Box<Hash> {
-        let mut joined = Box::<Hash>::default();
-        for hash in key.members::<Field>(write.now_ms) {
-            for name in hash.iter() {
-                let string = match key.field(write.now_ms, name) {
-                    None => Vec::new(),
-                    Some(Visible::Bytes(string)) => string.to_vec(),
-                    Some(Visible::Integer(value)) => value.to_string().into_bytes(),
-                    Some(Visible::Number(string)) => string.into_bytes(),
-                    Some(Visible::Composed(string)) => string,
-                };
-                let at_ms = hash.deadline_ms(name).flatten();
-                joined.change(write, name, MemberDeadline::Set(at_ms), |field| {
-                    field.write(write.tag, &string);
-                });
-            }
-        }
-        joined
+        Collection::joined(key, write, |name, _, all: &mut Field| {
+            let string = key.field(write.now_ms, name).map(Visible::into_bytes);
+            all.write(write.tag, &string.unwrap_or_default());
+        })
     }
 
     fn has_value(&self) -> bool {
@@ -250,7 +237,7 @@ impl Value for Field {
                 Field::default()
             }
             FieldForm::Reset { .. } => self.clone(),
-            FieldForm::Whole(counter) => Field(FieldForm::of(Box::new(counter.only_tombstones()))),
+            FieldForm::Whole(counter) => Field::of_counter(counter.only_tombstones()),
         }
     }
 
@@ -283,15 +270,7 @@ impl Value for Field {
 
     fn own(&self, me: Replica) -> LocalContribution {
         match &self.0 {
-            FieldForm::Count { replica, cell } if *replica == me => {
-                let (added, subtracted) = (cell.added.into(), cell.subtracted.into());
-                LocalContribution {
-                    opened: cell.opened,
-                    added,
-                    subtracted,
-                    ..LocalContribution::default()
-                }
-            }
+            FieldForm::Count { replica, cell } if *replica == me => cell.to_cell().contribution(),
             FieldForm::Whole(counter) => counter.own(me),
             _ => LocalContribution::default(),
         }
@@ -303,16 +282,7 @@ impl Value for Field {
     }
 
     fn written_by(&self, node: u32) -> Field {
-        match &self.0 {
-            FieldForm::Whole(counter) => Field(FieldForm::of(Box::new(counter.written_by(node)))),
-            FieldForm::Written { tag, .. } | FieldForm::Reset { tag }
-                if tag.replica.node == node =>
-            {
-                self.clone()
-            }
-            FieldForm::Count { replica, .. } if replica.node == node => self.clone(),
-            _ => Field::default(),
-        }
+        Field::of_counter(self.to_counter().written_by(node))
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Field>) -> bool {
@@ -345,7 +315,7 @@ impl Value for Field {
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
             FieldForm::Written { string, .. } if string.len() > PACKED_BYTES_MAX => None,
-            FieldForm::Written { tag, string } if *tag == out.latest() => {
+            FieldForm::Written { tag, string } if *tag == out.latest => {
                 out.bytes(string);
                 Some(packed_field::WRITTEN)
             }
@@ -366,11 +336,11 @@ impl Value for Field {
     }
 
     fn unpack(from: &Unpacker<'_>) -> Field {
-        if from.kind() == packed_field::SUM {
+        if from.value.kind == packed_field::SUM {
             return Field(FieldForm::Whole(Box::new(packed_field::unpack_sum(from))));
         }
         let mut reader = from.reader();
-        let (kind, mut tag) = (from.kind(), from.latest());
+        let (kind, mut tag) = (from.value.kind, from.latest);
         if kind != packed_field::WRITTEN {
             tag = from.tag(&mut reader);
         }
@@ -400,7 +370,7 @@ impl Value for Field {
         if counter.has_overlays() {
             return Err(Malformed("a field with bits"));
         }
-        Ok(Field(FieldForm::of(Box::new(counter))))
+        Ok(Field::of_counter(counter))
     }
 }
 

@@ -52,8 +52,8 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Chunked, Packer, Series, Unpacker};
 pub use collection::{
-    ChunkedValues, Collection, CollectionDelta, Compact, Emptied, Index, MemberDeadline,
-    MemberRemoval, Merged, Ordered, Packed, PackedValue, Sequence, Value,
+    Collection, CollectionDelta, Compact, Emptied, Index, MemberDeadline, MemberRemoval, Merged,
+    Ordered, Packed, PackedValue, Sequence, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -67,10 +67,10 @@ pub use float_cell::FloatCell;
 pub use incarnation::Incarnation;
 pub use key::{Deadline, DecodedState, Delta, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};
-pub use list::{End, List, ListElement, ListElements, ListWriter, LongList, Side};
+pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub(crate) use local_contribution::LocalScore;
 pub use local_contribution::{LocalContribution, LocalFloat};
-pub use members::Members;
+pub use members::{FullMembers, Members};
 pub use overlay::Overlay;
 pub(crate) use overlay::{BitOverlay, Overlays, RegisterOverlay};
 pub use plain::{Plain, PlainCell};

@@ -5,7 +5,7 @@ use super::collection::{Index, Packer, Unpacker, Value};
 use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
-use crate::rank_tree::{RankIter, RankTree};
+use crate::rank_tree::RankTree;
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp, Tag};
@@ -130,8 +130,11 @@ impl List {
     }
 
     /// The values of the elements at `indexes`. Indexes past the end are ignored.
-    pub fn elements(&self, indexes: Range<usize>) -> ListElements<'_> {
-        ListElements { list: self, positions: self.index().0.range(indexes) }
+    pub fn elements(
+        &self,
+        indexes: Range<usize>,
+    ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator + Clone {
+        self.index().0.range(indexes).map(|position| self.element_at(position).unwrap_or_default())
     }
 
     /// Adds an element at a position.
@@ -163,41 +166,6 @@ impl List {
         all
     }
 }
-
-/// A double-ended iterator over the elements of a list.
-#[derive(Clone, Debug)]
-pub struct ListElements<'l> {
-    list: &'l List,
-    positions: RankIter<'l, Name>,
-}
-
-impl<'l> ListElements<'l> {
-    fn at(&self, position: &Name) -> &'l [u8] {
-        self.list.element_at(position).unwrap_or_default()
-    }
-}
-
-impl<'l> Iterator for ListElements<'l> {
-    type Item = &'l [u8];
-
-    fn next(&mut self) -> Option<&'l [u8]> {
-        let position = self.positions.next()?;
-        Some(self.at(position))
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        self.positions.size_hint()
-    }
-}
-
-impl DoubleEndedIterator for ListElements<'_> {
-    fn next_back(&mut self) -> Option<Self::Item> {
-        let position = self.positions.next_back()?;
-        Some(self.at(position))
-    }
-}
-
-impl ExactSizeIterator for ListElements<'_> {}
 
 impl Value for ListElement {
     const IS_SEQUENCE: bool = true;

@@ -1,15 +1,18 @@
 //! Collections whose type is known only at run time.
 
+#[cfg(doc)]
+use super::Collection;
 use super::canonical::CanonicalForm;
-use super::collection::Value;
 use super::wire::Encoder;
 use super::{
-    Collection, Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, MembersDelta,
-    Merged, Tombstones,
+    Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, MembersDelta, Merged,
+    Tombstones,
 };
 use headcount_base::{Replica, Stamp, Tag};
 
 /// The operations of a [`Collection`] that do not depend on the type of its values.
+///
+/// The default methods suit a form without deadlines and tombstones.
 pub trait Members {
     fn kind(&self) -> Kind;
     fn len(&self) -> usize;
@@ -19,20 +22,53 @@ pub trait Members {
     /// A node drops a limit, including its creation stamp, as soon as all reservations have
     /// expired. So that all nodes agree, limits report no stamp and every other type hides them.
     fn created(&self) -> Stamp;
-    fn is_empty(&self) -> bool;
-    fn is_blank(&self) -> bool;
     fn digest(&self) -> u64;
-    fn next_expiry_ms(&self) -> Option<u64>;
-    fn has_member_tombstones(&self) -> bool;
-    fn has_tombstones(&self) -> bool;
-    fn tombstones_hash(&self) -> u64;
-    fn max_stamp(&self) -> Stamp;
     fn heap_bytes(&self) -> usize;
+
+    fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn next_expiry_ms(&self) -> Option<u64> {
+        None
+    }
+
+    /// Whether the collection holds tombstones of removed or expired members.
+    fn has_member_tombstones(&self) -> bool {
+        false
+    }
+
+    /// A hash that changes whenever more of the collection is reset, and is 0 if nothing is. It
+    /// leaves out the tombstones of members, which [`Members::has_member_tombstones`] reports.
+    fn tombstones_hash(&self) -> u64 {
+        0
+    }
+
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet.
-    fn has_live_member(&self, now_ms: u64) -> bool;
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64;
-    fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize;
-    fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize;
+    fn has_live_member(&self, _now_ms: u64) -> bool {
+        !self.is_empty()
+    }
+
+    /// The fingerprint of a key whose first incarnation holds this collection and nothing else.
+    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+        let mut form = CanonicalForm::new();
+        if !self.is_empty() && !deadline.is_past(now_ms) {
+            let created = self.kind().rules().has_creation_stamp.then(|| self.created());
+            form.incarnation(Tag::NEVER, deadline, created);
+            form.collection(self.kind(), self.created(), self.digest());
+        }
+        form.fingerprint(name)
+    }
+
+    fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
+        self.purge_some_expired(now_ms, tombstones, usize::MAX)
+    }
+
+    /// Removes up to `max` expired members and returns their number.
+    fn purge_some_expired(&mut self, _now_ms: u64, _tombstones: Tombstones, _max: usize) -> usize {
+        0
+    }
+
     fn take_delta(&mut self, me: Replica) -> Collections;
     /// Takes about `max` members of the next delta ([`Collection::take_part`]).
     fn take_part(&mut self, _max: usize) -> Option<Collections> {
@@ -46,7 +82,9 @@ pub trait Members {
     /// A copy of the whole collection.
     fn to_collections(&self) -> Collections;
     /// The current state of the members that `delta` mentions ([`Collection::part`]).
-    fn part(&self, delta: &Collections) -> Collections;
+    fn part(&self, delta: &Collections) -> Collections {
+        self.to_collections().part(delta)
+    }
     /// Converts the collection into the smallest form that can hold it.
     fn shrink(&mut self) {}
 
@@ -76,7 +114,7 @@ pub trait Members {
     /// Encodes the delta that [`Members::begin_delta`] has prepared. The caller has to call
     /// [`Members::finish_delta`] afterwards.
     fn encode_delta(&self, out: &mut Encoder) {
-        self.encode(out);
+        self.to_collections().each().for_each(|(_, members)| members.encode(out));
     }
 
     fn finish_delta(&mut self) {}
@@ -89,154 +127,20 @@ pub trait Members {
 
     /// Drops a live member without leaving a tombstone, to replay a removal from the log.
     fn drop_member(&mut self, name: &[u8]);
+    /// Makes the next delta the whole collection, because no peer has received any of it.
     fn mark_all_unsent(&mut self, tombstones: Tombstones);
     /// Visits the baselines of the members that the next delta has, or this delta. Of several for
     /// one member, the first is valid.
     fn for_each_baseline(&self, _visit: &mut dyn FnMut(&[u8], &LocalContribution)) {}
-    fn encode(&self, out: &mut Encoder);
 }
 
-/// The operations that create or drop tombstones, which only the full form supports.
-pub(crate) trait FullMembers: Members {
+/// The operations of a whole key on its collections, which only the full form supports.
+pub trait FullMembers: Members {
+    fn is_blank(&self) -> bool;
+    fn has_tombstones(&self) -> bool;
+    fn max_stamp(&self) -> Stamp;
     fn reset(&mut self, tombstones: Tombstones);
     fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
     fn collect(&mut self, upto: GcEpoch, whole: bool);
-}
-
-impl<V: Value> FullMembers for Collection<V> {
-    fn reset(&mut self, tombstones: Tombstones) {
-        Collection::reset(self, tombstones);
-    }
-
-    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
-        Collection::reset_expired(self, upto, now)
-    }
-
-    fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        Collection::collect(self, upto, whole);
-    }
-}
-
-impl<V: Value> Members for Collection<V> {
-    fn kind(&self) -> Kind {
-        V::KIND
-    }
-
-    fn len(&self) -> usize {
-        Collection::len(self)
-    }
-
-    fn created(&self) -> Stamp {
-        if V::LEAVES_TOMBSTONES { Collection::created(self) } else { Stamp::NEVER }
-    }
-
-    fn is_empty(&self) -> bool {
-        Collection::is_empty(self)
-    }
-
-    fn is_blank(&self) -> bool {
-        Collection::is_blank(self)
-    }
-
-    fn digest(&self) -> u64 {
-        Collection::digest(self)
-    }
-
-    fn next_expiry_ms(&self) -> Option<u64> {
-        Collection::next_expiry_ms(self)
-    }
-
-    fn has_member_tombstones(&self) -> bool {
-        Collection::has_member_tombstones(self)
-    }
-
-    fn has_tombstones(&self) -> bool {
-        Collection::has_tombstones(self)
-    }
-
-    fn tombstones_hash(&self) -> u64 {
-        Collection::tombstones_hash(self)
-    }
-
-    fn max_stamp(&self) -> Stamp {
-        Collection::max_stamp(self)
-    }
-
-    fn heap_bytes(&self) -> usize {
-        size_of::<Collection<V>>() + Collection::heap_bytes(self)
-    }
-
-    fn has_live_member(&self, now_ms: u64) -> bool {
-        Collection::has_live_member(self, now_ms)
-    }
-
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, deadline, name, now_ms)
-    }
-
-    fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
-        Collection::purge_some_expired(self, now_ms, tombstones, max)
-    }
-
-    fn take_delta(&mut self, me: Replica) -> Collections {
-        Box::new(Collection::take_delta(self, me)).into()
-    }
-
-    fn take_part(&mut self, max: usize) -> Option<Collections> {
-        Some(Box::new(Collection::take_part(self, max)?).into())
-    }
-
-    fn reports_nothing(&self) -> bool {
-        Collection::reports_nothing(self)
-    }
-
-    fn part_from(&self, cursor: Option<u64>, count: usize) -> Option<(Collections, u64)> {
-        let (part, next) = Collection::part_from(self, cursor, count);
-        Some((Box::new(part).into(), next))
-    }
-
-    fn to_collections(&self) -> Collections {
-        Box::new(self.clone()).into()
-    }
-
-    fn part(&self, delta: &Collections) -> Collections {
-        let part = delta.get::<V>().map(|delta| Box::new(Collection::part(self, delta)));
-        part.map(Collections::from).unwrap_or_default()
-    }
-
-    fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        Collection::purge_expired(self, now_ms, tombstones)
-    }
-
-    fn drop_member(&mut self, name: &[u8]) {
-        Collection::drop_member(self, name);
-    }
-
-    fn mark_all_unsent(&mut self, tombstones: Tombstones) {
-        Collection::mark_all_unsent(self, tombstones);
-    }
-
-    fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
-        self.baselines().for_each(|(name, before)| visit(name, before));
-    }
-
-    fn encode(&self, out: &mut Encoder) {
-        Collection::encode(self, out);
-    }
-}
-
-/// The fingerprint of a key whose first incarnation holds this collection and nothing else.
-pub(super) fn fingerprint_alone(
-    members: &dyn Members,
-    deadline: &DeadlineRegister,
-    name: &[u8],
-    now_ms: u64,
-) -> u64 {
-    let mut form = CanonicalForm::new();
-    if !members.is_empty() && !deadline.is_past(now_ms) {
-        let created = members.kind().rules().has_creation_stamp.then(|| members.created());
-        form.incarnation(Tag::NEVER, deadline, created);
-        form.collection(members.kind(), members.created(), members.digest());
-    }
-    form.fingerprint(name)
+    fn encode(&self, out: &mut Encoder);
 }

@@ -104,8 +104,8 @@ pub(super) fn unpack_sum(from: &Unpacker<'_>) -> Counter {
 /// Adds a packed field to the [`StringParts`] that are collected from several incarnations.
 pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut StringParts<'a>) {
     let mut reader = from.reader();
-    match from.kind() {
-        WRITTEN => reading.include_base(from.latest(), reader.rest()),
+    match from.value.kind {
+        WRITTEN => reading.include_base(from.latest, reader.rest()),
         TAGGED => {
             let tag = from.tag(&mut reader);
             reading.include_base(tag, reader.rest());

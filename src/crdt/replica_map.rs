@@ -1,7 +1,7 @@
 //! A small map keyed by replica.
 
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp, Tag};
 
 /// A map keyed by replica. It is a sorted vector, because few keys are written by more than a
 /// handful of replicas.
@@ -102,5 +102,45 @@ impl<T> ReplicaMap<T> {
 
     fn find(&self, replica: Replica) -> Result<usize, usize> {
         self.entries.binary_search_by_key(&replica, |(replica, _)| *replica)
+    }
+}
+
+impl<T> FromIterator<(Replica, T)> for ReplicaMap<T> {
+    /// Of several values for one replica, the first is kept.
+    fn from_iter<I: IntoIterator<Item = (Replica, T)>>(entries: I) -> Self {
+        let mut map = ReplicaMap::default();
+        entries
+            .into_iter()
+            .for_each(|(replica, value)| _ = map.get_or_insert_with(replica, || value));
+        map
+    }
+}
+
+/// A map of stamps is a version vector.
+impl ReplicaMap<Stamp> {
+    pub(crate) fn raise(&mut self, replica: Replica, upto: Stamp) {
+        let known = self.get_or_insert_with(replica, || Stamp::NEVER);
+        *known = upto.max(*known);
+    }
+
+    pub(crate) fn join(&mut self, other: &ReplicaMap<Stamp>) {
+        self.merge_with(other, |mine, theirs| *mine = (*mine).max(*theirs));
+    }
+
+    pub(crate) fn includes(&self, tag: Tag) -> bool {
+        self.get(tag.replica).is_some_and(|upto| *upto >= tag.stamp)
+    }
+
+    /// Whether the vector includes all stamps of `other`.
+    pub(crate) fn covers(&self, other: &ReplicaMap<Stamp>) -> bool {
+        other.tags().all(|tag| self.includes(tag))
+    }
+
+    pub(crate) fn tags(&self) -> impl Iterator<Item = Tag> {
+        self.entries.iter().map(|(replica, stamp)| Tag::new(*stamp, *replica))
+    }
+
+    pub(crate) fn max_stamp(&self) -> Stamp {
+        self.entries.iter().map(|(_, stamp)| *stamp).max().unwrap_or_default()
     }
 }

@@ -216,8 +216,7 @@ impl<V: Edited> Nodes<V> {
         assert_eq!(*compact.clone().into_full(), *full);
         assert_eq!(compact.len(), full.len());
         assert_eq!(compact.digest(), full.digest());
-        assert_eq!(compact.max_stamp(), full.max_stamp());
-        assert_eq!(compact.has_tombstones(), full.has_tombstones());
+        assert_eq!(compact.has_member_tombstones(), full.has_member_tombstones());
         let Compact::Packed(packed) = compact else { return };
         let names = full.names();
         let all: BTreeSet<&[u8]> = names.iter().map(|name| &**name).collect();

@@ -54,14 +54,12 @@ impl<V: Value> Collection<V> {
     /// at its latest known dot, not at the stamp up to which all dots were seen.
     pub(super) fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
-            let latest = self.known().filter_map(|(_, member)| {
-                let dots = member.dots().iter().filter(|dot| me.has_written_as(dot.replica));
-                dots.map(|dot| dot.stamp).max()
-            });
-            let latest = latest.max();
-            if let Some(tracking) = &mut self.tracking {
-                tracking.begin_dot_range(me, latest.unwrap_or_default());
+            let mut latest = Stamp::NEVER;
+            for (_, member) in self.known() {
+                let own = member.dots().iter().filter(|dot| me.has_written_as(dot.replica));
+                latest = own.fold(latest, |latest, dot| latest.max(dot.stamp));
             }
+            self.tracking.iter_mut().for_each(|tracking| tracking.begin_dot_range(me, latest));
         }
     }
 

@@ -55,8 +55,7 @@ impl<V: Value> Collection<V> {
         let bound = Stamp(own_stamps.min().unwrap_or_default().0.saturating_sub(1));
         let mut dots = self.tombstones.values().flat_map(|it| it.member.dots());
         if dots.any(|dot| dot.replica == me && dot.stamp <= bound) {
-            let reset_vector = self.reset_vector.get_or_insert_with(me, Stamp::default);
-            *reset_vector = bound.max(*reset_vector);
+            self.reset_vector.raise(me, bound);
             self.apply_reset_vector(write.tombstones.gc_epoch());
         }
         if let Some(tracking) = &mut self.tracking {

@@ -2,13 +2,19 @@
 
 use super::purge_expired::after_expiry;
 use super::{Collection, MemberDeadline, Merged, Packed, Value};
-use crate::members::fingerprint_alone;
 use crate::wire::Encoder;
-use crate::{
-    Collections, DeadlineRegister, Kind, LocalContribution, Members, MembersDelta, Tombstones,
-    Write,
-};
+use crate::{Collections, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write};
 use headcount_base::{Replica, SlimBox, Stamp};
+
+/// Dispatches a method that both forms have.
+macro_rules! either {
+    ($of:expr, $members:ident => $result:expr) => {
+        match $of {
+            Compact::Packed($members) => $result,
+            Compact::Full($members) => $result,
+        }
+    };
+}
 
 /// A collection, packed as long as it is small and has no tombstones.
 #[derive(Clone, Debug)]
@@ -124,7 +130,7 @@ impl<V: Value> Compact<V> {
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
             Compact::Packed(packed) => packed.remove_logged(name),
-            Compact::Full(full) if V::LOGS_REMOVALS => {
+            Compact::Full(full) if V::IS_STREAM => {
                 let location = full.locate(name);
                 let removed = full.take_member(&location, name);
                 removed.map_or(MemberRemoval::Absent, |_| MemberRemoval::Logged)
@@ -137,36 +143,7 @@ impl<V: Value> Compact<V> {
     }
 
     pub fn contains(&self, name: &[u8]) -> bool {
-        match self {
-            Compact::Packed(packed) => packed.contains(name),
-            Compact::Full(full) => full.contains(name),
-        }
-    }
-
-    /// Removes up to `max` expired members and returns their number. If they leave tombstones,
-    /// `in_full` removes them from the full form.
-    fn purge(
-        &mut self,
-        now_ms: u64,
-        tombstones: Tombstones,
-        max: usize,
-        in_full: impl FnOnce(&mut Collection<V>) -> usize,
-    ) -> usize {
-        let is_due = |next_ms: Option<u64>| next_ms.is_some_and(|at_ms| at_ms <= now_ms);
-        if let Compact::Packed(packed) = self
-            && is_due(packed.next_expiry_ms())
-        {
-            packed.renew_expiry();
-        }
-        if !is_due(self.next_expiry_ms()) {
-            return 0;
-        }
-        match self {
-            Compact::Packed(packed) if after_expiry::<V>(tombstones) == Tombstones::Drop => {
-                packed.drop_expired(now_ms, max)
-            }
-            _ => self.in_full(in_full),
-        }
+        either!(self, members => members.contains(name))
     }
 
     /// Runs `change` on the full form, and packs the collection again if possible.
@@ -175,16 +152,6 @@ impl<V: Value> Compact<V> {
         self.shrink();
         result
     }
-}
-
-/// Dispatches a method that both forms have.
-macro_rules! either {
-    ($of:expr, $members:ident => $result:expr) => {
-        match $of {
-            Compact::Packed($members) => $result,
-            Compact::Full($members) => $result,
-        }
-    };
 }
 
 impl<V: Value> Members for Compact<V> {
@@ -203,17 +170,6 @@ impl<V: Value> Members for Compact<V> {
         }
     }
 
-    fn is_empty(&self) -> bool {
-        either!(self, members => members.is_empty())
-    }
-
-    fn is_blank(&self) -> bool {
-        match self {
-            Compact::Packed(packed) => packed.is_empty(),
-            Compact::Full(full) => full.is_blank(),
-        }
-    }
-
     fn digest(&self) -> u64 {
         either!(self, members => members.digest())
     }
@@ -226,10 +182,6 @@ impl<V: Value> Members for Compact<V> {
         matches!(self, Compact::Full(full) if full.has_member_tombstones())
     }
 
-    fn has_tombstones(&self) -> bool {
-        matches!(self, Compact::Full(full) if full.has_tombstones())
-    }
-
     fn tombstones_hash(&self) -> u64 {
         match self {
             Compact::Packed(packed) if packed.is_empty() => {
@@ -240,35 +192,36 @@ impl<V: Value> Members for Compact<V> {
         }
     }
 
-    fn max_stamp(&self) -> Stamp {
-        either!(self, members => members.max_stamp())
-    }
-
     fn heap_bytes(&self) -> usize {
-        match self {
-            Compact::Packed(packed) => packed.heap_bytes(),
-            Compact::Full(full) => Members::heap_bytes(&**full),
-        }
+        either!(self, members => members.heap_bytes())
     }
 
     fn has_live_member(&self, now_ms: u64) -> bool {
         either!(self, members => members.has_live_member(now_ms))
     }
 
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, deadline, name, now_ms)
-    }
-
-    fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        self.purge(now_ms, tombstones, usize::MAX, |full| full.purge_expired(now_ms, tombstones))
-    }
-
     fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
-        self.purge(now_ms, tombstones, max, |full| full.purge_some_expired(now_ms, tombstones, max))
+        let is_due = |next_ms: Option<u64>| next_ms.is_some_and(|at_ms| at_ms <= now_ms);
+        if let Compact::Packed(packed) = self
+            && is_due(packed.next_expiry_ms())
+        {
+            packed.renew_expiry();
+        }
+        if !is_due(self.next_expiry_ms()) {
+            return 0;
+        }
+        match self {
+            Compact::Packed(packed) if after_expiry::<V>(tombstones) == Tombstones::Drop => {
+                packed.drop_expired(now_ms, max)
+            }
+            _ => self.in_full(|full| full.purge_some_expired(now_ms, tombstones, max)),
+        }
     }
 
     fn is_fully_expired(&self) -> bool {
-        !V::LEAVES_TOMBSTONES && self.is_blank()
+        !V::LEAVES_TOMBSTONES
+            && self.is_empty()
+            && !matches!(self, Compact::Full(it) if !it.is_blank())
     }
 
     fn to_collections(&self) -> Collections {
@@ -285,24 +238,19 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn part_from(&self, cursor: Option<u64>, count: usize) -> Option<(Collections, u64)> {
-        match self {
-            Compact::Packed(_) => None,
-            Compact::Full(full) => Members::part_from(&**full, cursor, count),
-        }
+        let Compact::Full(full) = self else { return None };
+        let (part, next) = Collection::part_from(full, cursor, count);
+        Some((Box::new(part).into(), next))
     }
 
     fn take_part(&mut self, max: usize) -> Option<Collections> {
-        match self {
-            Compact::Packed(_) => None,
-            Compact::Full(full) => Members::take_part(&mut **full, max),
-        }
+        let Compact::Full(full) = self else { return None };
+        Some(Box::new(Collection::take_part(full, max)?).into())
     }
 
     fn part(&self, delta: &Collections) -> Collections {
-        match self {
-            Compact::Packed(packed) => Members::part(&packed.to_collection(), delta),
-            Compact::Full(full) => Members::part(&**full, delta),
-        }
+        let Compact::Full(full) = self else { return self.to_collections().part(delta) };
+        delta.get().map(|delta| Box::new(Collection::part(full, delta)).into()).unwrap_or_default()
     }
 
     fn shrink(&mut self) {
@@ -352,18 +300,11 @@ impl<V: Value> Members for Compact<V> {
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         match self {
             Compact::Packed(packed) if packed.is_tracked() => packed.mark_all_unsent(),
-            _ => self.in_full(|full| Members::mark_all_unsent(full, tombstones)),
+            _ => self.in_full(|full| full.mark_all_unsent(tombstones)),
         }
     }
 
     fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
         either!(self, members => members.for_each_baseline(visit));
-    }
-
-    fn encode(&self, out: &mut Encoder) {
-        match self {
-            Compact::Packed(packed) => packed.to_collection().encode(out),
-            Compact::Full(full) => full.encode(out),
-        }
     }
 }

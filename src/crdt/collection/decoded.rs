@@ -59,7 +59,7 @@ impl<V: Value> CollectionDelta<'_, V> {
 
     pub(crate) fn max_stamp(&self) -> Stamp {
         let members = self.members.iter().map(|(_, member)| member.max_stamp());
-        let context = self.reset_vector.iter().chain(self.seen.iter()).map(|(_, upto)| *upto);
+        let context = [self.reset_vector.max_stamp(), self.seen.max_stamp()];
         members.chain(context).fold(self.created, Stamp::max)
     }
 

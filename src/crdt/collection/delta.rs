@@ -13,9 +13,9 @@ use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, Value};
 use crate::wire::Encoder;
-use crate::{DeliveredWrites, GcEpoch, LocalContribution, MissingWrites};
+use crate::{DeliveredWrites, FullMembers, GcEpoch, LocalContribution, MissingWrites};
 use either::Either::{Left, Right};
-use headcount_base::{Name, Replica, Tag};
+use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
@@ -27,7 +27,7 @@ impl<V: Value> Collection<V> {
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         self.begin_dot_range(me);
         let Some(tracking) = &mut self.tracking else { return self.clone() };
-        let (unsent, dot_range) = tracking.take_changes(me);
+        let (unsent, dot_range) = tracking.take_changes();
         let mut context = DeltaTracking::default();
         context.baselines = tracking.take_baselines();
         match unsent {
@@ -37,10 +37,8 @@ impl<V: Value> Collection<V> {
             }
             UnsentMembers::Names(names) => {
                 context.dot_range = Some(dot_range);
-                self.with_context(
-                    context,
-                    names.iter().filter_map(|name| self.find_entry(Left(name))),
-                )
+                let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
+                self.with_context(context, changed)
             }
         }
     }
@@ -53,10 +51,10 @@ impl<V: Value> Collection<V> {
     #[must_use]
     pub(crate) fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
         let is_small = self.len() <= max;
-        let unsent = self.tracking.as_mut()?.unsent();
+        let unsent = &mut self.tracking.as_mut()?.unsent;
         if let Some(cursor) = unsent.next_cursor().filter(|cursor| cursor.is_some() || !is_small) {
             let (part, next) = self.part_from(cursor, max);
-            self.tracking.as_mut()?.unsent().continue_from(next);
+            self.tracking.as_mut()?.unsent.continue_from(next);
             return Some(part);
         }
         let names = unsent.take_some(max)?;
@@ -71,20 +69,21 @@ impl<V: Value> Collection<V> {
             // The running digest begins now, because computing it later could take long.
             self.digest();
         }
-        self.tracking.as_mut().map(|tracking| tracking.unsent().tidy()).is_some()
+        self.tracking.as_mut().map(|tracking| tracking.unsent.tidy()).is_some()
     }
 
     /// Encodes what [`Collection::take_delta`] would return, without building it. The caller has to
     /// call [`Collection::finish_delta`] afterwards.
     pub(super) fn encode_delta(&self, out: &mut Encoder) {
         let tracking = self.tracking.as_ref();
-        let Some((tracking, names)) = tracking.and_then(|known| Some((known, known.names()?)))
+        let Some((tracking, names)) =
+            tracking.and_then(|known| Some((known, known.unsent.names()?)))
         else {
             return self.encode(out);
         };
         let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
         let changed: SmallVec<[_; 1]> = changed.collect();
-        let dot_range = Some(tracking.next_dot_range(tracking.drained().replica));
+        let dot_range = Some(tracking.next_dot_range());
         let (created, reset_vector) = (self.created, Some(&self.reset_vector));
         CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
             .encode(out);
@@ -95,16 +94,16 @@ impl<V: Value> Collection<V> {
     pub(super) fn is_reported(&self) -> bool {
         let Some(tracking) = &self.tracking else { return false };
         let is_unchanged = |names: &[Name]| names.iter().all(|name| self.find(name).is_none());
-        let dot_range = tracking.next_dot_range(tracking.drained().replica);
+        let dot_range = tracking.next_dot_range();
         dot_range.since == dot_range.upto
             && self.reset_vector.is_empty()
-            && tracking.names().is_some_and(is_unchanged)
+            && tracking.unsent.names().is_some_and(is_unchanged)
     }
 
     /// Marks all changes so far as sent.
     pub(super) fn finish_delta(&mut self) {
         if let Some(tracking) = &mut self.tracking {
-            let _ = tracking.take_changes(tracking.drained().replica);
+            let _ = tracking.take_changes();
             let _ = tracking.take_baselines();
         }
     }
@@ -129,31 +128,16 @@ impl<V: Value> Collection<V> {
         )
     }
 
-    /// Whether the collection is a delta that contains no update.
-    pub(crate) fn reports_nothing(&self) -> bool {
-        let is_idle = |tracking: &DeltaTracking| {
-            let dot_range =
-                tracking.dot_range.filter(|dot_range| dot_range.since == dot_range.upto);
-            dot_range.is_some() && tracking.baselines.is_empty()
-        };
-        self.is_blank() && self.tracking.as_deref().is_some_and(is_idle)
-    }
-
     /// Returns a part of the whole state and the cursor of the next part, so that a large
     /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
     /// everything except the live members of the table. Each further part has about `count` of
     /// these.
     pub(crate) fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
         let Some(cursor) = cursor else {
-            let mut context = DeltaTracking::default();
-            context.seen =
-                self.tracking.as_ref().map(|known| known.seen.clone()).unwrap_or_default();
             let in_series = self.series.iter();
             let in_series = in_series.map(|(name, member)| (Right(name), Cow::Owned(member)));
-            let tombstones = self.tombstones.iter();
-            let tombstones =
-                tombstones.map(|(name, known)| (Left(&**name), Cow::Borrowed(&known.member)));
-            return (self.with_context(context, in_series.chain(tombstones)), 0);
+            let dead = self.dead().map(|(name, member)| (Left(name), member));
+            return (self.with_context(self.whole_context(), in_series.chain(dead)), 0);
         };
         let (next, names) = self.members.scan(cursor, count);
         let members = names.into_iter().filter_map(|name| self.find_entry(Left(name)));
@@ -171,11 +155,7 @@ impl<V: Value> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their causal context, the entries of a stream would appear to follow a causal
             // gap.
-            true if V::TRACKS_GAPS => {
-                let mut context = DeltaTracking::default();
-                context.seen = self.tracking.as_ref().map(|it| it.seen.clone()).unwrap_or_default();
-                self.with_context(context, self.known())
-            }
+            true if V::IS_STREAM => self.with_context(self.whole_context(), self.known()),
             true => self.without_context(),
             false => self.tombstones_and(Member::tombstones_to_send),
         }
@@ -183,14 +163,8 @@ impl<V: Value> Collection<V> {
 
     /// The tombstones, the reset vector, and what `part_of` returns for each live member.
     fn tombstones_and(&self, part_of: impl Fn(&Member<V>) -> Member<V>) -> Collection<V> {
-        let mut part = Collection {
-            created: self.created,
-            reset_vector: self.reset_vector.clone(),
-            ..Collection::default()
-        };
-        for (name, tombstone) in &self.tombstones {
-            part.put(name, tombstone.member.clone());
-        }
+        let mut part = self.without_members();
+        self.dead().for_each(|(name, member)| part.put(name, member.into_owned()));
         // `has_reset_parts` only knows what can be collected. It misses a counter cell in which
         // some increments are reset and others are live.
         if self.has_reset_parts() || V::COUNTS {
@@ -209,10 +183,8 @@ impl<V: Value> Collection<V> {
         delivered: &DeliveredWrites<'_>,
         theirs: Option<&Collection<V>>,
     ) -> Collection<V> {
-        let (created, reset_vector) = (self.created, self.reset_vector.clone());
-        let mut part = Collection { created, reset_vector, ..Collection::default() };
-        let is_lacking =
-            |dot: &&Dot| dot.is_live() && delivered.lacks(Tag::new(dot.stamp, dot.replica));
+        let mut part = self.without_members();
+        let is_lacking = |dot: &&Dot| dot.is_live() && delivered.lacks(dot.tag());
         for (name, member) in self.known() {
             let mut written = Member::default();
             member.dots().iter().filter(is_lacking).for_each(|dot| written.put(*dot));
@@ -228,7 +200,7 @@ impl<V: Value> Collection<V> {
                 part.put(&name, kept);
             }
         }
-        if V::TRACKS_GAPS && delivered.missing == MissingWrites::Deleted {
+        if V::IS_STREAM && delivered.missing == MissingWrites::Deleted {
             part.close_gap_after(theirs, delivered.writer);
         }
         part
@@ -256,16 +228,24 @@ impl<V: Value> Collection<V> {
         self.find(&name).map(|member| (name, member))
     }
 
+    fn without_members(&self) -> Collection<V> {
+        let (created, reset_vector) = (self.created, self.reset_vector.clone());
+        Collection { created, reset_vector, ..Collection::default() }
+    }
+
+    /// The causal context of the whole state.
+    fn whole_context(&self) -> DeltaTracking {
+        let mut context = DeltaTracking::default();
+        context.seen = self.tracking.as_ref().map(|known| known.seen.clone()).unwrap_or_default();
+        context
+    }
+
     fn with_context<'a>(
         &self,
         context: DeltaTracking,
         members: impl Iterator<Item = (NameRef<'a>, Cow<'a, Member<V>>)>,
     ) -> Collection<V> {
-        let mut part = Collection {
-            created: self.created,
-            reset_vector: self.reset_vector.clone(),
-            ..Collection::default()
-        };
+        let mut part = self.without_members();
         members.for_each(|(name, member)| part.put(&name, member.into_owned()));
         // A part is only ever merged, so its tracking needs no digest.
         part.tracking = Some(Box::new(context));

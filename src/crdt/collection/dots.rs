@@ -9,7 +9,7 @@
 //! member alive until a newer node also sends the removal of that dot
 //! ([`Collection::reset_expired`](super::Collection::reset_expired)).
 
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::num::NonZeroU64;
 
@@ -48,11 +48,16 @@ impl Dot {
     }
 
     pub(crate) fn state(&self) -> DotState {
-        match self.state {
-            DEAD => DotState::Dead,
-            LIVE => DotState::Live(None),
-            state => DotState::Live(Some(state.get() - LIVE.get() - 1)),
-        }
+        if self.is_live() { DotState::Live(self.deadline_ms()) } else { DotState::Dead }
+    }
+
+    pub(crate) fn tag(&self) -> Tag {
+        Tag { stamp: self.stamp, replica: self.replica }
+    }
+
+    /// The deadline of a live dot.
+    pub(crate) fn deadline_ms(&self) -> Option<u64> {
+        self.state.get().checked_sub(LIVE.get() + 1)
     }
 
     pub(crate) fn is_live(&self) -> bool {

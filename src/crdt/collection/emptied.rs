@@ -8,9 +8,8 @@
 use super::tracking::DeltaTracking;
 use super::wire::{decode_member, encode_member};
 use super::{Collection, Index, Tombstone, Value};
-use crate::members::fingerprint_alone;
 use crate::wire::{Decoder, Encoder};
-use crate::{Collections, DeadlineRegister, GcEpoch, Kind, Members, Tombstones};
+use crate::{Collections, GcEpoch, Kind, Members, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp};
 use std::marker::PhantomData;
@@ -20,7 +19,7 @@ use std::marker::PhantomData;
 pub struct Emptied<V> {
     bytes: Box<[u8]>,
     created: Stamp,
-    /// The result of [`Collection::tombstones_hash`] before the collection was encoded.
+    /// The result of [`Members::tombstones_hash`] before the collection was encoded.
     tombstones_hash: u64,
     has_member_tombstones: bool,
     values: PhantomData<fn() -> V>,
@@ -103,56 +102,20 @@ impl<V: Value> Members for Emptied<V> {
         if V::LEAVES_TOMBSTONES { self.created } else { Stamp::NEVER }
     }
 
-    fn is_empty(&self) -> bool {
-        true
-    }
-
-    fn is_blank(&self) -> bool {
-        false
-    }
-
     fn digest(&self) -> u64 {
         0
-    }
-
-    fn next_expiry_ms(&self) -> Option<u64> {
-        None
     }
 
     fn has_member_tombstones(&self) -> bool {
         self.has_member_tombstones
     }
 
-    fn has_tombstones(&self) -> bool {
-        true
-    }
-
     fn tombstones_hash(&self) -> u64 {
         self.tombstones_hash
     }
 
-    fn max_stamp(&self) -> Stamp {
-        self.to_collection().max_stamp()
-    }
-
     fn heap_bytes(&self) -> usize {
         size_of::<Emptied<V>>() + self.bytes.len()
-    }
-
-    fn has_live_member(&self, _now_ms: u64) -> bool {
-        false
-    }
-
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, deadline, name, now_ms)
-    }
-
-    fn purge_expired(&mut self, _now_ms: u64, _tombstones: Tombstones) -> usize {
-        0
-    }
-
-    fn purge_some_expired(&mut self, _now_ms: u64, _tombstones: Tombstones, _max: usize) -> usize {
-        0
     }
 
     fn take_delta(&mut self, me: Replica) -> Collections {
@@ -163,18 +126,10 @@ impl<V: Value> Members for Emptied<V> {
         Box::new(self.to_collection()).into()
     }
 
-    fn part(&self, delta: &Collections) -> Collections {
-        Members::part(&self.to_collection(), delta)
-    }
-
     /// Does nothing, because only live members are dropped.
     fn drop_member(&mut self, _name: &[u8]) {}
 
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         self.edit(|full| full.mark_all_unsent(tombstones));
-    }
-
-    fn encode(&self, out: &mut Encoder) {
-        self.to_collection().encode(out);
     }
 }

@@ -3,7 +3,7 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, MemberDeadline, Value};
-use crate::{ExternalWrite, Tombstones, Write};
+use crate::{ExternalWrite, GcEpoch, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
@@ -25,7 +25,14 @@ impl<V: Value> Collection<V> {
         // An external writer's stream entry may arrive late, like a peer's.
         V::begin_merge(self);
         if self.tombstones.is_empty() && !self.contains(name) {
-            self.add_external(write, me, name, dot, edit);
+            // The collection has no state of the member, so nothing has to be merged.
+            self.track(write.tombstones);
+            self.begin_dot_range(me);
+            let mut member = Member::default();
+            edit(&mut member.value);
+            member.put(dot);
+            self.add_member_or_tombstone(name, member, write.tombstones.gc_epoch());
+            self.note_change(name);
         } else {
             self.edit_external(write, me, name, |part| {
                 if !part.has_live_dot() {
@@ -36,24 +43,6 @@ impl<V: Value> Collection<V> {
             });
         }
         V::end_merge(&mut self.index, &self.series);
-    }
-
-    /// Adds a member for an external writer, if the collection has no state of that member.
-    fn add_external(
-        &mut self,
-        write: &Write,
-        me: Replica,
-        name: &[u8],
-        dot: Dot,
-        edit: impl FnOnce(&mut V),
-    ) {
-        self.track(write.tombstones);
-        self.begin_dot_range(me);
-        let mut member = Member::default();
-        edit(&mut member.value);
-        member.put(dot);
-        self.add_member_or_tombstone(name, member, write.tombstones.gc_epoch());
-        self.note_change(name);
     }
 
     /// Like [`Collection::put_external`], but first removes the member if it has expired, so that
@@ -106,7 +95,7 @@ impl<V: Value> Collection<V> {
 
     /// Removes an external writer's writes to a member.
     pub fn remove_external(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        if V::REMOVES_WHOLE_MEMBERS {
+        if V::IS_STREAM {
             // A part of a stream has a single value, whichever node wrote it, so it is removed as a
             // whole.
             if self.has_write_by(name, write.replica().node) {
@@ -166,21 +155,10 @@ impl<V: Value> Collection<V> {
         }
         self.merge_member(name, &part, write.tombstones.gc_epoch());
         if write.tombstones == Tombstones::Drop {
-            self.drop_tombstones_of(name);
+            self.tombstones.remove(name);
+            _ = self.edit_live(name, GcEpoch::default(), Member::collect);
         }
         self.note_change(name);
-    }
-
-    /// Drops the tombstone of a member, or its dead dots and reset parts if it is live.
-    fn drop_tombstones_of(&mut self, name: &[u8]) {
-        self.tombstones.remove(name);
-        let location = self.locate(name);
-        if let Some(mut member) = self.open(&location, name) {
-            self.remove_from_index(name, &member);
-            member.collect();
-            let deadline = member.deadline_ms();
-            self.put_live(location, name, member, deadline);
-        }
     }
 }
 

@@ -60,7 +60,7 @@ impl<V: Value> Collection<V> {
             };
             for dot in member.dots().iter().filter(|dot| dot.is_live() && !is_repeated(dot)) {
                 if dot.stamp > tracking.seen(dot.replica) && !is_external(dot.replica) {
-                    tracking.gaps.note(Tag::new(dot.stamp, dot.replica), now);
+                    tracking.gaps.note(dot.tag(), now);
                 }
             }
         }

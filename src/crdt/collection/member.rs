@@ -1,7 +1,7 @@
 //! The state of one member of a collection: its dots and its value.
 
 use super::Value;
-use super::dots::{Dot, DotState, Dots};
+use super::dots::{Dot, Dots};
 use crate::ReplicaMap;
 use headcount_base::Stamp;
 
@@ -36,11 +36,7 @@ impl<V: Value> Member<V> {
     /// Whether an earlier live dot has a later deadline than the latest dot, or none.
     pub(crate) fn hides_longer_dot(&self) -> bool {
         let Some(at_ms) = self.deadline_ms() else { return false };
-        let lasts = |dot: &Dot| match dot.state() {
-            DotState::Live(deadline) => deadline.is_none_or(|deadline| deadline > at_ms),
-            DotState::Dead => false,
-        };
-        self.dots.iter().any(lasts)
+        self.dots.iter().any(|dot| dot.is_live() && dot.deadline_ms().is_none_or(|it| it > at_ms))
     }
 
     pub(crate) fn has_live_dot(&self) -> bool {
@@ -77,13 +73,9 @@ impl<V: Value> Member<V> {
     /// whose expired members leave no tombstone, the highest deadline of all dots decides instead:
     /// the member has to stay as long as any node could bring back an older state of it.
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
-        let deadline = |dot: &Dot| match dot.state() {
-            DotState::Live(deadline) => deadline,
-            DotState::Dead => None,
-        };
         match V::LEAVES_TOMBSTONES {
-            true => deadline(self.latest()?),
-            false => self.dots.iter().filter_map(deadline).max(),
+            true => self.latest()?.deadline_ms(),
+            false => self.dots.iter().filter_map(Dot::deadline_ms).max(),
         }
     }
 
@@ -124,13 +116,9 @@ impl<V: Value> Member<V> {
         self.value.keep_writes_of(&is_kept);
     }
 
-    pub(super) fn retain(&mut self, keep: impl Fn(&Dot) -> bool) {
-        self.dots.retain(|dot| keep(dot));
-    }
-
     /// Drops the dead dots and the reset part of the value of a live member.
     pub(crate) fn collect(&mut self) {
-        self.retain(Dot::is_live);
+        self.dots.retain(|dot| dot.is_live());
         self.value.collect();
     }
 
@@ -150,7 +138,7 @@ impl<V: Value> Member<V> {
     /// Drops the dots that a reset vector covers.
     pub(crate) fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
         if !reset_vector.is_empty() {
-            self.retain(|dot| reset_vector.get(dot.replica).is_none_or(|upto| dot.stamp > *upto));
+            self.dots.retain(|dot| !reset_vector.includes(dot.tag()));
             self.drop_removed_writes();
         }
     }

@@ -29,9 +29,8 @@ impl<V: Value> Collection<V> {
         self.track(tombstones);
         let gc_epoch = tombstones.gc_epoch();
         self.created = self.created.max(head.created);
-        let is_new = |(replica, upto)| self.reset_vector.get(replica).is_none_or(|it| it < upto);
-        if let Some(theirs) = head.reset_vector.filter(|theirs| theirs.iter().any(is_new)) {
-            self.reset_vector.merge_with(theirs, |mine, theirs| *mine = (*mine).max(*theirs));
+        if let Some(theirs) = head.reset_vector.filter(|theirs| !self.reset_vector.covers(theirs)) {
+            self.reset_vector.join(theirs);
             self.apply_reset_vector(gc_epoch);
         }
         V::begin_merge(self);
@@ -41,7 +40,7 @@ impl<V: Value> Collection<V> {
         V::end_merge(&mut self.index, &self.series);
         self.tidy_expiry_queue();
         let is_contiguous = self.tracking.as_mut().is_none_or(|mine| mine.merge_context(head));
-        if V::TRACKS_GAPS {
+        if V::IS_STREAM {
             self.note_gaps(head.dot_range, members().map(|(_, member)| member), gc_epoch);
         }
         is_contiguous
@@ -53,16 +52,8 @@ impl<V: Value> Collection<V> {
     }
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
-        let location = self.locate(name);
-        match self.open(&location, name) {
-            Some(mut mine) => {
-                self.remove_from_index(name, &mine);
-                let before = mine.deadline_ms();
-                mine.merge(theirs);
-                mine.drop_covered_dots(&self.reset_vector);
-                self.finish_change(location, name, mine, before, gc_epoch);
-            }
-            None => self.merge_tombstone(location, name, theirs, gc_epoch),
+        if let Err(location) = self.edit_live(name, gc_epoch, |mine| mine.merge(theirs)) {
+            self.merge_tombstone(location, name, theirs, gc_epoch);
         }
     }
 
@@ -89,21 +80,11 @@ impl<V: Value> Collection<V> {
 
     /// Drops all dots that the reset vector covers.
     pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
-        let has_covered_dots = |member: &Member<V>| {
-            let covers = |dot: &Dot| {
-                self.reset_vector.get(dot.replica).is_some_and(|upto| dot.stamp <= *upto)
-            };
-            member.dots().iter().any(covers)
-        };
-        let covered = self.live().filter(|(_, member)| has_covered_dots(member));
+        let is_covered = |dot: &Dot| self.reset_vector.includes(dot.tag());
+        let covered = self.live().filter(|(_, member)| member.dots().iter().any(is_covered));
         let covered: Vec<Name> = covered.map(|(name, _)| Name::from_slice(&name)).collect();
         for name in covered {
-            let location = self.locate(&name);
-            let Some(mut member) = self.open(&location, &name) else { continue };
-            self.remove_from_index(&name, &member);
-            let before = member.deadline_ms();
-            member.drop_covered_dots(&self.reset_vector);
-            self.finish_change(location, &name, member, before, gc_epoch);
+            _ = self.edit_live(&name, gc_epoch, |_| {});
         }
         if self.live().next().is_none() {
             // As after a local DEL, a new stream of the same name must not inherit the order of
@@ -121,17 +102,21 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Completes a change that began with [`Collection::remove_from_index`]. A member that is still
-    /// live goes back into the collection and its index; a dead one becomes a tombstone. `before`
-    /// is its previous deadline, which changes if the latest dot was removed.
-    fn finish_change(
+    /// Changes a live member and drops the dots that the reset vector covers. A member that dies
+    /// becomes a tombstone. If there is no live member, the error is the location for one.
+    pub(super) fn edit_live(
         &mut self,
-        location: MemberLocation,
         name: &[u8],
-        member: Member<V>,
-        before: Option<u64>,
         gc_epoch: GcEpoch,
-    ) {
+        edit: impl FnOnce(&mut Member<V>),
+    ) -> Result<(), MemberLocation> {
+        let location = self.locate(name);
+        let Some(mut member) = self.open(&location, name) else { return Err(location) };
+        self.remove_from_index(name, &member);
+        // The deadline changes if the latest dot is removed.
+        let before = member.deadline_ms();
+        edit(&mut member);
+        member.drop_covered_dots(&self.reset_vector);
         if member.is_live() {
             self.put_live(location, name, member, before);
         } else {
@@ -139,6 +124,7 @@ impl<V: Value> Collection<V> {
             self.tidy_after_removal();
             self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
         }
+        Ok(())
     }
 
     /// Adds a member that the collection has no state of: to the live members if it is live, and

@@ -13,12 +13,12 @@ mod emptied;
 mod external;
 mod gaps;
 mod member;
+mod members;
 mod merge;
 mod packed;
 mod purge_expired;
 mod sequence;
 mod series;
-mod tombstones;
 mod tracking;
 mod unsent;
 mod value;
@@ -26,7 +26,6 @@ mod wire;
 mod write;
 
 pub(crate) use chunked::Chunked;
-pub use chunked::ChunkedValues;
 pub use compact::{Compact, MemberRemoval};
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;
@@ -38,7 +37,6 @@ pub(crate) use series::Series;
 pub use value::{Index, Value};
 
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
-use dots::DotState;
 use either::Either::{self, Left};
 use headcount_base::expiry_queue::ExpiryQueue;
 use headcount_base::{Name, Replica, Stamp, Tag, is_planted};
@@ -72,6 +70,16 @@ impl MemberDeadline {
             (MemberDeadline::Set(at_ms) | MemberDeadline::Change(at_ms), _) => at_ms,
             (MemberDeadline::IfNew(_), Some(present)) => present,
             (MemberDeadline::IfNew(at_ms), None) => Some(at_ms),
+        }
+    }
+
+    /// The deadline to write if the member's present one, `present`, is stored elsewhere.
+    pub fn given(self, present: Option<Option<u64>>) -> MemberDeadline {
+        match (self, present) {
+            (MemberDeadline::Keep | MemberDeadline::IfNew(_), Some(at_ms)) => {
+                MemberDeadline::Set(at_ms)
+            }
+            (deadline, _) => deadline,
         }
     }
 
@@ -163,10 +171,7 @@ impl<V: Value> Collection<V> {
     /// The deadline that `replica` has given to a live member, even if a later write has overridden
     /// it.
     pub(crate) fn deadline_set_by(&self, member: &[u8], replica: Replica) -> Option<u64> {
-        match self.live_member(member)?.dots().iter().find(|dot| dot.replica == replica)?.state() {
-            DotState::Live(at_ms) => at_ms,
-            DotState::Dead => None,
-        }
+        self.live_member(member)?.dots().iter().find(|dot| dot.replica == replica)?.deadline_ms()
     }
 
     /// The value of a live member.
@@ -200,13 +205,8 @@ impl<V: Value> Collection<V> {
     pub fn additions(&self) -> impl Iterator<Item = (&[u8], Tag, Option<u64>)> {
         let live = self.members.iter().map(|known| (known.name(), known.member()));
         live.chain(self.dead()).flat_map(|(name, member)| {
-            let additions = member.dots().iter().filter_map(|dot| match dot.state() {
-                DotState::Live(at_ms) if dot.is_addition() => {
-                    Some((name, Tag::new(dot.stamp, dot.replica), at_ms))
-                }
-                _ => None,
-            });
-            additions.collect::<SmallVec<[_; 1]>>()
+            let additions = member.dots().iter().filter(|dot| dot.is_addition());
+            additions.map(|dot| (name, dot.tag(), dot.deadline_ms())).collect::<SmallVec<[_; 1]>>()
         })
     }
 
@@ -214,13 +214,6 @@ impl<V: Value> Collection<V> {
     /// must run before the collection is read.
     pub fn next_expiry_ms(&self) -> Option<u64> {
         self.expiry_queue.next_ms()
-    }
-
-    /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet. O(n) at
-    /// worst.
-    pub(crate) fn has_live_member(&self, now_ms: u64) -> bool {
-        let is_live = |at_ms: Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
-        !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
     }
 
     /// The sum of the digests of all live members, which is the same in every process. It is 0 on a
@@ -244,32 +237,6 @@ impl<V: Value> Collection<V> {
     /// Whether the collection holds nothing, not even tombstones.
     pub fn is_blank(&self) -> bool {
         self.is_empty() && self.tombstones.is_empty() && self.reset_vector.is_empty()
-    }
-
-    /// The latest stamp in the collection. The call reads all members, so it suits only states that
-    /// are rarely written.
-    pub fn max_stamp(&self) -> Stamp {
-        let dots = self.known().map(|(_, member)| member.max_stamp());
-        let reset_vector = self.reset_vector.iter().map(|(_, upto)| *upto);
-        let seen = self.tracking.iter().flat_map(|tracking| tracking.seen.iter());
-        let seen = seen.map(|(_, upto)| *upto);
-        dots.chain(reset_vector).chain(seen).chain([self.created]).max().unwrap_or_default()
-    }
-
-    /// The heap bytes of the collection. The size of long names and values is estimated from a
-    /// sample of the first members.
-    pub fn heap_bytes(&self) -> usize {
-        const SAMPLE: usize = 5;
-        let entry = size_of::<(Name, Member<V>)>() + 2 * size_of::<usize>();
-        let spilled: usize = self.members.iter().take(SAMPLE).map(MemberRef::spilled_bytes).sum();
-        let taken = self.members.len().clamp(1, SAMPLE);
-        self.members.heap_bytes()
-            + spilled * self.members.len() / taken
-            + self.tombstones.len() * entry
-            + self.expiry_queue.heap_bytes()
-            + self.series.heap_bytes()
-            + self.index.heap_bytes()
-            + self.tracking.as_ref().map_or(0, |tracking| tracking.heap_bytes())
     }
 
     /// The live members: sorted by name if the collection is a sequence, and otherwise in the order

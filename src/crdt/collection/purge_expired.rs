@@ -20,7 +20,7 @@ impl<V: Value> Collection<V> {
         // Removing a single member costs up to three cache misses. Once this many have expired
         // together, a pass over all members is cheaper, and still costs O(1) for each expired one.
         let most = (self.members.len() / ONE_BY_ONE_PART).max(ONE_BY_ONE_MIN);
-        let expired = self.purge_some_expired(now_ms, tombstones, most);
+        let expired = self.purge_one_by_one(now_ms, tombstones, most);
         if self.next_expiry_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return expired;
         }
@@ -29,7 +29,7 @@ impl<V: Value> Collection<V> {
 
     /// Like [`Collection::purge_expired`], but examines at most `max` members, so expired ones may
     /// remain.
-    pub(crate) fn purge_some_expired(
+    pub(super) fn purge_one_by_one(
         &mut self,
         now_ms: u64,
         tombstones: Tombstones,

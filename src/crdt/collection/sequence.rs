@@ -1,6 +1,6 @@
 //! Access to members by their indexes in a sequence.
 
-use super::{Chunked, MemberRemoval, Packed, Value};
+use super::MemberRemoval;
 use crate::Write;
 use headcount_base::Name;
 
@@ -24,32 +24,3 @@ pub trait Sequence: Ordered {
     /// Removes the member at an index without a tombstone, and returns what the log has to record.
     fn remove_at_logged(&mut self, index: usize) -> MemberRemoval;
 }
-
-macro_rules! sequence {
-    ($($form:ident),*) => {$(
-        impl<V: Value> Ordered for $form<V> {
-            fn count(&self) -> usize {
-                self.len()
-            }
-
-            fn name_at(&self, index: usize) -> Option<Name> {
-                $form::name_at(self, index)
-            }
-        }
-
-        impl<V: Value> Sequence for $form<V> {
-            fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
-                $form::insert_at(self, write, index, name, bytes)
-            }
-
-            fn remove_at(&mut self, index: usize) {
-                $form::remove_at(self, index);
-            }
-
-            fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
-                $form::remove_at_logged(self, index)
-            }
-        }
-    )*};
-}
-sequence!(Packed, Chunked);

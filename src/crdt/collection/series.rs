@@ -148,7 +148,7 @@ impl<V: Value> Member<V> {
     /// The tag of the member's dot, if it has only one, which is live and has no deadline.
     pub(crate) fn only_tag(&self) -> Option<Tag> {
         match self.dots() {
-            [dot] if dot.state() == DotState::Live(None) => Some(Tag::new(dot.stamp, dot.replica)),
+            [dot] if dot.state() == DotState::Live(None) => Some(dot.tag()),
             _ => None,
         }
     }

@@ -38,7 +38,7 @@ pub(super) struct DeltaTracking {
     ahead: Option<DotRange>,
     /// The causal gaps, which are recorded only for streams.
     pub(crate) gaps: DotGaps,
-    unsent: UnsentMembers,
+    pub(crate) unsent: UnsentMembers,
     /// The baselines: what this node had contributed to the value of a member before it changed it.
     /// Of several baselines of a member the first one is valid. A delta has only that one.
     pub(crate) baselines: Vec<(Name, LocalContribution)>,
@@ -47,14 +47,15 @@ pub(super) struct DeltaTracking {
     /// The number of tombstones that were left after the last attempt to replace them by a bound.
     pub(crate) unbounded: usize,
     /// The local replica, and the stamp up to which its changes were drained.
-    drained: Tag,
+    pub(crate) drained: Tag,
     /// The sum of the digests of all live members. It is computed on first use, because only nodes
     /// with peers need it.
     digest: OnceLock<u64>,
     /// The number of dead dots and reset values within live members.
     partly_reset: usize,
-    /// The sum of the hashes of the dead dots and reset values within live members.
-    reset_digest: u64,
+    /// The sum of the hashes of the dead dots and reset values within live members. It changes
+    /// whenever another dot of a live member dies.
+    pub(crate) reset_digest: u64,
 }
 
 impl DeltaTracking {
@@ -67,11 +68,6 @@ impl DeltaTracking {
         self.partly_reset > 0
     }
 
-    /// A hash that changes whenever another dot of a live member dies.
-    pub(crate) fn reset_digest(&self) -> u64 {
-        self.reset_digest
-    }
-
     /// Whether no change waits for the next delta.
     pub(crate) fn has_no_changes(&self) -> bool {
         self.dot_range.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
@@ -82,16 +78,6 @@ impl DeltaTracking {
         self.ahead.is_some() || !self.gaps.is_empty()
     }
 
-    /// The local replica, whose changes go to this node's batch log, and the stamp up to which they
-    /// were drained.
-    pub(crate) fn drained(&self) -> Tag {
-        self.drained
-    }
-
-    pub(crate) fn set_drained(&mut self, drained: Tag) {
-        self.drained = drained;
-    }
-
     pub(crate) fn seen(&self, replica: Replica) -> Stamp {
         self.seen.get(replica).copied().unwrap_or_default()
     }
@@ -99,11 +85,7 @@ impl DeltaTracking {
     /// The causal context of the replicas that only change deadlines. Their dots travel in the
     /// deltas of their node's main replica, so they are seen up to the same stamp.
     pub(crate) fn seen_deadlines(&self) -> ReplicaMap<Stamp> {
-        let mut seen = ReplicaMap::default();
-        for (replica, upto) in self.seen.iter() {
-            seen.get_or_insert_with(replica.for_deadlines(), || *upto);
-        }
-        seen
+        self.seen.iter().map(|(replica, upto)| (replica.for_deadlines(), *upto)).collect()
     }
 
     /// Whether the replica `me` has yet to change the collection since this process started.
@@ -119,8 +101,7 @@ impl DeltaTracking {
 
     pub(crate) fn raise_seen(&mut self, replica: Replica, upto: Stamp) {
         if upto > Stamp::NEVER {
-            let seen = self.seen.get_or_insert_with(replica, || Stamp::NEVER);
-            *seen = upto.max(*seen);
+            self.seen.raise(replica, upto);
         }
     }
 
@@ -131,7 +112,7 @@ impl DeltaTracking {
             let others = seen.iter().filter(|(replica, _)| !replica.is_for_deadlines());
             return others.for_each(|(replica, upto)| self.raise_seen(replica, *upto));
         }
-        self.seen.merge_with(seen, |mine, theirs| *mine = (*mine).max(*theirs));
+        self.seen.join(seen);
     }
 
     /// Merges the causal context of another state. Returns false if that state is a delta with a
@@ -256,27 +237,17 @@ impl DeltaTracking {
         self.unsent.names().is_none()
     }
 
-    /// The names of the members that this node has changed; `None` if the next delta is the whole
-    /// collection.
-    pub(crate) fn names(&self) -> Option<&[Name]> {
-        self.unsent.names()
-    }
-
-    pub(crate) fn unsent(&mut self) -> &mut UnsentMembers {
-        &mut self.unsent
-    }
-
-    /// The range of dots that the next delta of `me` covers.
-    pub(crate) fn next_dot_range(&self, me: Replica) -> DotRange {
-        let since = if self.drained.replica == me { self.drained.stamp } else { Stamp::NEVER };
+    /// The range of dots that the next delta covers.
+    pub(crate) fn next_dot_range(&self) -> DotRange {
+        let Tag { stamp: since, replica } = self.drained;
         // `since` exceeds `seen` if a crash has lost earlier dots but not the latest one.
-        DotRange { replica: me, since, upto: self.seen(me).max(since) }
+        DotRange { replica, since, upto: self.seen(replica).max(since) }
     }
 
-    /// Takes the content of the next delta of `me`: the changed members, and the range of dots.
-    pub(crate) fn take_changes(&mut self, me: Replica) -> (UnsentMembers, DotRange) {
-        let dot_range = self.next_dot_range(me);
-        self.drained = Tag::new(dot_range.upto, me);
+    /// Takes the content of the next delta: the changed members, and the range of dots.
+    pub(crate) fn take_changes(&mut self) -> (UnsentMembers, DotRange) {
+        let dot_range = self.next_dot_range();
+        self.drained.stamp = dot_range.upto;
         self.unsent.tidy();
         (std::mem::take(&mut self.unsent), dot_range)
     }
@@ -317,8 +288,8 @@ impl DeltaTracking {
         out.tag(self.drained);
         out.varint(self.unbounded as u64);
         // The number is 0 if everything is unsent, and otherwise the number of names plus one.
-        out.varint(self.names().map_or(0, |names| names.len() as u64 + 1));
-        self.names().into_iter().flatten().for_each(|name| out.bytes(name));
+        out.varint(self.unsent.names().map_or(0, |names| names.len() as u64 + 1));
+        self.unsent.names().into_iter().flatten().for_each(|name| out.bytes(name));
     }
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<DeltaTracking, Malformed> {
@@ -361,10 +332,7 @@ fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
 }
 
 fn hash_dot(seed: u64, dot: &Dot) -> u64 {
-    let (has_deadline, at_ms) = match dot.state() {
-        DotState::Live(Some(at_ms)) => (1, at_ms),
-        DotState::Live(None) | DotState::Dead => (0, 0),
-    };
+    let (has_deadline, at_ms) = dot.deadline_ms().map_or((0, 0), |at_ms| (1, at_ms));
     let replica = u64::from(dot.replica.epoch) << 32 | u64::from(dot.replica.node);
     let mut bytes = [has_deadline; 25];
     bytes[..24].copy_from_slice([replica, dot.stamp.0, at_ms].map(u64::to_le_bytes).as_flattened());

@@ -40,21 +40,19 @@ pub trait Value:
     /// unnecessary if no earlier state of the member can have a later deadline.
     const LEAVES_TOMBSTONES: bool = true;
 
-    /// Whether a node without peers keeps no tombstones of members even in large collections,
-    /// because nearly all members are removed soon. Its log records each removal instead.
-    const LOGS_REMOVALS: bool = false;
-
     /// Whether members are mostly removed in the order in which they were added, so that a bound
     /// can replace their tombstones (`bound.rs`).
     const IS_QUEUE: bool = false;
 
-    /// Whether a collection records the causal gaps that merges leave, because readers must not
-    /// pass over members that have not arrived yet.
-    const TRACKS_GAPS: bool = false;
-
-    /// Whether a member has a single value, whichever replica wrote it. A removal by an external
-    /// writer then removes the whole member, not just that writer's part.
-    const REMOVES_WHOLE_MEMBERS: bool = false;
+    /// Whether the members are the parts of a stream, which differ from others in three ways:
+    ///
+    /// - Nearly all are removed soon, so a node without peers keeps no tombstones of them even in a
+    ///   large collection. Its log records each removal instead.
+    /// - Readers must not pass over those that have not arrived yet, so the collection records the
+    ///   causal gaps that merges leave.
+    /// - Each has a single value, whichever replica wrote it. A removal by an external writer
+    ///   therefore removes the whole member, not just that writer's part.
+    const IS_STREAM: bool = false;
 
     /// The maximum number of members in a packed collection. A write to a full one unpacks it.
     const PACKED_MAX: usize = MEMBERS_MAX;
@@ -68,14 +66,7 @@ pub trait Value:
     /// Joins the visible members of all unexpired incarnations into one collection, as if `write`
     /// had written them.
     fn joined(key: &Key, write: &Write) -> Box<Collection<Self>> {
-        let mut joined = Box::<Collection<Self>>::default();
-        for members in key.members::<Self>(write.now_ms) {
-            for (name, known) in members.live() {
-                let deadline = MemberDeadline::Set(known.deadline_ms());
-                joined.change(write, &name, deadline, |all| all.merge(&known.value));
-            }
-        }
-        joined
+        Collection::joined(key, write, |_, known, all: &mut Self| all.merge(known))
     }
 
     /// Called before the members of another state are merged one by one.
@@ -186,6 +177,19 @@ pub trait Value:
 
     /// Reads what [`Value::encode`] wrote.
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
+}
+
+impl<V: Value> Collection<V> {
+    /// Implements [`Value::joined`]. `join` gets the name and the value of each member of each
+    /// incarnation, and changes the joined value.
+    pub(crate) fn joined(key: &Key, write: &Write, join: impl Fn(&[u8], &V, &mut V)) -> Box<Self> {
+        let mut joined = Box::<Self>::default();
+        for (name, known) in key.members::<V>(write.now_ms).flat_map(Collection::live) {
+            let deadline = MemberDeadline::Set(known.deadline_ms());
+            joined.change(write, &name, deadline, |all| join(&name, &known.value, all));
+        }
+        joined
+    }
 }
 
 /// An index of the live members of a collection by their values, such as the order of a sorted set.

@@ -86,15 +86,10 @@ impl<V: Value> Collection<V> {
             members: self.len() + self.tombstones.len(),
         }
     }
-
-    pub(crate) fn encode(&self, out: &mut Encoder) {
-        self.head().encode(out);
-        self.known().for_each(|(name, member)| encode_member(out, &name, &member));
-    }
 }
 
 impl<'a, V: Value> CollectionDelta<'a, V> {
-    /// Reads what [`Collection::encode`] has written.
+    /// Reads what [`FullMembers::encode`](crate::FullMembers::encode) has written.
     pub(crate) fn decode(from: &mut Decoder<'a>) -> Result<CollectionDelta<'a, V>, Malformed> {
         let flags = from.byte()?;
         let reset_vector = if V::COUNTS { 0 } else { RESET_VECTOR };
@@ -133,15 +128,10 @@ fn encode_dots<V: Value>(out: &mut Encoder, member: &Member<V>) {
         out.replica_and(Replica::NOBODY, NO_DOT, DOT_BITS);
     }
     for (left, dot) in (0..dots.len()).rev().zip(dots) {
-        let more = flag_if(left > 0, MORE);
-        let state = match dot.state() {
-            DotState::Dead => 0,
-            DotState::Live(None) => LIVE,
-            DotState::Live(Some(_)) => LIVE | AT,
-        };
-        out.replica_and(dot.replica, more | state, DOT_BITS);
+        let state = flag_if(dot.is_live(), LIVE) | flag_if(dot.deadline_ms().is_some(), AT);
+        out.replica_and(dot.replica, flag_if(left > 0, MORE) | state, DOT_BITS);
         out.stamp(dot.stamp);
-        if let DotState::Live(Some(at_ms)) = dot.state() {
+        if let Some(at_ms) = dot.deadline_ms() {
             out.time(at_ms, dot.stamp);
         }
     }

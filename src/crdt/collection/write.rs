@@ -24,7 +24,8 @@ impl<V: Value> Collection<V> {
         let location = self.locate(name);
         let known = self.open(&location, name);
         let present = known.as_ref().map(Member::deadline_ms);
-        let mut member = known.or_else(|| self.take_tombstone(name)).unwrap_or_default();
+        let mut member =
+            known.or_else(|| Some(self.tombstones.remove(name)?.member)).unwrap_or_default();
         self.note_baseline(name, &member, write.replica());
         let is_indexed = present.is_some() && !V::Index::depends_on_value(name);
         match present {
@@ -66,21 +67,14 @@ impl<V: Value> Collection<V> {
         if !self.contains(name) {
             return false;
         }
-        let location = self.locate(name);
         self.track(tombstones);
         // The member stays in the expiry queue, which skips it later.
-        if let Some(mut member) = self.take_member(&location, name) {
+        if let Some(mut member) = self.take_member(&self.locate(name), name) {
             member.remove();
             self.add_tombstone(name, member, tombstones);
         }
         self.note_change(name);
         true
-    }
-
-    /// Drops a live member without leaving a tombstone.
-    pub fn drop_member(&mut self, name: &[u8]) {
-        let location = self.locate(name);
-        self.take_member(&location, name);
     }
 
     /// Removes every dot that this node has seen (DEL). The reset vector covers the dots within the
@@ -98,8 +92,7 @@ impl<V: Value> Collection<V> {
         tracking.clear_sums();
         let mut deadlines = ReplicaMap::default();
         if !V::COUNTS {
-            self.reset_vector
-                .merge_with(&tracking.seen, |mine, theirs| *mine = (*mine).max(*theirs));
+            self.reset_vector.join(&tracking.seen);
             deadlines = tracking.seen_deadlines();
         }
         // The reset vector gets stamps for the replicas that change deadlines only if they have
@@ -132,13 +125,7 @@ impl<V: Value> Collection<V> {
             }
         }
         if had_deadlines {
-            self.reset_vector.merge_with(&deadlines, |mine, theirs| *mine = (*mine).max(*theirs));
+            self.reset_vector.join(&deadlines);
         }
-    }
-
-    fn take_tombstone(&mut self, name: &[u8]) -> Option<Member<V>> {
-        let tombstone =
-            if self.tombstones.is_empty() { None } else { self.tombstones.remove(name) };
-        tombstone.map(|tombstone| tombstone.member)
     }
 }

@@ -18,9 +18,7 @@ impl Key {
     /// are dropped ([`Collection::reset_expired`]). Returns whether peers have to receive the
     /// change.
     pub fn reset_expired(&mut self, now_ms: u64, upto: GcEpoch, now: GcEpoch) -> bool {
-        let present =
-            self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(now_ms));
-        let members = present.flat_map(|incarnation| incarnation.collections.each_mut());
+        let members = self.present_mut(now_ms).flat_map(|it| it.collections.each_mut());
         members.fold(false, |has_changed, members| has_changed | members.reset_expired(upto, now))
     }
 

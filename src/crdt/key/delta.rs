@@ -21,11 +21,8 @@ impl Key {
     /// The current state of everything that another node's `delta` has changed. Collections include
     /// only the members that the delta mentions.
     pub fn part(&self, delta: &Key) -> Key {
-        let of_delta = |incarnation: &&Incarnation| {
-            delta.incarnations.iter().find(|theirs| theirs.id == incarnation.id)
-        };
         let part = |incarnation: &Incarnation| {
-            let delta = of_delta(&incarnation)?;
+            let delta = delta.incarnations.iter().find(|theirs| theirs.id == incarnation.id)?;
             Some(Incarnation {
                 id: incarnation.id,
                 deadline: incarnation.deadline,
@@ -69,7 +66,7 @@ impl Key {
     /// The collections that may have baselines. Only those of the newest incarnation count, as in
     /// [`Key::own`].
     pub fn newest_collections(&self) -> impl Iterator<Item = &dyn Members> {
-        self.newest().into_iter().flat_map(|it| it.collections.each()).map(|(_, members)| members)
+        self.newest().into_iter().flat_map(|it| it.collections.each()).map(|(_, it)| it as _)
     }
 
     /// Whether `other` has increments of the replica `me` that this key lacks. If `me` is this

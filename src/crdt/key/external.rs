@@ -55,8 +55,7 @@ impl Key {
         self.edit_string_external(write, |part| {
             part.write(external.tag_after(part.base().tag().stamp), string);
         });
-        let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
-        for incarnation in present.filter(|it| it.is_overlaid()) {
+        for incarnation in self.present_mut(write.now_ms).filter(|it| it.is_overlaid()) {
             incarnation.counter.reset_overlays(write.tombstones);
         }
     }
@@ -81,7 +80,7 @@ impl Key {
 
     /// Attributes a string that `me` has just written in place to the external writer of `write`.
     pub fn attribute_string_to_external(&mut self, write: &Write, me: Replica) {
-        for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms)) {
+        for incarnation in self.present_mut(write.now_ms) {
             incarnation.counter.attribute_base(me, write.replica());
         }
     }
@@ -90,7 +89,7 @@ impl Key {
     /// later.
     pub fn expire_external(&mut self, external: &ExternalWrite, at_ms: Option<u64>) {
         let now_ms = external.write.now_ms;
-        for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
+        for incarnation in self.present_mut(now_ms) {
             // The tag must be later than the incarnation's id, because it becomes the id of the
             // next incarnation.
             let known = incarnation.deadline.tag();
@@ -122,8 +121,8 @@ impl Key {
         if !self.present(write.now_ms).any(|incarnation| incarnation.has_other_writers(node)) {
             return self.delete(write);
         }
-        let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
-        present.for_each(|incarnation| incarnation.reset_external(write, me));
+        self.present_mut(write.now_ms)
+            .for_each(|incarnation| incarnation.reset_external(write, me));
     }
 
     /// Whether the external writer `node` has written a field that has expired: one of `names`, or
@@ -135,8 +134,9 @@ impl Key {
 
     /// Removes the fields that [`Key::has_expired_fields_of`] finds.
     pub fn remove_expired_fields(&mut self, write: &Write, me: Replica, names: Option<&[&[u8]]>) {
-        let present = self.incarnations.iter_mut().filter(|it| !it.is_past(write.now_ms));
-        for hash in present.filter_map(|it| it.collections.get_mut::<Field>()) {
+        for hash in
+            self.present_mut(write.now_ms).filter_map(|it| it.collections.get_mut::<Field>())
+        {
             for name in hash.expired_written_by(write.replica().node, names) {
                 hash.remove_expired(write, me, &name);
             }

@@ -2,7 +2,7 @@
 
 use super::Key;
 use crate::{
-    Collection, Field, Hash, ListElement, MemberDeadline, StringParts, Value, Visible, Write,
+    Collection, Field, ListElement, MemberDeadline, StringParts, Value, Visible, Write,
     packed_field,
 };
 use either::{Left, Right};
@@ -11,9 +11,7 @@ use headcount_base::decimal::Decimal;
 impl Key {
     /// Drops a live member from every collection of the key, without leaving a tombstone.
     pub fn drop_member(&mut self, name: &[u8]) {
-        let incarnations = self.incarnations.iter_mut();
-        let collections = incarnations.flat_map(|incarnation| incarnation.collections.each_mut());
-        collections.for_each(|members| members.drop_member(name));
+        self.collections_mut().for_each(|members| members.drop_member(name));
     }
 
     /// Removes a member from every incarnation that has not expired. Returns true if it existed.
@@ -33,9 +31,7 @@ impl Key {
         deadline: MemberDeadline,
         edit: impl Fn(&mut V),
     ) -> bool {
-        self.clear_deadlines_if_missing(write.now_ms);
-        let is_new = self.member_deadline_ms::<V>(write.now_ms, name).is_none();
-        let deadline = self.resolve_deadline::<V>(write.now_ms, name, deadline);
+        let (is_new, deadline) = self.begin_change::<V>(write, name, deadline);
         self.newest_members::<V>(write).change(write, name, deadline, &edit);
         for members in self.older_members::<V>(write).filter(|members| members.contains(name)) {
             members.change(write, name, deadline, &edit);
@@ -56,20 +52,33 @@ impl Key {
         members.map(|members| members.change(write, name, deadline, |_| {})).count() > 0
     }
 
-    /// Returns the deadline that a write gives to a member. If the member keeps its deadline, that
-    /// is the visible one, which may be in an older incarnation than the write.
-    pub(super) fn resolve_deadline<V: Value>(
-        &self,
-        now_ms: u64,
+    /// Prepares a change of a member. Returns whether it is new, and the deadline to give it. If
+    /// the member keeps its deadline, that is the visible one, which may be in an older incarnation
+    /// than the write.
+    pub(super) fn begin_change<V: Value>(
+        &mut self,
+        write: &Write,
         name: &[u8],
         deadline: MemberDeadline,
-    ) -> MemberDeadline {
-        match (deadline, self.member_deadline_ms::<V>(now_ms, name)) {
-            (MemberDeadline::Keep | MemberDeadline::IfNew(_), Some(seen)) => {
-                MemberDeadline::Set(seen)
-            }
-            (deadline, _) => deadline,
-        }
+    ) -> (bool, MemberDeadline) {
+        self.clear_deadlines_if_missing(write.now_ms);
+        let present = self.member_deadline_ms::<V>(write.now_ms, name);
+        (present.is_none(), deadline.given(present))
+    }
+
+    /// Replaces the value of a member by `edit`. Returns true if the member is new. It is removed
+    /// from older incarnations, whose increments would otherwise be added to the new value.
+    pub(super) fn replace_member<V: Value>(
+        &mut self,
+        write: &Write,
+        name: &[u8],
+        deadline: MemberDeadline,
+        edit: impl FnOnce(&mut V),
+    ) -> bool {
+        let (is_new, deadline) = self.begin_change::<V>(write, name, deadline);
+        self.older_members::<V>(write).for_each(|all| _ = all.remove(name, write.tombstones));
+        self.newest_members::<V>(write).change(write, name, deadline, edit);
+        is_new
     }
 
     /// The visible deadline of a member. `None` means that the member does not exist, `Some(None)`
@@ -100,37 +109,16 @@ impl Key {
         string: &[u8],
         deadline: MemberDeadline,
     ) -> bool {
-        // The field is removed from older incarnations, whose increments would otherwise be added
-        // to the new value.
-        self.change_field(
-            write,
-            name,
-            deadline,
-            |key| {
-                key.older_members::<Field>(write).for_each(|hash| {
-                    hash.remove(name, write.tombstones);
-                });
-                key.newest_members::<Field>(write)
-            },
-            |field| field.write(write.tag, string),
-        )
+        self.replace_member(write, name, deadline, |field: &mut Field| {
+            field.write(write.tag, string)
+        })
     }
 
     /// Adds `by` to a hash field, in the newest incarnation (HINCRBY).
     pub fn add_to_field(&mut self, write: &Write, name: &[u8], by: i128) {
-        let by_zero = by == 0 && self.field(write.now_ms, name).is_some();
-        if by_zero {
-            return;
+        if by != 0 || self.field(write.now_ms, name).is_none() {
+            self.count_field(write, name, |field| field.add(write.tag, by));
         }
-        self.change_field(
-            write,
-            name,
-            MemberDeadline::Keep,
-            |key| key.newest_members(write),
-            |field| {
-                field.add(write.tag, by);
-            },
-        );
     }
 
     /// Adds the difference between the visible number of a hash field and `to` (HINCRBYFLOAT).
@@ -148,15 +136,7 @@ impl Key {
             return false;
         };
         if !by.is_zero() || !is_shown {
-            self.change_field(
-                write,
-                name,
-                MemberDeadline::Keep,
-                |key| key.newest_members(write),
-                |field| {
-                    field.add_decimal(write.tag, &by);
-                },
-            );
+            self.count_field(write, name, |field| field.add_decimal(write.tag, &by));
         }
         true
     }
@@ -167,21 +147,10 @@ impl Key {
         self.newest_members::<ListElement>(write).put_in(write, position, string);
     }
 
-    /// Applies `change` to a field in the hash that `hash_of` returns. Returns true if the field is
-    /// new.
-    fn change_field(
-        &mut self,
-        write: &Write,
-        name: &[u8],
-        deadline: MemberDeadline,
-        hash_of: impl FnOnce(&mut Key) -> &mut Hash,
-        change: impl FnOnce(&mut Field),
-    ) -> bool {
-        self.clear_deadlines_if_missing(write.now_ms);
-        let is_new = self.member_deadline_ms::<Field>(write.now_ms, name).is_none();
-        let deadline = self.resolve_deadline::<Field>(write.now_ms, name, deadline);
-        hash_of(self).change(write, name, deadline, change);
-        is_new
+    /// Increments a field by `edit`, in the newest incarnation alone.
+    fn count_field(&mut self, write: &Write, name: &[u8], edit: impl FnOnce(&mut Field)) {
+        let (_, deadline) = self.begin_change::<Field>(write, name, MemberDeadline::Keep);
+        self.newest_members(write).change(write, name, deadline, edit);
     }
 
     /// The collection in the incarnation that receives new writes.
@@ -204,8 +173,6 @@ impl Key {
         &mut self,
         write: &Write,
     ) -> impl Iterator<Item = &mut Collection<V>> {
-        let present =
-            self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(write.now_ms));
-        present.filter_map(|incarnation| incarnation.collections.get_mut())
+        self.present_mut(write.now_ms).filter_map(|incarnation| incarnation.collections.get_mut())
     }
 }

@@ -19,7 +19,7 @@ pub use shapes::{DecodedState, Delta, KeyDelta};
 use super::{
     Collection, Collections, Counter, DeadlineRegister, Incarnation, Kind, MemberDeadline,
 };
-use super::{Set, StringParts, Tombstones, Value, Visible, Write};
+use super::{FullMembers, Set, StringParts, Tombstones, Value, Visible, Write};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use smallvec::SmallVec;
@@ -149,9 +149,7 @@ impl Key {
 
     /// Removes the members that have expired, and returns their number.
     pub fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        let members =
-            self.incarnations.iter_mut().flat_map(|incarnation| incarnation.collections.each_mut());
-        members.map(|members| members.purge_expired(now_ms, tombstones)).sum()
+        self.collections_mut().map(|members| members.purge_expired(now_ms, tombstones)).sum()
     }
 
     /// Adds to the counter of the newest incarnation (INCR).
@@ -212,11 +210,7 @@ impl Key {
 
     /// Sets or clears the deadline of every incarnation that has not expired (EXPIRE, PERSIST).
     pub fn set_deadline(&mut self, write: &Write, at_ms: Option<u64>) {
-        for incarnation in
-            self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(write.now_ms))
-        {
-            incarnation.deadline.write(write.tag, at_ms);
-        }
+        self.present_mut(write.now_ms).for_each(|it| it.deadline.write(write.tag, at_ms));
     }
 
     /// Runs an edit that may leave the key without members for a moment, as when the only element
@@ -255,18 +249,13 @@ impl Key {
     pub fn merge(&mut self, other: &Key, tombstones: Tombstones) -> bool {
         let mut is_contiguous = true;
         for theirs in &other.incarnations {
-            let at = match self
-                .incarnations
-                .binary_search_by_key(&theirs.id, |incarnation| incarnation.id)
-            {
-                Ok(at) => at,
-                Err(at) => {
-                    // The state is merged into an empty incarnation and not copied, because what
-                    // has expired by the sender's clock may still be live by this node's.
-                    self.incarnations.insert(at, Incarnation::new(theirs.id));
-                    at
-                }
-            };
+            let found = self.incarnations.binary_search_by_key(&theirs.id, Incarnation::id);
+            let at = found.unwrap_or_else(|at| {
+                // The state is merged into an empty incarnation and not copied, because what has
+                // expired by the sender's clock may still be live by this node's.
+                self.incarnations.insert(at, Incarnation::new(theirs.id));
+                at
+            });
             is_contiguous &= self.incarnations[at].merge(theirs, tombstones);
         }
         is_contiguous
@@ -290,12 +279,19 @@ impl Key {
         self.incarnations.iter().filter(move |incarnation| !incarnation.is_past(now_ms))
     }
 
+    fn present_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
+        self.incarnations.iter_mut().filter(move |incarnation| !incarnation.is_past(now_ms))
+    }
+
+    /// The collections of all incarnations, expired ones included.
+    fn collections_mut(&mut self) -> impl Iterator<Item = &mut dyn FullMembers> {
+        self.incarnations.iter_mut().flat_map(|incarnation| incarnation.collections.each_mut())
+    }
+
     /// Clears the deadlines of a key that users do not see, so that a new key begins without one.
     fn clear_deadlines_if_missing(&mut self, now_ms: u64) {
         if self.kind(now_ms).is_none() {
-            let present =
-                self.incarnations.iter_mut().filter(|incarnation| !incarnation.is_past(now_ms));
-            present.for_each(|incarnation| incarnation.deadline.reset());
+            self.present_mut(now_ms).for_each(|incarnation| incarnation.deadline.reset());
         }
     }
 
@@ -314,10 +310,8 @@ impl Key {
         if let Some(id) = id {
             // If an older incarnation has not expired, the key exists, and keeps its visible
             // deadline.
-            let beside =
-                self.present(write.now_ms).max_by_key(|incarnation| incarnation.deadline.tag());
             let mut incarnation = Incarnation::new(id);
-            if let Some(at_ms) = beside.and_then(|incarnation| incarnation.deadline.at_ms()) {
+            if let Some(at_ms) = self.deadline_ms(write.now_ms) {
                 incarnation.deadline.write(write.tag, Some(at_ms));
             }
             match self.incarnations.binary_search_by_key(&id, |incarnation| incarnation.id) {

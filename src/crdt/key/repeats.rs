@@ -7,7 +7,7 @@ impl Key {
     /// Cancels the repeated increments of a counter. Returns false if they were cancelled already.
     pub fn cancel_counts(&mut self, now_ms: u64, repeats: &RepeatedCounts<i64>) -> bool {
         let mut has_changed = false;
-        for incarnation in self.incarnations.iter_mut().filter(|it| !it.is_past(now_ms)) {
+        for incarnation in self.present_mut(now_ms) {
             if let Some(cancellation) = incarnation.counter.cancellation(repeats) {
                 incarnation.counter.merge(&cancellation);
                 has_changed = true;

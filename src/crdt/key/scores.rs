@@ -19,21 +19,14 @@ impl Key {
         score: f64,
         deadline: MemberDeadline,
     ) {
-        self.clear_deadlines_if_missing(write.now_ms);
-        let deadline = self.resolve_deadline::<Score>(write.now_ms, name, deadline);
-        for set in self.older_members::<Score>(write) {
-            set.remove(name, write.tombstones);
-        }
-        let set = self.newest_members::<Score>(write);
-        set.change(write, name, deadline, |value| value.write(write.tag, score));
+        self.replace_member(write, name, deadline, |it: &mut Score| it.write(write.tag, score));
     }
 
     /// Increments the score in the newest incarnation so that the visible score becomes `to`
     /// (ZINCRBY).
     pub fn count_score_to(&mut self, write: &Write, name: &[u8], to: f64) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        let (_, deadline) = self.begin_change::<Score>(write, name, MemberDeadline::Keep);
         let seen = self.score(write.now_ms, name);
-        let deadline = self.resolve_deadline::<Score>(write.now_ms, name, MemberDeadline::Keep);
         let set = self.newest_members::<Score>(write);
         let here = set.get(name).and_then(|score| score.get());
         let to_here = match (seen, here) {

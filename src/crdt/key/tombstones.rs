@@ -1,6 +1,7 @@
 //! Tells the store which tombstones a key has.
 
 use super::Key;
+use crate::canonical::hash_tag;
 use crate::{Incarnation, Tombstones};
 use headcount_base::Tag;
 use smallvec::SmallVec;
@@ -52,20 +53,14 @@ impl Key {
     /// Makes the next [`Key::take_delta`] return the whole key, because no peer has received any of
     /// it.
     pub fn mark_all_unsent(&mut self, tombstones: Tombstones) {
-        self.incarnations
-            .iter_mut()
-            .for_each(|incarnation| incarnation.counter.mark_overlays_unsent());
-        let members =
-            self.incarnations.iter_mut().flat_map(|incarnation| incarnation.collections.each_mut());
-        members.for_each(|members| members.mark_all_unsent(tombstones));
+        self.incarnations.iter_mut().for_each(|it| it.counter.mark_overlays_unsent());
+        self.collections_mut().for_each(|members| members.mark_all_unsent(tombstones));
     }
 }
 
 /// A hash of the tag that is never 0.
 fn hash_of(tag: Tag) -> u64 {
     let mut hasher = Xxh3Default::new();
-    hasher.update(&tag.stamp.0.to_le_bytes());
-    hasher.update(&tag.replica.node.to_le_bytes());
-    hasher.update(&tag.replica.epoch.to_le_bytes());
+    hash_tag(&mut hasher, tag);
     hasher.digest().max(1)
 }

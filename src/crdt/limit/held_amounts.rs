@@ -4,6 +4,7 @@ use super::Limit;
 use super::bucket::{BucketReader, BucketWriter, LimitBucket, put_buckets};
 use super::holder::LimitHolder;
 use super::index::LimitIndex;
+use crate::canonical::hash_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write,
@@ -253,9 +254,7 @@ impl Value for HeldAmounts {
     fn digest(&self, seed: u64) -> u64 {
         let mut hash = Xxh3Default::new();
         hash.update(&seed.to_le_bytes());
-        hash.update(&self.tag.stamp.0.to_le_bytes());
-        hash.update(&self.tag.replica.node.to_le_bytes());
-        hash.update(&self.tag.replica.epoch.to_le_bytes());
+        hash_tag(&mut hash, self.tag);
         hash.update(&self.buckets);
         hash.digest()
     }
@@ -281,7 +280,7 @@ impl Value for HeldAmounts {
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         let mut kind = if self.is_window { 0 } else { OF_NAME };
-        if self.tag != out.latest() {
+        if self.tag != out.latest {
             out.tag(self.tag)?;
             kind += WITH_TAG;
         }
@@ -291,9 +290,9 @@ impl Value for HeldAmounts {
 
     fn unpack(from: &Unpacker<'_>) -> HeldAmounts {
         let mut reader = from.reader();
-        let is_window = from.kind() & OF_NAME == 0;
-        let tag = match from.kind() & WITH_TAG {
-            0 => from.latest(),
+        let is_window = from.value.kind & OF_NAME == 0;
+        let tag = match from.value.kind & WITH_TAG {
+            0 => from.latest,
             _ => from.tag(&mut reader),
         };
         HeldAmounts { tag, is_window, buckets: reader.rest().into() }

@@ -256,11 +256,6 @@ fn word_and_mask(position: u32) -> (usize, u64) {
     ((position % CHUNK_BITS / 64) as usize, 1 << (63 - position % 64))
 }
 
-/// Hashes a bit by the finalizer of splitmix64.
 fn hash(position: u32, is_one: bool) -> u64 {
-    let mut hash =
-        (u64::from(position) << 1 | u64::from(is_one)).wrapping_add(0x9e37_79b9_7f4a_7c15);
-    hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    hash ^ hash >> 31
+    super::mix(u64::from(position) << 1 | u64::from(is_one))
 }

@@ -1,6 +1,6 @@
 //! Deltas: parts of an overlay that peers merge into their state.
 
-use super::{Overlay, OverlayCells, UnstableCell, is_within, raise};
+use super::{Overlay, OverlayCells, UnstableCell};
 use crate::{DeliveredWrites, GcEpoch, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -69,9 +69,8 @@ impl<C: OverlayCells> Overlay<C> {
         for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
             // A seen stamp that the reset vector covers is sent only together with that vector.
             // Alone it would look live to a peer that has collected both.
-            if unsent_changes.has_reset || !is_within(&self.reset_vector, Tag::new(*seen, replica))
-            {
-                raise(&mut part.seen, replica, *seen);
+            if unsent_changes.has_reset || !self.reset_vector.includes(Tag::new(*seen, replica)) {
+                part.seen.raise(replica, *seen);
             }
         }
         if unsent_changes.has_reset {
@@ -159,13 +158,12 @@ impl<C: OverlayCells> Overlay<C> {
         }
         let is_shown =
             unstable.value.is_some_and(|value| self.visible.shows(C::position(key), value));
-        is_within(&self.stable_reset, unstable.tag)
-            || (is_shown && is_within(&self.seen, unstable.tag))
+        self.stable_reset.includes(unstable.tag) || (is_shown && self.seen.includes(unstable.tag))
     }
 
     /// Adds an unstable cell that the overlay does not have yet.
     pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell) {
-        raise(&mut self.seen, unstable.tag.replica, unstable.tag.stamp);
+        self.seen.raise(unstable.tag.replica, unstable.tag.stamp);
         if let Some(value) = unstable.value {
             self.visible.put(C::position(key), value);
         }

@@ -18,8 +18,11 @@ pub(crate) use bits::Bitmap;
 pub(crate) use overlays::Overlays;
 pub(crate) use registers::RegisterRanks;
 
+use super::canonical::hash_tag;
+use super::wire::{Decoder, Encoder};
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
 use delta::UnsentChanges;
+use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -59,11 +62,9 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// The sum of the hashes of all cells, which is the same in every process.
     fn digest(&self) -> u64;
     fn heap_bytes(&self) -> usize;
-    fn encode(&self, out: &mut super::wire::Encoder);
+    fn encode(&self, out: &mut Encoder);
     /// Reads what `encode` wrote.
-    fn decode(
-        from: &mut super::wire::Decoder<'_>,
-    ) -> Result<Self, headcount_base::codec::Malformed>;
+    fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
 }
 
 /// Which of two merged states has seen strictly more than the other.
@@ -76,7 +77,7 @@ pub enum Later {
 impl Later {
     /// Compares what two states have seen. Returns `None` if neither is later.
     fn of(mine: &ReplicaMap<Stamp>, theirs: &ReplicaMap<Stamp>) -> Option<Later> {
-        match (covers(mine, theirs), covers(theirs, mine)) {
+        match (mine.covers(theirs), theirs.covers(mine)) {
             (true, false) => Some(Later::Mine),
             (false, true) => Some(Later::Theirs),
             _ => None,
@@ -140,7 +141,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// not record their writers, so a replica is included even if others have overwritten all its
     /// cells.
     pub(crate) fn writers(&self) -> impl Iterator<Item = Replica> {
-        let all = self.live_stamps().chain(self.stable.iter()).map(|(replica, _)| replica);
+        let all = self.live_stamps().chain(self.stable.tags()).map(|tag| tag.replica);
         all.filter(|_| self.has_value())
     }
 
@@ -152,7 +153,7 @@ impl<C: OverlayCells> Overlay<C> {
         let value = kept.map_or(value, |kept| kept.max(value));
         self.unstable.insert(key, UnstableCell { tag: write.tag, value: Some(value), gc_epoch });
         self.visible.put(position, value);
-        raise(&mut self.seen, write.replica(), write.stamp());
+        self.seen.raise(write.replica(), write.stamp());
         self.unsent_changes.note(key, self.unstable.len());
     }
 
@@ -162,16 +163,16 @@ impl<C: OverlayCells> Overlay<C> {
             *self = Overlay::default();
             return;
         };
-        join(&mut self.reset_vector, &self.seen);
+        self.reset_vector.join(&self.seen);
         // A cell that an earlier reset had not observed may be older than that reset's stamp, which
         // `seen` may have dropped since.
-        join(&mut self.reset_vector, &self.stable);
+        self.reset_vector.join(&self.stable);
         for unstable in self.unstable.values_mut().filter(|unstable| unstable.value.is_some()) {
-            raise(&mut self.reset_vector, unstable.tag.replica, unstable.tag.stamp);
+            self.reset_vector.raise(unstable.tag.replica, unstable.tag.stamp);
             (unstable.value, unstable.gc_epoch) = (None, gc_epoch);
         }
         self.visible = C::default();
-        join(&mut self.stable_reset, &std::mem::take(&mut self.stable));
+        self.stable_reset.join(&std::mem::take(&mut self.stable));
         self.unsent_changes.note_reset();
     }
 
@@ -182,9 +183,9 @@ impl<C: OverlayCells> Overlay<C> {
         let must_join = !other.stable.is_empty()
             && !is_stable_reset(&other.stable, &other.reset_vector, &self.reset_vector);
         let later = Later::of(&self.seen, &other.seen);
-        join(&mut self.reset_vector, &other.reset_vector);
-        join(&mut self.stable_reset, &other.stable_reset);
-        join(&mut self.seen, &other.seen);
+        self.reset_vector.join(&other.reset_vector);
+        self.stable_reset.join(&other.stable_reset);
+        self.seen.join(&other.seen);
         if must_rebuild {
             self.stable = ReplicaMap::default();
         }
@@ -218,7 +219,7 @@ impl<C: OverlayCells> Overlay<C> {
         self.unstable.retain(|_, unstable| {
             let stays = unstable.gc_epoch > upto;
             if !stays && unstable.value.is_some() {
-                raise(stable, unstable.tag.replica, unstable.tag.stamp);
+                stable.raise(unstable.tag.replica, unstable.tag.stamp);
             }
             stays
         });
@@ -245,7 +246,8 @@ impl<C: OverlayCells> Overlay<C> {
         }
         let mut hasher = Xxh3Default::new();
         hasher.update(&[u8::from(self.has_value())]);
-        hash_stamps(&mut hasher, self.reset_vector.iter().chain(self.stable_reset.iter()));
+        let resets = self.reset_vector.tags().chain(self.stable_reset.tags());
+        resets.for_each(|tag| hash_tag(&mut hasher, tag));
         hasher.digest().max(1)
     }
 
@@ -253,39 +255,36 @@ impl<C: OverlayCells> Overlay<C> {
     pub fn digest(&self) -> u64 {
         let mut hasher = Xxh3Default::new();
         hasher.update(&self.visible.digest().to_le_bytes());
-        hash_stamps(&mut hasher, self.live_stamps());
+        for Tag { stamp, replica } in self.live_stamps() {
+            hasher.update(&replica.node.to_le_bytes());
+            hasher.update(&replica.epoch.to_le_bytes());
+            hasher.update(&stamp.0.to_le_bytes());
+        }
         hasher.digest()
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {
-        let maps = [&self.seen, &self.stable, &self.reset_vector];
-        let stamps = maps.into_iter().flat_map(|map| map.iter().map(|(_, stamp)| *stamp));
-        stamps
-            .chain(self.unstable.values().map(|unstable| unstable.tag.stamp))
-            .max()
-            .unwrap_or_default()
+        let vectors = [&self.seen, &self.stable, &self.reset_vector].map(ReplicaMap::max_stamp);
+        self.unstable.values().map(|it| it.tag.stamp).chain(vectors).max().unwrap_or_default()
     }
 
     /// The latest tag of all cells that this node has seen.
     pub(crate) fn max_tag(&self) -> Tag {
-        let tags = self.seen.iter().map(|(replica, stamp)| Tag::new(*stamp, replica));
-        tags.max().unwrap_or(Tag::NEVER)
+        self.seen.tags().max().unwrap_or(Tag::NEVER)
     }
 
     /// The heap bytes, including the struct itself.
     pub(crate) fn heap_bytes(&self) -> usize {
-        let maps = [&self.seen, &self.stable, &self.reset_vector, &self.stable_reset];
         size_of::<Overlay<C>>()
             + self.visible.heap_bytes()
             + self.unstable.len() * size_of::<(C::Key, UnstableCell)>()
             + self.unsent_changes.heap_bytes()
-            + maps.into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
+            + self.stamps().into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
     }
 
     /// The latest stamp of each writer's cells, unless the reset vector covers it.
-    fn live_stamps(&self) -> impl Iterator<Item = (Replica, &Stamp)> {
-        let is_live = |replica, stamp| !is_within(&self.reset_vector, Tag::new(stamp, replica));
-        self.seen.iter().filter(move |(replica, stamp)| is_live(*replica, **stamp))
+    fn live_stamps(&self) -> impl Iterator<Item = Tag> {
+        self.seen.tags().filter(|tag| !self.reset_vector.includes(*tag))
     }
 
     fn living(&self, key: C::Key) -> Option<u8> {
@@ -297,7 +296,7 @@ impl<C: OverlayCells> Overlay<C> {
     fn apply_stable_reset(&mut self, gc_epoch: GcEpoch) -> Vec<C::Key> {
         let mut dead = Vec::new();
         for (key, unstable) in &mut self.unstable {
-            if unstable.value.is_some() && is_within(&self.stable_reset, unstable.tag) {
+            if unstable.value.is_some() && self.stable_reset.includes(unstable.tag) {
                 (unstable.value, unstable.gc_epoch) = (None, gc_epoch);
                 dead.push(*key);
             }
@@ -308,7 +307,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// Merges an unstable cell of another state. Returns true if a visible value has to be rebuilt,
     /// because it was reset or has become lower.
     fn merge_unstable(&mut self, key: C::Key, theirs: &UnstableCell, gc_epoch: GcEpoch) -> bool {
-        let value = theirs.value.filter(|_| !is_within(&self.stable_reset, theirs.tag));
+        let value = theirs.value.filter(|_| !self.stable_reset.includes(theirs.tag));
         let theirs = &UnstableCell { value, ..*theirs };
         let mine = self.unstable.get(&key);
         let is_update = mine.is_none_or(|mine| {
@@ -318,7 +317,7 @@ impl<C: OverlayCells> Overlay<C> {
             return false;
         }
         let before = self.living(key);
-        raise(&mut self.seen, theirs.tag.replica, theirs.tag.stamp);
+        self.seen.raise(theirs.tag.replica, theirs.tag.stamp);
         self.unstable.insert(key, UnstableCell { gc_epoch, ..*theirs });
         if let Some(value) = theirs.value {
             self.visible.put(C::position(key), value);
@@ -353,7 +352,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// ones, so the unstable cells of this state are applied again on top.
     fn join_stable(&mut self, other: &Overlay<C>, later: Option<Later>) {
         self.visible.join(&other.visible, later);
-        join(&mut self.stable, &other.stable);
+        self.stable.join(&other.stable);
         if C::REPLACES {
             let keys: Vec<C::Key> = self.unstable.keys().copied().collect();
             keys.into_iter().for_each(|key| self.rebuild_cell(key));
@@ -387,19 +386,6 @@ fn keys_of<C: OverlayCells>(position: u32) -> RangeInclusive<C::Key> {
     C::key(position, Replica::NOBODY)..=C::key(position, LAST)
 }
 
-fn raise(stamps: &mut ReplicaMap<Stamp>, replica: Replica, upto: Stamp) {
-    let known = stamps.get_or_insert_with(replica, || Stamp::NEVER);
-    *known = upto.max(*known);
-}
-
-fn join(mine: &mut ReplicaMap<Stamp>, theirs: &ReplicaMap<Stamp>) {
-    mine.merge_with(theirs, |mine, theirs| *mine = (*mine).max(*theirs));
-}
-
-fn covers(upto: &ReplicaMap<Stamp>, stamps: &ReplicaMap<Stamp>) -> bool {
-    stamps.iter().all(|(replica, stamp)| upto.get(replica).is_some_and(|upto| upto >= stamp))
-}
-
 /// Whether the incoming reset vector `theirs` removes the `stable` cells of a state whose own
 /// vector is `reset_vector`. It removes all of them or none: a reset that is new to the state has
 /// observed them all, and a known one has already taken effect.
@@ -408,17 +394,13 @@ fn is_stable_reset(
     reset_vector: &ReplicaMap<Stamp>,
     theirs: &ReplicaMap<Stamp>,
 ) -> bool {
-    !stable.is_empty() && covers(theirs, stable) && !covers(reset_vector, theirs)
+    !stable.is_empty() && theirs.covers(stable) && !reset_vector.covers(theirs)
 }
 
-fn is_within(upto: &ReplicaMap<Stamp>, tag: Tag) -> bool {
-    upto.get(tag.replica).is_some_and(|upto| *upto >= tag.stamp)
-}
-
-fn hash_stamps<'a>(hasher: &mut Xxh3Default, stamps: impl Iterator<Item = (Replica, &'a Stamp)>) {
-    for (replica, stamp) in stamps {
-        hasher.update(&replica.node.to_le_bytes());
-        hasher.update(&replica.epoch.to_le_bytes());
-        hasher.update(&stamp.0.to_le_bytes());
-    }
+/// The finalizer of splitmix64, by which cells are hashed.
+fn mix(cell: u64) -> u64 {
+    let mut hash = cell.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    hash ^ hash >> 31
 }

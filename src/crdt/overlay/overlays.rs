@@ -21,6 +21,10 @@ pub(crate) struct Overlays {
 }
 
 impl Overlays {
+    fn of(bits: BitOverlay, registers: RegisterOverlay) -> Overlays {
+        Overlays { bits, registers, sent_base: Tag::NEVER }
+    }
+
     pub(crate) fn has_value(&self) -> bool {
         self.bits.has_value() || self.registers.has_value()
     }
@@ -63,30 +67,17 @@ impl Overlays {
     }
 
     pub(crate) fn only_tombstones(&self) -> Overlays {
-        Overlays {
-            bits: self.bits.only_tombstones(),
-            registers: self.registers.only_tombstones(),
-            sent_base: Tag::NEVER,
-        }
+        Overlays::of(self.bits.only_tombstones(), self.registers.only_tombstones())
     }
 
     #[must_use]
     pub(crate) fn take_delta(&mut self, me: Replica) -> Overlays {
-        Overlays {
-            bits: self.bits.take_delta(me),
-            registers: self.registers.take_delta(me),
-            sent_base: Tag::NEVER,
-        }
+        Overlays::of(self.bits.take_delta(me), self.registers.take_delta(me))
     }
 
     /// Applies [`Overlay::part`](super::Overlay::part) to bits and registers.
     pub(crate) fn part(&self, delta: &Overlays) -> Overlays {
-        let (bits, registers) = (&delta.bits, &delta.registers);
-        Overlays {
-            bits: self.bits.part(bits),
-            registers: self.registers.part(registers),
-            sent_base: Tag::NEVER,
-        }
+        Overlays::of(self.bits.part(&delta.bits), self.registers.part(&delta.registers))
     }
 
     pub(crate) fn mark_all_unsent(&mut self) {
@@ -114,9 +105,7 @@ impl Overlays {
         theirs: Option<&Overlays>,
     ) -> Overlays {
         let bits = self.bits.undelivered(delivered, theirs.map(|theirs| &theirs.bits));
-        let theirs = theirs.map(|theirs| &theirs.registers);
-        let registers = self.registers.undelivered(delivered, theirs);
-        Overlays { bits, registers, sent_base: Tag::NEVER }
+        Overlays::of(bits, self.registers.undelivered(delivered, theirs.map(|it| &it.registers)))
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {

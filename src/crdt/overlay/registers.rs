@@ -186,14 +186,7 @@ impl OverlayCells for RegisterRanks {
     }
 }
 
-/// Hashes a register by the finalizer of splitmix64. Rank 0, which only marks that the HyperLogLog
-/// exists, gives 0.
+/// Hashes a register. Rank 0, which only marks that the HyperLogLog exists, gives 0.
 fn hash(register: u16, rank: u8) -> u64 {
-    if rank == 0 {
-        return 0;
-    }
-    let mut hash = (u64::from(register) << 8 | u64::from(rank)).wrapping_add(0x9e37_79b9_7f4a_7c15);
-    hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    hash ^ hash >> 31
+    if rank == 0 { 0 } else { super::mix(u64::from(register) << 8 | u64::from(rank)) }
 }

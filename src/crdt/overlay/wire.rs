@@ -1,6 +1,6 @@
 //! Binary encoding of overlays, for peers and for the disk.
 
-use super::{Overlay, OverlayCells, join};
+use super::{Overlay, OverlayCells};
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
@@ -67,7 +67,7 @@ impl<C: OverlayCells> Overlay<C> {
         if !stable.is_empty() {
             overlay.visible = C::decode(from)?;
         }
-        join(&mut overlay.seen, &seen);
+        overlay.seen.join(&seen);
         (overlay.stable, overlay.reset_vector, overlay.stable_reset) =
             (stable, reset_vector, stable_reset);
         Ok(overlay)

@@ -9,12 +9,11 @@ mod sum;
 mod value;
 mod wire;
 
-use super::{DeliveredWrites, LocalScore, ReplicaMap};
+use super::{ReplicaMap, Value};
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
 use share::{ScoreBase, ScoreCell, ScoreShare};
 use smallvec::SmallVec;
-use std::borrow::Cow;
 pub(crate) use sum::DoubleDouble;
 pub use value::SortedSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -74,11 +73,6 @@ impl Score {
         total(scores.iter().flat_map(|shares| shares.iter())).map(DoubleDouble::round)
     }
 
-    /// Whether the score has no state at all, not even a tombstone.
-    pub(crate) fn is_blank(&self) -> bool {
-        matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
-    }
-
     /// Writes a score and resets what this node has seen of the old one (ZADD). `score` must not be
     /// NaN.
     pub fn write(&mut self, tag: Tag, score: f64) {
@@ -120,138 +114,11 @@ impl Score {
         }
     }
 
-    /// Resets everything that this node has seen of the score (ZREM).
-    pub fn reset(&mut self) {
-        self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
-    }
-
-    pub fn merge(&mut self, other: &Score) {
-        if *self == *other {
-            return;
-        }
-        self.change(|mine| {
-            other.shares(|theirs| mine.merge_with(theirs, ScoreShare::merge));
-        });
-    }
-
-    /// Drops the bases and cells that are entirely reset. The caller must know that the reset is
-    /// causally stable.
-    pub(crate) fn collect(&mut self) {
-        if self.has_tombstones() {
-            self.change(|shares| {
-                shares.values_mut().for_each(|share| {
-                    share.collect();
-                });
-                shares.retain(|_, share| share.has_value());
-            });
-        }
-    }
-
-    /// Whether [`Score::collect`] could drop anything.
+    /// Whether [`Value::collect`] could drop anything.
     pub(crate) fn has_tombstones(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,
             ScoreForm::Shared(shares) => shares.iter().any(|(_, share)| share.has_tombstones()),
-        }
-    }
-
-    /// Returns only the reset parts of the score.
-    pub(crate) fn only_tombstones(&self) -> Score {
-        let mut part = ReplicaMap::default();
-        if let ScoreForm::Shared(shares) = &self.0 {
-            for (replica, share) in shares.iter() {
-                let dead = share.tombstone();
-                if dead != ScoreShare::default() {
-                    part.get_or_insert_with(replica, || dead);
-                }
-            }
-        }
-        Score::of(part)
-    }
-
-    /// The increments of the replica `me` alone.
-    pub fn own(&self, me: Replica) -> Option<LocalScore> {
-        let share = self.shares(|shares| shares.get(me).copied())?;
-        let ScoreCell { opened, seq, sum, .. } = share.cell;
-        share.cell.exists().then(|| LocalScore { opened, seq, sum: sum.bits() })
-    }
-
-    /// Returns the writes that were not `delivered`, as
-    /// [`Counter::undelivered`](super::Counter::undelivered) does, without tombstones.
-    pub(crate) fn undelivered(
-        &self,
-        delivered: &DeliveredWrites<'_>,
-        theirs: Option<&Score>,
-    ) -> Score {
-        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
-        let mut share = share_of(self).unwrap_or_default();
-        if share.base.stamp <= delivered.upto {
-            share.base = ScoreBase::default();
-        }
-        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
-        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
-        if delivered.is_deleted(opened, is_live) {
-            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
-                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
-                _ => share.cell = ScoreCell::default(),
-            }
-        }
-        let mut part = ReplicaMap::default();
-        if share != ScoreShare::default() {
-            part.get_or_insert_with(delivered.writer, || share);
-        }
-        Score::of(part)
-    }
-
-    /// The part of the score that the replicas of `node` have written or incremented.
-    pub(crate) fn written_by(&self, node: u32) -> Score {
-        let mut part = ReplicaMap::default();
-        self.shares(|shares| {
-            for (replica, share) in shares.iter().filter(|(replica, _)| replica.node == node) {
-                part.get_or_insert_with(replica, || *share);
-            }
-        });
-        Score::of(part)
-    }
-
-    pub fn max_stamp(&self) -> Stamp {
-        let stamps = |shares: &ReplicaMap<ScoreShare>| {
-            shares.iter().map(|(_, share)| share.max_stamp()).max()
-        };
-        self.shares(stamps).unwrap_or_default()
-    }
-
-    /// Whether the score has increments of the replica `me` that `known` lacks.
-    pub(crate) fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
-        let cell = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.cell));
-        let known = known.and_then(cell);
-        cell(self).is_some_and(|cell| match known {
-            None => !cell.is_reset(),
-            Some(known) => (cell.opened, cell.seq) > (known.opened, known.seq),
-        })
-    }
-
-    /// A seeded hash of the live parts, which is the same in every process.
-    pub(crate) fn digest(&self, seed: u64) -> u64 {
-        let living = |share: &ScoreShare| {
-            let mut share = *share;
-            share.collect().then_some(share)
-        };
-        self.digest_of(seed, living)
-    }
-
-    /// A hash of the reset parts that [`Score::collect`] could drop. It is 0 if there are none.
-    pub(crate) fn tombstones_hash(&self) -> u64 {
-        if !self.has_tombstones() {
-            return 0;
-        }
-        self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
-    }
-
-    pub(crate) fn heap_bytes(&self) -> usize {
-        match &self.0 {
-            ScoreForm::Written { .. } | ScoreForm::Counted { .. } => 0,
-            ScoreForm::Shared(shares) => shares.heap_bytes(),
         }
     }
 
@@ -286,13 +153,9 @@ impl Score {
 
     /// Calls `read` with the shares of all replicas, whichever form the score has.
     fn shares<R>(&self, read: impl FnOnce(&ReplicaMap<ScoreShare>) -> R) -> R {
-        read(&self.widened())
-    }
-
-    fn widened(&self) -> Cow<'_, ReplicaMap<ScoreShare>> {
         match &self.0 {
-            ScoreForm::Shared(shares) => Cow::Borrowed(shares),
-            narrow => Cow::Owned(narrow.clone().widened()),
+            ScoreForm::Shared(shares) => read(shares),
+            narrow => read(&narrow.clone().widened()),
         }
     }
 
@@ -350,13 +213,10 @@ impl ScoreForm {
     }
 
     fn widened(self) -> ReplicaMap<ScoreShare> {
-        let mut shares = ReplicaMap::default();
-        match (self.only_share(), self) {
-            (_, ScoreForm::Shared(shares)) => return shares,
-            (Some((replica, share)), _) => _ = shares.get_or_insert_with(replica, || share),
-            (None, _) => {}
+        match self {
+            ScoreForm::Shared(shares) => shares,
+            narrow => narrow.only_share().into_iter().collect(),
         }
-        shares
     }
 }
 

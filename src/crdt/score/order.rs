@@ -1,5 +1,7 @@
 //! The order of a sorted set's members by score.
 
+use super::Score;
+use crate::Index;
 use crate::rank_tree::{RankIter, RankTree};
 use headcount_base::Name;
 use std::cmp::Ordering;
@@ -48,22 +50,6 @@ pub struct ScoreOrder {
 }
 
 impl ScoreOrder {
-    pub fn len(&self) -> usize {
-        self.tree.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    pub(crate) fn insert(&mut self, score: f64, name: &[u8]) {
-        self.tree.insert(Ranked { score, name: Name::from_slice(name) });
-    }
-
-    pub(crate) fn remove(&mut self, score: f64, name: &[u8]) {
-        self.tree.remove(|ranked| ranked.compare(score, name));
-    }
-
     /// The number of members that sort before this score and name.
     pub fn rank(&self, score: f64, name: &[u8]) -> usize {
         self.tree.partition_point(|ranked| ranked.compare(score, name).is_lt())
@@ -83,13 +69,27 @@ impl ScoreOrder {
         let ranks: RankIter<'_, Ranked> = self.tree.range(ranks);
         ranks.map(|ranked| (&*ranked.name, ranked.score))
     }
+}
+
+impl Index<Score> for ScoreOrder {
+    fn add_member(&mut self, name: &[u8], score: &Score) {
+        if let Some(score) = score.get() {
+            self.tree.insert(Ranked { score, name: Name::from_slice(name) });
+        }
+    }
+
+    fn remove_member(&mut self, name: &[u8], score: &Score) {
+        if let Some(score) = score.get() {
+            self.tree.remove(|ranked| ranked.compare(score, name));
+        }
+    }
 
     /// The heap bytes of the order. The size of long names is estimated from a sample of the first
     /// members.
-    pub(crate) fn heap_bytes(&self) -> usize {
+    fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
         let spilled: usize =
             self.tree.range(0..SAMPLE).map(|ranked| ranked.name.heap_bytes()).sum();
-        self.tree.heap_bytes() + spilled * self.len() / self.len().clamp(1, SAMPLE)
+        self.tree.heap_bytes() + spilled * self.tree.len() / self.tree.len().clamp(1, SAMPLE)
     }
 }

@@ -26,7 +26,7 @@ const LOW: u8 = 4;
 impl Score {
     pub(super) fn pack_form(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
-            ScoreForm::Written { tag, score } if *tag == out.latest() => {
+            ScoreForm::Written { tag, score } if *tag == out.latest => {
                 out.number(*score);
                 Some(WRITTEN)
             }
@@ -47,17 +47,17 @@ impl Score {
 
     pub(super) fn unpack_form(from: &Unpacker<'_>) -> Score {
         let mut reader = from.reader();
-        if from.kind() == WRITTEN {
+        if from.value.kind == WRITTEN {
             return Score(ScoreForm::Written {
-                tag: from.latest(),
+                tag: from.latest,
                 score: PackedValue::read_number(reader),
             });
         }
-        if from.kind() == SHARED {
+        if from.value.kind == SHARED {
             return Score(ScoreForm::Shared(unpack_shares(from)));
         }
         let tag = from.tag(&mut reader);
-        if from.kind() == TAGGED {
+        if from.value.kind == TAGGED {
             return Score(ScoreForm::Written { tag, score: PackedValue::read_number(reader) });
         }
         let seq = reader.varint().unwrap_or_default() as u32;

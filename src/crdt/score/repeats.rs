@@ -2,7 +2,7 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
-use crate::{RepeatedCell, RepeatedCounts, ReplicaMap};
+use crate::{RepeatedCell, RepeatedCounts};
 
 impl Score {
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
@@ -24,9 +24,8 @@ impl Score {
             // The writer's counter cell was reset as a whole, and then collected or replaced.
             None => share.reset(),
         }
-        let mut part = ReplicaMap::default();
-        part.get_or_insert_with(canceller, || share);
-        known.map_or(share.has_value(), |known| known != share.cell).then(|| Score::of(part))
+        let is_update = known.map_or(share.has_value(), |known| known != share.cell);
+        is_update.then(|| Score::of([(canceller, share)].into_iter().collect()))
     }
 }
 

@@ -1,4 +1,5 @@
 use super::*;
+use crate::DeliveredWrites;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
 use proptest::prelude::*;

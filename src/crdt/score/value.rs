@@ -1,9 +1,10 @@
 //! Scores as the values of a sorted set's members.
 
-use super::{Score, ScoreOrder};
+use super::share::{ScoreBase, ScoreCell, ScoreShare};
+use super::{Score, ScoreForm, ScoreOrder};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Collection, DeliveredWrites, Index, Key, LocalContribution, MemberDeadline, Packer, Unpacker,
+    Collection, DeliveredWrites, Key, LocalContribution, LocalScore, Packer, ReplicaMap, Unpacker,
     Value, Write,
 };
 use headcount_base::codec::Malformed;
@@ -19,16 +20,9 @@ impl Value for Score {
     type Series = ();
 
     fn joined(key: &Key, write: &Write) -> Box<SortedSet> {
-        let mut joined = Box::<SortedSet>::default();
-        for set in key.members::<Score>(write.now_ms) {
-            for name in set.iter() {
-                if let Some(score) = key.score(write.now_ms, name) {
-                    let deadline = MemberDeadline::Set(set.deadline_ms(name).flatten());
-                    joined.change(write, name, deadline, |value| value.write(write.tag, score));
-                }
-            }
-        }
-        joined
+        Collection::joined(key, write, |name, _, all: &mut Score| {
+            all.write(write.tag, key.score(write.now_ms, name).unwrap_or_default());
+        })
     }
 
     fn has_value(&self) -> bool {
@@ -36,58 +30,106 @@ impl Value for Score {
     }
 
     fn is_blank(&self) -> bool {
-        Score::is_blank(self)
+        matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
     }
 
     fn reset(&mut self) {
-        Score::reset(self);
+        self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
     }
 
     fn merge(&mut self, other: &Score) {
-        Score::merge(self, other);
+        if *self == *other {
+            return;
+        }
+        self.change(|mine| {
+            other.shares(|theirs| mine.merge_with(theirs, ScoreShare::merge));
+        });
     }
 
     fn collect(&mut self) {
-        Score::collect(self);
-    }
-
-    fn tombstones_hash(&self) -> u64 {
-        Score::tombstones_hash(self)
-    }
-
-    fn only_tombstones(&self) -> Score {
-        Score::only_tombstones(self)
-    }
-
-    fn digest(&self, seed: u64) -> u64 {
-        Score::digest(self, seed)
-    }
-
-    fn max_stamp(&self) -> Stamp {
-        Score::max_stamp(self)
-    }
-
-    fn own(&self, me: Replica) -> LocalContribution {
-        LocalContribution {
-            score: Score::own(self, me).map(Box::new),
-            ..LocalContribution::default()
+        if self.has_tombstones() {
+            self.change(|shares| {
+                shares.values_mut().for_each(|share| _ = share.collect());
+                shares.retain(|_, share| share.has_value());
+            });
         }
     }
 
+    fn tombstones_hash(&self) -> u64 {
+        if !self.has_tombstones() {
+            return 0;
+        }
+        self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
+    }
+
+    fn only_tombstones(&self) -> Score {
+        let ScoreForm::Shared(shares) = &self.0 else { return Score::default() };
+        let dead = shares.iter().map(|(replica, share)| (replica, share.tombstone()));
+        Score::of(dead.filter(|(_, dead)| *dead != ScoreShare::default()).collect())
+    }
+
+    fn digest(&self, seed: u64) -> u64 {
+        let living = |share: &ScoreShare| {
+            let mut share = *share;
+            share.collect().then_some(share)
+        };
+        self.digest_of(seed, living)
+    }
+
+    fn max_stamp(&self) -> Stamp {
+        let stamps = |shares: &ReplicaMap<ScoreShare>| {
+            shares.iter().map(|(_, share)| share.max_stamp()).max()
+        };
+        self.shares(stamps).unwrap_or_default()
+    }
+
+    fn own(&self, me: Replica) -> LocalContribution {
+        let cell = self.shares(|shares| shares.get(me).map(|share| share.cell));
+        let score = cell.filter(ScoreCell::exists).map(|ScoreCell { opened, seq, sum, .. }| {
+            Box::new(LocalScore { opened, seq, sum: sum.bits() })
+        });
+        LocalContribution { score, ..LocalContribution::default() }
+    }
+
+    /// As [`Counter::undelivered`](crate::Counter::undelivered), but without tombstones.
     fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
-        Score::undelivered(self, delivered, theirs)
+        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
+        let mut share = share_of(self).unwrap_or_default();
+        if share.base.stamp <= delivered.upto {
+            share.base = ScoreBase::default();
+        }
+        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
+        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
+        if delivered.is_deleted(opened, is_live) {
+            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
+                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
+                _ => share.cell = ScoreCell::default(),
+            }
+        }
+        let part = (share != ScoreShare::default()).then_some((delivered.writer, share));
+        Score::of(part.into_iter().collect())
     }
 
     fn written_by(&self, node: u32) -> Score {
-        Score::written_by(self, node)
+        let mut part = self.clone();
+        part.change(|shares| shares.retain(|replica, _| replica.node == node));
+        part
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
-        Score::exceeds(self, me, known)
+        let cell = |score: &Score| score.shares(|shares| shares.get(me).map(|share| share.cell));
+        let known = known.and_then(cell);
+        cell(self).is_some_and(|cell| match known {
+            None => !cell.is_reset(),
+            Some(known) => (cell.opened, cell.seq) > (known.opened, known.seq),
+        })
     }
 
     fn heap_bytes(&self) -> usize {
-        Score::heap_bytes(self)
+        match &self.0 {
+            ScoreForm::Written { .. } | ScoreForm::Counted { .. } => 0,
+            ScoreForm::Shared(shares) => shares.heap_bytes(),
+        }
     }
 
     fn encode(&self, out: &mut Encoder) {
@@ -104,23 +146,5 @@ impl Value for Score {
 
     fn decode(from: &mut Decoder<'_>) -> Result<Score, Malformed> {
         Score::decode(from)
-    }
-}
-
-impl Index<Score> for ScoreOrder {
-    fn add_member(&mut self, name: &[u8], score: &Score) {
-        if let Some(score) = score.get() {
-            self.insert(score, name);
-        }
-    }
-
-    fn remove_member(&mut self, name: &[u8], score: &Score) {
-        if let Some(score) = score.get() {
-            self.remove(score, name);
-        }
-    }
-
-    fn heap_bytes(&self) -> usize {
-        ScoreOrder::heap_bytes(self)
     }
 }

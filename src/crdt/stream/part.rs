@@ -78,10 +78,8 @@ const WITH_LATEST_TAG: u8 = 0;
 const WITH_TAG: u8 = 1;
 
 impl Value for StreamPart {
-    const LOGS_REMOVALS: bool = true;
     const IS_QUEUE: bool = true;
-    const TRACKS_GAPS: bool = true;
-    const REMOVES_WHOLE_MEMBERS: bool = true;
+    const IS_STREAM: bool = true;
 
     /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
     /// From this size on, that form takes little more memory.
@@ -167,7 +165,7 @@ impl Value for StreamPart {
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         let [PartWrite { tag, body }] = &self.writes[..] else { return None };
-        let kind = if *tag == out.latest() { WITH_LATEST_TAG } else { WITH_TAG };
+        let kind = if *tag == out.latest { WITH_LATEST_TAG } else { WITH_TAG };
         if kind == WITH_TAG {
             out.tag(*tag)?;
         }
@@ -177,9 +175,9 @@ impl Value for StreamPart {
 
     fn unpack(from: &Unpacker<'_>) -> StreamPart {
         let mut reader = from.reader();
-        let tag = match from.kind() {
+        let tag = match from.value.kind {
             WITH_TAG => from.tag(&mut reader),
-            _ => from.latest(),
+            _ => from.latest,
         };
         StreamPart::new(tag, reader.rest().into())
     }

@@ -207,7 +207,7 @@ impl Keys<'_> {
                 (entry.values::<Field>(name, self.now_ms).pop()?.own(me), *by)
             }
             Increment::Score(name, by) => {
-                let own = entry.values::<Score>(name, self.now_ms).pop()?.own(me)?;
+                let own = entry.values::<Score>(name, self.now_ms).pop()?.own(me).score?;
                 return by.is_finite().then_some((own.opened, own.seq.into()));
             }
         };

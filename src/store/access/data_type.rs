@@ -3,11 +3,10 @@
 
 use super::digest::Digest;
 use super::value_snapshot::Value;
-use crate::forms::{AccessError, Entry, StoredType};
+use crate::forms::{AccessError, Entry, StoredType, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
-use headcount_crdt::for_collection_types;
 
 /// The operations that differ between collection types. Each gets an entry of its own type, whose
 /// expired data has been purged.
@@ -26,26 +25,6 @@ pub(super) trait DataType: StoredType {
         None
     }
 }
-
-macro_rules! dispatch {
-    ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
-        /// Evaluates an expression with `$type` as the [`DataType`] of a kind. The result is `None`
-        /// for strings.
-        macro_rules! with_data_type {
-            ($of:expr, $type:ident => $result:expr) => {
-                match $of {
-                    headcount_crdt::Kind::String => None,
-                    $($(#[$only])* headcount_crdt::Kind::$kind => {
-                        type $type = $value;
-                        Some($result)
-                    })*
-                }
-            };
-        }
-        pub(super) use with_data_type;
-    };
-}
-for_collection_types!(dispatch);
 
 impl Keys<'_> {
     /// The expiry time that TTL shows for a key without a deadline; `None` for most types.

@@ -3,9 +3,9 @@
 //! The construction is that of Redis (debug.c, computeDatasetDigest), so that a test can compare a
 //! data set with that of a real Redis server.
 
-use super::data_type::{DataType, with_data_type};
+use super::data_type::DataType;
 use super::members::MembersView;
-use crate::forms::Entry;
+use crate::forms::{Entry, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_crdt::Value;

@@ -12,7 +12,7 @@ use headcount_base::number::parse_i64;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
     Compact, End, ExternalWrite, Field, Key, Kind, List, ListWriter, MemberDeadline, Members,
-    PlainPart, Score, Write,
+    PlainPart, Score, Value as _, Write,
 };
 use std::sync::atomic::Ordering;
 
@@ -414,8 +414,7 @@ impl ExternalChange<'_> {
             ExternalChange::WriteFields { fields } => key.edit_members_external(write, |hash| {
                 for (name, value) in fields {
                     let edit = |field: &mut Field| {
-                        let stamp = headcount_crdt::Value::max_stamp(field);
-                        field.write(external.tag_after(stamp), value)
+                        field.write(external.tag_after(field.max_stamp()), value)
                     };
                     hash.write_external(external, me, name, MemberDeadline::Set(None), edit);
                 }

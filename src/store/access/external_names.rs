@@ -1,6 +1,6 @@
 //! Applies an external writer's changes that only name members: removals and new deadlines.
 
-use super::data_type::with_data_type;
+use crate::forms::with_data_type;
 use headcount_base::Replica;
 use headcount_crdt::{Key, Kind, MemberDeadline, Write};
 
@@ -18,27 +18,17 @@ pub(super) fn edit_names(
     names: &[&[u8]],
     edit: NameEdit,
 ) {
-    fn each<V: headcount_crdt::Value>(
-        key: &mut Key,
-        write: &Write,
-        me: Replica,
-        names: &[&[u8]],
-        edit: NameEdit,
-    ) {
-        let node = write.replica().node;
-        key.edit_members_external::<V>(write, |members| {
-            for name in names {
-                match edit {
-                    NameEdit::Remove => members.remove_external(write, me, name),
-                    // A deadline does not bring back what others have removed.
-                    NameEdit::Expire(at_ms) if members.has_write_by(name, node) => {
-                        let deadline = MemberDeadline::Set(at_ms);
-                        members.put_external(write, me, name, deadline, |_| {});
-                    }
-                    NameEdit::Expire(_) => {}
+    let node = write.replica().node;
+    with_data_type!(kind, T => key.edit_members_external::<T>(write, |members| {
+        for name in names {
+            match edit {
+                NameEdit::Remove => members.remove_external(write, me, name),
+                // A deadline does not bring back what others have removed.
+                NameEdit::Expire(at_ms) if members.has_write_by(name, node) => {
+                    members.put_external(write, me, name, MemberDeadline::Set(at_ms), |_| {});
                 }
+                NameEdit::Expire(_) => {}
             }
-        });
-    }
-    with_data_type!(kind, T => each::<T>(key, write, me, names, edit));
+        }
+    }));
 }

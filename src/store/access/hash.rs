@@ -35,22 +35,6 @@ impl Keys<'_> {
     ) -> Result<Option<R>, AccessError> {
         self.edit_members(key, missing, edit)
     }
-
-    /// Replaces the key by a hash of these fields, each with its value and its deadline.
-    pub(crate) fn put_hash<'m>(
-        &mut self,
-        key: KeyRef<'_>,
-        fields: impl Iterator<Item = (&'m [u8], &'m [u8], Option<u64>)>,
-    ) {
-        self.vacate(key);
-        let put = |hash: &mut HashEdit<'_>| {
-            for (name, value, at_ms) in fields {
-                hash.set(name, value, MemberDeadline::Set(at_ms));
-            }
-        };
-        // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_hash(key, Missing::Create, put);
-    }
 }
 
 impl Entry {

@@ -28,18 +28,13 @@ pub struct LimitReport {
 }
 
 impl Keys<'_> {
-    /// The visible limit.
-    pub(crate) fn limit(&self, key: KeyRef<'_>) -> Result<Option<LimitView<'_>>, AccessError> {
-        self.members(key)
-    }
-
     /// How much of a limit is in use, and how much of it `name` holds.
     pub fn limit_usage(
         &self,
         key: KeyRef<'_>,
         name: Option<&[u8]>,
     ) -> Result<LimitUsage, AccessError> {
-        let limit = self.limit(key)?;
+        let limit = self.members::<HeldAmounts>(key)?;
         Ok(limit.map(|limit| limit.usage(name, self.now_ms)).unwrap_or_default())
     }
 
@@ -53,7 +48,8 @@ impl Keys<'_> {
         waits_for: Option<u64>,
     ) -> Result<LimitAnswer, AccessError> {
         let wait_ms = |amount| {
-            let (limit, max, now_ms) = (self.limit(key)?, request.max, self.now_ms);
+            let (limit, max, now_ms) =
+                (self.members::<HeldAmounts>(key)?, request.max, self.now_ms);
             Ok(match limit.as_ref().map(LimitView::either) {
                 Some(Left(packed)) => usage.wait_ms(reservations(packed), amount, max, now_ms),
                 Some(Right(full)) => full.index().wait_ms(usage, amount, max, now_ms),
@@ -85,7 +81,7 @@ impl Keys<'_> {
 
     /// The reservations of a limit by node and by name; `None` if there is no such key.
     pub fn limit_report(&self, key: KeyRef<'_>) -> Result<Option<LimitReport>, AccessError> {
-        let Some(limit) = self.limit(key)? else { return Ok(None) };
+        let Some(limit) = self.members::<HeldAmounts>(key)? else { return Ok(None) };
         let mut report = LimitReport::default();
         for name in limit.iter() {
             let Some(taken) = limit.all().get(name) else { continue };

@@ -33,10 +33,7 @@ enum ListTarget<'e> {
 impl Keys<'_> {
     /// The visible list.
     pub fn list(&self, key: KeyRef<'_>) -> Result<Option<ListView<'_>>, AccessError> {
-        match self.entry_touched(key)? {
-            Some(entry) => entry.list(self.now_ms),
-            None => Ok(None),
-        }
+        self.entry_touched(key)?.map_or(Ok(None), |entry| entry.list(self.now_ms))
     }
 
     /// Runs `edit` on the list. Returns `None` if the list is missing and `missing` forbids

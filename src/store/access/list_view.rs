@@ -1,8 +1,9 @@
 //! Lists as readers see them.
 
-use crate::forms::{AccessError, Elements, Entry, State};
+use crate::forms::{AccessError, Entry, State};
+use either::{Left, Right};
 use headcount_base::Name;
-use headcount_crdt::{Compact, Key, Kind, List, ListElement, LongList, Ordered, Packed};
+use headcount_crdt::{Compact, Key, Kind, List, ListElement, LongList, Members, Ordered, Packed};
 use std::ops::Range;
 
 /// A list as a reader sees it.
@@ -69,21 +70,24 @@ impl<'a> ListView<'a> {
         }
     }
 
-    pub fn iter(&self) -> Elements<'_> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
         self.range(0..self.len())
     }
 
     /// The elements at these indexes. Indexes past the end are ignored.
-    pub fn range(&self, indexes: Range<usize>) -> Elements<'_> {
+    pub fn range(
+        &self,
+        indexes: Range<usize>,
+    ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
         match self {
-            ListView::One(list) => Elements::List(list.elements(indexes)),
+            ListView::One(list) => Left(list.elements(indexes)),
             ListView::Packed(packed) => {
                 let elements = packed.values().map(|(_, element)| element.bytes);
                 let elements: Vec<_> = elements.skip(indexes.start).take(indexes.len()).collect();
-                Elements::Packed(elements.into_iter())
+                Right(Left(elements.into_iter()))
             }
-            ListView::Long(list) => Elements::Long(list.values(indexes)),
-            ListView::Joined(list) => Elements::List(list.elements(indexes)),
+            ListView::Long(list) => Right(Right(list.values(indexes))),
+            ListView::Joined(list) => Left(list.elements(indexes)),
         }
     }
 }

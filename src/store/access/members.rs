@@ -47,10 +47,7 @@ impl Keys<'_> {
         &self,
         key: KeyRef<'_>,
     ) -> Result<Option<MembersView<'_, V>>, AccessError> {
-        match self.entry_touched(key)? {
-            Some(entry) => entry.members(self.now_ms),
-            None => Ok(None),
-        }
+        self.entry_touched(key)?.map_or(Ok(None), |entry| entry.members(self.now_ms))
     }
 
     /// Runs `edit` on the collection. Returns `None` if it is missing and `missing` forbids
@@ -67,6 +64,17 @@ impl Keys<'_> {
             (edited.result, (!members.is_empty()).then(|| V::state(members)))
         };
         self.edit_or_create(key, V::KIND, missing, edit, edit_entry, create)
+    }
+
+    /// Replaces the key by a collection of the members that `fill` adds.
+    pub(super) fn refill<V: StoredType>(
+        &mut self,
+        key: KeyRef<'_>,
+        fill: impl FnOnce(&mut MembersEdit<'_, V>),
+    ) {
+        self.vacate(key);
+        // The key was just deleted, so it cannot have another type.
+        let _ = self.edit_members(key, Missing::Create, fill);
     }
 
     /// Runs `edit` on a key of type `kind`. If the key has an entry, `change` applies the edit to
@@ -282,10 +290,7 @@ impl<V: Value> MembersEdit<'_, V> {
         }
         let known = packed.deadline_ms(name)?;
         self.removals.remove(members, name, self.write.tombstones);
-        Some(match deadline {
-            MemberDeadline::Keep | MemberDeadline::IfNew(_) => MemberDeadline::Set(known),
-            given => given,
-        })
+        Some(deadline.given(Some(known)))
     }
 
     /// Removes a member; returns whether it existed.

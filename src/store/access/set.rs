@@ -41,24 +41,11 @@ impl Keys<'_> {
         members: impl IntoIterator<Item = &'m [u8]>,
     ) -> bool {
         self.replaces = self.exists(key).unwrap_or(false);
-        self.put_set(key, members.into_iter().map(|name| (name, None)));
+        let names = members.into_iter();
+        self.refill::<()>(key, |set| {
+            names.for_each(|name| _ = set.insert(name, MemberDeadline::Set(None)))
+        });
         std::mem::take(&mut self.replaces)
-    }
-
-    /// Replaces the key by a set of these members, each with its deadline.
-    pub(crate) fn put_set<'m>(
-        &mut self,
-        key: KeyRef<'_>,
-        members: impl Iterator<Item = (&'m [u8], Option<u64>)>,
-    ) {
-        self.vacate(key);
-        let put = |set: &mut SetEdit<'_>| {
-            for (name, at_ms) in members {
-                set.insert(name, MemberDeadline::Set(at_ms));
-            }
-        };
-        // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_set(key, Missing::Create, put);
     }
 }
 

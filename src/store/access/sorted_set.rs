@@ -35,9 +35,10 @@ impl Keys<'_> {
 
     /// The visible set or sorted set.
     pub fn any_set(&self, key: KeyRef<'_>) -> Result<Option<AnySet<'_>>, AccessError> {
-        match self.entry_touched(key)? {
-            Some(entry) => entry.any_set(self.now_ms),
-            None => Ok(None),
+        let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
+        match entry.kind(self.now_ms) {
+            Some(Kind::Set) => Ok(entry.members(self.now_ms)?.map(AnySet::Set)),
+            _ => Ok(entry.members(self.now_ms)?.map(AnySet::Sorted)),
         }
     }
 
@@ -60,34 +61,11 @@ impl Keys<'_> {
         members: impl Iterator<Item = (&'m [u8], f64)>,
     ) -> bool {
         self.replaces = self.exists(key).unwrap_or(false);
-        self.put_sorted(key, members.map(|(name, score)| (name, score, None)));
+        self.refill::<Score>(key, |set| {
+            members
+                .for_each(|(name, score)| set.write_until(name, score, MemberDeadline::Set(None)))
+        });
         std::mem::take(&mut self.replaces)
-    }
-
-    /// Replaces the key by a sorted set of these members, each with its score and its deadline.
-    pub(crate) fn put_sorted<'m>(
-        &mut self,
-        key: KeyRef<'_>,
-        members: impl Iterator<Item = (&'m [u8], f64, Option<u64>)>,
-    ) {
-        self.vacate(key);
-        let put = |set: &mut SortedEdit<'_>| {
-            for (name, score, at_ms) in members {
-                set.write_until(name, score, MemberDeadline::Set(at_ms));
-            }
-        };
-        // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_sorted(key, Missing::Create, put);
-    }
-}
-
-impl Entry {
-    /// The visible set or sorted set of an entry whose expired data has been purged.
-    pub(crate) fn any_set(&self, now_ms: u64) -> Result<Option<AnySet<'_>>, AccessError> {
-        match self.kind(now_ms) {
-            Some(Kind::Set) => Ok(self.members::<()>(now_ms)?.map(AnySet::Set)),
-            _ => Ok(self.members::<Score>(now_ms)?.map(AnySet::Sorted)),
-        }
     }
 }
 
@@ -151,12 +129,10 @@ impl AnySet<'_> {
 
     /// The members with their scores, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], f64)> {
-        let (set, sorted) = match self {
-            AnySet::Set(set) => (Some(set), None),
-            AnySet::Sorted(sorted) => (None, Some(sorted)),
-        };
-        let set = set.into_iter().flat_map(|set| set.iter().map(|name| (name, 1.0)));
-        set.chain(sorted.into_iter().flat_map(|sorted| sorted.scores()))
+        match self {
+            AnySet::Set(set) => Left(set.iter().map(|name| (name, 1.0))),
+            AnySet::Sorted(sorted) => Right(sorted.scores()),
+        }
     }
 }
 
@@ -174,7 +150,7 @@ impl SortedEdit<'_> {
         self.write_until(member, score, MemberDeadline::Keep);
     }
 
-    fn write_until(&mut self, member: &[u8], score: f64, deadline: MemberDeadline) {
+    pub(super) fn write_until(&mut self, member: &[u8], score: f64, deadline: MemberDeadline) {
         self.changed |= self.score(member) != Some(score);
         let deadline = self.drop_counts(member, deadline).unwrap_or(deadline);
         let write = &self.write;

@@ -3,30 +3,14 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix, mix_type};
-use super::members::Missing;
-use super::stream::StreamEdit;
 use super::value_snapshot::Value;
 use crate::forms::Entry;
-use crate::key::KeyRef;
-use crate::scope::Keys;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
     ConsumerActivity, EntryId, GroupProgress, Key, Ledger, MemberDeadline, PartName, PendingEntry,
     PlainPart, StreamPart, TokenSettings, Write,
 };
 use headcount_rdb::StreamElement;
-
-impl Keys<'_> {
-    /// Replaces the key by a stream of these parts.
-    pub(crate) fn put_stream(&mut self, key: KeyRef<'_>, parts: &[PlainPart]) {
-        self.vacate(key);
-        let put = |stream: &mut StreamEdit<'_>| {
-            parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));
-        };
-        // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_stream(key, Missing::Create, put);
-    }
-}
 
 /// Writes parts of a stream for an external writer. They expire at `at_ms`, if that is set.
 pub(super) fn write_parts_external(

@@ -14,10 +14,7 @@ use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 impl Keys<'_> {
     /// The visible string.
     pub fn string(&self, key: KeyRef<'_>) -> Result<Option<StringValue<'_>>, AccessError> {
-        match self.entry_touched(key)? {
-            Some(entry) => entry.string(self.now_ms),
-            None => Ok(None),
-        }
+        self.entry_touched(key)?.map_or(Ok(None), |entry| entry.string(self.now_ms))
     }
 
     /// SET: replaces the key, whatever its type.
@@ -128,9 +125,6 @@ impl Keys<'_> {
         let number = Decimal::parse(to.as_bytes()).ok_or(AccessError::NotFloat)?;
         let move_to = |mut whole: Key, write: &Write| {
             let moved = whole.move_number_to(write, &number, to.as_bytes());
-            if write.tombstones == Tombstones::Drop {
-                whole.collect_all(write.now_ms);
-            }
             moved.then_some(whole).ok_or(AccessError::NotFloat)
         };
         let changed = self.change(key, |entry, write| {
@@ -138,7 +132,7 @@ impl Keys<'_> {
                 return Err(AccessError::WrongType);
             }
             if !entry.move_packed_number(&number, to, write.now_ms) {
-                entry.set_key(move_to(entry.to_key(me), write)?, me, write.now_ms);
+                entry.set_written(move_to(entry.to_key(me), write)?, me, write);
             }
             entry.encoding = StringEncoding::Float;
             Ok(())
@@ -148,7 +142,7 @@ impl Keys<'_> {
         }
         let write = self.keyspace.write(self.now_ms);
         let mut entry = Entry::empty(key.name);
-        entry.set_key(move_to(Key::default(), &write)?, me, self.now_ms);
+        entry.set_written(move_to(Key::default(), &write)?, me, &write);
         self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
         self.set_encoding(key, StringEncoding::Float);
         Ok(())
@@ -162,10 +156,7 @@ fn set_string(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadl
     if !is_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
         let mut whole = entry.take_key(me);
         whole.set_string(write, value, deadline);
-        if write.tombstones == Tombstones::Drop {
-            whole.collect_all(write.now_ms);
-        }
-        return entry.set_key(whole, me, write.now_ms);
+        return entry.set_written(whole, me, write);
     }
     let state = State::string_until(write.stamp(), value, deadline);
     entry.writer = None;
@@ -195,10 +186,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
     visible.checked_add(by).ok_or(AccessError::Overflow)?;
     let mut whole = entry.take_key(me);
     whole.add(write, i128::from(by));
-    if write.tombstones == Tombstones::Drop {
-        whole.collect_all(write.now_ms);
-    }
-    entry.set_key(whole, me, write.now_ms);
+    entry.set_written(whole, me, write);
     entry.encoding = StringEncoding::Plain;
     // The visible value may differ from the sum: if merges have taken the counter beyond 64 bits,
     // the nearest 64-bit integer is shown.

@@ -1,12 +1,14 @@
 //! Copies of visible values that are written elsewhere: COPY, RENAME, MOVE, SWAPDB, RESTORE.
 
-use super::data_type::{DataType, with_data_type};
+use super::data_type::DataType;
 use super::members::MembersView;
-use crate::forms::{Entry, State, StringEncoding};
+use crate::forms::{Entry, StringEncoding, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
-use headcount_crdt::{Deadline, Key, PlainPart, Tombstones};
+use headcount_crdt::{
+    Deadline, Field, Key, MemberDeadline, PlainPart, Score, StreamPart, Tombstones,
+};
 
 /// A visible value and its deadline.
 pub(crate) struct ValueSnapshot {
@@ -72,19 +74,11 @@ impl Keys<'_> {
         value: Option<Value>,
         expires_at_ms: Option<u64>,
     ) -> bool {
-        let value_snapshot = value.map(|value| ValueSnapshot {
-            value,
-            expires_at_ms,
-            encoding: StringEncoding::Plain,
-        });
-        match value_snapshot.and_then(|value_snapshot| value_snapshot.without_expired(self.now_ms))
-        {
-            Some(value_snapshot) => self.put(key, &value_snapshot),
-            None => {
-                self.delete(key);
-                return false;
-            }
-        }
+        let Some(value) = value.and_then(|value| value.without_expired(self.now_ms)) else {
+            self.delete(key);
+            return false;
+        };
+        self.put(key, &ValueSnapshot { value, expires_at_ms, encoding: StringEncoding::Plain });
         true
     }
 
@@ -102,61 +96,54 @@ impl Keys<'_> {
                     self.set_encoding(key, value_snapshot.encoding);
                 }
             }
-            Value::List(elements) => {
-                self.put_list(key, elements.iter().map(Vec::as_slice));
-            }
-            Value::Set(members) => {
-                self.put_set(key, members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
-            }
-            Value::Hash(fields) => {
-                let fields = fields.iter();
-                self.put_hash(
-                    key,
-                    fields.map(|(name, value, at_ms)| (&name[..], &value[..], *at_ms)),
-                );
-            }
-            Value::Sorted(members) => {
-                let members = members.iter();
-                self.put_sorted(
-                    key,
-                    members.map(|(name, score, at_ms)| (&name[..], *score, *at_ms)),
-                );
-            }
-            Value::Stream(parts) => self.put_stream(key, parts),
-            Value::Members(state) => self.put_joined(key, state),
+            Value::List(elements) => self.put_list(key, elements.iter().map(Vec::as_slice)),
+            Value::Set(members) => self.refill::<()>(key, |set| {
+                for (name, at_ms) in members {
+                    set.insert(name, MemberDeadline::Set(*at_ms));
+                }
+            }),
+            Value::Hash(fields) => self.refill::<Field>(key, |hash| {
+                for (name, value, at_ms) in fields {
+                    hash.set(name, value, MemberDeadline::Set(*at_ms));
+                }
+            }),
+            Value::Sorted(members) => self.refill::<Score>(key, |set| {
+                for (name, score, at_ms) in members {
+                    set.write_until(name, *score, MemberDeadline::Set(*at_ms));
+                }
+            }),
+            Value::Stream(parts) => self.refill::<StreamPart>(key, |stream| {
+                parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));
+            }),
+            Value::Members(state) => match state.kind(self.now_ms) {
+                Some(kind) => _ = with_data_type!(kind, T => self.put_joined::<T>(key, state)),
+                None => _ = self.vacate(key),
+            },
         }
         if value_snapshot.expires_at_ms.is_some() && !matches!(value_snapshot.value, Value::Text(_))
         {
             self.set_deadline(key, value_snapshot.expires_at_ms);
         }
     }
-}
 
-impl Keys<'_> {
     /// Replaces a key by the visible members of `state`, as if this node had just added them.
-    fn put_joined(&mut self, key: KeyRef<'_>, state: &Key) {
-        self.vacate(key);
-        let me = self.keyspace.me();
-        // The deleted key may still have an entry, for its tombstones.
-        let added = self.change(key, |entry, write| {
-            entry.edit_key(me, write, |to| State::add_joined(state, to, write));
-            true
+    fn put_joined<V: DataType>(&mut self, key: KeyRef<'_>, state: &Key) {
+        self.refill::<V>(key, |members| {
+            let joined = V::joined(state, &members.write);
+            for name in &joined.names() {
+                let deadline = MemberDeadline::Set(joined.deadline_ms(name).flatten());
+                let value = joined.get(name).unwrap_or_default();
+                members.change(name, deadline, |all| all.merge(&value));
+            }
         });
-        if added.is_some() {
-            return;
-        }
-        let write = self.keyspace.write(self.now_ms);
-        if let Some(members) = State::joined(state, &write) {
-            self.put_new(key, members, Deadline::Keep, &write);
-        }
     }
 }
 
-impl ValueSnapshot {
+impl Value {
     /// Removes members that have expired; returns `None` if none is left.
-    fn without_expired(mut self, now_ms: u64) -> Option<ValueSnapshot> {
+    fn without_expired(mut self, now_ms: u64) -> Option<Value> {
         let is_left = |at_ms: &Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
-        let is_empty = match &mut self.value {
+        let is_empty = match &mut self {
             Value::Text(_) => false,
             Value::Members(state) => {
                 state.purge_expired(now_ms, Tombstones::Drop);
@@ -182,9 +169,7 @@ impl ValueSnapshot {
         };
         (!is_empty).then_some(self)
     }
-}
 
-impl Value {
     /// Copies the value that a state outside of the store showed at `read_ms`. Returns `None` if it
     /// had expired.
     pub fn of_state(name: &[u8], mut state: Key, read_ms: u64) -> Option<Value> {

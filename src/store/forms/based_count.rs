@@ -1,9 +1,7 @@
 //! An integer that one replica has set and then incremented.
 
-use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, FormContext, own_of};
-use super::string_value::StringValue;
+use super::form::{Form, FormContext};
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{Counter, CounterCell, LocalContribution};
 
@@ -22,10 +20,6 @@ impl BasedCount {
 }
 
 impl Form for BasedCount {
-    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
-        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
-    }
-
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Any(&self.atomic_counter))
     }
@@ -39,7 +33,7 @@ impl Form for BasedCount {
     }
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
-        own_of(&self.to_cell())
+        self.to_cell().contribution()
     }
 
     fn heap_bytes(&self) -> usize {

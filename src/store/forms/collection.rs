@@ -2,8 +2,8 @@
 
 use super::entry::NEVER_EXPIRES;
 use super::form::Form;
-use headcount_base::{Replica, prefetch};
-use headcount_crdt::{Collections, Compact, Kind, Members, Value};
+use headcount_base::prefetch;
+use headcount_crdt::{Compact, Kind, Members, Value};
 
 /// A collection with more members than this takes long to free.
 pub(crate) const LARGE: usize = 64;
@@ -11,10 +11,6 @@ pub(crate) const LARGE: usize = 64;
 impl<V: Value> Form for Compact<V> {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         (!self.is_empty()).then_some(V::KIND)
-    }
-
-    fn to_collections(&self, _me: Replica) -> Collections {
-        Members::to_collections(self)
     }
 
     fn tombstones(&self) -> u64 {

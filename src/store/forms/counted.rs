@@ -1,10 +1,8 @@
 //! A whole key whose visible value is an integer, with an atomic counter for this replica's further
 //! increments.
 
-use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, FormContext};
-use super::string_value::StringValue;
 use super::whole::Whole;
 use headcount_base::Replica;
 use headcount_crdt::{Key, Kind, LocalContribution, Visible};
@@ -52,10 +50,6 @@ impl Counted {
 impl Form for Counted {
     fn kind(&self, now_ms: u64) -> Option<Kind> {
         self.whole.key.kind(now_ms)
-    }
-
-    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
-        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
     }
 
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {

@@ -1,24 +1,19 @@
 //! The tombstones of deleted counters and strings, stored inline or as encoded bytes.
 
-use super::form::{Form, FormContext, own_of};
+use super::form::{Form, FormContext};
 use super::state::State;
 use headcount_base::{Replica, ShortStamp, SlimBytes, Stamp, Tag, is_planted};
-use headcount_crdt::{Counter, Kind, LocalContribution, PlainCell};
+use headcount_crdt::{Counter, Kind};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The tombstone of a counter that only one replica had incremented.
+/// The tombstone of a counter that only one replica had incremented, or of a string that was set
+/// and never incremented.
 #[derive(Debug)]
-pub(crate) struct DeletedCount {
+pub(crate) struct Deleted {
     created: ShortStamp,
-    /// The sum of the increments. As bytes it needs no alignment, which leaves room for an enum's
-    /// tag.
+    /// The sum of the increments, which is 0 for a string. As bytes it needs no alignment, which
+    /// leaves room for an enum's tag.
     added: [u8; 8],
-}
-
-/// The tombstone of a string that was set and never incremented.
-#[derive(Debug)]
-pub(crate) struct DeletedWrite {
-    pub(crate) stamp: Stamp,
 }
 
 /// The tombstone of any other string, such as a counter of several replicas, encoded as for the
@@ -33,57 +28,43 @@ impl State {
         if is_planted!(DelWritesBase) {
             return None;
         }
-        match self {
+        let (created, added) = match self {
             State::Rising { counter, created } => {
-                let added = u64::try_from(counter.value()).ok()?.to_le_bytes();
-                Some(State::DeletedCount(DeletedCount { created: *created, added }))
+                (*created, u64::try_from(counter.value()).ok().filter(|added| *added > 0)?)
             }
-            State::String(string) => {
-                Some(State::DeletedWrite(DeletedWrite { stamp: string.stamp() }))
-            }
-            _ => None,
-        }
+            State::String(string) => (ShortStamp::new(string.stamp())?, 0),
+            _ => return None,
+        };
+        Some(State::Deleted(Deleted { created, added: added.to_le_bytes() }))
     }
 }
 
-/// The inline tombstone of a fully reset counter or string; `None` if it needs a larger form.
-pub(crate) fn compact_deleted(counter: &Counter, writer: Replica) -> Option<State> {
-    if counter.has_value() {
-        return None;
-    }
-    let mut cells = counter.cells();
-    let (state, is_all) = match (cells.next(), cells.next()) {
-        (None, _) => {
-            let deleted = DeletedWrite { stamp: counter.created() };
-            let is_all = *counter == deleted.counter_of(writer);
-            (State::DeletedWrite(deleted), is_all)
-        }
-        (Some((_, cell)), None) => {
-            let created = ShortStamp::new(cell.opened())?;
-            let added = u64::try_from(cell.added()).ok()?.to_le_bytes();
-            let deleted = DeletedCount { created, added };
-            let is_all = *counter == deleted.counter_of(writer);
-            (State::DeletedCount(deleted), is_all)
-        }
-        _ => return None,
-    };
-    is_all.then_some(state)
-}
+impl Deleted {
+    pub(crate) const NOTHING: Deleted = Deleted { created: ShortStamp::NEVER, added: [0; 8] };
 
-impl DeletedCount {
+    /// The tombstone of a fully reset counter or string; `None` if it needs a larger form.
+    pub(crate) fn of(counter: &Counter, writer: Replica) -> Option<Deleted> {
+        if counter.has_value() || counter.cells().len() > 1 {
+            return None;
+        }
+        let added =
+            u64::try_from(counter.cells().next().map_or(0, |(_, cell)| cell.added())).ok()?;
+        let deleted =
+            Deleted { created: ShortStamp::new(counter.created())?, added: added.to_le_bytes() };
+        (*counter == deleted.counter_of(writer)).then_some(deleted)
+    }
+
+    /// The stamp of the SET, if a string was deleted.
+    pub(crate) fn string_stamp(&self) -> Option<Stamp> {
+        (self.added == [0; 8]).then(|| self.created.stamp())
+    }
+
     fn counter_of(&self, writer: Replica) -> Counter {
-        let added = u64::from_le_bytes(self.added);
-        let cell = PlainCell { opened: self.created.stamp(), added, subtracted: 0 };
-        let mut counter = Counter::counted(writer, cell.to_cell());
-        counter.reset();
-        counter
-    }
-}
-
-impl DeletedWrite {
-    fn counter_of(&self, writer: Replica) -> Counter {
-        let mut counter = Counter::default();
-        counter.write(Tag::new(self.stamp, writer), b"");
+        let (mut counter, tag) = (Counter::default(), Tag::new(self.created.stamp(), writer));
+        match u64::from_le_bytes(self.added) {
+            0 => counter.write(tag, b""),
+            added => counter.add(tag, added.into()),
+        }
         counter.reset();
         counter
     }
@@ -113,10 +94,6 @@ impl Form for DeletedString {
             .expect("the bytes are those that `DeletedString::of` has written")
     }
 
-    fn own(&self, context: &FormContext) -> LocalContribution {
-        self.to_counter(context).own(context.me)
-    }
-
     fn tombstones(&self) -> u64 {
         xxh3_64(&self.0).max(1)
     }
@@ -126,35 +103,17 @@ impl Form for DeletedString {
     }
 }
 
-impl Form for DeletedCount {
+impl Form for Deleted {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         None
     }
 
     fn to_counter(&self, context: &FormContext) -> Counter {
         self.counter_of(context.writer)
-    }
-
-    fn own(&self, context: &FormContext) -> LocalContribution {
-        self.counter_of(context.me).cell(context.me).map(own_of).unwrap_or_default()
     }
 
     fn tombstones(&self) -> u64 {
         let created = self.created.stamp().0;
         (created.rotate_left(32) ^ u64::from_le_bytes(self.added)).max(1)
-    }
-}
-
-impl Form for DeletedWrite {
-    fn kind(&self, _now_ms: u64) -> Option<Kind> {
-        None
-    }
-
-    fn to_counter(&self, context: &FormContext) -> Counter {
-        self.counter_of(context.writer)
-    }
-
-    fn tombstones(&self) -> u64 {
-        self.stamp.0.max(1)
     }
 }

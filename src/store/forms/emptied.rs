@@ -4,10 +4,9 @@ use super::collection::LARGE;
 use super::extras::StateAndExtras;
 use super::form::Form;
 use super::state::State;
-use headcount_base::Replica;
 #[cfg(doc)]
 use headcount_crdt::Emptied;
-use headcount_crdt::{Collections, Kind, Members};
+use headcount_crdt::{Kind, Members};
 use std::fmt;
 
 /// An emptied collection of any type.
@@ -48,10 +47,6 @@ impl StateAndExtras {
 impl Form for EmptiedMembers {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         None
-    }
-
-    fn to_collections(&self, _me: Replica) -> Collections {
-        self.0.to_collections()
     }
 
     fn tombstones(&self) -> u64 {

@@ -186,20 +186,6 @@ impl Entry {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
-    /// As [`Entry::purge_members`], but purges at most `max` members of a collection.
-    pub(crate) fn purge_some_members(
-        &mut self,
-        me: Replica,
-        now_ms: u64,
-        tombstones: Tombstones,
-        max: usize,
-    ) -> usize {
-        match self.state.members_mut() {
-            Some(members) => members.purge_some_expired(now_ms, tombstones, max),
-            None => self.purge_members(me, now_ms, tombstones),
-        }
-    }
-
     /// Whether all members have expired and left no tombstones, so that neither peers nor the log
     /// need the entry.
     pub(crate) fn is_fully_expired(&self) -> bool {
@@ -214,15 +200,17 @@ impl Entry {
             && self.first_expiry_ms() <= now_ms
     }
 
-    /// Purges expired members and returns their number.
+    /// Purges expired members and returns their number: at most `max` of a compact collection, and
+    /// all of a whole key.
     pub(crate) fn purge_members(
         &mut self,
         me: Replica,
         now_ms: u64,
         tombstones: Tombstones,
+        max: usize,
     ) -> usize {
         if let Some(members) = self.state.members_mut() {
-            return members.purge_expired(now_ms, tombstones);
+            return members.purge_some_expired(now_ms, tombstones, max);
         }
         if self.is_compact() {
             return 0;

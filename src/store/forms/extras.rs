@@ -120,7 +120,7 @@ impl State {
             State::String(string) => Some(string.stamp()),
             State::Based(count) => Some(count.base_stamp),
             State::Packed(number) => number.base_stamp(),
-            State::DeletedWrite(deleted) => Some(deleted.stamp),
+            State::Deleted(deleted) => deleted.string_stamp(),
             _ => None,
         }
     }

@@ -5,8 +5,7 @@ use super::atomic_counter::SharedCounter;
 use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp, prefetch};
 use headcount_crdt::{
-    Collections, Counter, CounterCell, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell,
-    PlainCells,
+    Counter, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell, PlainCells,
 };
 
 /// A form in which an entry holds the state of its key.
@@ -21,9 +20,9 @@ pub(crate) trait Form {
 
     /// The visible string. The caller has checked that the entry's deadline has not passed.
     fn string(&self, now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
-        match self.kind(now_ms) {
-            None => Ok(None),
-            Some(_) => Err(AccessError::WrongType),
+        match self.atomic_counter() {
+            Some(counter) => Ok(Some(StringValue::of_integer(counter.value()))),
+            None => self.kind(now_ms).map_or(Ok(None), |_| Err(AccessError::WrongType)),
         }
     }
 
@@ -32,14 +31,9 @@ pub(crate) trait Form {
         None
     }
 
-    /// The string of the key, as a CRDT.
+    /// The string of the key, as a CRDT. It is needed only where [`Form::plain`] returns `None`.
     fn to_counter(&self, _context: &FormContext) -> Counter {
         Counter::default()
-    }
-
-    /// The collections of the key, as CRDTs.
-    fn to_collections(&self, _me: Replica) -> Collections {
-        Collections::default()
     }
 
     /// The state, borrowed without allocation; `None` unless the form is one of the commonest. The
@@ -54,8 +48,8 @@ pub(crate) trait Form {
     }
 
     /// This replica's increments of the key.
-    fn own(&self, _context: &FormContext) -> LocalContribution {
-        LocalContribution::default()
+    fn own(&self, context: &FormContext) -> LocalContribution {
+        self.to_counter(context).own(context.me)
     }
 
     /// A digest of the tombstones, which changes with each new one; 0 if there are none. Tombstones
@@ -94,16 +88,6 @@ pub(crate) struct FormContext {
     pub(crate) writer: Replica,
     /// When the counter was created, if the form has no room for that.
     pub(crate) created: Stamp,
-}
-
-/// The contribution of a replica that has only this counter cell.
-pub(crate) fn own_of(cell: &CounterCell) -> LocalContribution {
-    LocalContribution {
-        opened: cell.opened(),
-        added: cell.added(),
-        subtracted: cell.subtracted(),
-        ..LocalContribution::default()
-    }
 }
 
 /// Builds a plain state whose writer and deadline the entry still has to fill in.

@@ -2,10 +2,10 @@
 
 use super::access_error::AccessError;
 use super::changed_parts::ChangedParts;
-use super::form::{Form, FormContext, plain};
+use super::form::{Form, plain};
 use super::string_value::StringValue;
-use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{Counter, Plain, StringPatch};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::{Plain, StringPatch};
 use std::ops::Range;
 
 /// Up to this length the memory of a string doubles when it grows. Above it, a quarter is added.
@@ -93,12 +93,6 @@ pub(crate) fn extend(string: &mut Vec<u8>, len: usize) {
 impl Form for GrowingString {
     fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         Ok(Some(StringValue::Borrowed(self.bytes())))
-    }
-
-    fn to_counter(&self, context: &FormContext) -> Counter {
-        let mut counter = Counter::default();
-        counter.write(Tag::new(self.stamp(), context.writer), self.bytes());
-        counter
     }
 
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {

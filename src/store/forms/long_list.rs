@@ -2,8 +2,7 @@
 
 use super::form::Form;
 use super::state::State;
-use headcount_base::Replica;
-use headcount_crdt::{Collections, Compact, Kind, LongList, Members};
+use headcount_crdt::{Compact, Kind, LongList, Members};
 
 impl State {
     /// Converts a packed list that has outgrown its block to the chunked form.
@@ -44,10 +43,6 @@ impl State {
 impl Form for LongList {
     fn kind(&self, _now_ms: u64) -> Option<Kind> {
         (!self.is_empty()).then_some(Kind::List)
-    }
-
-    fn to_collections(&self, _me: Replica) -> Collections {
-        Members::to_collections(self)
     }
 
     fn heap_bytes(&self) -> usize {

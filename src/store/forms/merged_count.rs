@@ -2,7 +2,7 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, FormContext, own_of};
+use super::form::{Form, FormContext};
 use super::rising_counter::RisingCounter;
 use super::string_value::StringValue;
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
@@ -135,7 +135,7 @@ impl<C: MergedAtomic, const INLINE: usize> Form for MergedCount<C, INLINE> {
     }
 
     fn own(&self, context: &FormContext) -> LocalContribution {
-        self.cells(context.created).1.as_ref().map(own_of).unwrap_or_default()
+        self.cells(context.created).1.as_ref().map(CounterCell::contribution).unwrap_or_default()
     }
 
     fn heap_bytes(&self) -> usize {

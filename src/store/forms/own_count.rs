@@ -1,9 +1,7 @@
 //! A counter that was never set, and that one replica has incremented and decremented.
 
-use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
-use super::form::{Form, FormContext, own_of, plain};
-use super::string_value::StringValue;
+use super::form::{Form, FormContext, plain};
 use headcount_base::Stamp;
 use headcount_crdt::{Counter, LocalContribution, Plain, PlainCell};
 
@@ -14,10 +12,6 @@ pub(crate) struct OwnCount {
 }
 
 impl Form for OwnCount {
-    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
-        Ok(Some(StringValue::of_integer(self.atomic_counter.value())))
-    }
-
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Any(&self.atomic_counter))
     }
@@ -34,7 +28,7 @@ impl Form for OwnCount {
     }
 
     fn own(&self, _context: &FormContext) -> LocalContribution {
-        own_of(&self.atomic_counter.to_cell(self.created, 0))
+        self.atomic_counter.to_cell(self.created, 0).contribution()
     }
 
     fn heap_bytes(&self) -> usize {

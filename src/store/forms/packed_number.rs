@@ -11,7 +11,7 @@ use super::string_value::StringValue;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, SlimBytes, Stamp, prefetch};
-use headcount_crdt::{Counter, LocalContribution, LocalFloat, StringParts, Visible};
+use headcount_crdt::{Counter, LocalFloat, StringParts, Visible};
 use smallvec::SmallVec;
 
 /// Number of bytes that this replica's cell takes if its increments are small.
@@ -125,10 +125,6 @@ impl Form for PackedNumber {
             counter.put_float_of(context.me, own);
         }
         counter
-    }
-
-    fn own(&self, context: &FormContext) -> LocalContribution {
-        self.to_counter(context).own(context.me)
     }
 
     fn load(&self) {

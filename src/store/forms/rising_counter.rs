@@ -2,11 +2,10 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::{SHARED_STEP_MAX, SHARED_SUM_MAX, SharedCounter};
-use super::form::{Form, FormContext, own_of, plain};
-use super::string_value::StringValue;
+use super::form::{Form, FormContext, plain};
 use crate::locks::sync::{AtomicI64, Ordering};
 use headcount_base::Stamp;
-use headcount_crdt::{Counter, CounterCell, LocalContribution, Plain, PlainCell};
+use headcount_crdt::{CounterCell, LocalContribution, Plain, PlainCell};
 
 /// A counter that only this replica has changed, and only by increments, so that its value is their
 /// sum.
@@ -41,16 +40,8 @@ impl RisingCounter {
 }
 
 impl Form for RisingCounter {
-    fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
-        Ok(Some(StringValue::of_integer(self.value())))
-    }
-
     fn atomic_counter(&self) -> Option<SharedCounter<'_>> {
         Some(SharedCounter::Rising(self))
-    }
-
-    fn to_counter(&self, context: &FormContext) -> Counter {
-        Counter::counted(context.writer, self.to_cell(context.created))
     }
 
     fn plain(&self, created: Stamp) -> Option<Plain<'_>> {
@@ -59,6 +50,6 @@ impl Form for RisingCounter {
     }
 
     fn own(&self, context: &FormContext) -> LocalContribution {
-        own_of(&self.to_cell(context.created))
+        self.to_cell(context.created).contribution()
     }
 }

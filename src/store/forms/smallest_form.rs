@@ -2,7 +2,7 @@
 
 use super::atomic_counter::AtomicCounter;
 use super::based_count::BasedCount;
-use super::deleted::{DeletedString, compact_deleted};
+use super::deleted::{Deleted, DeletedString};
 use super::entry::NEVER_EXPIRES;
 use super::extras::DeadlineWriter;
 use super::merged_count::{MergedAny, MergedRising};
@@ -78,7 +78,8 @@ impl Compacted {
             return Compacted::of_several(state, deadline, me);
         }
         let writer = writer_of(counter).unwrap_or(me);
-        let of_one = compact_counter(counter, writer).or_else(|| compact_deleted(counter, writer));
+        let of_one = compact_counter(counter, writer)
+            .or_else(|| Deleted::of(counter, writer).map(State::Deleted));
         if let Some(state) = of_one {
             return Compacted::of_one(state, writer, deadline, me);
         }

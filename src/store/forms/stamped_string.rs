@@ -1,10 +1,10 @@
 //! A string and the stamp of the write that set it, in one allocation.
 
 use super::access_error::AccessError;
-use super::form::{Form, FormContext, plain};
+use super::form::{Form, plain};
 use super::string_value::StringValue;
-use headcount_base::{SlimBytes, Stamp, Tag, prefetch};
-use headcount_crdt::{Counter, Plain};
+use headcount_base::{SlimBytes, Stamp, prefetch};
+use headcount_crdt::Plain;
 
 const STAMP_BYTES: usize = 8;
 
@@ -58,12 +58,6 @@ impl StampedString {
 impl Form for StampedString {
     fn string(&self, _now_ms: u64) -> Result<Option<StringValue<'_>>, AccessError> {
         Ok(Some(StringValue::Borrowed(self.bytes())))
-    }
-
-    fn to_counter(&self, context: &FormContext) -> Counter {
-        let mut counter = Counter::default();
-        counter.write(Tag::new(self.stamp(), context.writer), self.bytes());
-        counter
     }
 
     fn plain(&self, _created: Stamp) -> Option<Plain<'_>> {

@@ -2,7 +2,7 @@
 
 use super::based_count::BasedCount;
 use super::counted::Counted;
-use super::deleted::{DeletedCount, DeletedString, DeletedWrite};
+use super::deleted::{Deleted, DeletedString};
 use super::emptied::EmptiedMembers;
 use super::entry::NEVER_EXPIRES;
 use super::form::Form;
@@ -15,8 +15,7 @@ use super::stamped_string::StampedString;
 use super::whole::Whole;
 use headcount_base::{ShortStamp, Stamp};
 use headcount_crdt::{
-    Collections, Compact, Emptied, Key, Kind, LongList, MemberDeadline, Members, Value, Write,
-    for_collection_types,
+    Collections, Compact, Emptied, Key, Kind, LongList, Members, Value, for_collection_types,
 };
 
 /// Strings up to this length are copied when they change, so that they need no spare capacity.
@@ -48,8 +47,7 @@ macro_rules! state {
             String(StampedString),
             /// A string that is long or being appended to, with spare capacity.
             Growing(Box<GrowingString>),
-            DeletedCount(DeletedCount),
-            DeletedWrite(DeletedWrite),
+            Deleted(Deleted),
             DeletedString(DeletedString),
             $($(#[$only])* $kind(Compact<$value>),)*
             /// A list on a node without peers that is too long for one block.
@@ -71,8 +69,7 @@ macro_rules! state {
                     State::Packed($form) => $result,
                     State::String($form) => $result,
                     State::Growing($form) => $result,
-                    State::DeletedCount($form) => $result,
-                    State::DeletedWrite($form) => $result,
+                    State::Deleted($form) => $result,
                     State::DeletedString($form) => $result,
                     $($(#[$only])* State::$kind($form) => $result,)*
                     State::LongList($form) => $result,
@@ -83,6 +80,21 @@ macro_rules! state {
             };
         }
         pub(super) use with_form;
+
+        /// Evaluates an expression with `$type` as the value type of a kind of collection. The
+        /// result is `None` for strings.
+        macro_rules! with_data_type {
+            ($of:expr, $type:ident => $result:expr) => {
+                match $of {
+                    headcount_crdt::Kind::String => None,
+                    $($(#[$only])* headcount_crdt::Kind::$kind => {
+                        type $type = $value;
+                        Some($result)
+                    })*
+                }
+            };
+        }
+        pub(crate) use with_data_type;
 
         impl State {
             pub(crate) fn members(&self) -> Option<&dyn Members> {
@@ -110,53 +122,6 @@ macro_rules! state {
                         Some(EmptiedMembers(Box::new(Emptied::of(full, max)?)))
                     })*
                     _ => None,
-                }
-            }
-
-            /// The compact form of a key that holds only members of one type.
-            pub(crate) fn of_members(kind: Kind, mut collections: Collections) -> Option<State> {
-                match kind {
-                    Kind::String => None,
-                    $($(#[$only])* Kind::$kind => {
-                        let members = collections.take::<$value>();
-                        members.map(|members| State::$kind(members.into()))
-                    })*
-                }
-            }
-
-            /// An empty collection of a type; `None` for strings.
-            pub(crate) fn empty(kind: Kind) -> Option<State> {
-                match kind {
-                    Kind::String => None,
-                    $($(#[$only])* Kind::$kind => Some(State::$kind(Compact::default())),)*
-                }
-            }
-
-            /// A new state with the visible members of a key, as if `write` had added them.
-            pub(crate) fn joined(key: &Key, write: &Write) -> Option<State> {
-                match key.kind(write.now_ms)? {
-                    Kind::String => None,
-                    $($(#[$only])* Kind::$kind => {
-                        let mut members = Compact::<$value>::default();
-                        for_each_joined(key, write, |name, deadline, value: &$value| {
-                            members.change(write, name, deadline, |all| all.merge(value));
-                        });
-                        Some(State::$kind(members))
-                    })*
-                }
-            }
-
-            /// Adds the visible members of `from` to the key `to`, as `write`.
-            pub(crate) fn add_joined(from: &Key, to: &mut Key, write: &Write) {
-                match from.kind(write.now_ms) {
-                    None | Some(Kind::String) => {}
-                    $($(#[$only])* Some(Kind::$kind) => {
-                        for_each_joined(from, write, |name, deadline, value: &$value| {
-                            to.change_member(write, name, deadline, |all: &mut $value| {
-                                all.merge(value);
-                            });
-                        });
-                    })*
                 }
             }
 
@@ -194,22 +159,19 @@ macro_rules! state {
 }
 for_collection_types!(state);
 
-/// Calls `add` with each visible member of a key, as if `write` had added it.
-fn for_each_joined<V: Value>(
-    key: &Key,
-    write: &Write,
-    mut add: impl FnMut(&[u8], MemberDeadline, &V),
-) {
-    let members = V::joined(key, write);
-    for name in &members.names() {
-        let deadline = MemberDeadline::Set(members.deadline_ms(name).flatten());
-        add(name, deadline, &members.get(name).unwrap_or_default());
-    }
-}
-
 impl State {
     /// A placeholder for a state that was moved out.
-    pub(crate) const NOTHING: State = State::DeletedWrite(DeletedWrite { stamp: Stamp::NEVER });
+    pub(crate) const NOTHING: State = State::Deleted(Deleted::NOTHING);
+
+    /// The compact form of a key that holds only members of one type.
+    pub(crate) fn of_members(kind: Kind, mut collections: Collections) -> Option<State> {
+        with_data_type!(kind, T => T::state(collections.take()?.into()))
+    }
+
+    /// An empty collection of a type; `None` for strings.
+    pub(crate) fn empty(kind: Kind) -> Option<State> {
+        with_data_type!(kind, T => T::state(Compact::default()))
+    }
 
     /// The form of a string that was set.
     pub(crate) fn string(stamp: Stamp, string: &[u8]) -> State {
@@ -282,8 +244,7 @@ impl State {
                 | State::Based(_)
                 | State::String(_)
                 | State::Growing(_)
-                | State::DeletedCount(_)
-                | State::DeletedWrite(_)
+                | State::Deleted(_)
         )
     }
 }

@@ -10,7 +10,8 @@ use super::state::{State, with_form};
 use super::whole::Whole;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    Count, Counter, DeadlineRegister, Key, LocalContribution, Plain, Tombstones, Write,
+    Collections, Count, Counter, DeadlineRegister, Key, LocalContribution, Members, Plain,
+    Tombstones, Write,
 };
 
 impl Entry {
@@ -20,12 +21,19 @@ impl Entry {
             State::Counted(counted) => counted.to_key(me),
             State::Whole(whole) => whole.key.clone(),
             state => {
-                let context = self.context(me);
-                let (counter, collections) =
-                    with_form!(state, form => (form.to_counter(&context), form.to_collections(me)));
+                if let Some(plain) = self.plain(me) {
+                    return plain.to_key();
+                }
+                let counter = with_form!(state, form => form.to_counter(&self.context(me)));
+                let collections = state.members().map(Members::to_collections).unwrap_or_default();
                 Key::first_incarnation(self.deadline(me), counter, collections)
             }
         }
+    }
+
+    /// A key with the entry's deadline, which has only these collections.
+    fn key_of(&self, me: Replica, collections: Collections) -> Key {
+        Key::first_incarnation(self.deadline(me), Counter::default(), collections)
     }
 
     fn context(&self, me: Replica) -> FormContext {
@@ -40,9 +48,7 @@ impl Entry {
             State::Counted(mut counted) => counted.take_key(me),
             State::Whole(whole) => whole.key,
             compact => match compact.into_members() {
-                Ok(members) => {
-                    Key::first_incarnation(self.deadline(me), Counter::default(), members)
-                }
+                Ok(members) => self.key_of(me, members),
                 Err(other) => {
                     *state = other;
                     self.to_key(me)
@@ -89,13 +95,11 @@ impl Entry {
     /// members.
     pub(crate) fn take_part(&mut self, me: Replica, max: usize) -> Option<Key> {
         let part = self.state.members_mut()?.take_part(max)?;
-        Some(Key::first_incarnation(self.deadline(me), Counter::default(), part))
+        Some(self.key_of(me, part))
     }
 
     /// Reads about `count` members of a larger collection, from a cursor on
     /// ([`Members::part_from`]).
-    ///
-    /// [`Members::part_from`]: headcount_crdt::Members::part_from
     pub(crate) fn part_from(
         &self,
         cursor: Option<u64>,
@@ -104,7 +108,7 @@ impl Entry {
     ) -> Option<(Key, u64)> {
         let members = self.state.members().filter(|members| members.len() > count)?;
         let (part, next) = members.part_from(cursor, count)?;
-        Some((Key::first_incarnation(self.deadline(me), Counter::default(), part), next))
+        Some((self.key_of(me, part), next))
     }
 
     /// The current state of those parts of the key that `delta` has changed ([`Key::part`]).
@@ -112,9 +116,7 @@ impl Entry {
         if let Some(members) = self.state.members() {
             let first = delta.incarnations().iter().find(|delta| delta.id() == Tag::NEVER);
             let part = first.map(|delta| members.part(delta.collections()));
-            return part.map_or_else(Key::default, |part| {
-                Key::first_incarnation(self.deadline(me), Counter::default(), part)
-            });
+            return part.map_or_else(Key::default, |part| self.key_of(me, part));
         }
         match &*self.state {
             State::Whole(whole) => whole.key.part(delta),
@@ -204,6 +206,14 @@ impl Entry {
         }
     }
 
+    /// As [`Entry::set_key`], after a write. Its tombstones are dropped if nobody needs them.
+    pub(crate) fn set_written(&mut self, mut key: Key, me: Replica, write: &Write) {
+        if write.tombstones == Tombstones::Drop {
+            key.collect_all(write.now_ms);
+        }
+        self.set_key(key, me, write.now_ms);
+    }
+
     pub(super) fn set_compacted(&mut self, compacted: Compacted) {
         let Compacted { state, deadline, writer, deadline_writer } = compacted;
         self.writer = writer;
@@ -250,11 +260,8 @@ impl Entry {
             unreachable!("it was just stored")
         };
         let result = edit(&mut whole.key);
-        let mut key = std::mem::take(&mut whole.key);
-        if write.tombstones == Tombstones::Drop {
-            key.collect_all(write.now_ms);
-        }
-        self.set_key(key, me, write.now_ms);
+        let key = std::mem::take(&mut whole.key);
+        self.set_written(key, me, write);
         result
     }
 }

@@ -181,7 +181,7 @@ impl Keyspace {
                 let (name, len) = (entry.name.clone(), shard.len());
                 let key = KeyRef::new(db, &name);
                 let expired = self.purge_with(shard, key, now_ms, |entry| {
-                    entry.purge_some_members(self.me(), now_ms, self.tombstones(), max - done)
+                    entry.purge_members(self.me(), now_ms, self.tombstones(), max - done)
                 });
                 done += 1 + expired.unwrap_or(0);
                 // If the entry was removed, another one may have its position now.
@@ -206,7 +206,7 @@ impl Keyspace {
     /// Purges the expired data of an entry, and removes the entry if nothing has to be kept of it.
     pub(crate) fn purge_expired(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
         self.purge_with(shard, key, now_ms, |entry| {
-            entry.purge_members(self.me(), now_ms, self.tombstones())
+            entry.purge_members(self.me(), now_ms, self.tombstones(), usize::MAX)
         });
     }
 
@@ -214,7 +214,7 @@ impl Keyspace {
     /// have expired.
     pub(crate) fn purge_step(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) -> bool {
         let purged = self.purge_with(shard, key, now_ms, |entry| {
-            entry.purge_some_members(self.me(), now_ms, self.tombstones(), PURGE_STEP)
+            entry.purge_members(self.me(), now_ms, self.tombstones(), PURGE_STEP)
         });
         purged.is_some()
             && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_expired_members(now_ms))

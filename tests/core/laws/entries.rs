@@ -4,8 +4,8 @@ use crate::laws::cluster::{START_MS, Subject, schedules};
 use crate::laws::lattices::{check, picks};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    EntryId, GroupProgress, Key, MemberDeadline, PartName, PendingEntry, Stream, StreamPart,
-    Tombstones, Write, put_fields,
+    EntryId, FullMembers, GroupProgress, Key, MemberDeadline, PartName, PendingEntry, Stream,
+    StreamPart, Tombstones, Write, put_fields,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -139,7 +139,7 @@ impl Subject for Stream {
     }
 
     fn max_stamp(&self) -> Stamp {
-        Stream::max_stamp(self)
+        FullMembers::max_stamp(self)
     }
 }
 

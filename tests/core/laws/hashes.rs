@@ -4,7 +4,7 @@ use crate::laws::cluster::{START_MS, Subject};
 use crate::laws::lattices::{member_deadlines, visible};
 use headcount_base::Stamp;
 use headcount_base::decimal::Decimal;
-use headcount_crdt::{Field, Hash, Key, MemberDeadline, Tombstones, Visible, Write};
+use headcount_crdt::{Field, FullMembers, Hash, Key, MemberDeadline, Tombstones, Visible, Write};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl Subject for Hash {
     }
 
     fn max_stamp(&self) -> Stamp {
-        Hash::max_stamp(self)
+        FullMembers::max_stamp(self)
     }
 }
 

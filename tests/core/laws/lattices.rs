@@ -9,8 +9,8 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::hll;
 use headcount_crdt::{
-    Counter, CounterCell, Deadline, DeadlineRegister, End, FloatCell, Hash, Key, Kind, Limit,
-    MemberDeadline, Register, Score, Set, SortedSet, Tombstones, Visible, Write,
+    Counter, CounterCell, Deadline, DeadlineRegister, End, FloatCell, FullMembers, Hash, Key, Kind,
+    Limit, MemberDeadline, Register, Score, Set, SortedSet, Tombstones, Visible, Write,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -339,7 +339,7 @@ impl Subject for Set {
     }
 
     fn max_stamp(&self) -> Stamp {
-        Set::max_stamp(self)
+        FullMembers::max_stamp(self)
     }
 }
 

@@ -4,7 +4,9 @@
 use crate::laws::cluster::Subject;
 use headcount_base::Stamp;
 use headcount_base::limit::Reservation;
-use headcount_crdt::{HeldAmounts, Limit, LimitHolder, MemberDeadline, Tombstones, Write};
+use headcount_crdt::{
+    FullMembers, HeldAmounts, Limit, LimitHolder, MemberDeadline, Tombstones, Write,
+};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
@@ -68,6 +70,6 @@ impl Subject for Limit {
     }
 
     fn max_stamp(&self) -> Stamp {
-        Limit::max_stamp(self)
+        FullMembers::max_stamp(self)
     }
 }

@@ -3,7 +3,9 @@
 
 use crate::laws::cluster::{Cluster, START_MS, Step, Subject, schedules};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{End, Key, List, ListElement, ListWriter, Side, Tombstones, Write};
+use headcount_crdt::{
+    End, FullMembers, Key, List, ListElement, ListWriter, Members, Side, Tombstones, Write,
+};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 
 use crate::laws::cluster::NODES;
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{MemberDeadline, Set, Tombstones, Write};
+use headcount_crdt::{MemberDeadline, Members, Set, Tombstones, Write};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 

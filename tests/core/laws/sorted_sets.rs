@@ -4,7 +4,9 @@
 use crate::laws::cluster::{Cluster, START_MS, Subject, schedules};
 use crate::laws::lattices::member_deadlines;
 use headcount_base::{Stamp, Tag};
-use headcount_crdt::{Key, MemberDeadline, Score, SortedSet, Tombstones, Write};
+use headcount_crdt::{
+    FullMembers, Key, MemberDeadline, Score, SortedSet, Tombstones, Value, Write,
+};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,11 +58,11 @@ impl Subject for Score {
     }
 
     fn merge(&mut self, other: &Self) {
-        Score::merge(self, other);
+        Value::merge(self, other);
     }
 
     fn max_stamp(&self) -> Stamp {
-        Score::max_stamp(self)
+        Value::max_stamp(self)
     }
 }
 
@@ -129,7 +131,7 @@ impl Subject for SortedSet {
     }
 
     fn max_stamp(&self) -> Stamp {
-        SortedSet::max_stamp(self)
+        FullMembers::max_stamp(self)
     }
 }
 
@@ -145,7 +147,7 @@ fn check_order(set: &SortedSet) {
     let order: Vec<(f64, &[u8])> =
         set.index().range(0..set.len()).map(|(name, score)| (score, name)).collect();
     assert_eq!(order, members);
-    assert_eq!(set.index().len(), set.len());
+    assert_eq!(set.index().range(0..usize::MAX).len(), set.len());
     for (rank, (score, name)) in members.into_iter().enumerate() {
         assert_eq!(set.index().rank(score, name), rank);
     }
@@ -316,7 +318,7 @@ impl Subject for Ruled {
     }
 
     fn max_stamp(&self) -> Stamp {
-        self.set.max_stamp()
+        FullMembers::max_stamp(&self.set)
     }
 }
 

@@ -1,24 +1,13 @@
-//! Writes to a chunked sequence, and its deltas.
+//! Writes to a chunked sequence.
 
-use super::super::tracking::{DeltaTracking, DotRange};
-use super::super::wire::{CollectionHead, encode_member};
-use super::super::{Collection, MemberRemoval, Packed, Value};
+use super::super::{Collection, MemberRemoval, Packed, Sequence, Value};
 use super::{Chunked, Member, REWRITTEN, plain_bytes};
-use crate::wire::Encoder;
-use crate::{Tombstones, Write};
+use crate::{Members, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 use std::ops::Range;
 
-impl<V: Value> Chunked<V> {
-    /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
-    /// member is too long.
-    pub(crate) fn insert_at(
-        &mut self,
-        write: &Write,
-        index: usize,
-        name: &[u8],
-        bytes: &[u8],
-    ) -> bool {
+impl<V: Value> Sequence for Chunked<V> {
+    fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
         if self.is_empty() {
             self.created = self.created.max(write.stamp());
         }
@@ -32,15 +21,13 @@ impl<V: Value> Chunked<V> {
         is_in
     }
 
-    /// Removes the member at an index and leaves no tombstone.
-    pub(crate) fn remove_at(&mut self, index: usize) {
+    fn remove_at(&mut self, index: usize) {
         if let Some(position) = self.position(index) {
             self.take(position);
         }
     }
 
-    /// Removes the member at an index without a tombstone, and returns what the log has to record.
-    pub(crate) fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
+    fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
         let Some(position) = self.position(index) else { return MemberRemoval::Absent };
         self.take(position);
         if self.removals == REWRITTEN {
@@ -54,16 +41,9 @@ impl<V: Value> Chunked<V> {
         self.removals += 1;
         MemberRemoval::Logged
     }
+}
 
-    /// Removes a member; returns whether it existed.
-    pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
-        let (position, is_in) = self.position_of(name);
-        if is_in {
-            self.take(position);
-        }
-        is_in
-    }
-
+impl<V: Value> Chunked<V> {
     /// Removes all members outside of `indexes`. The log has to record the removal of the key,
     /// followed by its whole state.
     pub fn keep(&mut self, indexes: Range<usize>) {
@@ -96,11 +76,6 @@ impl<V: Value> Chunked<V> {
 
     fn mark_rewritten(&mut self) {
         self.removals = REWRITTEN;
-        self.mark_all_unsent();
-    }
-
-    /// Makes the next delta the whole collection.
-    pub(crate) fn mark_all_unsent(&mut self) {
         self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
     }
 
@@ -116,7 +91,7 @@ impl<V: Value> Chunked<V> {
             return None;
         }
         for (name, member) in theirs.in_order() {
-            let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
+            let (tag, bytes) = plain_bytes(&member)?;
             let (position, is_in) = self.position_of(&name);
             let is_same = || self.member(position).is_some_and(|mine| mine == *member);
             match is_in {
@@ -135,14 +110,14 @@ impl<V: Value> Chunked<V> {
             self.tracking = Some(Box::default());
             self.removals = 0;
             if !self.is_empty() {
-                self.mark_all_unsent();
+                self.mark_all_unsent(tombstones);
             }
         }
     }
 
     /// Starts the dot ranges of `me` before its first change, as [`Collection::begin_dot_range`]
     /// does.
-    fn begin_dot_range(&mut self, me: Replica) {
+    pub(super) fn begin_dot_range(&mut self, me: Replica) {
         if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
             let latest = self.latest_of(me);
             self.tracking.iter_mut().for_each(|tracking| tracking.begin_dot_range(me, latest));
@@ -164,74 +139,11 @@ impl<V: Value> Chunked<V> {
         latest
     }
 
-    /// Takes the changes since the last delta, as [`Collection::take_delta`] does.
-    #[must_use]
-    pub(crate) fn take_delta(&mut self, me: Replica) -> Collection<V> {
-        if !self.begin_delta(me) {
-            self.removals = 0;
-            return self.to_collection();
-        }
-        let mut part = Collection { created: self.created, ..Collection::default() };
-        let mut context = DeltaTracking::default();
-        if let Some(tracking) = self.tracking.as_ref().filter(|tracking| tracking.is_all_unsent()) {
-            context.seen = tracking.seen.clone();
-        } else {
-            context.dot_range = self.dot_range();
-        }
-        part.tracking = Some(Box::new(context));
-        self.unsent().for_each(|(name, member)| part.put(&name, member));
-        self.finish_delta();
-        part
-    }
-
-    /// Prepares [`Chunked::encode_delta`]. Returns false if changes are not tracked.
-    pub(crate) fn begin_delta(&mut self, me: Replica) -> bool {
-        self.begin_dot_range(me);
-        self.tracking.is_some()
-    }
-
-    pub(crate) fn encode_delta(&self, out: &mut Encoder) {
-        let all = self.tracking.as_ref().filter(|tracking| tracking.is_all_unsent());
-        let seen = all.map(|tracking| &tracking.seen);
-        let dot_range = self.dot_range().filter(|_| all.is_none());
-        let members = if all.is_some() { self.len } else { self.unsent().count() };
-        CollectionHead {
-            created: self.created,
-            seen,
-            dot_range,
-            members,
-            ..CollectionHead::default()
-        }
-        .encode(out);
-        self.unsent().for_each(|(name, member)| encode_member(out, &name, &member));
-    }
-
-    pub(crate) fn finish_delta(&mut self) {
-        self.removals = 0;
-        if let Some(tracking) = &mut self.tracking {
-            let _ = tracking.take_changes(tracking.drained().replica);
-        }
-    }
-
-    /// Whether the next delta would be empty.
-    pub(crate) fn reports_nothing(&self) -> bool {
-        let is_rewritten = self.tracking.as_ref().is_none_or(|tracking| tracking.is_all_unsent());
-        !is_rewritten && self.dot_range().is_some_and(|dot_range| dot_range.since == dot_range.upto)
-    }
-
-    /// The range of dots that the next delta covers.
-    fn dot_range(&self) -> Option<DotRange> {
-        let tracking = self.tracking.as_ref()?;
-        let drained = tracking.drained();
-        let upto = tracking.seen(drained.replica).max(drained.stamp);
-        Some(DotRange { replica: drained.replica, since: drained.stamp, upto })
-    }
-
     /// The members of the next delta.
     pub(super) fn unsent(&self) -> impl Iterator<Item = (Name, Member<V>)> {
         let tracking = self.tracking.as_ref();
         let is_all = tracking.is_none_or(|tracking| tracking.is_all_unsent());
-        let drained = tracking.map(|tracking| tracking.drained()).unwrap_or_default();
+        let drained = tracking.map(|tracking| tracking.drained).unwrap_or_default();
         let is_late = move |latest: Stamp| is_all || latest > drained.stamp;
         let runs = self.runs.iter().filter(move |run| is_late(run.latest));
         let chunks = runs.flat_map(|run| &run.chunks);

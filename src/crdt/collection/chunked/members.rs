@@ -1,20 +1,30 @@
 //! The implementation of [`Members`] for chunked sequences.
 
-use super::super::tracking::digest_of;
+use super::super::tracking::{DeltaTracking, digest_of};
+use super::super::wire::{CollectionHead, encode_member};
 use super::super::{Collection, Value};
 use super::{Chunked, Member, SequenceChunk};
-use crate::members::fingerprint_alone;
 use crate::wire::Encoder;
-use crate::{Collections, DeadlineRegister, Kind, Members, Tombstones};
+use crate::{Collections, Kind, Members, Tombstones};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Chunked<V> {
-    fn chunks(&self) -> impl Iterator<Item = &SequenceChunk<V>> {
+    pub(super) fn chunks(&self) -> impl Iterator<Item = &SequenceChunk<V>> {
         self.runs.iter().flat_map(|run| &run.chunks)
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = (Name, Member<V>)> {
         self.chunks().flat_map(|chunk| chunk.members.members())
+    }
+
+    /// The head of the next delta, without its number of members.
+    fn delta_head(&self) -> CollectionHead<'_> {
+        let mut head = CollectionHead { created: self.created, ..CollectionHead::default() };
+        match self.tracking.as_deref() {
+            Some(tracking) if tracking.is_all_unsent() => head.seen = Some(&tracking.seen),
+            tracking => head.dot_range = tracking.map(DeltaTracking::next_dot_range),
+        }
+        head
     }
 }
 
@@ -31,41 +41,11 @@ impl<V: Value> Members for Chunked<V> {
         self.created
     }
 
-    fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
-    fn is_blank(&self) -> bool {
-        self.len == 0
-    }
-
     fn digest(&self) -> u64 {
         if self.tracking.is_none() {
             return 0;
         }
         self.members().fold(0, |sum, (name, member)| sum.wrapping_add(digest_of(&name, &member)))
-    }
-
-    fn next_expiry_ms(&self) -> Option<u64> {
-        None
-    }
-
-    fn has_member_tombstones(&self) -> bool {
-        false
-    }
-
-    fn has_tombstones(&self) -> bool {
-        false
-    }
-
-    fn tombstones_hash(&self) -> u64 {
-        0
-    }
-
-    fn max_stamp(&self) -> Stamp {
-        let seen = self.tracking.iter().flat_map(|tracking| tracking.seen.iter());
-        let latest = self.runs.iter().map(|run| run.latest);
-        latest.chain(seen.map(|(_, seen)| *seen)).chain([self.created]).max().unwrap_or_default()
     }
 
     /// Estimates the size of all chunks from a sample of the first ones.
@@ -82,59 +62,50 @@ impl<V: Value> Members for Chunked<V> {
             + tracking
     }
 
-    fn has_live_member(&self, _now_ms: u64) -> bool {
-        self.len > 0
-    }
-
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
-        fingerprint_alone(self, deadline, name, now_ms)
-    }
-
-    fn purge_expired(&mut self, _now_ms: u64, _tombstones: Tombstones) -> usize {
-        0
-    }
-
-    fn purge_some_expired(&mut self, _now_ms: u64, _tombstones: Tombstones, _max: usize) -> usize {
-        0
-    }
-
     fn take_delta(&mut self, me: Replica) -> Collections {
-        Box::new(Chunked::take_delta(self, me)).into()
+        let mut part = Collection { created: self.created, ..Collection::default() };
+        if self.begin_delta(me, false) {
+            let (head, context) = (self.delta_head(), part.tracking.insert(Box::default()));
+            (context.seen, context.dot_range) =
+                (head.seen.cloned().unwrap_or_default(), head.dot_range);
+        }
+        self.unsent().for_each(|(name, member)| part.put(&name, member));
+        self.finish_delta();
+        Box::new(part).into()
     }
 
     fn to_collections(&self) -> Collections {
         Box::new(self.to_collection()).into()
     }
 
-    fn part(&self, delta: &Collections) -> Collections {
-        Members::part(&self.to_collection(), delta)
-    }
-
     fn begin_delta(&mut self, me: Replica, _has_peers: bool) -> bool {
-        Chunked::begin_delta(self, me)
+        self.begin_dot_range(me);
+        self.tracking.is_some()
     }
 
     fn encode_delta(&self, out: &mut Encoder) {
-        Chunked::encode_delta(self, out);
+        let head = self.delta_head();
+        let members = if head.seen.is_some() { self.len } else { self.unsent().count() };
+        CollectionHead { members, ..head }.encode(out);
+        self.unsent().for_each(|(name, member)| encode_member(out, &name, &member));
     }
 
     fn finish_delta(&mut self) {
-        Chunked::finish_delta(self);
+        self.removals = 0;
+        self.tracking.iter_mut().for_each(|tracking| _ = tracking.take_changes());
     }
 
     fn reports_nothing(&self) -> bool {
-        Chunked::reports_nothing(self)
+        self.delta_head().dot_range.is_some_and(|dot_range| dot_range.since == dot_range.upto)
     }
 
     fn drop_member(&mut self, name: &[u8]) {
-        self.remove(name);
+        if let (position, true) = self.position_of(name) {
+            self.take(position);
+        }
     }
 
     fn mark_all_unsent(&mut self, _tombstones: Tombstones) {
-        Chunked::mark_all_unsent(self);
-    }
-
-    fn encode(&self, out: &mut Encoder) {
-        Collection::encode(&self.to_collection(), out);
+        self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
     }
 }

@@ -9,14 +9,14 @@ mod changes;
 mod members;
 mod values;
 
-pub use values::ChunkedValues;
-
 use super::member::Member;
 use super::tracking::DeltaTracking;
-use super::{BLOCK_BYTES_MAX, Collection, Packed, Value, plain_bytes};
+use super::{BLOCK_BYTES_MAX, Collection, Ordered, Packed, Sequence, Value, plain_bytes};
 use headcount_base::{Name, Stamp, Tag};
+use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::collections::VecDeque;
+use std::ops::Deref;
 
 const RUN_CHUNKS: usize = 128;
 /// The maximum number of members in a chunk. Only a chunk with a single member exceeds
@@ -65,9 +65,30 @@ struct ChunkedPosition {
     at: usize,
 }
 
+impl<V: Value> Ordered for Chunked<V> {
+    fn count(&self) -> usize {
+        self.len
+    }
+
+    fn name_at(&self, index: usize) -> Option<Name> {
+        let position = self.position(index)?;
+        self.chunk(position)?.members.name_at(position.at)
+    }
+}
+
 impl<V: Value> Chunked<V> {
-    fn new(created: Stamp, tracking: Option<Box<DeltaTracking>>) -> Chunked<V> {
-        Chunked { created, len: 0, runs: VecDeque::new(), tracking, removals: 0 }
+    /// Creates a sequence of these members. Returns `None` if a chunk cannot hold one of them.
+    fn new(
+        created: Stamp,
+        tracking: Option<Box<DeltaTracking>>,
+        members: impl Iterator<Item = (impl Deref<Target = [u8]>, impl Borrow<Member<V>>)>,
+    ) -> Option<Chunked<V>> {
+        let mut all = Chunked { created, len: 0, runs: VecDeque::new(), tracking, removals: 0 };
+        for (name, member) in members {
+            let (tag, bytes) = plain_bytes(member.borrow())?;
+            all.put(all.end(), tag, &name, &bytes).then_some(())?;
+        }
+        Some(all)
     }
 
     /// Converts a collection into chunks. Returns `None` if it has tombstones, unsent changes or
@@ -79,38 +100,25 @@ impl<V: Value> Chunked<V> {
         }
         let mut tracking = full.tracking.clone();
         tracking.iter_mut().for_each(|tracking| tracking.clear_sums());
-        let mut all = Chunked::new(full.created, tracking);
-        for (name, member) in full.in_order() {
-            let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
-            all.put(all.end(), tag, &name, &bytes).then_some(())?;
-        }
-        Some(all)
+        Chunked::new(full.created, tracking, full.in_order().into_iter())
     }
 
     /// Converts a packed collection into chunks. Returns `None` if several replicas have written
     /// one member.
     pub fn of_packed(packed: &Packed<V>) -> Option<Chunked<V>> {
-        let mut all = Chunked::new(packed.created(), packed.tracking());
-        for (name, member) in packed.members() {
-            let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
-            all.put(all.end(), tag, &name, &bytes).then_some(())?;
-        }
-        Some(all)
+        Chunked::new(packed.created(), packed.tracking(), packed.members())
     }
 
     /// Converts the sequence into a single block. Returns `None` unless it is so short that it will
     /// not outgrow the block soon.
     pub fn to_packed(&self) -> Option<Packed<V>> {
-        let is_short = self.len <= PACKED_AGAIN && {
-            let blocks = self.runs.iter().flat_map(|run| &run.chunks);
-            blocks.map(|chunk| chunk.members.heap_bytes()).sum::<usize>() <= BLOCK_BYTES_MAX / 2
-        };
-        if !is_short {
+        let bytes = || self.chunks().map(|chunk| chunk.members.heap_bytes()).sum::<usize>();
+        if self.len > PACKED_AGAIN || bytes() > BLOCK_BYTES_MAX / 2 {
             return None;
         }
         let mut packed = Packed::new(self.created, self.tracking.is_some());
         for (index, (name, member)) in self.members().enumerate() {
-            let (tag, bytes) = (member.only_tag()?, plain_bytes(&member.value)?);
+            let (tag, bytes) = plain_bytes(&member)?;
             packed.put_at(tag, index, &name, &bytes).then_some(())?;
         }
         if let Some(tracking) = &self.tracking {
@@ -130,20 +138,6 @@ impl<V: Value> Chunked<V> {
             self.unsent().for_each(|(name, _)| tracking.note(&name, usize::MAX));
         }
         full
-    }
-
-    pub fn len(&self) -> usize {
-        self.len
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
-    /// The name of the member at an index.
-    pub fn name_at(&self, index: usize) -> Option<Name> {
-        let position = self.position(index)?;
-        self.runs[position.run].chunks[position.chunk].members.name_at(position.at)
     }
 
     /// The packed value of the member at an index.

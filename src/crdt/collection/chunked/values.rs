@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::vec;
 
 /// An iterator over packed values, from either end. It looks up each chunk once.
-pub struct ChunkedValues<'l, V> {
+struct ChunkedValues<'l, V> {
     all: &'l Chunked<V>,
     left: Range<usize>,
     /// The values that remain in the chunk at the front, and in the chunk at the back.
@@ -16,14 +16,12 @@ pub struct ChunkedValues<'l, V> {
 
 impl<V: Value> Chunked<V> {
     /// The packed values at these indexes. Indexes past the end are ignored.
-    pub fn values(&self, indexes: Range<usize>) -> ChunkedValues<'_, V> {
+    pub fn values(
+        &self,
+        indexes: Range<usize>,
+    ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
         let left = indexes.start.min(self.len)..indexes.end.min(self.len);
-        ChunkedValues {
-            all: self,
-            left,
-            front: Vec::new().into_iter(),
-            back: Vec::new().into_iter(),
-        }
+        ChunkedValues { all: self, left, front: Default::default(), back: Default::default() }
     }
 
     /// The values of the chunk that contains `index`, and the offset of that index in the chunk.

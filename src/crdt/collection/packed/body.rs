@@ -1,5 +1,4 @@
-//! The body of a member's record: its dots and its value. Small collections and hash tables share
-//! this format, and differ only in how they frame a record and its name.
+//! The body of a member's record: its dots and its value.
 //!
 //! | bytes | contents |
 //! |---|---|
@@ -173,7 +172,7 @@ impl<'a> RecordBody<'a> {
     }
 
     pub(super) fn unpacker(self, header: &'a PackedHeader) -> Unpacker<'a> {
-        Unpacker::new(self.value(), self.latest(header), header)
+        Unpacker { value: self.value(), latest: self.latest(header), header }
     }
 
     pub(super) fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
@@ -186,7 +185,7 @@ impl<'a> RecordBody<'a> {
             all.push(Dot::new(tag.replica, tag.stamp, DotState::Live(dot.deadline_ms)));
         }
         let (value, _) = self.values(dots.reader.rest());
-        Member::new(all, V::unpack(&Unpacker::new(value, latest, header)))
+        Member::new(all, V::unpack(&Unpacker { value, latest, header }))
     }
 
     fn first(self) -> u8 {
@@ -243,7 +242,7 @@ pub(super) fn append<V: Value>(
         dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
     }
     append_value(out, first, baseline, |out| {
-        member.value.pack(&mut Packer::new(out, tag_of(member.dots()), header))
+        member.value.pack(&mut Packer { out, latest: tag_of(member.dots()), header })
     })
 }
 
@@ -273,7 +272,7 @@ pub(super) fn append_value(
 /// The tag of the latest dot.
 #[inline]
 pub(super) fn tag_of(dots: &[Dot]) -> Tag {
-    dots.iter().map(|dot| Tag::new(dot.stamp, dot.replica)).max().unwrap_or_default()
+    dots.iter().map(Dot::tag).max().unwrap_or_default()
 }
 
 impl PackedHeader {

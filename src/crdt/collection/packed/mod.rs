@@ -150,7 +150,7 @@ impl<V: Value> Packed<V> {
         for (replica, seen) in self.replicas() {
             tracking.raise_seen(replica, seen);
         }
-        tracking.set_drained(self.drained());
+        tracking.drained = self.drained();
         if self.is_rewritten() {
             tracking.note_all();
         }
@@ -164,7 +164,7 @@ impl<V: Value> Packed<V> {
             let index = self.index_of(replica)?;
             self.put_seen(index, *seen);
         }
-        let drained = tracking.drained();
+        let drained = tracking.drained;
         if drained.replica != Replica::NOBODY {
             let by = self.index_of(drained.replica)?;
             self.put_drained(by, drained.stamp);
@@ -240,15 +240,6 @@ impl<V: Value> Packed<V> {
             .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
     }
 
-    pub(crate) fn max_stamp(&self) -> Stamp {
-        let members = self.members().flat_map(|(_, member)| {
-            let latest = member.dots().iter().map(|dot| dot.stamp).max();
-            latest.into_iter().chain([member.value.max_stamp()])
-        });
-        let seen = self.replicas().map(|(_, seen)| seen);
-        members.chain(seen).chain([self.created()]).max().unwrap_or_default()
-    }
-
     /// Visits the baselines: for each member that this node has incremented since the last delta,
     /// its contribution before these increments.
     pub(crate) fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
@@ -268,8 +259,15 @@ impl<V: Value> Packed<V> {
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.unpacked(self.records())
+    }
+
+    fn unpacked<'a>(
+        &self,
+        records: impl Iterator<Item = PackedRecord<'a>>,
+    ) -> impl Iterator<Item = (Name, Member<V>)> {
         let header = self.header();
-        self.records().map(move |record| {
+        records.map(move |record| {
             (Name::from_slice(&record.full_name::<V>(&header)), record.member(&header))
         })
     }
@@ -292,8 +290,7 @@ impl<V: Value> Packed<V> {
     }
 
     fn records(&self) -> PackedRecords<'_> {
-        let rest = self.block.get(self.records_at()..).unwrap_or_default();
-        PackedRecords::new(rest, self.len())
+        PackedRecords { block: &self.block, at: self.records_at(), left: self.len() }
     }
 
     fn find(&self, name: &[u8]) -> Option<PackedRecord<'_>> {
@@ -311,7 +308,8 @@ fn baseline_of<V: Value>(
     header: &PackedHeader,
     me: Replica,
 ) -> Option<LocalContribution> {
-    Some(V::unpack(&Unpacker::new(record.body().baseline()?, Tag::default(), header)).own(me))
+    let value = record.body().baseline()?;
+    Some(V::unpack(&Unpacker { value, latest: Tag::default(), header }).own(me))
 }
 
 /// Whether the member was changed after the last delta was taken.

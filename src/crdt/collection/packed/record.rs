@@ -1,9 +1,9 @@
-//! The record of one member in a packed collection.
+//! The record of one member, in a packed collection or in a block of a table.
 //!
 //! | bytes | contents |
 //! |---|---|
-//! | 1, or 5 | length of what follows; [`LONG`] and four bytes in a long record |
-//! | 1, then the name | length of the name, as [`Value::pack_name`] writes it |
+//! | 1, or 4 | length of what follows: one byte, or [`LONG`] and three bytes |
+//! | 1 or 4, then the name | length of the name, which [`Value::pack_name`] may have shortened |
 //! | | the dots and the value ([`body`]) |
 
 use super::super::Value;
@@ -12,27 +12,53 @@ use super::body::{self, PackedHeader, RecordBody, tag_of};
 use super::value::PackedValue;
 use either::Either;
 use headcount_base::{Name, Stamp};
+use std::ops::Range;
 
-/// The first byte of a long record, whose length follows in four bytes
-/// ([`Value::PACKS_LONG_MEMBERS`]).
+/// The first byte of a length that follows in three more bytes.
 const LONG: u8 = u8::MAX;
-/// The maximum length of a long record.
+/// The maximum length of a record of a type that sets [`Value::PACKS_LONG_MEMBERS`].
 const LONG_MAX: usize = 15 << 20;
+/// The maximum length of a name in a record.
+const NAME_MAX: usize = 1 << 10;
 
 /// The bytes of one member, without their length prefix.
-#[derive(Clone, Copy)]
-pub(super) struct PackedRecord<'a>(&'a [u8]);
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PackedRecord<'a>(&'a [u8]);
+
+/// The byte range of a record or a name whose length prefix is at `at`.
+#[inline]
+pub(super) fn part_at(bytes: &[u8], at: usize) -> Range<usize> {
+    if bytes[at] != LONG {
+        return at + 1..at + 1 + bytes[at] as usize;
+    }
+    at + 4..at + 4 + u32::from_le_bytes([bytes[at + 1], bytes[at + 2], bytes[at + 3], 0]) as usize
+}
+
+/// Writes the length of all that follows `at`, where a byte is reserved for it.
+fn put_len(out: &mut Vec<u8>, at: usize) {
+    let len = out.len() - at - 1;
+    out[at] = u8::try_from(len).unwrap_or(LONG);
+    if out[at] == LONG {
+        out.splice(at + 1..at + 1, len.to_le_bytes().into_iter().take(3));
+    }
+}
 
 impl<'a> PackedRecord<'a> {
+    /// The record that begins at `at` in a block, and where it ends.
+    #[inline]
+    pub(super) fn at(block: &'a [u8], at: usize) -> (PackedRecord<'a>, usize) {
+        let Range { start, end } = part_at(block, at);
+        (PackedRecord(&block[start..end]), end)
+    }
+
     #[inline]
     pub(crate) fn name(&self) -> &'a [u8] {
-        let (len, rest) = self.0.split_first().unwrap_or((&0, &[]));
-        rest.get(..usize::from(*len)).unwrap_or_default()
+        &self.0[part_at(self.0, 0)]
     }
 
     #[inline]
     pub(crate) fn body(&self) -> RecordBody<'a> {
-        RecordBody(self.0.get(1 + self.name().len()..).unwrap_or_default())
+        RecordBody(&self.0[part_at(self.0, 0).end..])
     }
 
     /// The member's name, with the parts restored that [`Value::pack_name`] has left out.
@@ -46,7 +72,7 @@ impl<'a> PackedRecord<'a> {
 
     /// The length of the record in its block.
     pub(crate) fn len(&self) -> usize {
-        self.0.len() + if self.0.len() < usize::from(LONG) { 1 } else { 5 }
+        self.0.len() + if self.0.len() < usize::from(LONG) { 1 } else { 4 }
     }
 
     /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
@@ -59,14 +85,10 @@ impl<'a> PackedRecord<'a> {
 
 #[derive(Clone)]
 pub(super) struct PackedRecords<'a> {
-    rest: &'a [u8],
-    left: usize,
-}
-
-impl<'a> PackedRecords<'a> {
-    pub(crate) fn new(rest: &'a [u8], left: usize) -> PackedRecords<'a> {
-        PackedRecords { rest, left }
-    }
+    pub(super) block: &'a [u8],
+    /// The offset of the next record.
+    pub(super) at: usize,
+    pub(super) left: usize,
 }
 
 impl<'a> Iterator for PackedRecords<'a> {
@@ -74,16 +96,10 @@ impl<'a> Iterator for PackedRecords<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<PackedRecord<'a>> {
-        let (len, mut rest) = self.rest.split_first()?;
-        let mut len = usize::from(*len);
-        if len == usize::from(LONG) {
-            let (long, after) = rest.split_first_chunk()?;
-            (len, rest) = (u32::from_le_bytes(*long) as usize, after);
-        }
-        let (record, rest) = rest.split_at_checked(len)?;
-        self.rest = rest;
-        self.left -= 1;
-        Some(PackedRecord(record))
+        self.left = self.left.checked_sub(1)?;
+        let (record, end) = PackedRecord::at(self.block, self.at);
+        self.at = end;
+        Some(record)
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
@@ -93,24 +109,18 @@ impl<'a> Iterator for PackedRecords<'a> {
 
 impl ExactSizeIterator for PackedRecords<'_> {}
 
-/// Appends a record. `name` is already packed by [`Value::pack_name`], and `body` appends the body.
-/// Returns `None` if `body` does or if the record is too long. The caller must then discard the
-/// appended bytes.
+/// Appends a record to a packed collection. `name` is already packed by [`Value::pack_name`], and
+/// `body` appends the body. Returns `None` if `body` does or if the record is too long. The caller
+/// must then discard the appended bytes.
 pub(super) fn append_with<V: Value, R>(
     out: &mut Vec<u8>,
     name: &[u8],
     body: impl FnOnce(&mut Vec<u8>) -> Option<R>,
 ) -> Option<R> {
-    let begin = out.len();
-    out.extend([0, u8::try_from(name.len()).ok()?]);
-    out.extend_from_slice(name);
-    let result = body(out)?;
-    finish::<V>(out, begin)?;
-    Some(result)
+    append_up_to(max_len::<V>(), out, name, |out| out.extend_from_slice(name), body)
 }
 
-/// Appends the record of a member. Returns `None` if the member is too long or [`body::append`]
-/// fails. The caller must then discard the appended bytes.
+/// Like [`append_with`], for a member and its full name.
 pub(super) fn append<V: Value>(
     out: &mut Vec<u8>,
     name: &[u8],
@@ -118,27 +128,35 @@ pub(super) fn append<V: Value>(
     baseline: Option<PackedValue<'_>>,
     header: &PackedHeader,
 ) -> Option<()> {
-    let begin = out.len();
-    out.extend([0, 0]);
-    V::pack_name(name, tag_of(member.dots()), out);
-    out[begin + 1] = u8::try_from(out.len() - begin - 2).ok()?;
-    body::append(out, member, baseline, header)?;
-    finish::<V>(out, begin)
+    let pack_name = |out: &mut Vec<u8>| V::pack_name(name, tag_of(member.dots()), out);
+    append_up_to(max_len::<V>(), out, name, pack_name, |out| {
+        body::append(out, member, baseline, header)
+    })
 }
 
-/// Writes the length of the record that begins at `begin`, or returns `None` if it is too long.
-fn finish<V: Value>(out: &mut Vec<u8>, begin: usize) -> Option<()> {
-    let body = begin + 2 + usize::from(out[begin + 1]);
+/// The maximum length of a record in a packed collection.
+fn max_len<V: Value>() -> usize {
+    if V::PACKS_LONG_MEMBERS { LONG_MAX } else { usize::from(LONG) - 1 }
+}
+
+/// Like [`append_with`], for a record of at most `max` bytes. `put_name` appends the name.
+pub(super) fn append_up_to<R>(
+    max: usize,
+    out: &mut Vec<u8>,
+    name: &[u8],
+    put_name: impl FnOnce(&mut Vec<u8>),
+    body: impl FnOnce(&mut Vec<u8>) -> Option<R>,
+) -> Option<R> {
+    let begin = (name.len() <= NAME_MAX).then_some(out.len())?;
+    out.extend_from_slice(&[0, 0]);
+    put_name(out);
+    put_len(out, begin + 1);
+    let body_at = out.len();
+    let result = body(out)?;
     // An empty body means the same as two zeros, so a member of a set may be just its name.
-    if out[body..] == [0, 0] {
-        out.truncate(body);
+    if out[body_at..] == [0, 0] {
+        out.truncate(body_at);
     }
-    let len = out.len() - begin - 1;
-    let short = u8::try_from(len).ok().filter(|len| *len != LONG);
-    out[begin] = short.unwrap_or(LONG);
-    if short.is_none() {
-        let long = u32::try_from(len).ok().filter(|_| V::PACKS_LONG_MEMBERS && len <= LONG_MAX)?;
-        out.splice(begin + 1..begin + 1, long.to_le_bytes());
-    }
-    Some(())
+    (out.len() - begin - 1 <= max).then(|| put_len(out, begin))?;
+    Some(result)
 }

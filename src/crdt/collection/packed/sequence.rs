@@ -1,21 +1,53 @@
 //! Packed sequences, whose members are addressed by index.
 
 use super::super::member::Member;
-use super::super::{MemberRemoval, Value};
+use super::super::{MemberRemoval, Ordered, Sequence, Value};
 use super::body::PackedDot;
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed};
-use crate::{Tombstones, Write};
+use crate::Write;
 use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag};
 use std::marker::PhantomData;
 use std::ops::Range;
 
-impl<V: Value> Packed<V> {
-    /// The name of the member at an index.
-    pub fn name_at(&self, index: usize) -> Option<Name> {
+impl<V: Value> Ordered for Packed<V> {
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn name_at(&self, index: usize) -> Option<Name> {
         let record = self.records().nth(index)?;
         Some(Name::from_slice(&record.full_name::<V>(&self.header())))
     }
+}
 
+impl<V: Value> Sequence for Packed<V> {
+    fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
+        let is_small = self.block.len() + bytes.len() < BLOCK_BYTES_MAX;
+        if !self.takes(write) || !is_small {
+            return false;
+        }
+        let Some(me) = self.begin_write(write) else { return false };
+        let is_in = self.put_at(write.tag, index, name, bytes);
+        if is_in {
+            self.note_written(me, write.stamp(), None);
+        }
+        is_in
+    }
+
+    fn remove_at(&mut self, index: usize) {
+        if let Some(span) = self.span_of(index) {
+            self.remove_record(span);
+        }
+    }
+
+    fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
+        let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
+        self.remove_record(span);
+        self.note_removal()
+    }
+}
+
+impl<V: Value> Packed<V> {
     /// The full names of all members.
     pub(in super::super) fn names(&self) -> impl Iterator<Item = Name> {
         let header = self.header();
@@ -25,31 +57,6 @@ impl<V: Value> Packed<V> {
     /// The packed value of the member at an index.
     pub fn value_at(&self, index: usize) -> Option<&[u8]> {
         self.records().nth(index).map(|record| record.body().value().bytes)
-    }
-
-    /// Inserts a member at `index`. `bytes` is its value, packed as kind 0. Returns false if the
-    /// member cannot be packed, or if the collection is too long.
-    pub(crate) fn insert_at(
-        &mut self,
-        write: &Write,
-        index: usize,
-        name: &[u8],
-        bytes: &[u8],
-    ) -> bool {
-        let is_small = self.block.len() + bytes.len() < BLOCK_BYTES_MAX;
-        if !self.takes(write) || !is_small {
-            return false;
-        }
-        if self.is_empty() {
-            let created = self.created().max(write.stamp());
-            *self = Packed::new(created, write.tombstones != Tombstones::Drop);
-        }
-        let is_in = self.begin_dot_range(write.replica()).is_some()
-            && self.put_at(write.tag, index, name, bytes);
-        if is_in && let Some(me) = self.known_index_of(write.replica()) {
-            self.note_written(me, write.stamp(), None);
-        }
-        is_in
     }
 
     /// Inserts a member that was written with `tag`. Returns false if it cannot be packed.
@@ -65,27 +72,9 @@ impl<V: Value> Packed<V> {
         V::pack_name(name, tag, &mut short);
         let dot = PackedDot { by: by as u8, stamp: tag.stamp, deadline_ms: None };
         let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
-        let end = self.block.len();
-        let span = match index < self.len() {
-            true => self.span_of(index).map_or(end, |span| span.start),
-            false => end,
-        };
-        self.put_record(Err(span), &record);
+        let next = (index < self.len()).then(|| self.span_of(index)).flatten();
+        self.put_record(Err(next.map_or(self.block.len(), |span| span.start)), &record);
         true
-    }
-
-    /// Removes the member at an index and leaves no tombstone.
-    pub(crate) fn remove_at(&mut self, index: usize) {
-        if let Some(span) = self.span_of(index) {
-            self.remove_record(span);
-        }
-    }
-
-    /// Removes the member at an index without a tombstone, and returns what the log has to record.
-    pub(crate) fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
-        let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
-        self.remove_record(span);
-        self.note_removal()
     }
 
     /// Moves the members from `index` on into a new block, which starts with a copy of the header.
@@ -113,13 +102,7 @@ impl<V: Value> Packed<V> {
         drained: Tag,
         is_all: bool,
     ) -> impl Iterator<Item = (Name, Member<V>)> {
-        let (header, own) = (self.header(), self.indexes_of(drained.replica));
-        let records = self.records().filter(move |record| {
-            is_all || record.is_written_after(drained.stamp, own, self.created())
-        });
-        records.map(move |record| {
-            (Name::from_slice(&record.full_name::<V>(&header)), record.member(&header))
-        })
+        self.unpacked(self.changed(drained, is_all))
     }
 
     /// The byte range of the record at `index` in the block.

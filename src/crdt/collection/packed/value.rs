@@ -1,6 +1,6 @@
 //! Values of members as bytes in a packed collection.
 
-use super::super::Value;
+use super::super::{Member, Value};
 use super::body::{self, PackedHeader};
 use headcount_base::codec::{Reader, put_signed, put_varint};
 use headcount_base::{Stamp, Tag};
@@ -16,35 +16,29 @@ pub struct PackedValue<'a> {
 /// Writes a value at the end of its member's record.
 pub struct Packer<'p> {
     pub(super) out: &'p mut Vec<u8>,
-    pub(super) latest: Tag,
+    /// The tag of the member's latest dot. Most values were written with it, so it need not be
+    /// stored again.
+    pub(crate) latest: Tag,
     pub(super) header: &'p PackedHeader,
 }
 
 /// Reads the value of a member.
 pub struct Unpacker<'p> {
-    pub(super) value: PackedValue<'p>,
-    pub(super) latest: Tag,
+    pub(crate) value: PackedValue<'p>,
+    /// The tag of the member's latest dot.
+    pub(crate) latest: Tag,
     pub(super) header: &'p PackedHeader,
 }
 
-/// Packs a value that refers to no replica. Returns `None` unless its kind is 0.
-pub(crate) fn plain_bytes<V: Value>(value: &V) -> Option<Vec<u8>> {
-    let (mut out, header) = (Vec::new(), PackedHeader::default());
-    let kind = value.pack(&mut Packer::new(&mut out, Tag::default(), &header))?;
-    (kind == 0).then_some(out)
+/// The tag of a member's only dot, and its packed value, which must refer to no replica. Returns
+/// `None` if the member has more state, or unless the kind of the value is 0.
+pub(crate) fn plain_bytes<V: Value>(member: &Member<V>) -> Option<(Tag, Vec<u8>)> {
+    let (mut out, header) = (Vec::new(), &PackedHeader::default());
+    let kind = member.value.pack(&mut Packer { out: &mut out, latest: Tag::default(), header })?;
+    (kind == 0).then_some((member.only_tag()?, out))
 }
 
 impl<'p> Packer<'p> {
-    pub(super) fn new(out: &'p mut Vec<u8>, latest: Tag, header: &'p PackedHeader) -> Packer<'p> {
-        Packer { out, latest, header }
-    }
-
-    /// The tag of the member's latest dot. Most values were written with it, so it need not be
-    /// stored again.
-    pub(crate) fn latest(&self) -> Tag {
-        self.latest
-    }
-
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
@@ -85,23 +79,6 @@ impl<'p> Packer<'p> {
 }
 
 impl<'p> Unpacker<'p> {
-    pub(super) fn new(
-        value: PackedValue<'p>,
-        latest: Tag,
-        header: &'p PackedHeader,
-    ) -> Unpacker<'p> {
-        Unpacker { value, latest, header }
-    }
-
-    pub(crate) fn kind(&self) -> u8 {
-        self.value.kind
-    }
-
-    /// The tag of the member's latest dot.
-    pub(crate) fn latest(&self) -> Tag {
-        self.latest
-    }
-
     pub(crate) fn reader(&self) -> Reader<'p> {
         Reader::new(self.value.bytes)
     }

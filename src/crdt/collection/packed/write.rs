@@ -2,15 +2,15 @@
 
 use super::super::dots::{Dot, DotState};
 use super::super::member::Member;
-use super::super::tracking::{DeltaTracking, DotRange};
+use super::super::tracking::DotRange;
 use super::super::wire::{CollectionHead, encode_member};
 use super::super::{Collection, MemberDeadline, MemberRemoval, Value};
 use super::body::PackedHeader;
-use super::record::{self, PackedRecord, PackedRecords};
+use super::record::{self, PackedRecord};
 use super::{FLAGS, LOGGED, MEMBERS, ONE_REMOVAL, Packed, REMOVALS, REWRITTEN, is_changed};
 use crate::wire::Encoder;
 use crate::{LocalContribution, Tombstones, Write};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -36,11 +36,7 @@ impl<V: Value> Packed<V> {
         deadline: MemberDeadline,
         edit: impl FnOnce(&mut V),
     ) -> Result<bool, V> {
-        if self.is_empty() {
-            let created = self.created().max(write.stamp());
-            *self = Packed::new(created, write.tombstones != Tombstones::Drop);
-        }
-        let me = self.begin_dot_range(write.replica());
+        let me = self.begin_write(write);
         let writer = deadline.writer::<V>(write);
         if writer != write.replica() {
             // If the header has no room for the replica, packing the member fails below.
@@ -72,6 +68,16 @@ impl<V: Value> Packed<V> {
         Ok(present.is_none())
     }
 
+    /// Prepares the header for a write, and returns the index of its replica. Returns `None` if the
+    /// header has no room for it.
+    pub(super) fn begin_write(&mut self, write: &Write) -> Option<usize> {
+        if self.is_empty() {
+            let created = self.created().max(write.stamp());
+            *self = Packed::new(created, write.tombstones != Tombstones::Drop);
+        }
+        self.begin_dot_range(write.replica())
+    }
+
     /// Records a write of the replica with the index `me`.
     pub(super) fn note_written(&mut self, me: usize, stamp: Stamp, deadline_ms: Option<u64>) {
         self.note_deadline(deadline_ms);
@@ -94,21 +100,15 @@ impl<V: Value> Packed<V> {
     /// Removes up to `max` expired members, and leaves no tombstones. Returns their number.
     pub(crate) fn drop_expired(&mut self, now_ms: u64, max: usize) -> usize {
         let (mut at, mut expired) = (self.records_at(), 0);
-        while expired < max {
-            let rest = PackedRecords::new(self.block.get(at..).unwrap_or_default(), self.len());
-            let mut rest = rest.map(|record| {
-                let begin = at;
-                at += record.len();
-                (begin, record)
-            });
-            let is_past = |record: &PackedRecord<'_>| {
-                self.deadline_of(*record).is_some_and(|at_ms| at_ms <= now_ms)
-            };
-            let Some((begin, record)) = rest.find(|(_, record)| is_past(record)) else { break };
-            let span = begin..begin + record.len();
-            self.remove_record(span);
-            // The removal has moved the last member to this offset, so the search continues here.
-            (at, expired) = (begin, expired + 1);
+        while expired < max && at < self.block.len() {
+            let (record, end) = PackedRecord::at(&self.block, at);
+            if self.deadline_of(record).is_some_and(|at_ms| at_ms <= now_ms) {
+                // The removal moves the last member to this offset, so the search continues here.
+                self.remove_record(at..end);
+                expired += 1;
+            } else {
+                at = end;
+            }
         }
         self.renew_expiry();
         expired
@@ -156,10 +156,9 @@ impl<V: Value> Packed<V> {
     pub(crate) fn take_delta(&mut self, me: Replica) -> Option<Collection<V>> {
         if !self.is_tracked() {
             let whole = self.to_collection();
-            self.block
-                .get_mut(FLAGS)
-                .into_iter()
-                .for_each(|flags| *flags &= !(REWRITTEN | REMOVALS));
+            if let Some(flags) = self.block.get_mut(FLAGS) {
+                *flags &= !(REWRITTEN | REMOVALS);
+            }
             return Some(whole);
         }
         self.begin_dot_range(me)?;
@@ -186,20 +185,13 @@ impl<V: Value> Packed<V> {
     /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
     /// call [`Packed::finish_delta`] afterwards.
     pub(crate) fn encode_delta(&self, out: &mut Encoder) {
-        let header = self.header();
-        if self.is_rewritten() {
-            let mut tracking = DeltaTracking::default();
-            self.replicas().for_each(|(replica, seen)| tracking.raise_seen(replica, seen));
-            let (created, seen, members) = (self.created(), Some(&tracking.seen), self.len());
-            CollectionHead { created, seen, members, ..CollectionHead::default() }.encode(out);
-            for record in self.records() {
-                encode_member::<V>(out, &record.full_name::<V>(&header), &record.member(&header));
-            }
-            return;
-        }
-        let changed: SmallVec<[PackedRecord<'_>; 16]> = self.changed().collect();
-        let (created, dot_range, members) = (self.created(), Some(self.dot_range()), changed.len());
-        CollectionHead { created, dot_range, members, ..CollectionHead::default() }.encode(out);
+        let (header, is_all) = (self.header(), self.is_rewritten());
+        let changed: SmallVec<[_; 16]> = self.changed(self.drained(), is_all).collect();
+        let tracking = if is_all { self.tracking() } else { None };
+        let seen = tracking.as_ref().map(|tracking| &tracking.seen);
+        let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());
+        CollectionHead { created: header.base, reset_vector: None, seen, dot_range, members }
+            .encode(out);
         for record in changed {
             encode_member::<V>(out, &record.full_name::<V>(&header), &record.member(&header));
         }
@@ -229,16 +221,20 @@ impl<V: Value> Packed<V> {
         DotRange { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
     }
 
-    /// The members that were changed after the last delta was taken.
-    fn changed(&self) -> impl Iterator<Item = PackedRecord<'_>> {
-        let (base, drained) = (self.created(), self.drained());
-        let own = self.indexes_of(drained.replica);
-        self.records().filter(move |record| record.is_written_after(drained.stamp, own, base))
+    /// The records that the replica of `drained` has written after its stamp, or all if `is_all`.
+    pub(super) fn changed(
+        &self,
+        drained: Tag,
+        is_all: bool,
+    ) -> impl Iterator<Item = PackedRecord<'_>> {
+        let (base, own) = (self.created(), self.indexes_of(drained.replica));
+        self.records().filter(move |it| is_all || it.is_written_after(drained.stamp, own, base))
     }
 
     fn drop_baselines(&mut self) {
         let mut at = self.records_at();
-        while let Some(record) = PackedRecords::new(&self.block[at..], 1).next() {
+        while at < self.block.len() {
+            let record = PackedRecord::at(&self.block, at).0;
             let mut len = record.len();
             if record.body().has_baseline() {
                 let mut shorter = Vec::with_capacity(len);

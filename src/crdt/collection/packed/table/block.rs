@@ -1,20 +1,26 @@
 //! The blocks of a member table. A block is a hash bucket: its members share the low bits of their
-//! hashes.
+//! hashes. Each [`record`] in a block is preceded by a *mark*: eight other bits of the hash, which
+//! spare a search most comparisons of names.
 
 use super::super::super::Value;
 use super::super::super::member::Member;
-use super::super::body::PackedHeader;
+use super::super::body::{self, PackedHeader};
+use super::super::record::{self, PackedRecord, part_at};
 use super::super::{PackedValue, Unpacker};
-use super::record::{self, TableRecord, mark_of};
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, SlimBox, SlimBytes, prefetch};
 use std::borrow::Cow;
 use std::ops::Range;
-use std::slice;
+
+/// The maximum length of a record. Longer members are stored unpacked, so that they are not moved
+/// whenever their block changes.
+const RECORD_MAX: usize = 1 << 10;
+/// The estimated length of a record without its name.
+const REST_BYTES: usize = 64;
 
 /// One bucket of a member table. Nearly all of its members are records in one allocation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct MemberBlock<V> {
     records: SlimBytes,
     /// The members that have no record, because they are very long or partly reset.
@@ -39,7 +45,7 @@ pub(super) enum BlockPosition {
 /// A reference to a member in a table.
 #[derive(Debug)]
 pub(crate) enum MemberRef<'a, V> {
-    Packed(TableRecord<'a>, &'a PackedHeader),
+    Packed(PackedRecord<'a>, &'a PackedHeader),
     Unpacked(&'a Unpacked<V>),
 }
 
@@ -64,6 +70,10 @@ impl<'a, V: Value> MemberRef<'a, V> {
             MemberRef::Packed(record, header) => Cow::Owned(record.body().member(header)),
             MemberRef::Unpacked(other) => Cow::Borrowed(&other.member),
         }
+    }
+
+    pub(super) fn copied(self) -> (Name, Member<V>) {
+        (Name::from_slice(self.name()), self.member().into_owned())
     }
 
     /// The value, packed or not, as it is stored.
@@ -92,12 +102,7 @@ impl<'a, V: Value> MemberRef<'a, V> {
 
     /// The decoded value.
     pub(crate) fn unpacked(self) -> Cow<'a, V> {
-        match self {
-            MemberRef::Packed(record, header) => {
-                Cow::Owned(V::unpack(&record.body().unpacker(header)))
-            }
-            MemberRef::Unpacked(other) => Cow::Borrowed(&other.member.value),
-        }
+        self.unpacker().either(|packed| Cow::Owned(V::unpack(&packed)), Cow::Borrowed)
     }
 
     pub(crate) fn deadline_ms(self) -> Option<u64> {
@@ -108,20 +113,19 @@ impl<'a, V: Value> MemberRef<'a, V> {
     }
 }
 
-impl<V> Default for MemberBlock<V> {
-    fn default() -> Self {
-        MemberBlock { records: SlimBytes::default(), others: None, len: 0 }
-    }
-}
-
 impl<V: Value> MemberBlock<V> {
     /// Finds the member whose name has this hash and satisfies `is_it`.
     #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
         // Each record tells where the next one begins, so their cache misses would not overlap.
         prefetch(&*self.records);
-        if let Some(span) = TableRecord::find(&self.records, mark_of(hash), &is_it) {
-            return BlockPosition::Record(span);
+        let (records, mark, mut at) = (&*self.records, mark_of(hash), 0);
+        while at < records.len() {
+            let end = part_at(records, at + 1).end;
+            if records[at] == mark && is_it(PackedRecord::at(records, at + 1).0.name()) {
+                return BlockPosition::Record(at..end);
+            }
+            at = end;
         }
         let other = self.others().iter().position(|other| is_it(&other.name));
         other.map_or(BlockPosition::Absent, BlockPosition::Other)
@@ -138,7 +142,7 @@ impl<V: Value> MemberBlock<V> {
     ) -> Option<MemberRef<'a, V>> {
         match position {
             BlockPosition::Record(span) => {
-                Some(MemberRef::Packed(TableRecord::at(&self.records, span.start).0, header))
+                Some(MemberRef::Packed(PackedRecord::at(&self.records, span.start + 1).0, header))
             }
             BlockPosition::Other(at) => self.others().get(*at).map(MemberRef::Unpacked),
             BlockPosition::Absent => None,
@@ -154,14 +158,23 @@ impl<V: Value> MemberBlock<V> {
     ) -> Option<Member<V>> {
         match position {
             BlockPosition::Other(at) => {
-                self.others_mut().get_mut(*at).map(|other| std::mem::take(&mut other.member))
+                self.others.as_mut()?.get_mut(*at).map(|other| std::mem::take(&mut other.member))
             }
             _ => self.get(position, header).map(|member| member.member().into_owned()),
         }
     }
 
-    pub(crate) fn iter<'a>(&'a self, header: &'a PackedHeader) -> BlockIter<'a, V> {
-        BlockIter { records: &self.records, next: 0, others: self.others().iter(), header }
+    pub(crate) fn iter<'a>(
+        &'a self,
+        header: &'a PackedHeader,
+    ) -> impl Iterator<Item = MemberRef<'a, V>> + Clone {
+        let (records, mut at) = (&*self.records, 0);
+        let packed = std::iter::from_fn(move || {
+            let record;
+            (record, at) = (at < records.len()).then(|| PackedRecord::at(records, at + 1))?;
+            Some(MemberRef::Packed(record, header))
+        });
+        packed.chain(self.others().iter().map(MemberRef::Unpacked))
     }
 
     /// Adds a member, or replaces the one at `position`.
@@ -173,7 +186,7 @@ impl<V: Value> MemberBlock<V> {
         member: Member<V>,
         header: &mut PackedHeader,
     ) {
-        let record = record::encode(mark_of(hash), name, &member, header);
+        let record = encode(hash, name, &member, header);
         if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
             return self.records.splice(span.clone(), record);
         }
@@ -206,7 +219,7 @@ impl<V: Value> MemberBlock<V> {
         let (mut kept, mut out) = (Vec::new(), MemberBlock::default());
         let (mut out_records, mut at) = (Vec::new(), 0);
         while at < self.records.len() {
-            let (record, end) = TableRecord::at(&self.records, at);
+            let (record, end) = PackedRecord::at(&self.records, at + 1);
             let is_out = is_out(hash_name(record.name()));
             out.len += u32::from(is_out);
             let part = if is_out { &mut out_records } else { &mut kept };
@@ -258,40 +271,28 @@ impl<V: Value> MemberBlock<V> {
     fn others(&self) -> &[Unpacked<V>] {
         self.others.as_ref().map_or(&[], |others| others)
     }
-
-    fn others_mut(&mut self) -> &mut [Unpacked<V>] {
-        self.others.as_mut().map_or(&mut [], |others| others)
-    }
 }
 
-/// An iterator over the members of a block.
-#[derive(Debug)]
-pub(crate) struct BlockIter<'a, V> {
-    records: &'a [u8],
-    /// The offset of the next record.
-    next: usize,
-    others: slice::Iter<'a, Unpacked<V>>,
-    header: &'a PackedHeader,
+fn mark_of(hash: u64) -> u8 {
+    (hash >> 56) as u8
 }
 
-impl<V> Clone for BlockIter<'_, V> {
-    fn clone(&self) -> Self {
-        BlockIter { others: self.others.clone(), ..*self }
+/// Encodes the mark and the record of a member. Returns `None` if the record would be too long, or
+/// if the member has a dead dot or a value without a packed form.
+fn encode<V: Value>(
+    hash: u64,
+    name: &[u8],
+    member: &Member<V>,
+    header: &mut PackedHeader,
+) -> Option<Vec<u8>> {
+    for dot in member.dots().iter().filter(|dot| dot.is_live()) {
+        header.index_for(dot.replica)?;
     }
-}
-
-impl<'a, V> Iterator for BlockIter<'a, V> {
-    type Item = MemberRef<'a, V>;
-
-    #[inline]
-    fn next(&mut self) -> Option<MemberRef<'a, V>> {
-        if self.next == self.records.len() {
-            return self.others.next().map(MemberRef::Unpacked);
-        }
-        let (record, end) = TableRecord::at(self.records, self.next);
-        self.next = end;
-        Some(MemberRef::Packed(record, self.header))
-    }
+    let mut out = Vec::with_capacity(REST_BYTES + name.len().min(RECORD_MAX));
+    out.push(mark_of(hash));
+    let body = |out: &mut Vec<u8>| body::append(out, member, None, header);
+    record::append_up_to(RECORD_MAX, &mut out, name, |out| out.extend_from_slice(name), body)?;
+    Some(out)
 }
 
 #[cfg(test)]

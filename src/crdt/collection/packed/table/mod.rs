@@ -7,14 +7,13 @@
 //! There is no separate index, so a member takes little more than its bytes.
 
 mod block;
-mod record;
 mod scan;
 
 use super::super::Value;
 use super::super::member::Member;
 use super::body::PackedHeader;
 pub(crate) use block::MemberRef;
-use block::{BlockIter, BlockPosition, MemberBlock};
+use block::{BlockPosition, MemberBlock};
 use headcount_base::Name;
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
@@ -28,7 +27,7 @@ const MEMBERS_OF_BLOCK: usize = 16;
 const IN_ORDER_MAX: usize = 128;
 
 /// A hash table of members by name.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct MemberTable<V> {
     blocks: Chunks<MemberBlock<V>>,
     len: usize,
@@ -43,17 +42,6 @@ pub(crate) struct TableLocation {
     hash: u64,
     block: usize,
     position: BlockPosition,
-}
-
-impl<V> Default for MemberTable<V> {
-    fn default() -> Self {
-        MemberTable {
-            blocks: Chunks::default(),
-            len: 0,
-            longest: 0,
-            header: PackedHeader::default(),
-        }
-    }
 }
 
 impl TableLocation {
@@ -118,8 +106,9 @@ impl<V: Value> MemberTable<V> {
     }
 
     /// All members, in no particular order.
-    pub(crate) fn iter(&self) -> Iter<'_, V> {
-        Iter { table: self, next: 0, members: None, left: self.len }
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = MemberRef<'_, V>> + Clone {
+        let mut members = self.blocks.iter().flat_map(|block| block.iter(&self.header));
+        (0..self.len).map(move |_| members.next().expect("the blocks have `len` members"))
     }
 
     /// Adds or replaces a member at the location that [`MemberTable::locate`] has returned.
@@ -149,12 +138,9 @@ impl<V: Value> MemberTable<V> {
     /// Removes and returns all members.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let MemberTable { blocks, header, .. } = std::mem::take(self);
-        blocks.into_iter().flat_map(move |block| {
-            let members = block.iter(&header);
-            let members =
-                members.map(|known| (Name::from_slice(known.name()), known.member().into_owned()));
-            members.collect::<Vec<_>>()
-        })
+        blocks
+            .into_iter()
+            .flat_map(move |block| block.iter(&header).map(MemberRef::copied).collect::<Vec<_>>())
     }
 
     /// Removes all members that `is_out` accepts, and passes them to `take`. Each block is read
@@ -166,10 +152,7 @@ impl<V: Value> MemberTable<V> {
     ) {
         for block in self.blocks.iter_mut() {
             let out = block.iter(&self.header).filter(|member| is_out(*member));
-            let out: Vec<_> = out
-                .map(|member| (Name::from_slice(member.name()), member.member().into_owned()))
-                .collect();
-            for (name, member) in out {
+            for (name, member) in out.map(MemberRef::copied).collect::<Vec<_>>() {
                 block.remove(&block.find(hash_name(&name), |known| *known == *name));
                 self.len -= 1;
                 take(name, member);
@@ -252,40 +235,3 @@ impl<V: Value> MemberTable<V> {
 
 #[cfg(test)]
 mod tests;
-
-/// An iterator over the members of a table.
-#[derive(Debug)]
-pub(crate) struct Iter<'a, V> {
-    table: &'a MemberTable<V>,
-    /// The index of the next block.
-    next: usize,
-    members: Option<BlockIter<'a, V>>,
-    left: usize,
-}
-
-impl<V> Clone for Iter<'_, V> {
-    fn clone(&self) -> Self {
-        Iter { members: self.members.clone(), ..*self }
-    }
-}
-
-impl<'a, V: Value> Iterator for Iter<'a, V> {
-    type Item = MemberRef<'a, V>;
-
-    fn next(&mut self) -> Option<MemberRef<'a, V>> {
-        loop {
-            if let Some(member) = self.members.as_mut().and_then(Iterator::next) {
-                self.left -= 1;
-                return Some(member);
-            }
-            self.members = Some(self.table.blocks.get(self.next)?.iter(&self.table.header));
-            self.next += 1;
-        }
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left, Some(self.left))
-    }
-}
-
-impl<V: Value> ExactSizeIterator for Iter<'_, V> {}

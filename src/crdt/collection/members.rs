@@ -1,0 +1,147 @@
+//! The implementation of [`Members`] and [`FullMembers`] for the full form of a collection.
+
+use super::member::Member;
+use super::packed::table::MemberRef;
+use super::tracking::DeltaTracking;
+use super::wire::encode_member;
+use super::{Collection, Index, Series, Value};
+use crate::canonical::hash_tag;
+use crate::wire::Encoder;
+use crate::{Collections, FullMembers, GcEpoch, Kind, LocalContribution, Members, Tombstones};
+use headcount_base::{Name, Replica, Stamp};
+use xxhash_rust::xxh3::Xxh3Default;
+
+impl<V: Value> Members for Collection<V> {
+    fn kind(&self) -> Kind {
+        V::KIND
+    }
+
+    fn len(&self) -> usize {
+        Collection::len(self)
+    }
+
+    fn created(&self) -> Stamp {
+        if V::LEAVES_TOMBSTONES { self.created } else { Stamp::NEVER }
+    }
+
+    fn digest(&self) -> u64 {
+        Collection::digest(self)
+    }
+
+    /// The heap bytes of the collection. The size of long names and values is estimated from a
+    /// sample of the first members.
+    fn heap_bytes(&self) -> usize {
+        const SAMPLE: usize = 5;
+        let entry = size_of::<(Name, Member<V>)>() + 2 * size_of::<usize>();
+        let spilled: usize = self.members.iter().take(SAMPLE).map(MemberRef::spilled_bytes).sum();
+        let taken = self.members.len().clamp(1, SAMPLE);
+        size_of::<Collection<V>>()
+            + self.members.heap_bytes()
+            + spilled * self.members.len() / taken
+            + self.tombstones.len() * entry
+            + self.expiry_queue.heap_bytes()
+            + self.series.heap_bytes()
+            + self.index.heap_bytes()
+            + self.tracking.as_ref().map_or(0, |tracking| tracking.heap_bytes())
+    }
+
+    fn next_expiry_ms(&self) -> Option<u64> {
+        Collection::next_expiry_ms(self)
+    }
+
+    fn has_member_tombstones(&self) -> bool {
+        !self.tombstones.is_empty()
+    }
+
+    /// An empty collection counts as reset, so that it is collected.
+    fn tombstones_hash(&self) -> u64 {
+        let partly_reset = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest);
+        if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {
+            return 0;
+        }
+        let mut hasher = Xxh3Default::new();
+        hasher.update(&[u8::from(self.is_empty())]);
+        hasher.update(&partly_reset.to_le_bytes());
+        self.reset_vector.tags().for_each(|tag| hash_tag(&mut hasher, tag));
+        hasher.digest().max(1)
+    }
+
+    /// The call takes O(n) at worst.
+    fn has_live_member(&self, now_ms: u64) -> bool {
+        let is_live = |at_ms: Option<u64>| at_ms.is_none_or(|at_ms| at_ms > now_ms);
+        !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
+    }
+
+    fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
+        match max {
+            usize::MAX => Collection::purge_expired(self, now_ms, tombstones),
+            max => self.purge_one_by_one(now_ms, tombstones, max),
+        }
+    }
+
+    fn take_delta(&mut self, me: Replica) -> Collections {
+        Box::new(Collection::take_delta(self, me)).into()
+    }
+
+    fn to_collections(&self) -> Collections {
+        Box::new(self.clone()).into()
+    }
+
+    /// Whether the collection is a delta that contains no update.
+    fn reports_nothing(&self) -> bool {
+        let is_idle = |tracking: &DeltaTracking| {
+            let dot_range =
+                tracking.dot_range.filter(|dot_range| dot_range.since == dot_range.upto);
+            dot_range.is_some() && tracking.baselines.is_empty()
+        };
+        self.is_blank() && self.tracking.as_deref().is_some_and(is_idle)
+    }
+
+    fn drop_member(&mut self, name: &[u8]) {
+        self.take_member(&self.locate(name), name);
+    }
+
+    fn mark_all_unsent(&mut self, tombstones: Tombstones) {
+        self.track(tombstones);
+        self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
+    }
+
+    fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
+        self.baselines().for_each(|(name, before)| visit(name, before));
+    }
+}
+
+impl<V: Value> FullMembers for Collection<V> {
+    fn is_blank(&self) -> bool {
+        Collection::is_blank(self)
+    }
+
+    fn has_tombstones(&self) -> bool {
+        Collection::has_tombstones(self)
+    }
+
+    /// The latest stamp in the collection. The call reads all members, so it suits only states that
+    /// are rarely written.
+    fn max_stamp(&self) -> Stamp {
+        let dots = self.known().map(|(_, member)| member.max_stamp());
+        let seen = self.tracking.iter().map(|tracking| tracking.seen.max_stamp());
+        dots.chain(seen).fold(self.created.max(self.reset_vector.max_stamp()), Stamp::max)
+    }
+
+    fn reset(&mut self, tombstones: Tombstones) {
+        Collection::reset(self, tombstones);
+    }
+
+    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
+        Collection::reset_expired(self, upto, now)
+    }
+
+    fn collect(&mut self, upto: GcEpoch, whole: bool) {
+        Collection::collect(self, upto, whole);
+    }
+
+    fn encode(&self, out: &mut Encoder) {
+        self.head().encode(out);
+        self.known().for_each(|(name, member)| encode_member(out, &name, &member));
+    }
+}
