@@ -32,9 +32,7 @@ pub struct Counter {
 impl Counter {
     /// Creates a counter without a base and with the cell of one replica.
     pub fn counted(replica: Replica, cell: CounterCell) -> Counter {
-        let mut counter = Counter { created: cell.opened(), ..Counter::default() };
-        counter.cells.get_or_insert_with(replica, || cell);
-        counter
+        Counter::merged(cell.opened(), [(replica, cell)].into_iter())
     }
 
     /// Creates a counter without a base and with the cells of several replicas.
@@ -248,12 +246,9 @@ impl Counter {
         if self.base.tag().replica.node == node {
             part.base = self.base.clone();
         }
-        for (replica, cell) in self.cells.iter().filter(|(replica, _)| replica.node == node) {
-            part.put_cell(replica, cell.clone());
-        }
-        for (replica, cell) in self.floats.iter().filter(|(replica, _)| replica.node == node) {
-            part.put_float(replica, cell.clone());
-        }
+        (part.cells, part.floats) = (self.cells.clone(), self.floats.clone());
+        part.cells.retain(|replica, _| replica.node == node);
+        part.floats.retain(|replica, _| replica.node == node);
         part.created = part.max_stamp();
         part
     }

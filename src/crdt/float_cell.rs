@@ -9,7 +9,7 @@ use headcount_base::decimal::Decimal;
 ///
 /// Two growing sums, like P and N of a PN-Counter, would be correct too. But exact decimals get
 /// longer as they grow, and one signed sum stays short.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FloatCell {
     /// The stamp at which the cell was opened.
     opened: Stamp,
@@ -21,13 +21,7 @@ pub struct FloatCell {
 
 impl FloatCell {
     pub fn new(opened: Stamp) -> FloatCell {
-        FloatCell {
-            opened,
-            seq: 0,
-            sum: Decimal::default(),
-            seq_reset: 0,
-            sum_reset: Decimal::default(),
-        }
+        FloatCell { opened, ..FloatCell::default() }
     }
 
     /// Creates a cell from the number and sum of all additions, and the number and sum of the reset

@@ -33,17 +33,10 @@ impl Plain<'_> {
 
     /// Converts the key's string into a [`Counter`], without the deadline.
     pub(crate) fn to_counter(self) -> Counter {
-        let cell = self.counted.map(|counted| counted.to_cell());
-        match (self.base, cell) {
-            (None, Some(cell)) => Counter::counted(self.replica, cell),
-            (base, cell) => {
-                let mut counter = Counter::default();
-                base.into_iter()
-                    .for_each(|string| counter.write(Tag::new(self.created, self.replica), string));
-                cell.into_iter().for_each(|cell| counter.put_cell(self.replica, cell));
-                counter
-            }
-        }
+        let base = self.base.map(|string| (Tag::new(self.created, self.replica), string));
+        let mut counter = Counter::summed(self.created, base, 0);
+        self.counted.inspect(|cell| counter.put_cell(self.replica, cell.to_cell()));
+        counter
     }
 
     pub fn max_stamp(&self) -> Stamp {

@@ -126,10 +126,7 @@ impl<'a> StringParts<'a> {
             return self.value_without_bits();
         }
         self.registers.clear();
-        let mut string = match self.value_without_bits() {
-            None => Vec::new(),
-            Some(below) => below.into_bytes(),
-        };
+        let mut string = self.value_without_bits().map(Visible::into_bytes).unwrap_or_default();
         let len = bits.iter().map(|bits| bits.visible().len_bytes()).max().unwrap_or(0);
         string.resize(len.max(string.len()), 0);
         bits.iter().for_each(|bits| bits.visible().write_over(0, &mut string));
@@ -212,11 +209,7 @@ impl<'a> StringParts<'a> {
 
     /// Parses a base as a number to which increments can be added.
     pub fn number_of(string: &[u8]) -> Option<Decimal> {
-        match ParsedBase::parse(string) {
-            ParsedBase::Integer(value) => Some(Decimal::from(i128::from(value))),
-            ParsedBase::Decimal(value) => Some(value),
-            ParsedBase::NotANumber => None,
-        }
+        ParsedBase::parse(string).into_decimal()
     }
 
     /// Returns the number that must be added to the visible value to make it `to`, or `None` if the
@@ -243,21 +236,11 @@ impl<'a> StringParts<'a> {
     }
 
     fn sum(self, base: ParsedBase) -> Visible<'a> {
-        let mut sum = match (base, self.decimal_sum) {
-            (ParsedBase::Integer(base), None) => {
-                return Visible::Integer(clamp(self.integer_sum.saturating_add(i128::from(base))));
-            }
-            (ParsedBase::Integer(base), Some(fraction)) => {
-                let mut sum = Decimal::from(i128::from(base));
-                sum += &fraction;
-                sum
-            }
-            (ParsedBase::Decimal(mut base), fraction) => {
-                base += &fraction.unwrap_or_default();
-                base
-            }
-            (ParsedBase::NotANumber, fraction) => fraction.unwrap_or_default(),
-        };
+        if let (ParsedBase::Integer(base), None) = (&base, &self.decimal_sum) {
+            return Visible::Integer(clamp(self.integer_sum.saturating_add(i128::from(*base))));
+        }
+        let mut sum = base.into_decimal().unwrap_or_default();
+        self.decimal_sum.inspect(|fraction| sum += fraction);
         sum += &Decimal::from(self.integer_sum);
         let string = sum.to_string();
         match parse_i64(string.as_bytes()) {
@@ -275,6 +258,14 @@ enum ParsedBase {
 }
 
 impl ParsedBase {
+    fn into_decimal(self) -> Option<Decimal> {
+        match self {
+            ParsedBase::Integer(value) => Some(Decimal::from(i128::from(value))),
+            ParsedBase::Decimal(value) => Some(value),
+            ParsedBase::NotANumber => None,
+        }
+    }
+
     fn parse(string: &[u8]) -> ParsedBase {
         if let Some(value) = parse_i64(string) {
             return ParsedBase::Integer(value);

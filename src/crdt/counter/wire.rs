@@ -157,14 +157,20 @@ impl Encoder {
         }
     }
 
+    /// Begins a cell of any kind: its replica and flags, and the stamp at which it was opened.
+    #[inline]
+    fn cell_head(&mut self, replica: Replica, flags: u8, opened: Stamp, created: Stamp) {
+        let at_creation = flag_if(opened == created, OPENED_AT_CREATION);
+        self.replica_and(replica, flags | at_creation, CELL_BITS);
+        if at_creation == 0 {
+            self.stamp(opened);
+        }
+    }
+
     /// Writes the same as [`encode_cell`].
     fn plain_cell(&mut self, replica: Replica, cell: PlainCell, created: Stamp, more: u8) {
-        let at_creation = flag_if(cell.opened == created, OPENED_AT_CREATION);
-        let flags = more | at_creation | flag_if(cell.subtracted > 0, SUBTRACTED);
-        self.replica_and(replica, flags, CELL_BITS);
-        if at_creation == 0 {
-            self.stamp(cell.opened);
-        }
+        let flags = more | flag_if(cell.subtracted > 0, SUBTRACTED);
+        self.cell_head(replica, flags, cell.opened, created);
         self.varint(cell.added);
         if cell.subtracted > 0 {
             self.varint(cell.subtracted);
@@ -234,13 +240,9 @@ impl<'a> Decoder<'a> {
 /// additions and subtractions. If anything is reset, the live part of each sum follows.
 fn encode_cell(out: &mut Encoder, replica: Replica, cell: &CounterCell, created: Stamp, more: u8) {
     let [added, subtracted, added_reset, subtracted_reset] = cell.sums();
-    let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
     let has_subtracted = flag_if(subtracted > 0, SUBTRACTED);
     let reset = flag_if(added_reset > 0 || subtracted_reset > 0, RESET);
-    out.replica_and(replica, more | at_creation | has_subtracted | reset, CELL_BITS);
-    if at_creation == 0 {
-        out.stamp(cell.opened());
-    }
+    out.cell_head(replica, more | has_subtracted | reset, cell.opened(), created);
     put_varint_128(out.out(), added);
     if has_subtracted != 0 {
         put_varint_128(out.out(), subtracted);
@@ -272,12 +274,8 @@ fn decode_cell(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Count
 /// follow.
 fn encode_float(out: &mut Encoder, replica: Replica, cell: &FloatCell, created: Stamp, more: u8) {
     let [(seq, sum), (seq_reset, sum_reset)] = cell.sums();
-    let at_creation = flag_if(cell.opened() == created, OPENED_AT_CREATION);
     let reset = flag_if(seq_reset > 0, RESET);
-    out.replica_and(replica, more | at_creation | reset, CELL_BITS);
-    if at_creation == 0 {
-        out.stamp(cell.opened());
-    }
+    out.cell_head(replica, more | reset, cell.opened(), created);
     out.varint(seq);
     out.bytes(&sum.to_bytes());
     if reset != 0 {

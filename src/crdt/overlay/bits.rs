@@ -70,17 +70,6 @@ impl Bitmap {
             }
         }
     }
-
-    fn cells(&self) -> impl Iterator<Item = (u32, bool)> {
-        self.chunks.iter().flat_map(|(number, chunk)| {
-            let positions = (0..CHUNK_BITS).map(move |bit| number * CHUNK_BITS + bit);
-            positions.filter_map(|position| {
-                let (word, mask) = word_and_mask(position);
-                let is_one = chunk.ones[word] & mask != 0;
-                (chunk.written(word) & mask != 0).then_some((position, is_one))
-            })
-        })
-    }
 }
 
 impl BitChunk {
@@ -142,8 +131,15 @@ impl OverlayCells for Bitmap {
         self.get(position).is_some()
     }
 
-    fn each(&self, mut see: impl FnMut(u32, u8)) {
-        self.cells().for_each(|(position, bit)| see(position, bit.into()));
+    fn cells(&self) -> impl Iterator<Item = (u32, u8)> {
+        self.chunks.iter().flat_map(|(number, chunk)| {
+            let positions = (0..CHUNK_BITS).map(move |bit| number * CHUNK_BITS + bit);
+            positions.filter_map(|position| {
+                let (word, mask) = word_and_mask(position);
+                let is_one = chunk.ones[word] & mask != 0;
+                (chunk.written(word) & mask != 0).then_some((position, is_one.into()))
+            })
+        })
     }
 
     fn clear(&mut self, position: u32) {
@@ -163,9 +159,9 @@ impl OverlayCells for Bitmap {
     /// backups. The later state wins then. If neither is later, 1 wins, so that all nodes agree.
     fn join(&mut self, other: &Bitmap, later: Option<Later>) {
         let theirs_win = |is_one| later.map_or(is_one, |later| later == Later::Theirs);
-        for (position, is_one) in other.cells() {
-            if theirs_win(is_one) || self.get(position).is_none() {
-                self.put(position, u8::from(is_one));
+        for (position, bit) in other.cells() {
+            if theirs_win(bit != 0) || self.get(position).is_none() {
+                self.put(position, bit);
             }
         }
     }
@@ -218,7 +214,7 @@ impl OverlayCells for Bitmap {
                 bits.chunks.insert(number, chunk);
             }
         }
-        let cells = bits.cells().map(|(position, is_one)| hash(position, is_one));
+        let cells = bits.cells().map(|(position, bit)| hash(position, bit != 0));
         bits.digest = cells.fold(0, u64::wrapping_add);
         Ok(bits)
     }

@@ -138,7 +138,9 @@ impl<C: OverlayCells> Overlay<C> {
         // have no stamps of their own, so they all get the writer's latest one.
         let stable = self.stable.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
         if let Some(tag) = stable.filter(|tag| delivered.lacks(*tag)) {
-            self.visible.each(|position, value| part.add_received(position, tag, Some(value)));
+            self.visible
+                .cells()
+                .for_each(|(position, value)| part.add_received(position, tag, Some(value)));
         }
         for (key, unstable) in &self.unstable {
             let is_known = theirs.is_some_and(|theirs| theirs.has_seen(*key, unstable));

@@ -51,8 +51,8 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn put(&mut self, position: u32, value: u8);
     /// Whether the value, or one that has replaced it, is visible at `position`.
     fn shows(&self, position: u32, value: u8) -> bool;
-    /// Calls `see` with the position and the value of each visible cell.
-    fn each(&self, see: impl FnMut(u32, u8));
+    /// The position and the value of each visible cell.
+    fn cells(&self) -> impl Iterator<Item = (u32, u8)>;
     /// Removes the visible value.
     fn clear(&mut self, position: u32);
     /// Adds the visible cells of `other`. Where both have a value, `later` may decide which one

@@ -3,6 +3,7 @@
 use super::{Later, OverlayCells};
 use crate::hll;
 use crate::wire::{Decoder, Encoder};
+use either::{Left, Right};
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
 
@@ -61,16 +62,6 @@ impl RegisterRanks {
         }
     }
 
-    fn cells(&self) -> Box<dyn Iterator<Item = (u16, u8)> + '_> {
-        match &self.storage {
-            RankStorage::Sparse(raised) => Box::new(raised.iter().copied()),
-            RankStorage::Dense(ranks) => {
-                let all = (0..).zip(ranks.iter().copied());
-                Box::new(all.filter(|(_, rank)| *rank > 0))
-            }
-        }
-    }
-
     fn rank_mut(&mut self, register: u16) -> &mut u8 {
         if let RankStorage::Sparse(raised) = &self.storage
             && raised.len() > SPARSE_MAX
@@ -120,8 +111,15 @@ impl OverlayCells for RegisterRanks {
         !self.is_empty() && self.get(position as u16) >= value
     }
 
-    fn each(&self, mut see: impl FnMut(u32, u8)) {
-        self.cells().for_each(|(register, rank)| see(register.into(), rank));
+    fn cells(&self) -> impl Iterator<Item = (u32, u8)> {
+        match &self.storage {
+            RankStorage::Sparse(raised) => {
+                Left(raised.iter().map(|(at, rank)| (u32::from(*at), *rank)))
+            }
+            RankStorage::Dense(ranks) => {
+                Right((0..).zip(ranks.iter().copied()).filter(|(_, rank)| *rank > 0))
+            }
+        }
     }
 
     fn clear(&mut self, position: u32) {
@@ -139,7 +137,7 @@ impl OverlayCells for RegisterRanks {
     }
 
     fn join(&mut self, other: &RegisterRanks, _later: Option<Later>) {
-        other.cells().for_each(|(register, rank)| self.put(register.into(), rank));
+        other.cells().for_each(|(register, rank)| self.put(register, rank));
     }
 
     fn is_empty(&self) -> bool {

@@ -65,10 +65,6 @@ impl<K> RankTree<K> {
         self.root.heap_bytes()
     }
 
-    pub(crate) fn clear(&mut self) {
-        *self = RankTree::default();
-    }
-
     /// The leaf that holds the key at a rank, and the index of the key in that leaf.
     fn leaf_at(&self, rank: usize) -> Option<(&[K], usize)> {
         let (mut node, mut left) = (&self.root, rank);
@@ -116,7 +112,7 @@ impl<K: Ord + Clone> RankTree<K> {
             self.root = only.node;
         }
         if self.len == 0 {
-            self.clear();
+            *self = RankTree::default();
         }
         Some(removed)
     }

@@ -224,16 +224,8 @@ impl ScoreForm {
 impl PartialEq for ScoreForm {
     fn eq(&self, other: &ScoreForm) -> bool {
         match (self, other) {
-            (
-                ScoreForm::Written { tag, score },
-                ScoreForm::Written { tag: their_tag, score: theirs },
-            ) => (tag, score.to_bits()) == (their_tag, theirs.to_bits()),
-            (
-                ScoreForm::Counted { replica, opened, sum, seq },
-                ScoreForm::Counted { replica: r, opened: b, sum: s, seq: q },
-            ) => (replica, opened, sum.to_bits(), seq) == (r, b, s.to_bits(), q),
             (ScoreForm::Shared(mine), ScoreForm::Shared(theirs)) => mine == theirs,
-            _ => false,
+            _ => self.only_share() == other.only_share(),
         }
     }
 }

@@ -47,17 +47,12 @@ impl Score {
 
     pub(super) fn unpack_form(from: &Unpacker<'_>) -> Score {
         let mut reader = from.reader();
-        if from.value.kind == WRITTEN {
-            return Score(ScoreForm::Written {
-                tag: from.latest,
-                score: PackedValue::read_number(reader),
-            });
-        }
-        if from.value.kind == SHARED {
-            return Score(ScoreForm::Shared(unpack_shares(from)));
-        }
-        let tag = from.tag(&mut reader);
-        if from.value.kind == TAGGED {
+        let tag = match from.value.kind {
+            SHARED => return Score(ScoreForm::Shared(unpack_shares(from))),
+            WRITTEN => from.latest,
+            _ => from.tag(&mut reader),
+        };
+        if from.value.kind != COUNTED {
             return Score(ScoreForm::Written { tag, score: PackedValue::read_number(reader) });
         }
         let seq = reader.varint().unwrap_or_default() as u32;

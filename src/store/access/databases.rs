@@ -248,7 +248,7 @@ impl Keys<'_> {
         value_snapshot
     }
 
-    fn names(&self, db: u16) -> Vec<Vec<u8>> {
+    pub(super) fn names(&self, db: u16) -> Vec<Vec<u8>> {
         let mut names = Vec::new();
         self.for_each_name(db, &mut |name| names.push(name.to_vec()));
         names

@@ -134,18 +134,12 @@ impl DirectKey<'_> {
     /// [`AccessError::NeedsExclusive`] if the command needs a scope. All methods of [`DirectKey`]
     /// may return it.
     pub fn string(&self) -> Result<Option<StringValue<'_>>, AccessError> {
-        match self.entry_to_read()? {
-            Some(entry) => entry.string(self.context.access.now_ms),
-            None => Ok(None),
-        }
+        self.entry_to_read()?.map_or(Ok(None), |entry| entry.string(self.context.access.now_ms))
     }
 
     /// The visible set, for a command that reads it.
     pub fn set(&self) -> Result<Option<SetView<'_>>, AccessError> {
-        match self.entry_to_read()? {
-            Some(entry) => entry.members(self.context.access.now_ms),
-            None => Ok(None),
-        }
+        self.entry_to_read()?.map_or(Ok(None), |entry| entry.members(self.context.access.now_ms))
     }
 
     /// Whether SADD of these members would change nothing, because the set has them all.

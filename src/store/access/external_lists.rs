@@ -1,7 +1,7 @@
 //! Applies an external writer's changes to the list elements that it has written.
 
 use headcount_base::Replica;
-use headcount_crdt::{Collection, End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
+use headcount_crdt::{End, List, ListElement, ListWriter, MemberDeadline, Side, Write};
 
 /// Adds an element at a position of the list, for an external writer.
 pub(crate) fn put_element(
@@ -19,13 +19,7 @@ pub(crate) fn put_element(
 /// Removes the elements that an external writer has popped. Each is compared with the writer's
 /// outermost element here. If they differ, a client here has already popped it, and nothing is
 /// removed.
-pub(crate) fn pop(
-    list: &mut Collection<ListElement>,
-    write: &Write,
-    me: Replica,
-    end: End,
-    elements: &[&[u8]],
-) {
+pub(crate) fn pop(list: &mut List, write: &Write, me: Replica, end: End, elements: &[&[u8]]) {
     let mut passed = 0;
     for element in elements {
         let outermost = (passed..list.len()).find_map(|nth| {
@@ -48,7 +42,7 @@ pub(crate) fn pop(
 /// `skipped` of that writer's elements. If clients here have removed some of those, it is the
 /// nearest equal element before that position.
 pub(crate) fn splice(
-    list: &mut Collection<ListElement>,
+    list: &mut List,
     write: &Write,
     me: Replica,
     skipped: usize,

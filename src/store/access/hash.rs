@@ -10,7 +10,6 @@ use crate::scope::Keys;
 use either::{Either, Left, Right};
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
-use headcount_base::number::parse_i64;
 use headcount_crdt::{Field, MemberDeadline, PackedValue, StringParts, Visible};
 
 /// A hash as a reader sees it.
@@ -92,13 +91,7 @@ impl HashEdit<'_> {
             self.changed = true;
             return Ok(sum);
         }
-        let value = match self.view().get(name) {
-            None => 0,
-            Some(value) => match value.held_integer() {
-                Some(value) => value,
-                None => parse_i64(&value).ok_or(AccessError::NotInteger)?,
-            },
-        };
+        let value = self.view().get(name).map_or(Ok(0), |value| value.integer())?;
         let sum = value.checked_add(by).ok_or(AccessError::Overflow)?;
         self.changed = true;
         let (write, by) = (&self.write, i128::from(by));
@@ -110,7 +103,7 @@ impl HashEdit<'_> {
         }
         // The visible value may differ from the sum: if merges have taken the counter beyond 64
         // bits, the nearest 64-bit integer is shown.
-        let seen = self.view().get(name).and_then(|value| parse_i64(&value));
+        let seen = self.view().get(name).and_then(|value| value.integer().ok());
         Ok(seen.unwrap_or(sum))
     }
 

@@ -3,31 +3,23 @@
 use super::data_type::DataType;
 use super::digest::{Digest, mix, mix_type};
 use super::list_view::{ListView, view};
-use super::members::Missing;
+use super::members::{EditTarget, Missing};
 use super::value_snapshot::Value;
 use crate::forms::{AccessError, Entry, State};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
-    Compact, End, Key, Kind, ListElement, ListWriter, Members, Ordered, Sequence, Side, Tombstones,
-    Write,
+    Compact, End, Kind, ListElement, ListWriter, Ordered, Sequence, Side, Tombstones,
 };
 use std::ops::Range;
 
 /// A list being changed.
 pub struct ListEdit<'e> {
-    target: ListTarget<'e>,
+    target: EditTarget<'e, State>,
     writer: ListWriter,
     changed: bool,
     removals: &'e mut LoggedRemovals,
-}
-
-enum ListTarget<'e> {
-    /// The entry's state holds only the list.
-    List(&'e mut State),
-    /// The entry needs a whole key, for example because it has several incarnations.
-    Whole(&'e mut Key),
 }
 
 impl Keys<'_> {
@@ -44,7 +36,24 @@ impl Keys<'_> {
         missing: Missing,
         edit: impl FnOnce(&mut ListEdit<'_>) -> R,
     ) -> Result<Option<R>, AccessError> {
-        self.edit_or_create(key, Kind::List, missing, edit, edit_entry, create)
+        fn list_in(state: &mut State) -> Option<&mut State> {
+            ListView::of(state).is_some().then_some(state)
+        }
+        self.edit_or_create(key, Kind::List, missing, list_in, |target, write, removals| {
+            let mut list =
+                ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
+            if let (false, EditTarget::Members(state)) =
+                (list.needs_no_tombstones(), &mut list.target)
+            {
+                // A chunked list has no room for the tombstones that deletions need now.
+                state.fill_list();
+            }
+            let result = edit(&mut list);
+            if let EditTarget::Members(state) = &mut list.target {
+                state.shorten_list();
+            }
+            Edited { result, changed: list.changed }
+        })
     }
 
     /// SORT … STORE: replaces the key by a list of these elements, or deletes it if there are none.
@@ -71,57 +80,6 @@ impl Keys<'_> {
         // The key was just deleted, so it cannot have another type.
         let _ = self.edit_list(key, Missing::Create, put);
     }
-}
-
-/// Creates a list, unless it remains empty.
-fn create<R>(
-    write: &Write,
-    removals: &mut LoggedRemovals,
-    edit: impl FnOnce(&mut ListEdit<'_>) -> R,
-) -> (R, Option<State>) {
-    let mut state = State::List(Compact::default());
-    let result = run(edit, ListTarget::List(&mut state), write, removals).result;
-    let is_empty = state.members().is_none_or(Members::is_empty);
-    (result, (!is_empty).then_some(state))
-}
-
-fn edit_entry<R>(
-    entry: &mut Entry,
-    me: Replica,
-    write: &Write,
-    removals: &mut LoggedRemovals,
-    edit: impl FnOnce(&mut ListEdit<'_>) -> R,
-) -> Edited<R> {
-    let (is_past, list) = (entry.is_past(write.now_ms), ListView::of(&entry.state));
-    let (is_list, was_empty) = (list.is_some(), list.is_some_and(|list| list.is_empty()));
-    if let Some(state) = entry.state.in_place().filter(|_| is_list && !is_past) {
-        let edited = run(edit, ListTarget::List(state), write, removals);
-        if was_empty {
-            entry.clear_deadline_if_filled();
-        }
-        return edited;
-    }
-    entry.edit_key(me, write, |key| {
-        key.edit_keeping_deadline(write, |key| run(edit, ListTarget::Whole(key), write, removals))
-    })
-}
-
-fn run<'e, R>(
-    edit: impl FnOnce(&mut ListEdit<'e>) -> R,
-    target: ListTarget<'e>,
-    write: &Write,
-    removals: &'e mut LoggedRemovals,
-) -> Edited<R> {
-    let mut list = ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
-    if let (false, ListTarget::List(state)) = (list.needs_no_tombstones(), &mut list.target) {
-        // A chunked list has no room for the tombstones that deletions need now.
-        state.fill_list();
-    }
-    let result = edit(&mut list);
-    if let ListTarget::List(state) = &mut list.target {
-        state.shorten_list();
-    }
-    Edited { result, changed: list.changed }
 }
 
 impl ListEdit<'_> {
@@ -169,7 +127,7 @@ impl ListEdit<'_> {
     pub fn remove(&mut self, indexes: &[usize]) {
         let write = *self.writer.write();
         let (is_logged, drops) = (self.removals.is_allowed, write.tombstones == Tombstones::Drop);
-        if let ListTarget::List(state) = &mut self.target
+        if let EditTarget::Members(state) = &mut self.target
             && let Some(list) = sequence(state).filter(|_| is_logged || drops)
         {
             for index in indexes.iter().rev() {
@@ -187,11 +145,11 @@ impl ListEdit<'_> {
         let names: Vec<Name> = indexes.iter().filter_map(|index| view.name_at(*index)).collect();
         for name in &names {
             self.changed |= match &mut self.target {
-                ListTarget::List(State::List(list)) => {
+                EditTarget::Members(State::List(list)) => {
                     self.removals.remove(list, name, write.tombstones)
                 }
-                ListTarget::List(_) => false,
-                ListTarget::Whole(key) => key.remove_member::<ListElement>(&write, name),
+                EditTarget::Members(_) => false,
+                EditTarget::Whole(key) => key.remove_member::<ListElement>(&write, name),
             };
         }
     }
@@ -199,7 +157,7 @@ impl ListEdit<'_> {
     /// Removes all elements outside of these indexes.
     pub fn keep(&mut self, indexes: Range<usize>) {
         let len = self.len();
-        if let ListTarget::List(State::LongList(list)) = &mut self.target
+        if let EditTarget::Members(State::LongList(list)) = &mut self.target
             && indexes.len() < len / 2
         {
             list.keep(indexes);
@@ -215,10 +173,10 @@ impl ListEdit<'_> {
     pub(crate) fn view(&self) -> ListView<'_> {
         let now_ms = self.writer.write().now_ms;
         match &self.target {
-            ListTarget::List(state) => {
+            EditTarget::Members(state) => {
                 ListView::of(state).unwrap_or_else(|| ListView::Joined(Box::default()))
             }
-            ListTarget::Whole(key) => view(key, now_ms),
+            EditTarget::Whole(key) => view(key, now_ms),
         }
     }
 
@@ -241,8 +199,8 @@ impl ListEdit<'_> {
         self.changed = true;
         let (write, can_be_long) = (writer.write(), self.needs_no_tombstones());
         let state = match &mut self.target {
-            ListTarget::Whole(key) => return key.put_element(write, &name, element),
-            ListTarget::List(state) => state,
+            EditTarget::Whole(key) => return key.put_element(write, &name, element),
+            EditTarget::Members(state) => state,
         };
         let put = |state: &mut State| {
             sequence(state).is_some_and(|list| list.insert_at(write, index, &name, element))

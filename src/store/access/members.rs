@@ -6,8 +6,7 @@ use crate::scope::{Edited, Keys, LoggedRemovals};
 use either::{Either, Left, Right, for_both as either};
 use headcount_base::Replica;
 use headcount_crdt::{
-    Collection, Compact, Deadline, Key, Kind, MemberDeadline, Members, Packed, Tombstones, Value,
-    Write,
+    Collection, Compact, Deadline, Key, Kind, MemberDeadline, Packed, Tombstones, Value, Write,
 };
 use std::cell::OnceCell;
 
@@ -30,14 +29,16 @@ pub enum MembersView<'a, V: Value> {
 
 /// A collection being changed.
 pub struct MembersEdit<'e, V: Value> {
-    pub(crate) target: EditTarget<'e, V>,
+    pub(crate) target: EditTarget<'e, Compact<V>>,
     pub write: Write,
     pub(crate) changed: bool,
     removals: &'e mut LoggedRemovals,
 }
 
-pub(crate) enum EditTarget<'e, V: Value> {
-    Members(&'e mut Compact<V>),
+pub(crate) enum EditTarget<'e, T> {
+    /// The entry's state holds only the collection.
+    Members(&'e mut T),
+    /// The entry needs a whole key, for example because it has several incarnations.
     Whole(&'e mut Key),
 }
 
@@ -58,12 +59,11 @@ impl Keys<'_> {
         missing: Missing,
         edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<Option<R>, AccessError> {
-        let create = |write: &Write, removals: &mut LoggedRemovals, edit| {
-            let mut members = Compact::default();
-            let edited = run(edit, EditTarget::Members(&mut members), write, removals);
-            (edited.result, (!members.is_empty()).then(|| V::state(members)))
-        };
-        self.edit_or_create(key, V::KIND, missing, edit, edit_entry, create)
+        self.edit_or_create(key, V::KIND, missing, V::of_mut, |target, write, removals| {
+            let mut members = MembersEdit { target, write: *write, changed: false, removals };
+            let result = edit(&mut members);
+            Edited { result, changed: members.changed }
+        })
     }
 
     /// Replaces the key by a collection of the members that `fill` adds.
@@ -77,16 +77,15 @@ impl Keys<'_> {
         let _ = self.edit_members(key, Missing::Create, fill);
     }
 
-    /// Runs `edit` on a key of type `kind`. If the key has an entry, `change` applies the edit to
-    /// it. Otherwise `create` applies it to an empty value, and returns the state to store.
-    pub(super) fn edit_or_create<E, R>(
+    /// Runs `edit` on a key of type `kind`, or on an empty collection that is then stored.
+    /// `members_in` finds the collection in a state that can be changed in place.
+    pub(super) fn edit_or_create<T, R>(
         &mut self,
         key: KeyRef<'_>,
         kind: Kind,
         missing: Missing,
-        edit: E,
-        change: impl FnOnce(&mut Entry, Replica, &Write, &mut LoggedRemovals, E) -> Edited<R>,
-        create: impl FnOnce(&Write, &mut LoggedRemovals, E) -> (R, Option<State>),
+        members_in: impl Fn(&mut State) -> Option<&mut T>,
+        edit: impl FnOnce(EditTarget<'_, T>, &Write, &mut LoggedRemovals) -> Edited<R>,
     ) -> Result<Option<R>, AccessError> {
         let me = self.keyspace.me();
         let mut edit = Some(edit);
@@ -94,20 +93,27 @@ impl Keys<'_> {
             keys.change(key, |entry, write| match entry.kind(write.now_ms) {
                 Some(other) if other != kind => Err(AccessError::WrongType),
                 None if missing == Missing::Skip => Ok(None),
-                _ => Ok(edit.take().map(|edit| change(entry, me, write, removals, edit))),
+                visible => Ok(edit.take().map(|edit| {
+                    let edit = |target: EditTarget<'_, T>| edit(target, write, removals);
+                    entry.edit_members(me, write, visible.is_none(), &members_in, edit)
+                })),
             })
         });
         if let Some(result) = changed {
             return Ok(result?.map(|edited| edited.result));
         }
-        let (Missing::Create, Some(edit)) = (missing, edit.take()) else { return Ok(None) };
+        let (Missing::Create, Some(edit), Some(mut state)) = (missing, edit, State::empty(kind))
+        else {
+            return Ok(None);
+        };
         let write = self.keyspace.write(self.now_ms);
         // The key is new, so the log needs no record of members that the edit adds and removes.
-        let (result, state) = create(&write, &mut self.new_removals(), edit);
-        if let Some(state) = state {
+        let edited = members_in(&mut state)
+            .map(|members| edit(EditTarget::Members(members), &write, &mut self.new_removals()));
+        if state.members().is_some_and(|members| !members.is_empty()) {
             self.put_new(key, state, Deadline::Keep, &write);
         }
-        Ok(Some(result))
+        Ok(edited.map(|edited| edited.result))
     }
 }
 
@@ -126,51 +132,39 @@ impl Entry {
             _ => Err(AccessError::WrongType),
         }
     }
-}
 
-fn edit_entry<V: StoredType, R>(
-    entry: &mut Entry,
-    me: Replica,
-    write: &Write,
-    removals: &mut LoggedRemovals,
-    edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
-) -> Edited<R> {
-    let is_past = entry.is_past(write.now_ms);
-    if let (Some(members), false) = (entry.state.in_place().and_then(V::of_mut), is_past) {
-        let was_empty = Members::is_empty(members);
-        let edited = run(edit, EditTarget::Members(members), write, removals);
-        if was_empty {
-            entry.clear_deadline_if_filled();
+    fn edit_members<T, R>(
+        &mut self,
+        me: Replica,
+        write: &Write,
+        was_empty: bool,
+        members_in: impl Fn(&mut State) -> Option<&mut T>,
+        edit: impl FnOnce(EditTarget<'_, T>) -> R,
+    ) -> R {
+        let is_past = self.is_past(write.now_ms);
+        if let (Some(members), false) = (self.state.in_place().and_then(members_in), is_past) {
+            let edited = edit(EditTarget::Members(members));
+            if was_empty {
+                self.clear_deadline_if_filled();
+            }
+            return edited;
         }
-        return edited;
+        self.edit_key(me, write, |key| {
+            key.edit_keeping_deadline(write, |key| edit(EditTarget::Whole(key)))
+        })
     }
-    entry.edit_key(me, write, |key| {
-        key.edit_keeping_deadline(write, |key| run(edit, EditTarget::Whole(key), write, removals))
-    })
-}
-
-fn run<'e, V: Value, R>(
-    edit: impl FnOnce(&mut MembersEdit<'e, V>) -> R,
-    target: EditTarget<'e, V>,
-    write: &Write,
-    removals: &'e mut LoggedRemovals,
-) -> Edited<R> {
-    let mut members = MembersEdit { target, write: *write, changed: false, removals };
-    let result = edit(&mut members);
-    Edited { result, changed: members.changed }
 }
 
 pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> MembersView<'_, V> {
     let mut members = key.members::<V>(now_ms);
     match (members.next(), members.next()) {
         (Some(only), None) => MembersView::One(only),
-        _ => MembersView::Joined(V::joined(key, &reading_at(now_ms))),
+        _ => {
+            // The members are joined only to be read, so the write needs no tag.
+            let write = Write { now_ms, tag: Default::default(), tombstones: Tombstones::Drop };
+            MembersView::Joined(V::joined(key, &write))
+        }
     }
-}
-
-/// A dummy write, for joining the members of several incarnations only to read them.
-fn reading_at(now_ms: u64) -> Write {
-    Write { now_ms, tag: Default::default(), tombstones: Tombstones::Drop }
 }
 
 impl<'a, V: Value> MembersView<'a, V> {

@@ -14,9 +14,7 @@ impl Keys<'_> {
     /// Returns the name of the first key that differs after decoding.
     pub fn reload(&mut self) -> Result<(), Vec<u8>> {
         for db in 0..self.keyspace.databases() {
-            let mut names = Vec::new();
-            self.for_each_name(db, &mut |name| names.push(name.to_vec()));
-            for name in names {
+            for name in self.names(db) {
                 if self.reload_key(KeyRef::new(db, &name)) == Some(false) {
                     return Err(name);
                 }

@@ -8,7 +8,6 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
-use headcount_base::number::parse_i64;
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 
 impl Keys<'_> {
@@ -178,11 +177,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
             done => return done,
         }
     }
-    let visible = match entry.string(write.now_ms)? {
-        Some(StringValue::Integer(value, _)) => value,
-        Some(string) => parse_i64(&string).ok_or(AccessError::NotInteger)?,
-        None => 0,
-    };
+    let visible = entry.string(write.now_ms)?.map_or(Ok(0), |value| value.integer())?;
     visible.checked_add(by).ok_or(AccessError::Overflow)?;
     let mut whole = entry.take_key(me);
     whole.add(write, i128::from(by));
@@ -190,10 +185,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
     entry.encoding = StringEncoding::Plain;
     // The visible value may differ from the sum: if merges have taken the counter beyond 64 bits,
     // the nearest 64-bit integer is shown.
-    match entry.string(write.now_ms)? {
-        Some(string) => parse_i64(&string).ok_or(AccessError::NotInteger),
-        None => Ok(by),
-    }
+    entry.string(write.now_ms)?.map_or(Ok(by), |value| value.integer())
 }
 
 /// The state of a missing key after its first increment.

@@ -59,24 +59,13 @@ impl AtomicCounter {
         if step > SHARED_STEP_MAX || self.subtracted() > SHARED_SUM_MAX {
             return Err(AccessError::NeedsExclusive);
         }
-        let mut value = self.value();
-        loop {
-            let after = value.checked_add(by).ok_or(AccessError::Overflow)?;
-            match self.value.compare_exchange_weak(
-                value,
-                after,
-                Ordering::Relaxed,
-                Ordering::Relaxed,
-            ) {
-                Ok(_) => {
-                    if by < 0 {
-                        self.subtracted.fetch_add(step, Ordering::Release);
-                    }
-                    return Ok(after);
-                }
-                Err(now) => value = now,
-            }
+        let sum = |value: i64| value.checked_add(by);
+        let before = self.value.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum);
+        let after = before.map_err(|_| AccessError::Overflow)? + by;
+        if by < 0 {
+            self.subtracted.fetch_add(step, Ordering::Release);
         }
+        Ok(after)
     }
 
     /// The counter cell with all increments and decrements since the value was `start`.

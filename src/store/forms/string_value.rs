@@ -1,5 +1,7 @@
 //! The visible value of a string or counter.
 
+use super::access_error::AccessError;
+use headcount_base::number::parse_i64;
 use headcount_crdt::Visible;
 use std::ops::{Deref, Range};
 
@@ -29,9 +31,7 @@ impl<'a> StringValue<'a> {
             made => StringValue::Owned(made.get(range).unwrap_or_default().to_vec()),
         }
     }
-}
 
-impl StringValue<'_> {
     pub(crate) fn of_integer(value: i64) -> StringValue<'static> {
         let mut buffer = itoa::Buffer::new();
         let string = buffer.format(value).as_bytes();
@@ -40,11 +40,11 @@ impl StringValue<'_> {
         StringValue::Integer(value, digits)
     }
 
-    /// The value, if it is stored as a number rather than as a string that could be parsed.
-    pub(crate) fn held_integer(&self) -> Option<i64> {
+    /// The value as an integer. One that is stored as a number need not be parsed.
+    pub(crate) fn integer(&self) -> Result<i64, AccessError> {
         match self {
-            StringValue::Integer(value, _) => Some(*value),
-            _ => None,
+            StringValue::Integer(value, _) => Ok(*value),
+            string => parse_i64(string).ok_or(AccessError::NotInteger),
         }
     }
 }
