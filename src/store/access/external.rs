@@ -446,22 +446,28 @@ impl ExternalChange<'_> {
             ExternalChange::ExpireMembers { kind, at_ms, names } => {
                 edit_names(key, *kind, write, me, names, NameEdit::Expire(*at_ms));
             }
+            ExternalChange::Push { .. }
+            | ExternalChange::Pop { .. }
+            | ExternalChange::Splice { .. } => {
+                key.edit_members_external(write, |list| self.apply_to_list(list, write, me));
+            }
+        }
+    }
+
+    fn apply_to_list(&self, list: &mut List, write: &Write, me: Replica) {
+        match self {
             ExternalChange::Push { end, values } => {
-                key.edit_members_external(write, |list: &mut List| {
-                    let mut writer = ListWriter::new(*write);
-                    for value in values {
-                        let position = writer.pushed(list, *end);
-                        put_element(list, write, me, &position, value);
-                    }
-                })
+                let mut writer = ListWriter::new(*write);
+                for value in values {
+                    let position = writer.pushed(list, *end);
+                    put_element(list, write, me, &position, value);
+                }
             }
-            ExternalChange::Pop { end, values } => {
-                key.edit_members_external(write, |list| pop(list, write, me, *end, values))
+            ExternalChange::Pop { end, values } => pop(list, write, me, *end, values),
+            ExternalChange::Splice { skipped, removed, inserted } => {
+                splice(list, write, me, *skipped, removed, inserted);
             }
-            ExternalChange::Splice { skipped, removed, inserted } => key
-                .edit_members_external(write, |list| {
-                    splice(list, write, me, *skipped, removed, inserted)
-                }),
+            _ => {}
         }
     }
 }
