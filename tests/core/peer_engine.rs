@@ -239,7 +239,7 @@ fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
     b.engine.receive(&b.keyspace, 1, KIND_CONTROL, &bytes, at(5)).expect("a question");
     // The answer follows the batches that were drained before it was given.
     let mut frames = std::iter::from_fn(|| b.engine.next_frame(2));
-    let frame = frames.find(|frame| frame.kind() != KIND_BATCH).expect("an answer");
+    let frame = frames.find(|frame| frame.kind() == KIND_STATES).expect("an answer");
     let frame = open(&frame);
     let (head, states) = batch::read_answer(&frame.payload).expect("states");
     let AnswerKind::Named { answered } = head.of else { panic!("{head:?}") };
