@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Time after which the allocators have returned unused memory to the system.
-const REST: Duration = Duration::from_secs(2);
+/// The servers rest for this many turns, in which allocators return unused memory to the system.
+const RESTING_TURNS: u32 = 10;
 
 /// What the keys are filled with, and by how many of the nodes.
 const CASES: &[(&str, &[&str], usize)] = &[
@@ -30,8 +30,8 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     let mut rows = Vec::new();
     for (name, words, writers) in CASES {
         let request = Request::new(words);
-        let redis = grown_by(&Group::redis(2, &[])?, &request, 1, extent.keys)?;
-        let nodes = grown_by(&Group::nodes(3, &[])?, &request, *writers, extent.keys)?;
+        let redis = grown_by(&Group::redis(2, &[])?, &request, 1, extent)?;
+        let nodes = grown_by(&Group::nodes(3, &[])?, &request, *writers, extent)?;
         let each = [redis[0], redis[1], nodes[0], nodes[1]];
         let row =
             std::iter::once((*name).to_owned()).chain(each.map(|bytes| format!("{bytes:.0}")));
@@ -40,16 +40,27 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
         rows.push(row);
     }
     Ok(format!(
-        "## Memory per key\n\nBytes of resident memory by which the processes grow for each of {} keys: redis-server \
-         and one of its two replicas, the node that the keys are written to and one of the two others.\n\n{}",
+        "## Memory per key\n\nBytes of resident memory by which the processes grow for each of {} keys, {} s after \
+         the last write: redis-server and one of its two replicas, the node that the keys are written to and one of \
+         the two others.\n\n{}",
         short(extent.keys),
+        rest(extent).as_secs(),
         table(&["filled with", "redis", "its replica", "node", "another node"], &rows)
     ))
 }
 
+fn rest(extent: &Extent) -> Duration {
+    Duration::from_millis(extent.turn_ms as u64) * RESTING_TURNS
+}
+
 /// Writes all keys to each of the first `writers` servers, one server after the other. Returns the
 /// bytes per key by which each process of the group has grown.
-fn grown_by(group: &Group, request: &Request, writers: usize, keys: usize) -> io::Result<Vec<f64>> {
+fn grown_by(
+    group: &Group,
+    request: &Request,
+    writers: usize,
+    extent: &Extent,
+) -> io::Result<Vec<f64>> {
     let load = |writer: SocketAddr, requests| {
         Load { request, numbers: Numbers::RISING, pipeline: 64, requests }.run(&[writer])
     };
@@ -59,11 +70,11 @@ fn grown_by(group: &Group, request: &Request, writers: usize, keys: usize) -> io
     group.settle()?;
     let before: Vec<u64> = resident().collect::<io::Result<_>>()?;
     for writer in group.writers().into_iter().take(writers) {
-        load(writer, keys)?;
+        load(writer, extent.keys)?;
         group.settle()?;
     }
-    sleep(REST);
+    sleep(rest(extent));
     let after: Vec<u64> = resident().collect::<io::Result<_>>()?;
     let grown = before.into_iter().zip(after);
-    Ok(grown.map(|(before, after)| (after as f64 - before as f64) / keys as f64).collect())
+    Ok(grown.map(|(before, after)| (after as f64 - before as f64) / extent.keys as f64).collect())
 }
