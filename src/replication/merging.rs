@@ -26,7 +26,7 @@ pub(crate) struct Merger {
 pub(crate) struct MergedFrame {
     /// The keys whose deltas had a causal gap.
     pub(crate) gap_keys: Vec<(u16, Vec<u8>)>,
-    /// The keys that had expired and are live again.
+    /// The keys that the digests had left out, and that are live now.
     pub(crate) revived: Vec<(u16, Name)>,
 }
 

@@ -1,8 +1,12 @@
 //! A write that survives a concurrent removal keeps the deadline under which it was made.
 
 use crate::store_replication::mesh::{Mesh, START_MS};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{Deadline, PartName};
-use headcount_store::{End, EntryId, KeyRef, Keys, MemberDeadline, Missing, Mode};
+use headcount_store::{
+    ChangeHistory, End, EntryId, KeyRef, Keys, Keyspace, MemberDeadline, Missing, Mode, Readers,
+};
 
 const DEADLINE_MS: u64 = START_MS + 60_000;
 
@@ -43,6 +47,33 @@ fn deleted_on(node: usize, write: fn(&mut Keys<'_>, u8)) -> Mesh {
     mesh.now_ms += 1;
     assert!(open(&mesh, node).delete(key()));
     mesh
+}
+
+/// Digests leave out the deadline of a key without a value. So a peer that has compared them before
+/// the merge has to be sent the key.
+#[test]
+fn a_merge_reports_that_it_has_put_a_value_under_an_unused_deadline() {
+    for (nth, write) in WRITES.into_iter().enumerate() {
+        for is_decoded in [false, true] {
+            let mut mesh = deleted_on(0, write);
+            let peer =
+                Keyspace::new(1, Replica { node: 9, epoch: 9 }, ChangeHistory::Replicated, 0);
+            let revived = [1, 2].map(|number| {
+                mesh.now_ms += 1;
+                let (node, now_ms) = (&mesh.nodes[0], mesh.now_ms);
+                write(&mut peer.open(key(), Mode::Exclusive, now_ms), number);
+                let theirs = peer.state(0, key().name).expect("a state");
+                let mut batch = Encoder::new(Stamp::at_ms(now_ms));
+                batch.key(&theirs);
+                let bytes = batch.finish();
+                let decoded = Decoder::new(&bytes).expect("a batch").state().expect("a state");
+                let state = if is_decoded { decoded } else { theirs.into() };
+                node.merge_state(key(), &state, Readers::Possible, now_ms).revived
+            });
+            assert_eq!(deadlines(&mesh)[0], Some(Some(DEADLINE_MS)));
+            assert_eq!(revived, [true, false], "write {nth}");
+        }
+    }
 }
 
 #[test]

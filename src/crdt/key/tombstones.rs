@@ -50,6 +50,12 @@ impl Key {
         self.present(now_ms).any(|incarnation| ids.contains(&incarnation.id()))
     }
 
+    /// The tags of the deadlines of those incarnations that have a value, or that have none.
+    pub fn deadline_tags(&self, with_value: bool) -> SmallVec<[Tag; 1]> {
+        let written = self.incarnations.iter().filter(|it| it.deadline.tag() != Tag::NEVER);
+        written.filter(|it| it.has_value() == with_value).map(|it| it.deadline.tag()).collect()
+    }
+
     /// Makes the next [`Key::take_delta`] return the whole key, because no peer has received any of
     /// it.
     pub fn mark_all_unsent(&mut self, tombstones: Tombstones) {

@@ -39,7 +39,7 @@ pub(crate) struct SyncServer {
     /// is often deleted is listed in many GC epochs, but has to be sent only once.
     sent: HashSet<(u16, Name)>,
     /// The keys that a merge has revived during this round. The asking node would miss them: they
-    /// were expired when it asked for states, and are live when it asks for tombstones.
+    /// had no value when it asked for states, and have one when it asks for tombstones.
     revived: Vec<(u16, Name)>,
     /// In this round, the asking node has been sent the keys of all merges up to this number (see
     /// `recent_merges`).
@@ -147,7 +147,7 @@ impl SyncServer {
         })
     }
 
-    /// Records keys that had expired and are live again.
+    /// Records keys that the digests had left out, and that are live now.
     pub(crate) fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if self.is_open {
             let room = REVIVED_MAX.saturating_sub(self.revived.len());

@@ -257,8 +257,8 @@ impl PeerTable {
         self.nodes().into_iter().for_each(|node| self.hang_up(node, why));
     }
 
-    /// Records keys that had expired and were revived by a merge, for peers that are comparing
-    /// themselves with this node.
+    /// Records keys that a merge has revived, for peers that are comparing themselves with this
+    /// node.
     pub(crate) fn note_revived(&mut self, keys: &[(u16, Name)]) {
         if !keys.is_empty() {
             self.values_mut().for_each(|peer| peer.sync.server().note_revived(keys));

@@ -5,7 +5,7 @@ use crate::key::{KeyRef, TOKENS};
 use crate::locks::sync::RwLockWriteGuard;
 use crate::scope::Keys;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
-use headcount_base::{Replica, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
     Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, ListElement, MembersDelta,
     Merged, Packed, Tombstones,
@@ -24,7 +24,8 @@ pub struct MergeOutcome {
     pub conflict: bool,
     /// Whether the live state may have changed. It is false if the state had nothing new.
     pub has_changed: bool,
-    /// Whether expired data is live again, because its deadline was replaced.
+    /// Whether the digests now have something that they left out before: expired data whose
+    /// deadline was replaced, or the deadline of a key that had no value.
     pub revived: bool,
     /// Whether this node has removed duplicate stream entries, which it has to send to its peers.
     pub(crate) has_removed: bool,
@@ -127,9 +128,13 @@ impl Keyspace {
         let (me, tombstones, has_peers) = (self.me(), self.tombstones(), self.has_peers());
         let context =
             MergeContext { me, now_ms, tombstones, has_peers, is_new: position.is_none() };
+        let unused_deadline = if before.visible { Stamp::NEVER } else { entry.deadline_stamp() };
         let Merged { is_contiguous, has_changed } = entry.merge_in_place(theirs, &context)?;
         self.account(key.db, entry, &before, now_ms);
         let after = EntrySummary::of(entry);
+        let revived = unused_deadline != Stamp::NEVER
+            && after.visible
+            && entry.deadline_stamp() == unused_deadline;
         let position = position.unwrap_or(shard.len());
         new.into_iter().for_each(|entry| shard.insert(key.hash, entry));
         shard.note_change(key, before, after, now_ms, &self.sweep);
@@ -137,7 +142,7 @@ impl Keyspace {
         if has_changed {
             self.notify_change(shard, key, 0);
         }
-        Some(MergeOutcome { whole: is_contiguous, has_changed, ..MergeOutcome::USUAL })
+        Some(MergeOutcome { whole: is_contiguous, has_changed, revived, ..MergeOutcome::USUAL })
     }
 
     /// Merges a state as a whole key, which is possible for every state and every form.
@@ -240,7 +245,7 @@ impl Keyspace {
         let removable = entry.state.removable();
         let mut key = entry.take_key(me);
         let is_new = key.incarnations().is_empty();
-        let expired = key.expired(now_ms);
+        let (expired, unused_deadlines) = (key.expired(now_ms), key.deadline_tags(false));
         key.drop_incarnations(|incarnation| {
             is_stable(stable, incarnation)
                 && theirs.incarnations().iter().any(|l| is_recreated(l, incarnation))
@@ -255,7 +260,8 @@ impl Keyspace {
             key.collect_all(now_ms);
         }
         let conflict = key.has_type_conflict(now_ms);
-        let revived = !expired.is_empty() && key.has_any_present(&expired, now_ms);
+        let revived = (!expired.is_empty() && key.has_any_present(&expired, now_ms))
+            || unused_deadlines.iter().any(|tag| key.deadline_tags(true).contains(tag));
         let fingerprint =
             if self.history.keeps_digests() { key.fingerprint(&entry.name, now_ms) } else { 0 };
         entry.set_key(key, me, now_ms);
