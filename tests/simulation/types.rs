@@ -66,6 +66,20 @@ fn a_cleared_bit_does_not_come_back_with_an_older_incarnation() {
     replay(&TYPES_AWAY, 351_264_790, &steps);
 }
 
+/// A deletion of two keys is forwarded to a node that has collected it.
+#[test]
+fn deleted_bits_that_are_forwarded_late_leave_the_digests_equal() {
+    let typed = |key_id, dice| Command::Typed { key_id, dice, ttl_max_ms: 1_500 };
+    let steps = [
+        (2_787, Action::Command(0, typed(34, 6_458_982_956_455_631_071))),
+        (3_752, Action::Command(0, typed(32, 15_312_248_461_882_403_568))),
+        (4_001, Action::Command(0, Command::Flush { db: 2 })),
+        (4_182, Action::Command(1, typed(32, 17_061_317_877_705_244_558))),
+        (4_829, Action::Command(3, typed(34, 14_911_803_604_936_916))),
+    ];
+    replay(&TYPES, 103_595_891, &steps);
+}
+
 /// A node has no batches from before it was met, so it proves nothing about these.
 #[test]
 fn what_a_new_member_has_does_not_prove_what_came_before() {

@@ -100,10 +100,13 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// The current state of the cells in `delta` that are still unstable. All nodes already have
-    /// the others.
+    /// the others. The resets are included if `delta` has one, or if one covers a cell's stamp:
+    /// alone, that stamp would look live to a peer that has collected the reset.
     pub(crate) fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
-        let mut part = Overlay::default();
         let known = delta.unstable.keys().filter_map(|key| Some((key, self.unstable.get(key)?)));
+        let has_reset = !delta.reset_vector.is_empty()
+            || known.clone().any(|(_, unstable)| self.reset_vector.includes(unstable.tag));
+        let mut part = if has_reset { self.only_tombstones() } else { Overlay::default() };
         known.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
         part
     }
@@ -179,5 +182,48 @@ impl<C: OverlayCells> Overlay<C> {
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {
         [&self.seen, &self.stable, &self.reset_vector, &self.stable_reset]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{BitOverlay, GcEpoch, Tombstones, Write};
+    use headcount_base::{Replica, Stamp, Tag};
+
+    const DELETER: Replica = Replica { node: 1, epoch: 1 };
+
+    fn set_bit(overlay: &mut BitOverlay, node: u32) {
+        let tag = Tag::new(Stamp::at_ms(node.into()), Replica { node, epoch: 1 });
+        overlay.put(&Write { now_ms: 1, tag, tombstones: Tombstones::KEEP }, node, 1);
+    }
+
+    /// Returns the overlay after a deletion, and the part of it that a peer forwards.
+    fn delete(overlay: &BitOverlay) -> (BitOverlay, BitOverlay) {
+        let mut deleted = overlay.clone();
+        deleted.reset(Tombstones::KEEP);
+        let delta = deleted.take_delta(DELETER);
+        let part = deleted.part(&delta);
+        (deleted, part)
+    }
+
+    #[test]
+    fn a_forwarded_deletion_removes_stable_cells() {
+        let mut overlay = BitOverlay::default();
+        set_bit(&mut overlay, DELETER.node);
+        overlay.collect(GcEpoch(u32::MAX), true);
+        overlay.merge(&delete(&overlay).1, Tombstones::KEEP);
+        assert!(!overlay.has_value());
+    }
+
+    #[test]
+    fn a_deletion_that_is_forwarded_after_it_was_collected_changes_no_digest() {
+        let mut overlay = BitOverlay::default();
+        set_bit(&mut overlay, DELETER.node);
+        let (mut overlay, part) = delete(&overlay);
+        overlay.collect(GcEpoch(u32::MAX), true);
+        set_bit(&mut overlay, 2);
+        let digest = overlay.digest();
+        overlay.merge(&part, Tombstones::KEEP);
+        assert_eq!(overlay.digest(), digest);
     }
 }
