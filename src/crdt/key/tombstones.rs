@@ -50,10 +50,19 @@ impl Key {
         self.present(now_ms).any(|incarnation| ids.contains(&incarnation.id()))
     }
 
-    /// The tags of the deadlines of those incarnations that have a value, or that have none.
-    pub fn deadline_tags(&self, with_value: bool) -> SmallVec<[Tag; 1]> {
-        let written = self.incarnations.iter().filter(|it| it.deadline.tag() != Tag::NEVER);
-        written.filter(|it| it.has_value() == with_value).map(|it| it.deadline.tag()).collect()
+    /// The id and the deadline's tag of each incarnation that has a deadline but no value.
+    pub fn unused_deadlines(&self) -> SmallVec<[(Tag, Tag); 1]> {
+        let empty = self
+            .incarnations
+            .iter()
+            .filter(|it| it.deadline.tag() != Tag::NEVER && !it.has_value());
+        empty.map(|it| (it.id, it.deadline.tag())).collect()
+    }
+
+    /// Whether any of these [`Key::unused_deadlines`] now has a live value under it.
+    pub fn uses_any(&self, deadlines: &[(Tag, Tag)], now_ms: u64) -> bool {
+        self.present(now_ms)
+            .any(|it| deadlines.contains(&(it.id, it.deadline.tag())) && it.has_value())
     }
 
     /// Makes the next [`Key::take_delta`] return the whole key, because no peer has received any of

@@ -245,7 +245,7 @@ impl Keyspace {
         let removable = entry.state.removable();
         let mut key = entry.take_key(me);
         let is_new = key.incarnations().is_empty();
-        let (expired, unused_deadlines) = (key.expired(now_ms), key.deadline_tags(false));
+        let (expired, unused_deadlines) = (key.expired(now_ms), key.unused_deadlines());
         key.drop_incarnations(|incarnation| {
             is_stable(stable, incarnation)
                 && theirs.incarnations().iter().any(|l| is_recreated(l, incarnation))
@@ -261,7 +261,7 @@ impl Keyspace {
         }
         let conflict = key.has_type_conflict(now_ms);
         let revived = (!expired.is_empty() && key.has_any_present(&expired, now_ms))
-            || unused_deadlines.iter().any(|tag| key.deadline_tags(true).contains(tag));
+            || key.uses_any(&unused_deadlines, now_ms);
         let fingerprint =
             if self.history.keeps_digests() { key.fingerprint(&entry.name, now_ms) } else { 0 };
         entry.set_key(key, me, now_ms);
