@@ -67,8 +67,8 @@ fn heals_in_time(world: &mut World<'_>) -> Result<Outcome, String> {
 fn all_have_the_same_soon_after_a_partition() {
     // With the first of the added seeds a key expires and is revived while a node catches up. With
     // the second a node hears of a deadline after it has compared itself with one that removed it.
-    // With the third an expired key is deleted, and then revived. With the fourth an empty set with a
-    // deadline gets members from a third node while a node catches up. With the fifth an empty
+    // With the third an expired key is deleted, and then revived. With the fourth an empty set with
+    // a deadline gets members from a third node while a node catches up. With the fifth an empty
     // incarnation shares its deadline with a live one.
     explore_by(
         "healing",
