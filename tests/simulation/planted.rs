@@ -103,5 +103,5 @@ fn going_on_with_reserved_stamps_is_found() {
 
 #[test]
 fn collecting_in_spite_of_a_gap_is_found() {
-    assert_found(Bug::GapCollects, &TYPES_MISSED, 1682);
+    assert_found(Bug::GapCollects, &TYPES_MISSED, 2536);
 }
