@@ -289,9 +289,11 @@ impl LogWriterLoop {
         // A full writer needs a sync, which frees its buffer.
         if is_due || !self.unappended.is_empty() || self.retry.is_some() {
             self.synced = now;
-            if self.writer.buffered_bytes() > 0 || self.retry.is_some() {
+            let bytes = self.writer.buffered_bytes();
+            if bytes > 0 || self.retry.is_some() {
                 self.disk.stats.fsyncs.fetch_add(1, Relaxed);
                 self.writer.commit()?;
+                self.disk.note_synced(bytes);
             }
         } else {
             self.writer.write()?;

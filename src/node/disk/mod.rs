@@ -4,9 +4,11 @@
 //! the one before. A reply that must not be lost waits until the drain with its changes is durable;
 //! [`DrainProgress`](headcount_replication::DrainProgress) has the numbers.
 
+mod growth;
 pub(crate) mod snapshots;
 
 use crate::Cluster;
+use growth::GrowthLimit;
 use headcount_store::Keyspace;
 use headcount_store::allocator::recently_used_bytes;
 use parking_lot::{Condvar, Mutex};
@@ -19,10 +21,6 @@ use tokio::sync::futures::Notified;
 
 /// Age in milliseconds at which changes that are not durable make writers wait (`everysec`).
 const LAG_MAX_MS: u64 = 2_000;
-/// The log is synced early once memory has grown by this part of itself, and by at least
-/// [`GROWTH_MIN_BYTES`].
-const GROWTH_PARTS: u64 = 16;
-const GROWTH_MIN_BYTES: u64 = 4 << 20;
 
 /// The disk of a node that keeps a log, snapshots, or both.
 pub struct Disk {
@@ -53,8 +51,7 @@ pub struct Disk {
     /// plus 1; 0 if everything is durable.
     pending_since: AtomicU64,
     started: Instant,
-    /// The used memory beyond which the log is synced early.
-    sync_beyond_bytes: AtomicU64,
+    growth_limit: GrowthLimit,
     /// Whether a caller needs a sync earlier than `appendfsync` asks for one.
     wants_sync: AtomicBool,
 }
@@ -107,7 +104,7 @@ impl Disk {
             snapshots: Snapshots::default(),
             pending_since: AtomicU64::new(0),
             started: Instant::now(),
-            sync_beyond_bytes: AtomicU64::new(recently_used_bytes() + GROWTH_MIN_BYTES),
+            growth_limit: GrowthLimit::new(recently_used_bytes()),
             wants_sync: AtomicBool::new(false),
         }
     }
@@ -310,22 +307,22 @@ impl Disk {
         self.request_write();
     }
 
-    /// Has the log synced now if memory has grown much since [`Disk::reset_growth`]. Changes are
-    /// copied several times on their way to the disk, so a whole second of a bulk load would take
-    /// more memory than its keys.
+    /// Has the log synced now if memory has grown much since [`Disk::reset_growth`].
     #[inline]
     pub fn sync_if_grown(&self) {
-        if recently_used_bytes() > self.sync_beyond_bytes.load(Ordering::Relaxed) {
-            self.reset_growth();
+        if self.growth_limit.take_due(recently_used_bytes()) {
             self.request_sync();
         }
     }
 
     /// Measures the growth of memory from now on. The disk thread calls this once a second.
     pub fn reset_growth(&self) {
-        let used_bytes = recently_used_bytes();
-        let growth_bytes = GROWTH_MIN_BYTES.max(used_bytes / GROWTH_PARTS);
-        self.sync_beyond_bytes.store(used_bytes + growth_bytes, Ordering::Relaxed);
+        self.growth_limit.reset(recently_used_bytes());
+    }
+
+    /// Called by the disk thread when it has synced this many bytes, and freed their copies.
+    pub fn note_synced(&self, bytes: usize) {
+        self.growth_limit.note_synced(bytes, recently_used_bytes());
     }
 
     /// Called by the disk thread: whether a sync was asked for. Resets the request.

@@ -128,7 +128,8 @@ fn compress<'b>(payload: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b [u8]> {
     let len = u32::try_from(payload.len()).ok()?;
     let max_bytes = size_of_val(&len) + lz4_flex::block::get_maximum_output_size(payload.len());
     if buffer.len() < max_bytes {
-        buffer.resize(max_bytes, 0);
+        // Unlike `resize`, this copies nothing, and unused pages need not become resident.
+        *buffer = vec![0; max_bytes];
     }
     let (prefix, block) = buffer.split_at_mut(size_of_val(&len));
     prefix.copy_from_slice(&len.to_le_bytes());
