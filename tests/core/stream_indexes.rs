@@ -2,15 +2,17 @@
 //! expire and collect them, and in a state that was encoded and decoded.
 
 use crate::store_replication::mesh::Mesh;
-use headcount_base::Name;
+use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamPart, put_fields,
+    ConsumerGroup, GroupProgress, Ledger, NodeLedger, PartName, PendingEntry, Stream, StreamPart,
+    Tombstones, Value, Write, put_fields,
 };
 use headcount_replication::Payload;
-use headcount_store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
+use headcount_store::{EntryId, EntryIds, KeyRef, Missing, Mode, StreamEdit};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use std::collections::BTreeSet;
+use xxhash_rust::xxh3::Xxh3Default;
 
 const NODES: usize = 3;
 const NAMES: [&[u8]; 3] = [b"", b"a", b"ab"];
@@ -25,6 +27,8 @@ enum Edit {
         bytes: usize,
         skipped_ms: u64,
     },
+    /// Adds an entry as XADD does, which counts it in the node's ledger.
+    AddCounted,
     Delete(Index),
     Create {
         group: Word,
@@ -73,6 +77,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let edit = prop_oneof![
         10 => (select(&[1, 3_000, 5_000][..]), 0..4u64)
             .prop_map(|(bytes, skipped_ms)| Edit::Add { bytes, skipped_ms }),
+        4 => Just(Edit::AddCounted),
         2 => entry().prop_map(Edit::Delete),
         3 => word().prop_map(|group| Edit::Create { group }),
         1 => word().prop_map(|group| Edit::Destroy { group }),
@@ -101,7 +106,7 @@ fn key() -> KeyRef<'static> {
     KeyRef::new(0, b"log")
 }
 
-fn apply(stream: &mut StreamEdit<'_>, edit: &Edit) {
+fn apply(stream: &mut StreamEdit<'_>, edit: &Edit, new_ids: EntryIds) {
     let ids = stream.ids(ALL);
     let id_of = |entry: Index| if ids.is_empty() { EntryId::MIN } else { *entry.get(&ids) };
     match *edit {
@@ -109,6 +114,10 @@ fn apply(stream: &mut StreamEdit<'_>, edit: &Edit) {
             let id = EntryId { ms: stream.view().last_id().ms + 1 + skipped_ms, seq: 0 };
             let body = put_fields([&b"f"[..], &vec![0; bytes]].into_iter());
             stream.put(PartName::Entry(id), &body);
+        }
+        Edit::AddCounted => {
+            let id = new_ids.next(stream.view().last_id(), 0).expect("an id");
+            stream.add_entry(id, &put_fields([&b"f"[..], b"1"].into_iter()), new_ids);
         }
         Edit::Delete(entry) => _ = stream.delete([id_of(entry)].into_iter(), true),
         Edit::Create { group } => {
@@ -168,7 +177,27 @@ fn check_group(stream: &Stream, group: &ConsumerGroup<'_>) {
     assert_eq!(group.undelivered().map(|entry| entry.id()).collect::<Vec<_>>(), scanned);
 }
 
+fn check_ledgers(stream: &Stream) {
+    let (mut last, mut max_deleted) = (EntryId::MIN, EntryId::MIN);
+    let (mut deleted, mut counting) = (0u64, BTreeSet::new());
+    for name in stream.names() {
+        let Some(PartName::Ledger { .. }) = PartName::of(&name) else { continue };
+        let part = stream.get(&name).expect("a live part");
+        let (own, writer) =
+            (NodeLedger::of_body(part.body()).expect("a ledger"), part.tag().replica);
+        (last, max_deleted) = (last.max(own.ledger.last), max_deleted.max(own.ledger.max_deleted));
+        deleted = deleted.wrapping_add(own.ledger.deleted - own.deleted_counted);
+        if own.added > 0 {
+            counting.insert(writer);
+            deleted = deleted.wrapping_add(own.added).wrapping_sub(stream.length_of(writer));
+        }
+    }
+    assert_eq!(stream.ledger(), Ledger { last, max_deleted, deleted });
+    assert!(stream.counting_writers().eq(counting));
+}
+
 fn check(stream: &Stream) {
+    check_ledgers(stream);
     assert_eq!(stream.validate(), Ok(()));
     let groups: Vec<_> = stream.groups().collect();
     assert_eq!(stream.group_count(), groups.len());
@@ -200,7 +229,8 @@ fn run(mesh: &mut Mesh, step: &Step) -> std::ops::Range<usize> {
     let open = |node: usize| mesh.nodes[node].open(key(), Mode::Exclusive, mesh.now_ms);
     match *step {
         Step::Edit(node, ref edit) => {
-            let edited = open(node).edit_stream(key(), Missing::Create, |it| apply(it, edit));
+            let ids = open(node).entry_ids();
+            let edited = open(node).edit_stream(key(), Missing::Create, |it| apply(it, edit, ids));
             edited.expect("a stream");
             return node..node + 1;
         }
@@ -231,5 +261,22 @@ proptest! {
         let state = mesh.nodes[0].state(0, key().name).unwrap_or_default();
         let decoded = Payload::decode(&Payload { state, ..Payload::default() }.encode());
         decoded.expect("a payload").state.members::<StreamPart>(mesh.now_ms).for_each(check);
+    }
+}
+
+/// Nodes of different releases compare digests, so these must not change.
+#[test]
+fn a_part_has_the_digest_that_released_nodes_compute() {
+    for body in [0, 20, 240, 5_000].map(|len| vec![7; len]) {
+        let (mut part, mut released) = (StreamPart::default(), Xxh3Default::new());
+        released.update(&99u64.to_le_bytes());
+        for (stamp, node, epoch) in [(9u64, 1u32, 2u32), (8, 3, 4)] {
+            let tag = Tag::new(Stamp(stamp), Replica { node, epoch });
+            part.write(&Write { now_ms: 0, tag, tombstones: Tombstones::KEEP }, &body);
+            let pieces =
+                [&stamp.to_le_bytes()[..], &node.to_le_bytes(), &epoch.to_le_bytes(), &body];
+            pieces.iter().for_each(|piece| released.update(piece));
+            assert_eq!(part.digest(99), released.digest());
+        }
     }
 }

@@ -5,7 +5,8 @@ use headcount_resp::ReplyWriter;
 use headcount_store::EntryId;
 
 pub(super) fn reply_id(reply: &mut ReplyWriter<'_>, id: EntryId) {
-    reply.bulk(id.to_string().as_bytes());
+    let (mut ms, mut seq) = (itoa::Buffer::new(), itoa::Buffer::new());
+    reply.bulk([ms.format(id.ms), "-", seq.format(id.seq)].concat().as_bytes());
 }
 
 /// Writes an id with the fields and values of its entry.

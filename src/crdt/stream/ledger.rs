@@ -5,10 +5,11 @@
 //! stream can have entries of both kinds of writers.
 
 use super::bodies::{put_id, read_id};
-use super::{EntryId, PartKind, Stream, StreamPart};
+use super::{EntryId, Stream, StreamPart};
 use crate::ReplicaMap;
-use headcount_base::Replica;
 use headcount_base::codec::{Malformed, Reader, put_varint};
+use headcount_base::{Name, Replica};
+use std::sync::OnceLock;
 
 /// What a stream remembers of its deleted entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,13 +44,32 @@ pub struct NodeLedger {
 
 /// The join of the ledgers of all nodes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ledgers {
+struct Ledgers {
     /// The joined ledger. Its number of deleted entries leaves out those of counting replicas.
     joined: Ledger,
     added: ReplicaMap<u64>,
     /// The highest [`NodeLedger::total`] of any counting replica.
     total: u64,
     is_concurrent: bool,
+}
+
+/// The decoded ledger parts of a stream. In a cluster each XADD and each merge changes one of them,
+/// and reads the join of all.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LedgerIndex {
+    /// The last write of each replica to each part, ordered by the name of the part.
+    writes: Vec<LedgerWrite>,
+    /// The join of the writes, which is computed once after each change.
+    joined: OnceLock<Ledgers>,
+}
+
+#[derive(Clone, Debug)]
+struct LedgerWrite {
+    part: Name,
+    writer: Replica,
+    /// Whether this is the latest write to its part.
+    is_latest: bool,
+    of_node: NodeLedger,
 }
 
 impl Ledger {
@@ -111,37 +131,55 @@ impl NodeLedger {
 /// The initial capacity for the body of a ledger, which is enough for most.
 const BODY_BYTES: usize = 48;
 
-impl Ledgers {
-    fn include(&mut self, part: &StreamPart) {
-        for (at, (tag, body)) in part.writes().enumerate() {
+impl LedgerIndex {
+    pub(super) fn add(&mut self, name: &[u8], part: &StreamPart) {
+        let at = self.writes.partition_point(|known| *known.part < *name);
+        for (nth, (tag, body)) in part.writes().enumerate() {
             let Ok(of_node) = NodeLedger::of_body(body) else { continue };
+            let (part, writer) = (Name::from_slice(name), tag.replica);
+            self.writes.reserve_exact(1);
+            self.writes.insert(at, LedgerWrite { part, writer, is_latest: nth == 0, of_node });
+        }
+        self.joined.take();
+    }
+
+    pub(super) fn remove(&mut self, name: &[u8]) {
+        self.writes.retain(|known| *known.part != *name);
+        self.joined.take();
+    }
+
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.writes.capacity() * size_of::<LedgerWrite>()
+    }
+
+    fn join(&self) -> Ledgers {
+        let mut all = Ledgers::default();
+        all.added.reserve(self.writes.iter().filter(|it| it.of_node.added > 0).count());
+        for LedgerWrite { writer, is_latest, of_node, .. } in &self.writes {
             if of_node.added > 0 {
-                self.added.get_or_insert_with(tag.replica, || of_node.added);
-                self.total = self.total.max(of_node.total);
+                all.added.get_or_insert_with(*writer, || of_node.added);
+                all.total = all.total.max(of_node.total);
             }
-            self.is_concurrent |= of_node.is_concurrent;
+            all.is_concurrent |= of_node.is_concurrent;
             // The latest write includes what the node has deleted in its earlier epochs.
-            if at == 0 {
-                let (all, own) = (self.joined, of_node.ledger);
+            if *is_latest {
+                let (others, own) = (all.joined, of_node.ledger);
                 let deleted = own.deleted.wrapping_sub(of_node.deleted_counted);
-                self.joined = Ledger {
-                    last: all.last.max(own.last),
-                    max_deleted: all.max_deleted.max(own.max_deleted),
-                    deleted: all.deleted.wrapping_add(deleted),
+                all.joined = Ledger {
+                    last: others.last.max(own.last),
+                    max_deleted: others.max_deleted.max(own.max_deleted),
+                    deleted: others.deleted.wrapping_add(deleted),
                 };
             }
         }
+        all
     }
 }
 
 impl Stream {
     fn ledgers(&self) -> &Ledgers {
-        self.index().ledgers(|| {
-            let mut all = Ledgers::default();
-            let names = self.index().with_prefix(&[PartKind::Ledger as u8]);
-            names.filter_map(|name| self.get(name)).for_each(|part| all.include(&part));
-            all
-        })
+        let index = self.index().ledgers();
+        index.joined.get_or_init(|| index.join())
     }
 
     /// The ledger of the whole stream. An entry that several nodes have deleted counts once.

@@ -2,7 +2,7 @@
 //! by name.
 
 use super::arrivals::{Arrivals, LateEntry};
-use super::ledger::Ledgers;
+use super::ledger::LedgerIndex;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{EntryId, PartKind, PartName, StreamEntries, StreamEntry, StreamPart, TokenIndex};
@@ -44,8 +44,7 @@ pub struct StreamOrder {
     tokens: TokenIndex,
     /// The cache of [`StreamOrder::read_by_all`].
     read_by_all: OnceLock<ReadByAll>,
-    /// The cache of [`StreamOrder::ledgers`].
-    ledgers: OnceLock<Ledgers>,
+    ledgers: LedgerIndex,
     writers: ReplicaMap<WriterEntries>,
     arrivals: Arrivals,
     merge: Option<OpenMerge>,
@@ -80,9 +79,8 @@ impl StreamOrder {
         self.read_by_all.get_or_init(read)
     }
 
-    /// The join of the ledgers of all nodes. `read` computes it once after each change.
-    pub(super) fn ledgers(&self, read: impl FnOnce() -> Ledgers) -> &Ledgers {
-        self.ledgers.get_or_init(read)
+    pub(super) fn ledgers(&self) -> &LedgerIndex {
+        &self.ledgers
     }
 
     pub(super) fn writers(&self) -> &ReplicaMap<WriterEntries> {
@@ -126,9 +124,7 @@ impl StreamOrder {
     }
 
     fn note_change(&mut self, name: &[u8]) {
-        if is_of(name, PartKind::Ledger) {
-            self.ledgers = OnceLock::new();
-        } else if is_of(name, PartKind::Group) || is_of(name, PartKind::Progress) {
+        if is_of(name, PartKind::Group) || is_of(name, PartKind::Progress) {
             self.read_by_all = OnceLock::new();
         }
     }
@@ -169,6 +165,7 @@ impl Index<StreamPart> for StreamOrder {
     fn add_member(&mut self, name: &[u8], part: &StreamPart) {
         match PartName::of(name) {
             Some(PartName::Entry(id)) => return self.add_entry(id, part.tag().replica),
+            Some(PartName::Ledger { .. }) => self.ledgers.add(name, part),
             Some(PartName::Group { .. }) => self.has_groups = true,
             Some(PartName::Pending { group, id }) => self.pending.add(group, id, part),
             Some(PartName::Token { producer, token }) => {
@@ -183,6 +180,7 @@ impl Index<StreamPart> for StreamOrder {
     fn remove_member(&mut self, name: &[u8], part: &StreamPart) {
         match PartName::of(name) {
             Some(PartName::Entry(id)) => return self.remove_entry(id, part.tag().replica),
+            Some(PartName::Ledger { .. }) => self.ledgers.remove(name),
             Some(PartName::Pending { group, id }) => self.pending.remove(group, id, part),
             Some(PartName::Token { producer, token }) => {
                 self.tokens.remove(producer, token, EntryId::of_bytes(part.body()));
@@ -207,6 +205,7 @@ impl Index<StreamPart> for StreamOrder {
 
     fn heap_bytes(&self) -> usize {
         self.names.heap_bytes()
+            + self.ledgers.heap_bytes()
             + self.writers.heap_bytes()
             + self.arrivals.heap_bytes()
             + self.pending.heap_bytes()

@@ -6,7 +6,7 @@ use crate::{Packer, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
-use xxhash_rust::xxh3::Xxh3Default;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The value of a stream's part: a multi-value register of which the latest write is visible.
 ///
@@ -116,15 +116,14 @@ impl Value for StreamPart {
     }
 
     fn digest(&self, seed: u64) -> u64 {
-        let mut hash = Xxh3Default::new();
-        hash.update(&seed.to_le_bytes());
+        // Copying the few bytes of most parts is faster than hashing them piece by piece.
+        let mut bytes = SmallVec::<[u8; 256]>::from_slice(&seed.to_le_bytes());
         for PartWrite { tag, body } in &self.writes {
-            hash.update(&tag.stamp.0.to_le_bytes());
-            hash.update(&tag.replica.node.to_le_bytes());
-            hash.update(&tag.replica.epoch.to_le_bytes());
-            hash.update(body);
+            let replica = u64::from(tag.replica.epoch) << 32 | u64::from(tag.replica.node);
+            bytes.extend_from_slice([tag.stamp.0, replica].map(u64::to_le_bytes).as_flattened());
+            bytes.extend_from_slice(body);
         }
-        hash.digest()
+        xxh3_64(&bytes)
     }
 
     fn max_stamp(&self) -> Stamp {

@@ -42,9 +42,19 @@ fn id_of(name: &[u8]) -> Option<EntryId> {
     is_entry.then(|| EntryId::of_bytes(&name[1..]))
 }
 
+/// The chunk into which an id falls, and its key.
+fn chunk_of(
+    chunks: &BTreeMap<EntryId, EntryChunk>,
+    id: EntryId,
+) -> Option<(&EntryId, &EntryChunk)> {
+    // Most commands and merges concern recent entries.
+    let last = chunks.last_key_value().filter(|(key, _)| **key <= id);
+    last.or_else(|| chunks.range(..=id).next_back())
+}
+
 /// The key of the chunk into which an id falls, or the id itself if it precedes all chunks.
 fn key_of(chunks: &BTreeMap<EntryId, EntryChunk>, id: EntryId) -> EntryId {
-    chunks.range(..=id).next_back().map_or(id, |(key, _)| *key)
+    chunk_of(chunks, id).map_or(id, |(key, _)| *key)
 }
 
 impl StreamEntries {
@@ -82,15 +92,7 @@ impl StreamEntries {
     }
 
     pub fn find(&self, id: EntryId) -> Option<StreamEntry<'_>> {
-        // Most commands look for recent entries.
-        let (first, last) = self.chunks.last_key_value()?;
-        let chunk = match *first <= id {
-            true => last,
-            false => self.chunks.range(..=id).next_back()?.1,
-        };
-        if chunk.last_id() < id {
-            return None;
-        }
+        let (_, chunk) = chunk_of(&self.chunks, id).filter(|(_, chunk)| id <= chunk.last_id())?;
         let mut records = chunk.records_near(id, self.writers.all());
         let record = records.find(|record| record.id >= id).filter(|record| record.id == id)?;
         Some(StreamEntry { entries: self, record })
@@ -123,7 +125,7 @@ impl StreamEntries {
     /// Puts an entry into its chunk. `body` is `None` if the entry is stored out of line.
     fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
         let writer = self.writers.index_of(tag.replica, self.chunks.keys().copied());
-        if self.chunks.first_key_value().is_some_and(|(first, _)| id < *first)
+        if chunk_of(&self.chunks, id).is_none()
             && let Some((key, first)) = self.chunks.pop_first()
         {
             self.chunks.insert(id, first);

@@ -44,7 +44,10 @@ impl Writers {
     /// Records that the writer with this index has an entry in the chunk whose key `chunk` returns.
     pub(crate) fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
         if let Some(chunks) = self.chunks.get_mut(writer) {
-            chunks.insert(chunk());
+            let key = chunk();
+            if chunks.last() != Some(&key) {
+                chunks.insert(key);
+            }
         }
     }
 
