@@ -79,15 +79,30 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// The input is cut short, or the number has more than 64 bits.
-    #[inline]
+    #[inline(always)]
     pub fn varint(&mut self) -> Result<u64, Malformed> {
-        if let [byte @ 0..0x80, rest @ ..] = self.rest {
-            self.rest = rest;
-            return Ok(u64::from(*byte));
-        }
-        if let [low, high @ 0..0x80, rest @ ..] = self.rest {
-            self.rest = rest;
-            return Ok(u64::from(*low & 0x7f) | u64::from(*high) << 7);
+        let (value, rest) = match self.rest {
+            [byte @ 0..0x80, rest @ ..] => (*byte as u64, rest),
+            [low, high @ 0..0x80, rest @ ..] => ((*low & 0x7f) as u64 | (*high as u64) << 7, rest),
+            _ => return self.long_varint(),
+        };
+        self.rest = rest;
+        Ok(value)
+    }
+
+    /// Reads a varint of any length. It is not inlined, so that [`Reader::varint`] can be.
+    #[inline(never)]
+    fn long_varint(&mut self) -> Result<u64, Malformed> {
+        // Up to eight bytes are read as one word. The bytes after the first one without the high
+        // bit are cleared, and the groups of 7 bits are joined in pairs, three times.
+        if let Some(word) = self.rest.first_chunk().map(|bytes| u64::from_le_bytes(*bytes))
+            && let ends @ 1.. = !word & 0x8080_8080_8080_8080
+        {
+            self.rest = &self.rest[ends.trailing_zeros() as usize / 8 + 1..];
+            let bits = word & (ends ^ (ends - 1));
+            let bits = bits & 0x007f_007f_007f_007f | (bits & 0x7f00_7f00_7f00_7f00) >> 1;
+            let bits = bits & 0x0000_3fff_0000_3fff | (bits & 0x3fff_0000_3fff_0000) >> 2;
+            return Ok(bits & 0x0fff_ffff | bits >> 32 << 28);
         }
         u64::try_from(self.varint_128()?).map_err(|_| TOO_LARGE)
     }
@@ -186,6 +201,20 @@ mod tests {
             let mut out = Vec::new();
             put_signed(&mut out, number);
             assert_eq!((Reader::new(&out).signed(), out.len()), (Ok(number), len));
+        }
+    }
+
+    #[test]
+    fn a_varint_of_any_length_is_read_whatever_follows_it() {
+        let patterns = [u64::MAX, 1 << 63, 0x9e37_79b9_7f4a_7c15];
+        for number in (0..u64::BITS).flat_map(|shift| patterns.map(|bits| bits >> shift)) {
+            for after in [&[][..], &[0; 8], &[0x7f; 8], &[0xff; 8]] {
+                let mut out = Vec::new();
+                put_varint(&mut out, number);
+                out.extend_from_slice(after);
+                let mut reader = Reader::new(&out);
+                assert_eq!((reader.varint(), reader.rest()), (Ok(number), after));
+            }
         }
     }
 

@@ -154,13 +154,34 @@ impl<'a> RecordBody<'a> {
         new: PackedDot,
         base: Stamp,
     ) -> Option<PackedDot> {
-        let (mut dots, mut replaced) = (self.dots(base), None);
-        while let Some(dot) = dots.next() {
-            let kept = if dot.by == new.by { new } else { dot };
-            kept.append(out, if dots.has_more { HAS_MORE_DOTS } else { 0 }, base);
-            replaced = replaced.or((dot.by == new.by).then_some(dot));
+        let (at, first) = (self.find_dot(1 << new.by).ok()?, out.len());
+        let mut dots = RecordBody(&self.0[at..]).dots(base);
+        let replaced = dots.next();
+        out.extend_from_slice(&self.0[..at]);
+        new.append(out, if dots.has_more { HAS_MORE_DOTS } else { 0 }, base);
+        if dots.has_more {
+            let later = dots.reader.rest();
+            out.extend_from_slice(&later[..RecordBody(later).dots_len()]);
         }
+        // The other bits of the first dot describe the old value.
+        out[first] &= REPLICA_MASK | HAS_DEADLINE | HAS_MORE_DOTS;
         replaced
+    }
+
+    /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
+    /// bit for each index.
+    #[inline]
+    pub(super) fn is_written_after(mut self, since: Stamp, mut replicas: u8, base: Stamp) -> bool {
+        while replicas != 0
+            && let Ok(at) = self.find_dot(replicas)
+            && let Some(dot) = RecordBody(&self.0[at..]).dots(base).next()
+        {
+            if dot.stamp > since {
+                return true;
+            }
+            (self.0, replicas) = (&self.0[at..], replicas & !(1 << dot.by));
+        }
+        false
     }
 
     /// Appends a copy of the body without its baseline.
@@ -192,12 +213,25 @@ impl<'a> RecordBody<'a> {
         self.0.first().copied().unwrap_or_default()
     }
 
-    /// The number of bytes that the dots take. This does not decode them.
+    /// The number of bytes that the dots take.
     #[inline]
     fn dots_len(self) -> usize {
+        let (Ok(end) | Err(end)) = self.find_dot(0);
+        end
+    }
+
+    /// Returns the offset of the first dot of one of `replicas`, which is a mask with a bit for
+    /// each index. If there is none, the error is the offset after all dots. No dot is decoded.
+    #[inline(always)]
+    fn find_dot(self, replicas: u8) -> Result<usize, usize> {
         let mut at = 0;
         while let Some(head) = self.0.get(at) {
-            at += if head & REPLICA_MASK == FAR_REPLICA { 2 } else { 1 };
+            let is_far = head & REPLICA_MASK == FAR_REPLICA;
+            let by = if is_far { self.0[at + 1] } else { head & REPLICA_MASK };
+            if by < u8::BITS as u8 && replicas >> by & 1 != 0 {
+                return Ok(at);
+            }
+            at += if is_far { 2 } else { 1 };
             // A stamp that equals the base is one varint, and any other stamp is two.
             let stamp_numbers = if self.0[at] == 0 { 1 } else { 2 };
             for _ in 0..stamp_numbers + (head & HAS_DEADLINE) / HAS_DEADLINE {
@@ -207,10 +241,11 @@ impl<'a> RecordBody<'a> {
                 at += 1;
             }
             if head & HAS_MORE_DOTS == 0 {
-                break;
+                return Err(at);
             }
         }
-        at
+        // An empty body has a dot of the first replica.
+        if replicas & 1 != 0 { Ok(at) } else { Err(at) }
     }
 
     /// Splits the bytes after the dots into the value and the baseline.

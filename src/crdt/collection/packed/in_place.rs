@@ -44,7 +44,10 @@ impl<V: Value> Packed<V> {
         if body.value().kind != 0 || body.has_baseline() {
             return None;
         }
-        let deadline_ms = deadline.after(Some(self.deadline_of(record)));
+        let deadline_ms = match deadline {
+            MemberDeadline::Set(at_ms) => at_ms,
+            _ => deadline.after(Some(self.deadline_of(record))),
+        };
         let dot = PackedDot { by, stamp: write.stamp(), deadline_ms };
         let mut changed = Vec::with_capacity(HEAD_BYTES + span.len() + bytes.len());
         record::append_with::<V, _>(&mut changed, name, |out| {

@@ -192,7 +192,7 @@ impl<V: Value> Packed<V> {
     pub fn has_added(&self, name: &[u8], by: Replica) -> bool {
         let Some(index) = self.known_index_of(by) else { return false };
         let is_by = |record: PackedRecord<'_>| {
-            record.is_written_after(Stamp::NEVER, 1 << index, self.created())
+            record.body().is_written_after(Stamp::NEVER, 1 << index, self.created())
         };
         self.find(name).is_some_and(is_by)
     }

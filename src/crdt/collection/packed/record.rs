@@ -11,7 +11,7 @@ use super::super::member::Member;
 use super::body::{self, PackedHeader, RecordBody, tag_of};
 use super::value::PackedValue;
 use either::Either;
-use headcount_base::{Name, Stamp};
+use headcount_base::Name;
 use std::ops::Range;
 
 /// The first byte of a length that follows in three more bytes.
@@ -73,13 +73,6 @@ impl<'a> PackedRecord<'a> {
     /// The length of the record in its block.
     pub(crate) fn len(&self) -> usize {
         self.0.len() + if self.0.len() < usize::from(LONG) { 1 } else { 4 }
-    }
-
-    /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
-    /// bit for each index.
-    #[inline]
-    pub(crate) fn is_written_after(&self, since: Stamp, replicas: u8, base: Stamp) -> bool {
-        self.body().dots(base).any(|dot| replicas & 1 << dot.by != 0 && dot.stamp > since)
     }
 }
 

@@ -228,7 +228,8 @@ impl<V: Value> Packed<V> {
         is_all: bool,
     ) -> impl Iterator<Item = PackedRecord<'_>> {
         let (base, own) = (self.created(), self.indexes_of(drained.replica));
-        self.records().filter(move |it| is_all || it.is_written_after(drained.stamp, own, base))
+        self.records()
+            .filter(move |it| is_all || it.body().is_written_after(drained.stamp, own, base))
     }
 
     fn drop_baselines(&mut self) {
@@ -265,16 +266,18 @@ impl<V: Value> Packed<V> {
     /// offset at which it belongs.
     pub(super) fn locate(&self, name: &[u8]) -> Result<(Range<usize>, PackedRecord<'_>), usize> {
         let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
-        let mut at = self.records_at();
-        for record in self.records() {
-            let order = match V::IS_SEQUENCE {
-                true => (*record.full_name::<V>(&header)).cmp(name),
-                false if record.name() == name => Ordering::Equal,
-                false => Ordering::Less,
+        let (block, mut at) = (&*self.block, self.records_at());
+        while at < block.len() {
+            let (record, end) = PackedRecord::at(block, at);
+            let order = match (V::IS_SEQUENCE, record.name()) {
+                (true, _) => (*record.full_name::<V>(&header)).cmp(name),
+                // Names with a common prefix mostly differ in their last byte.
+                (false, known) if known.last() == name.last() && known == name => Ordering::Equal,
+                (false, _) => Ordering::Less,
             };
             match order {
-                Ordering::Less => at += record.len(),
-                Ordering::Equal => return Ok((at..at + record.len(), record)),
+                Ordering::Less => at = end,
+                Ordering::Equal => return Ok((at..end, record)),
                 Ordering::Greater => return Err(at),
             }
         }
