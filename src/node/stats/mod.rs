@@ -74,6 +74,8 @@ struct Block {
     limits_allowed: ThreadCounter,
     limits_refused: ThreadCounter,
     changes: ThreadCounter,
+    /// The calls of all commands. Each sample of the rates would otherwise read every command.
+    calls: ThreadCounter,
     commands: Box<[CommandBlock]>,
 }
 
@@ -113,6 +115,7 @@ impl Recorder {
     #[inline]
     pub fn ran(&self, command: usize, calls: u64, failed: u64, duration_ns: u64) {
         let Some(block) = self.block.commands.get(command) else { return };
+        self.block.calls.add(calls);
         block.calls.add(calls);
         block.failed.add(failed);
         block.duration_ns.add(duration_ns);
@@ -208,7 +211,7 @@ impl Totals {
         self.misses += block.misses.get();
         self.limits_allowed += block.limits_allowed.get();
         self.limits_refused += block.limits_refused.get();
-        self.calls += block.commands.iter().map(|command| command.calls.get()).sum::<u64>();
+        self.calls += block.calls.get();
     }
 
     fn subtract(&mut self, base: &Totals) {

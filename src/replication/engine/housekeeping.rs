@@ -111,10 +111,11 @@ impl ReplicationEngine {
     /// Closes an epoch of an earlier boot if no member has more of it than this node. Drops an
     /// abandoned epoch once all members have as much of it as this node.
     fn review_epochs(&mut self) {
-        if !self.reports().settled() {
+        let earlier = self.identity.earlier_batch_logs();
+        if earlier.is_empty() || !self.reports().settled() {
             return;
         }
-        for batch_log in self.identity.earlier_batch_logs() {
+        for batch_log in earlier {
             let reports = self.reports();
             let held = reports.certain().get(&batch_log).copied().unwrap_or(0);
             let has_all = reports.has_all_of(batch_log);
