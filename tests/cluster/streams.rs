@@ -199,3 +199,34 @@ fn the_lag_is_right_after_another_node_has_read_past_a_deleted_entry() {
         }
     }
 }
+
+#[test]
+fn raising_the_last_id_beside_other_writes_keeps_the_number_of_added_entries() {
+    const RAISE: &str = "XSETID # 9999999999999-0";
+    let cases: [([&[&str]; 2], i64); 4] = [
+        ([&[RAISE], &["XTRIM # MAXLEN 2"]], 10),
+        ([&["XADD # * f v"], &[RAISE, "XTRIM # MAXLEN 0"]], 11),
+        ([&[RAISE, "XTRIM # MAXLEN 2"], &[RAISE, "XTRIM # MAXLEN 1"]], 10),
+        ([&["XSETID # 9999999999999-0 ENTRIESADDED 10"], &["XADD # MAXLEN 1 * f v"]], 11),
+    ];
+    let cluster = Cluster::start(2);
+    let mut clients = [cluster.connect(0), cluster.connect(1)];
+    for key in 0..cases.len() {
+        tell(&mut clients[0], &[format!("XADD {key} * f v").as_str(); 10]);
+    }
+    tell(&mut clients[0], &["WAIT 1 0"]);
+    cluster.between(&[0], &[1], Way::Reset);
+    for (key, (sides, _)) in cases.iter().enumerate() {
+        for (client, commands) in clients.iter_mut().zip(sides) {
+            commands.iter().for_each(|it| tell(client, &[&it.replace('#', &key.to_string())]));
+        }
+    }
+    cluster.heal().converge();
+    for (key, (sides, added)) in cases.iter().enumerate() {
+        for client in &mut clients {
+            let stream: HashMap<String, Value> = ask(client, &format!("XINFO STREAM {key}"));
+            assert_eq!(stream["entries-added"], Value::Int(*added), "{sides:?}");
+            assert_eq!(stream["last-generated-id"], Value::BulkString(b"9999999999999-0".into()));
+        }
+    }
+}

@@ -4,8 +4,8 @@ use super::ids::parse_id;
 use super::notify;
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{PartKind, PartName};
-use headcount_store::{EntryId, Missing};
+use headcount_crdt::{Ledger, PartKind, PartName};
+use headcount_store::{EntryId, Missing, StreamEdit};
 
 const BELOW_DELETED: CommandError = CommandError::fixed(
     "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id",
@@ -47,20 +47,29 @@ pub(super) fn xsetid(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(FEWER);
     }
     drop(stream);
-    call.keys.edit_stream(key, Missing::Skip, |stream| {
-        let (mut ledger, length, ledgers) = {
-            let view = stream.view();
-            let ledgers = view.all().index().with_prefix(&PartName::prefix(PartKind::Ledger, None));
-            (view.all().ledger(), view.length() as u64, ledgers.cloned().collect::<Vec<_>>())
-        };
-        ledger.last = last;
-        ledger.deleted = added.map_or(ledger.deleted, |added| added.wrapping_sub(length));
-        ledger.max_deleted = deleted.filter(|id| *id != EntryId::MIN).unwrap_or(ledger.max_deleted);
-        // One ledger replaces those of all nodes.
-        ledgers.iter().for_each(|name| _ = stream.remove(name));
-        stream.edit_ledger(|own| own.ledger = ledger);
-    })?;
+    call.keys.edit_stream(key, Missing::Skip, |stream| set_totals(stream, last, added, deleted))?;
     notify(call, "xsetid", key);
     call.reply.ok();
     Ok(())
+}
+
+/// Sets the last id, and if they are given, the number of added entries and the highest deleted id.
+fn set_totals(
+    stream: &mut StreamEdit<'_>,
+    last: EntryId,
+    added: Option<u64>,
+    max_deleted: Option<EntryId>,
+) {
+    let (before, length) = (stream.view().all().ledger(), stream.view().length() as u64);
+    let deleted = added.map_or(before.deleted, |added| added.wrapping_sub(length));
+    let max_deleted = max_deleted.filter(|id| *id != EntryId::MIN).unwrap_or(before.max_deleted);
+    if last >= before.last && max_deleted >= before.max_deleted && deleted == before.deleted {
+        // The highest ids win in the join, so the counts of all nodes can stay as they are.
+        return stream.edit_ledger(|own| own.ledger = Ledger { last, max_deleted, ..own.ledger });
+    }
+    // One ledger replaces those of all nodes.
+    let prefix = PartName::prefix(PartKind::Ledger, None);
+    let ledgers: Vec<_> = stream.view().all().index().with_prefix(&prefix).cloned().collect();
+    ledgers.iter().for_each(|name| _ = stream.remove(name));
+    stream.edit_ledger(|own| own.ledger = Ledger { last, max_deleted, deleted });
 }
