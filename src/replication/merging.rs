@@ -28,6 +28,8 @@ pub(crate) struct MergedFrame {
     pub(crate) gap_keys: Vec<(u16, Vec<u8>)>,
     /// The keys that the digests had left out, and that are live now.
     pub(crate) revived: Vec<(u16, Name)>,
+    /// Whether a key incarnation that was live here has got a deadline in the past.
+    pub(crate) has_ended: bool,
 }
 
 impl Merger {
@@ -62,6 +64,7 @@ impl Merger {
                 let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
                 let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
+                merged.has_ended |= outcome.has_ended;
                 if !outcome.whole {
                     merged.gap_keys.push((*db, name.to_vec()));
                 }

@@ -23,6 +23,7 @@ mod drains;
 mod forwarded_writes;
 mod journal;
 mod laws;
+mod limit_convergence;
 mod limits;
 mod linearizability;
 mod log;

@@ -180,7 +180,10 @@ impl<V: Edited> Nodes<V> {
                 // The second merge has nothing new.
                 for has_changed in [true, false] {
                     let merged = self.compact.merge_delta(&delta, tombstones, true);
-                    assert_eq!(merged, Some(Merged { is_contiguous: true, has_changed }));
+                    assert_eq!(
+                        merged,
+                        Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
+                    );
                 }
             }
             Op::Collect => {

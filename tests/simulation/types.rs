@@ -80,6 +80,31 @@ fn deleted_bits_that_are_forwarded_late_leave_the_digests_equal() {
     replay(&TYPES, 103_595_891, &steps);
 }
 
+/// A new node has written to a key that has expired on the others. Its write and the expired
+/// deadline both spread by rounds.
+#[test]
+fn a_round_that_hides_a_write_is_repeated() {
+    let typed =
+        |node, dice| Action::Command(node, Command::Typed { key_id: 37, dice, ttl_max_ms: 1_500 });
+    let steps = [
+        (352, Action::Fault(Fault::Split { side: 8 })),
+        (670, typed(0, 1_565_793_951_313_377_829)),
+        (1_228, typed(2, 3_135_622_310_104_831_418)),
+        (1_542, typed(2, 12_352_882_098_291_976_595)),
+        (2_035, typed(2, 12_235_605_521_495_830_062)),
+        (3_033, typed(0, 9_234_220_865_721_557_922)),
+        (3_797, typed(2, 1_403_409_157_858_498_844)),
+        (3_868, typed(1, 1_616_419_614_836_225_554)),
+        (4_014, Action::Fault(Fault::Kill { node: 1 })),
+        (4_208, typed(2, 10_715_278_756_994_248_790)),
+        (4_257, Action::Fault(Fault::Start { node: 1 })),
+        (4_320, typed(0, 6_098_130_057_996_754_299)),
+        (4_326, typed(3, 11_970_214_623_712_012_291)),
+        (7_675, Action::Fault(Fault::Heal)),
+    ];
+    replay(&Profile { trouble: TYPES_AWAY.trouble, ..EXPIRING_MEMBERS }, 14_100_113, &steps);
+}
+
 /// A node has no batches from before it was met, so it proves nothing about these.
 #[test]
 fn what_a_new_member_has_does_not_prove_what_came_before() {

@@ -1,6 +1,5 @@
 //! A collection in the smaller of its two forms.
 
-use super::purge_expired::after_expiry;
 use super::{Collection, MemberDeadline, Merged, Packed, Value};
 use crate::wire::Encoder;
 use crate::{Collections, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write};
@@ -211,7 +210,7 @@ impl<V: Value> Members for Compact<V> {
             return 0;
         }
         match self {
-            Compact::Packed(packed) if after_expiry::<V>(tombstones) == Tombstones::Drop => {
+            Compact::Packed(packed) if !V::LEAVES_TOMBSTONES || tombstones == Tombstones::Drop => {
                 packed.drop_expired(now_ms, max)
             }
             _ => self.in_full(|full| full.purge_some_expired(now_ms, tombstones, max)),

@@ -29,6 +29,8 @@ pub struct Merged {
     pub is_contiguous: bool,
     /// Whether the live state may have changed. It is false if the delta had nothing new.
     pub has_changed: bool,
+    /// Whether the key has to be drained ([`Collection::needs_forwarding`]).
+    pub needs_forwarding: bool,
 }
 
 impl<V: Value> CollectionDelta<'_, V> {
@@ -99,7 +101,7 @@ impl<V: Value> Compact<V> {
         if let Compact::Packed(packed) = self
             && packed.merge(delta, &mut has_changed).is_some()
         {
-            return Merged { is_contiguous: true, has_changed };
+            return Merged { is_contiguous: true, has_changed, needs_forwarding: false };
         }
         let full = self.full_mut();
         full.track(tombstones);
@@ -108,7 +110,8 @@ impl<V: Value> Compact<V> {
         let members = || delta.members.iter().map(|(name, it)| (Left(*name), Cow::Borrowed(it)));
         let is_contiguous = full.merge_parts(&delta.head(), members, tombstones);
         has_changed |= before.is_none() || live(full) != before;
+        let needs_forwarding = has_peers && full.needs_forwarding();
         self.shrink();
-        Merged { is_contiguous, has_changed }
+        Merged { is_contiguous, has_changed, needs_forwarding }
     }
 }

@@ -110,6 +110,17 @@ impl<V: Value> Member<V> {
         }
     }
 
+    /// Merges another state, and returns whether the result has to be forwarded to peers. That is
+    /// so if it has the latest write of one state and the longer deadline of the other, and expiry
+    /// leaves no tombstone: a peer may have dropped that write before it gets the other state.
+    pub(super) fn merge_and_check(&mut self, other: &Member<V>) -> bool {
+        let outline = |it: &Member<V>| (it.latest().copied(), it.deadline_ms());
+        let before = (!V::LEAVES_TOMBSTONES).then(|| outline(self));
+        self.merge(other);
+        let is_new = |before| ![before, outline(other)].contains(&outline(self));
+        before.is_some_and(is_new)
+    }
+
     fn drop_removed_writes(&mut self) {
         let dots = &self.dots;
         let is_kept = |writer| dots.iter().any(|dot| dot.replica == writer && dot.is_live());

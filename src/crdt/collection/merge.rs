@@ -52,9 +52,18 @@ impl<V: Value> Collection<V> {
     }
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
-        if let Err(location) = self.edit_live(name, gc_epoch, |mine| mine.merge(theirs)) {
+        let mut is_forwarded = false;
+        let merge = |mine: &mut Member<V>| is_forwarded = mine.merge_and_check(theirs);
+        if let Err(location) = self.edit_live(name, gc_epoch, merge) {
             self.merge_tombstone(location, name, theirs, gc_epoch);
+        } else if is_forwarded {
+            self.note_change(name);
         }
+    }
+
+    /// Whether the next delta may have members that a merge has left to be forwarded.
+    pub fn needs_forwarding(&self) -> bool {
+        !V::LEAVES_TOMBSTONES && self.tracking.as_ref().is_some_and(|it| !it.unsent.is_empty())
     }
 
     fn merge_tombstone(
@@ -67,7 +76,9 @@ impl<V: Value> Collection<V> {
         let tombstone = self.tombstones.remove(name);
         let mut member =
             tombstone.as_ref().map(|tombstone| tombstone.member.clone()).unwrap_or_default();
-        member.merge(theirs);
+        if member.merge_and_check(theirs) {
+            self.note_change(name);
+        }
         member.drop_covered_dots(&self.reset_vector);
         match tombstone {
             // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.

@@ -2,7 +2,7 @@
 
 use super::packed::table::MemberRef;
 use super::series::MemberLocation;
-use super::{Collection, Index, Tombstone, Value};
+use super::{Collection, Index, Member, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::Name;
 
@@ -35,7 +35,6 @@ impl<V: Value> Collection<V> {
         tombstones: Tombstones,
         max: usize,
     ) -> usize {
-        let tombstones = after_expiry::<V>(tombstones);
         let mut expired = 0;
         for _ in 0..max {
             let Some(hash) = self.expiry_queue.pop_expired(now_ms) else { break };
@@ -46,7 +45,9 @@ impl<V: Value> Collection<V> {
                 self.expiry_queue.note(deadline, hash);
             } else {
                 let name = Name::from_slice(member.name());
-                if let Some(member) = self.take_member(&MemberLocation::InTable(location), &name) {
+                if let Some(member) = self.take_member(&MemberLocation::InTable(location), &name)
+                    && leaves_tombstone(&member)
+                {
                     self.add_tombstone(&name, member, tombstones);
                 }
                 expired += 1;
@@ -71,7 +72,9 @@ impl<V: Value> Collection<V> {
             if let Some(tracking) = &mut self.tracking {
                 tracking.remove_member(&name, &member);
             }
-            if let Tombstones::Keep(gc_epoch) = after_expiry::<V>(tombstones) {
+            if let Tombstones::Keep(gc_epoch) = tombstones
+                && leaves_tombstone(&member)
+            {
                 self.tombstones.insert(name, Tombstone { member, gc_epoch });
             }
         });
@@ -81,8 +84,8 @@ impl<V: Value> Collection<V> {
     }
 }
 
-/// Whether expired members of this type leave tombstones, on a node that otherwise treats them as
-/// `tombstones` says.
-pub(super) fn after_expiry<V: Value>(tombstones: Tombstones) -> Tombstones {
-    if V::LEAVES_TOMBSTONES { tombstones } else { Tombstones::Drop }
+/// Whether a member is kept when it expires. One with a dead dot always is, because the addition
+/// that was removed may still arrive, with a later deadline.
+fn leaves_tombstone<V: Value>(member: &Member<V>) -> bool {
+    V::LEAVES_TOMBSTONES || member.partly_reset() > 0
 }

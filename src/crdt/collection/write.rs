@@ -37,6 +37,14 @@ impl<V: Value> Collection<V> {
         if write.tombstones == Tombstones::Drop {
             member.value.collect();
         }
+        // The new dot replaces a dead one of its replica, and may expire before the addition that
+        // was removed. A copy of the dead dot keeps the member until the removal is confirmed.
+        let is_replaced = |dot: &&Dot| !dot.is_live() && dot.replica == write.replica();
+        if !V::LEAVES_TOMBSTONES
+            && let Some(dead) = member.dots().iter().find(is_replaced)
+        {
+            member.put(Dot::new(dead.replica.for_deadlines(), dead.stamp, DotState::Dead));
+        }
         let state = DotState::Live(deadline.after(present));
         member.put(Dot::new(deadline.writer::<V>(write), write.stamp(), state));
         match is_indexed {

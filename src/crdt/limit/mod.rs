@@ -10,6 +10,7 @@
 //! ([`Value::LEAVES_TOMBSTONES`]), however long a partition lasts. For the same reason, a named
 //! holder that releases or shortens its reservation stays in the collection until the earlier one
 //! would have expired: a node that has missed the change would otherwise bring it back.
+//! docs/design/replication.md says what prevents that after a DEL or a concurrent write.
 
 mod bucket;
 mod held_amounts;

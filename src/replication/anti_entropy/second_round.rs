@@ -4,6 +4,8 @@
 //! garbage that some still have, and one that restarts gets garbage back from its log. The same
 //! write then merges differently on different nodes: on one of them, an expired key incarnation may
 //! hide it. No version vector shows that, and a round cannot repair it while the garbage is there.
+//!
+//! A round can even bring that garbage to a node that has the write. The wait then begins again.
 
 use crate::caller::Now;
 use crate::garbage::{Collector, Confirmations};
@@ -14,7 +16,8 @@ use crate::wire::VersionVector;
 pub(crate) enum SecondRound {
     #[default]
     NotNeeded,
-    /// A peer has connected or has begun to serve clients. The first rounds may bring more garbage.
+    /// A peer has connected or has begun to serve clients, or a round has hidden live data. The
+    /// current rounds may bring more garbage.
     AfterFirstRounds,
     /// The garbage that existed at this Unix time in milliseconds has to go first.
     AfterCollection { since_ms: u64 },

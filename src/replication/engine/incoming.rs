@@ -136,7 +136,7 @@ impl ReplicationEngine {
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         // This node's upper bound has to cover forwarded states before they enter the store.
         marks.iter().for_each(|marks| self.versions.expect(&marks.may));
-        let gap_keys = self.merge(keyspace, &deltas, now);
+        let gap_keys = self.merge(keyspace, &deltas, now).gap_keys;
         self.note_atomic_batch((sender, head.seq), marks, &deltas, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
@@ -187,7 +187,9 @@ impl ReplicationEngine {
         self.check_states(keyspace, node, Stamp::NEVER, &states, now)?;
         // The upper bound has to cover these states before any of them is in the store.
         self.versions.expect(&head.may);
-        self.merge(keyspace, &states, now);
+        if self.merge(keyspace, &states, now).has_ended {
+            self.second_round = SecondRound::AfterFirstRounds;
+        }
         if !matches!(head.of, AnswerKind::Tombstones { .. })
             && let Some(peer) = self.peers.get_mut(&node)
         {
@@ -260,19 +262,18 @@ impl ReplicationEngine {
         Ok(())
     }
 
-    /// Merges the states of one frame. Returns the keys whose deltas had a causal gap.
+    /// Merges the states of one frame.
     fn merge(
         &mut self,
         keyspace: &Keyspace,
         states: &[ReceivedState<'_>],
         now: Now,
-    ) -> Vec<(u16, Vec<u8>)> {
-        let MergedFrame { gap_keys, revived } =
-            self.merger.merge(keyspace, self.moves.table(), states, now);
+    ) -> MergedFrame {
+        let merged = self.merger.merge(keyspace, self.moves.table(), states, now);
         self.moves.check_for_foreign_states(states);
-        self.peers.note_revived(&revived);
+        self.peers.note_revived(&merged.revived);
         self.progress.note_merged(states.len() as u64);
-        gap_keys
+        merged
     }
 
     #[cfg(debug_assertions)]

@@ -7,8 +7,8 @@ use crate::scope::Keys;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, ListElement, MembersDelta,
-    Merged, Packed, Tombstones,
+    Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, Limit, ListElement,
+    MembersDelta, Merged, Packed, Tombstones,
 };
 use std::sync::atomic::Ordering;
 
@@ -27,8 +27,10 @@ pub struct MergeOutcome {
     /// Whether the digests now have something that they left out before: expired data whose
     /// deadline was replaced, or the deadline of a key that had no value.
     pub revived: bool,
-    /// Whether this node has removed duplicate stream entries, which it has to send to its peers.
-    pub(crate) has_removed: bool,
+    /// Whether an incarnation that was live here has got a deadline in the past.
+    pub has_ended: bool,
+    /// Whether the merge has changed a stream or a limit in a way that peers cannot reproduce.
+    pub(crate) needs_forwarding: bool,
 }
 
 impl MergeOutcome {
@@ -38,7 +40,8 @@ impl MergeOutcome {
         conflict: false,
         has_changed: false,
         revived: false,
-        has_removed: false,
+        has_ended: false,
+        needs_forwarding: false,
     };
 }
 
@@ -129,7 +132,8 @@ impl Keyspace {
         let context =
             MergeContext { me, now_ms, tombstones, has_peers, is_new: position.is_none() };
         let unused_deadline = if before.visible { Stamp::NEVER } else { entry.deadline_stamp() };
-        let Merged { is_contiguous, has_changed } = entry.merge_in_place(theirs, &context)?;
+        let Merged { is_contiguous, has_changed, needs_forwarding } =
+            entry.merge_in_place(theirs, &context)?;
         self.account(key.db, entry, &before, now_ms);
         let after = EntrySummary::of(entry);
         let revived = unused_deadline != Stamp::NEVER
@@ -141,6 +145,9 @@ impl Keyspace {
         self.note_fingerprint(key.db, shard, position, now_ms);
         if has_changed {
             self.notify_change(shard, key, 0);
+        }
+        if needs_forwarding {
+            self.mark_merged(shard, key);
         }
         Some(MergeOutcome { whole: is_contiguous, has_changed, revived, ..MergeOutcome::USUAL })
     }
@@ -219,7 +226,7 @@ impl Keyspace {
         }
         if gone {
             shard.remove(key.hash, name);
-        } else if merged.has_removed {
+        } else if merged.needs_forwarding {
             self.mark_merged(shard, key);
         }
         merged
@@ -250,8 +257,13 @@ impl Keyspace {
             is_stable(stable, incarnation)
                 && theirs.incarnations().iter().any(|l| is_recreated(l, incarnation))
         });
+        let mut ended = theirs.expired(now_ms);
+        ended.retain(|id| key.has_any_present(&[*id], now_ms));
         let whole = key.merge(theirs, tombstones);
-        let has_removed = self.has_peers() && key.remove_repeated_entries(theirs, tombstones);
+        let has_ended = ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
+        let needs_forwarding = self.has_peers()
+            && (key.remove_repeated_entries(theirs, tombstones)
+                || key.members(now_ms).any(Limit::needs_forwarding));
         if readers == Readers::None {
             key.clear_arrival_order();
         }
@@ -269,7 +281,8 @@ impl Keyspace {
             entry.state.in_place().into_iter().for_each(State::compact_list);
         }
         entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });
-        (MergeOutcome { whole, conflict, has_changed: false, revived, has_removed }, fingerprint)
+        let merged = MergeOutcome { whole, conflict, revived, has_ended, ..MergeOutcome::USUAL };
+        (MergeOutcome { needs_forwarding, ..merged }, fingerprint)
     }
 
     /// The whole state of a key, including undrained changes; `None` if the key has no state.

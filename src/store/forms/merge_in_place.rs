@@ -38,7 +38,7 @@ impl Entry {
             }
             DecodedState::Key(_) => return None,
         };
-        Some(Merged { is_contiguous: true, has_changed })
+        Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
     }
 
     fn merge_count(&mut self, theirs: &Count, context: &MergeContext) -> Option<bool> {
@@ -103,7 +103,7 @@ impl Entry {
         let removable = if is_new { usize::MAX } else { members.len() };
         let mut merged = members.merge_delta(delta, tombstones, has_peers)?;
         // The removal of a later dot may have given a member an earlier deadline.
-        members.purge_expired(now_ms, tombstones);
+        merged.has_changed |= members.purge_expired(now_ms, tombstones) > 0;
         let is_empty = members.is_empty();
         if deadline != before {
             self.writer = writer;

@@ -56,7 +56,10 @@ impl<V: Value> Packed<V> {
         if is_changed(theirs, self.drained()) && !is_changed(&member, self.drained()) {
             return None;
         }
-        member.merge(theirs);
+        // Only the full form can send a member that this node has not written.
+        if member.merge_and_check(theirs) {
+            return None;
+        }
         let baseline = known.and_then(|record| record.body().baseline());
         let mut merged = Vec::with_capacity(RECORD_CAPACITY);
         record::append(&mut merged, name, &member, baseline, &header)?;
