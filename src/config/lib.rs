@@ -22,6 +22,7 @@ mod modules;
 mod number;
 mod once;
 mod plain_text;
+mod primary;
 mod renaming;
 mod rewrite;
 mod settings;

@@ -72,6 +72,9 @@ pub struct Config {
     pub eviction: Eviction,
     pub once: Once,
     pub linearizable: Linearizable,
+    /// `primary-prefix`, in sorted order. The empty prefix stands for `*`.
+    pub primary_prefixes: Vec<Vec<u8>>,
+    pub single_server_view: bool,
 
     pub background: BackgroundSettings,
 
@@ -342,6 +345,8 @@ impl Default for Config {
             eviction: Eviction::default(),
             once: Once::default(),
             linearizable: Linearizable::default(),
+            primary_prefixes: Vec::new(),
+            single_server_view: false,
             background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),

@@ -6,6 +6,7 @@ use crate::cluster::{
     CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_secret, show_node_id,
 };
 use crate::number::Unit;
+use crate::primary::PRIMARY_PREFIX;
 
 pub(crate) const CLUSTER: DirectiveSection = DirectiveSection {
     title: "Cluster",
@@ -88,9 +89,8 @@ If empty, a random ID is generated and stored in `dir`, in the file node-<cluste
             AtRunTime,
             number!(cluster_node_timeout_ms, Plain, 100..=INT_MAX),
             "Milliseconds of silence after which a peer is considered unreachable.
-There is no failover: this node reports the peer and keeps trying to
-reconnect. A starting node that cannot fetch the data from any peer within this time serves clients
-without it.",
+This node reports the peer and keeps trying to reconnect. A starting node that cannot fetch the data
+from any peer within this time serves clients without it.",
         ),
         Directive::new(
             "cluster-peer",
@@ -141,6 +141,24 @@ A peer that lags further behind is brought up to date by comparing the data inst
 Until then, the other nodes keep a record of deleted keys for it. If it returns later, it first
 fetches the whole state, and then contributes the counts that only it had.
 A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
+        ),
+        Directive::new(
+            "primary-prefix",
+            AtRunTime,
+            ValueKind::Words(PRIMARY_PREFIX),
+            "Commands on keys whose names start with this prefix run on the primary of their group; * for all keys.
+Queues, locks and sessions then work as on one Redis, whichever nodes the clients use. The line may
+be repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes. Prefixes
+are separated by blanks, and are not patterns. One cannot contain any of `# , ; * ' \\`, begin with
+`-`, `=`, `[`, `//`, `${` or `$(`, or end with `.conf`.",
+        ),
+        Directive::new(
+            "single-server-view",
+            AtRunTime,
+            yes_no!(single_server_view),
+            "Whether Pub/Sub, notifications, client-side caching, the script cache, DBSIZE, KEYS, SCAN and RANDOMKEY cover the cluster.
+This is for clients that know of one server only, as behind a load balancer. Cluster clients add up
+the replies of the nodes themselves, and need `no`. All nodes need the same value.",
         ),
     ],
 };
