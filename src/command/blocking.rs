@@ -190,13 +190,17 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
 
 /// Whether the node no longer answers for all keys of a client that waits.
 pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> bool {
-    let table = node.cluster.as_ref().map(|cluster| &cluster.slot_table);
-    let Some(table) = table.filter(|table| table.is_partial()) else { return false };
+    let Some(cluster) = &node.cluster else { return false };
+    let (table, config) = (&cluster.slot_table, node.config());
+    let lacks_role = !config.primary_prefixes.is_empty() && !cluster.is_primary();
+    if !table.is_partial() && !lacks_role {
+        return false;
+    }
     let sender = if client.has(flag::FORWARDED) { Sender::Peer } else { Sender::Client };
     let args = Args::of(&requester.request);
-    resolve(args, None).is_ok_and(|entry| {
-        ResolvedRequest::new(entry, args).keys().any(|key| !table.answers(key_slot(key), sender))
-    })
+    let is_elsewhere =
+        |key| !table.answers(key_slot(key), sender) || lacks_role && config.is_on_primary(key);
+    resolve(args, None).is_ok_and(|it| ResolvedRequest::new(it, args).keys().any(is_elsewhere))
 }
 
 /// Returns the request with which a client continues to wait on another node. Its timeout is what

@@ -38,6 +38,8 @@ pub struct ClientModes {
     pub reply: ReplyMode,
     /// Whether reads leave the idle times of keys unchanged (CLIENT NO-TOUCH).
     pub no_touch: bool,
+    /// Whether DBSIZE, KEYS, SCAN and RANDOMKEY show this node in any case (READONLY).
+    pub(crate) read_only: bool,
     /// Whether the client receives every command (MONITOR).
     pub(crate) monitoring: bool,
     /// Whether the client has subscriptions. With RESP2, where replies and messages look alike, it
@@ -235,9 +237,14 @@ impl Session {
         !self.transaction.watched.is_empty()
     }
 
+    /// The names of the keys that are watched on this node.
+    pub(super) fn watched_names(&self) -> impl Iterator<Item = &[u8]> {
+        self.transaction.watched.iter().map(|key| key.key().name)
+    }
+
     pub(super) fn watched_slots(&self) -> impl Iterator<Item = u16> {
         let remote = self.forwarding.watch.iter().flat_map(|it| [Some(it.slot), it.other_slot]);
-        self.transaction.watched.iter().map(|key| key_slot(key.key().name)).chain(remote.flatten())
+        self.watched_names().map(key_slot).chain(remote.flatten())
     }
 
     /// Takes the watched keys, which the caller must unregister from the store.

@@ -18,6 +18,24 @@ pub(super) const PRIMARY_PREFIX: CustomSyntax = CustomSyntax {
     reset: |config| config.primary_prefixes.clear(),
 };
 
+impl Config {
+    /// Whether any commands run on the primary of a group, if the node is in a cluster.
+    #[inline]
+    pub fn needs_primary(&self) -> bool {
+        self.single_server_view || !self.primary_prefixes.is_empty()
+    }
+
+    /// Whether a key begins with a `primary-prefix`.
+    #[inline]
+    pub fn is_on_primary(&self, key: &[u8]) -> bool {
+        // Most keys differ in the first byte, so a loop is faster than a call of `memcmp`.
+        let begins = |prefix: &Vec<u8>| {
+            prefix.len() <= key.len() && prefix.iter().zip(key).all(|(ours, its)| ours == its)
+        };
+        self.primary_prefixes.iter().any(begins)
+    }
+}
+
 fn words(config: &Config) -> Vec<String> {
     let word = |prefix: &Vec<u8>| match prefix.as_slice() {
         [] => ALL.to_owned(),

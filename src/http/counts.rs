@@ -32,6 +32,7 @@ pub(crate) type Reading = Option<Result<i64, Failure>>;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
     Here,
+    Primary,
     Group(String),
     Voters,
 }
@@ -46,6 +47,7 @@ impl Source {
             Some(table) if table.is_partial() && !table.answers(slot, Sender::Client) => {
                 Source::Group(table.slot_map().assignment(slot).owner().to_owned())
             }
+            Some(_) if node.config().is_on_primary(key) => Source::Primary,
             _ => Source::Here,
         }
     }

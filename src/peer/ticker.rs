@@ -28,6 +28,7 @@ pub(crate) struct Ticker {
 impl Ticker {
     pub(crate) fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
+        shared.engine(|engine, _| engine.want_primary(applied.needs_primary()));
         let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
         Ticker {
             shared,
@@ -97,6 +98,7 @@ impl Ticker {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
                 engine.serve_clients_at(clients);
+                engine.want_primary(config.needs_primary());
             });
         }
     }

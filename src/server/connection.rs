@@ -155,6 +155,9 @@ impl Connection<'_> {
                 if self.session.forwarding.has_changed_libraries {
                     Box::pin(self.spread_libraries()).await?;
                 }
+                if self.session.forwarding.is_mixed {
+                    Box::pin(self.await_origin()).await?;
+                }
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
@@ -254,7 +257,8 @@ impl Connection<'_> {
         let session = &mut self.session;
         session.select(context.db);
         session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
-        session.modes.no_touch = context.no_touch;
+        (session.modes.no_touch, session.forwarding.is_mixed) =
+            (context.no_touch, context.is_mixed);
         (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
         if let Some(account) = account {
             session.account = account;

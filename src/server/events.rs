@@ -27,6 +27,11 @@ impl<'c> ConnectionEvents<'c> {
         self.client.killed() || self.node.shutdown.requested().is_some()
     }
 
+    /// Whether the connection has to end only because the server stops.
+    pub(crate) fn is_stopping(&self) -> bool {
+        !self.client.killed() && self.node.shutdown.requested().is_some()
+    }
+
     /// Ready when the connection has to end.
     pub(crate) fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.poll(context).is_ready() {

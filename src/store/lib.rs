@@ -14,8 +14,8 @@ mod watchers;
 pub use access::{
     AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
     ExternalWriter, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView,
-    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, SetEdit, SetView,
-    SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, Value, once_tokens,
+    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, SCAN_CURSOR_BITS, SetEdit,
+    SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, Value, once_tokens,
 };
 pub use changes::{
     Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,

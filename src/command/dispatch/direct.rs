@@ -94,7 +94,8 @@ impl Batch<'_, '_> {
         // A request that runs again would report its missing keys again.
         let is_quiet = !node.keyspace.observed.reports_events();
         let is_short = (1..=DIRECT_MAX_KEYS).contains(&names.len());
-        let has_all_keys = self.slot_table(session).is_none();
+        let has_all_keys =
+            self.slot_table(session).is_none() && self.primary_config(session).is_none();
         if !(is_short && is_alone && is_quiet && has_all_keys && self.is_usual(session)) {
             return false;
         }
@@ -178,6 +179,10 @@ impl Batch<'_, '_> {
         let access = DirectAccess { client: id, no_touch, will_write, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
         let slot_table = self.slot_table(session);
+        let has_primary = self.primary_config(session).is_some();
+        let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
+        // All keys of the group are locked before its first request runs.
+        let mut serves = None;
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
             let name = || entry.only_key.and_then(|at| args.get(at)).unwrap_or_default();
@@ -185,8 +190,12 @@ impl Batch<'_, '_> {
                 |consensus: &Arc<Consensus>| consensus.prefix_of(name()).is_some();
             let is_elsewhere = |table: &SlotTable| !session.runs_here(key_slot(name()), table);
             if end >= full_bytes && done > 0
-                || consensus.is_some_and(is_linearizable)
-                || slot_table.is_some_and(is_elsewhere)
+                || has_exceptions
+                    && (consensus.is_some_and(is_linearizable)
+                        || slot_table.is_some_and(is_elsewhere)
+                        || has_primary
+                            && self.config.last().is_some_and(|it| it.is_on_primary(name()))
+                            && !*serves.get_or_insert_with(|| self.serves_as_primary(session)))
             {
                 return false;
             }

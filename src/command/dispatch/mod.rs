@@ -17,7 +17,7 @@ use std::time::Duration;
 use stopwatch::{Stopwatch, alone};
 
 const MOVED_AWAY: CommandError =
-    CommandError::fixed("UNAVAILABLE the keys have just moved to another group; nothing was done");
+    CommandError::fixed("UNAVAILABLE the keys have just moved to another node; nothing was done");
 const INTERNAL: &str =
     "ERR internal error: the command failed. Please report what the server's log says";
 
@@ -403,6 +403,7 @@ mod monitor_line;
 mod pausing;
 mod routing;
 mod routing_exec;
+mod routing_primary;
 mod script;
 mod showing;
 mod stopwatch;

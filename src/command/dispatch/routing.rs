@@ -1,13 +1,17 @@
 //! Decides where a request is executed, by the route in its command's row, and adds it to the
 //! session's round if that is another node (docs/design/forwarding.md).
 
+use super::routing_primary::end_round_if_mixed;
 use super::*;
 use crate::request::merge::Merge;
+use crate::request::placement::Placement;
 use crate::request::round::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write};
 use crate::shared::cluster_members::client_address_of;
+use crate::shared::key_cursor::ScanOrder;
 use crate::shared::lua::script_to_forward;
+use crate::shared::scan_options::parse_cursor;
 use crate::shared::stream_keys;
-use crate::table::{CommandGroup, Needs, Route, ScriptName, Split};
+use crate::table::{Browse, CommandGroup, Needs, Route, ScriptName, Split};
 use headcount_base::key_slot;
 use headcount_replication::{Owner, Owners, SlotPhase, SlotTable};
 use headcount_resp::KnownError;
@@ -24,17 +28,20 @@ pub(super) enum Destination {
     Group(usize),
     /// In these groups: one for each key.
     Split(Split, Vec<usize>),
-    AllGroups(Needs),
+    /// In each of these groups.
+    Each(Box<(Vec<usize>, Merge)>),
     /// Nowhere, for the reason that this error gives.
     Refused(String),
 }
 
 impl<'b> Batch<'b, '_> {
-    /// Which keys this node answers for; `None` if it has all, and the session has no round.
+    /// Which keys this node answers for; `None` if it has all, also in the session's round.
     #[inline]
     pub(super) fn slot_table(&self, session: &Session) -> Option<&'b SlotTable> {
         let table = &*self.node.cluster.as_ref()?.slot_table;
-        (table.is_partial() || session.forwarding.round.is_some()).then_some(table)
+        let round = session.forwarding.round.as_ref();
+        (table.is_partial() || round.is_some_and(|round| round.owners.is_partial()))
+            .then_some(table)
     }
 
     /// Whether the node still answers for the keys of a request. They may have moved away between
@@ -45,8 +52,12 @@ impl<'b> Batch<'b, '_> {
             (session.forwarding.is_forwarded || !needs_all)
                 && request.keys().all(|key| table.answers(key_slot(key), session.sender()))
         };
+        let has_role =
+            || !self.placement(request, session).needs_primary || self.serves_as_primary(session);
         // After MULTI only WATCH gets here with keys, and it is refused wherever they are.
-        self.slot_table(session).is_none_or(is_here) || session.is_in_transaction()
+        self.node.cluster.is_none()
+            || self.slot_table(session).is_none_or(is_here) && has_role()
+            || session.is_in_transaction()
     }
 
     /// Whether a request, or the transaction of EXEC, has keys, and none of them is used on this
@@ -57,6 +68,9 @@ impl<'b> Batch<'b, '_> {
         request: &ResolvedRequest<'_>,
         session: &mut Session,
     ) -> bool {
+        if self.is_for_another_primary(request, session) {
+            return !self.is_linearizable(request);
+        }
         let Some(table) = self.slot_table(session) else { return false };
         let mut slots: Vec<u16> = request.keys().map(key_slot).collect();
         if let Some(queue) = session.transaction.queue.as_ref().filter(|_| request.entry.is_exec())
@@ -99,23 +113,65 @@ impl<'b> Batch<'b, '_> {
         if refusal.is_some() {
             self.count_cross_slot(entry);
         }
-        let Some(table) = self.slot_table(session) else { return Destination::Here };
-        match (refusal, route, request.keys().next()) {
-            (Some(text), ..) => Destination::Refused(text),
-            (_, Route::Split(split), _) if only_slot(request).is_none() => {
+        let (table, placement) = (self.slot_table(session), self.placement(request, session));
+        let among_groups = match (table, refusal, route, request.keys().next()) {
+            (None, .., Some(_)) => Destination::Here,
+            (Some(_), Some(text), ..) => Destination::Refused(text),
+            (Some(table), _, Route::Split(split), _) if only_slot(request).is_none() => {
                 split_by_keys(request, split, table, session)
             }
-            (_, _, Some(key)) => self.route_slot(key_slot(key), table, session),
+            (Some(table), .., Some(key)) => self.route_slot(key_slot(key), table, session),
             // MULTI changes nothing that the requests of a round depend on.
             _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
                 Destination::Later
             }
-            (_, Route::AllGroups(needs), _) if !session.forwarding.is_forwarded => {
-                session.forwarding.round(table);
-                Destination::AllGroups(needs)
+            _ if session.forwarding.is_forwarded => Destination::Here,
+            _ => self.route_without_keys(request, placement, session),
+        };
+        match among_groups {
+            Destination::Here if placement.needs_primary => {
+                self.locate_in_group(placement, session)
             }
-            _ => Destination::Here,
+            // This node's piece must not overtake what the round has for the primary.
+            Destination::Split(..)
+                if session
+                    .forwarding
+                    .round
+                    .iter()
+                    .any(|it| it.has_part_for(Owners::OWN_PRIMARY)) =>
+            {
+                Destination::Later
+            }
+            other => other,
         }
+    }
+
+    /// Finds the groups for a request without keys. This node's own piece goes through a link
+    /// within its thread, whose other end forwards it to the primary if that is needed.
+    fn route_without_keys(
+        &self,
+        request: &ResolvedRequest<'_>,
+        placement: Placement,
+        session: &mut Session,
+    ) -> Destination {
+        let Some(cluster) = &self.node.cluster else { return Destination::Here };
+        let table = &*cluster.slot_table;
+        let covers_groups = table.is_partial()
+            && placement.needs_primary
+            && self.primary_config(session).is_some_and(|config| config.single_server_view);
+        let adds_primary = !placement.needs_primary && self.follows_primary(session);
+        let merge = match request.entry.command.route {
+            Route::AllGroups(needs) if table.is_partial() || adds_primary => Merge::Alike(needs),
+            _ if !covers_groups => return Destination::Here,
+            Route::Browse(Browse::Sum) => Merge::Sum,
+            Route::Browse(Browse::Union) => Merge::Union,
+            Route::Browse(Browse::Random) => Merge::Random,
+            Route::Browse(Browse::Cursor) => return route_cursor(request, table, session),
+            _ => return Destination::Here,
+        };
+        let groups = 0..session.forwarding.round(table).owners.groups.len();
+        let groups = groups.chain(adds_primary.then_some(Owners::OWN_PRIMARY)).collect();
+        Destination::Each(Box::new((groups, merge)))
     }
 
     fn route_slot(&mut self, slot: u16, table: &SlotTable, session: &mut Session) -> Destination {
@@ -166,8 +222,9 @@ impl<'b> Batch<'b, '_> {
             }
             Destination::Group(group) => self.add_whole(request, group, session),
             Destination::Split(split, groups) => add_split(request, split, &groups, session),
-            Destination::AllGroups(needs) => add_for_all(request, needs, session),
+            Destination::Each(each) => add_for_each(request, *each, session),
         };
+        end_round_if_mixed(self.placement(request, session), session);
         let silent = take_silence(session);
         let (Some(round), Some(parts)) = (&mut session.forwarding.round, parts) else { return };
         // The statistics count the command when this node executes its own piece.
@@ -190,18 +247,22 @@ impl<'b> Batch<'b, '_> {
         session: &mut Session,
     ) -> Option<Parts> {
         let ResolvedRequest { entry, args, .. } = *request;
+        let may_block = may_block(request);
+        let resumes = may_block && self.placement(request, session).needs_primary;
         let round = session.forwarding.round.as_mut()?;
         let (index, part) = round.part_for(group);
+        part.resumes = resumes;
         part.push(args.iter(), may_write(entry));
         self.note_script(entry, args, part);
-        if may_block(request) {
+        if may_block {
             (round.last, session.after) = (Last::Blocking, After::AwaitRound);
         } else if entry.command.group == CommandGroup::Transactions {
             (round.last, session.after) = (Last::Watch, After::AwaitRound);
-            let slot = only_slot(request)?;
-            let first = RemoteWatch { slot, other_slot: None, holder: Holder::Pending };
-            let watch = session.forwarding.watch.get_or_insert(first);
-            watch.other_slot = watch.other_slot.or((watch.slot != slot).then_some(slot));
+            for slot in request.keys().map(key_slot) {
+                let first = RemoteWatch { slot, other_slot: None, holder: Holder::Pending };
+                let watch = session.forwarding.watch.get_or_insert(first);
+                watch.other_slot = watch.other_slot.or((watch.slot != slot).then_some(slot));
+            }
         }
         Some(Parts::One(index))
     }
@@ -233,6 +294,21 @@ pub(super) fn locate(slot: u16, table: &SlotTable, session: &mut Session) -> Des
             round.awaits_move = true;
             Destination::Later
         }
+    }
+}
+
+/// Finds the group in which a SCAN of all groups goes on.
+fn route_cursor(
+    request: &ResolvedRequest<'_>,
+    table: &SlotTable,
+    session: &mut Session,
+) -> Destination {
+    let (cursor, slot_map) = (parse_cursor(&request.args[1]).unwrap_or(0), table.slot_map());
+    let name = ScanOrder::of_cluster(&slot_map).group_of(cursor);
+    match session.forwarding.round(table).owners.groups.iter().position(|known| known == name) {
+        Some(Owners::OWN_GROUP) => Destination::Here,
+        Some(group) => Destination::Group(group),
+        None => Destination::Later,
     }
 }
 
@@ -322,20 +398,19 @@ fn add_split(
     Some(Parts::Several(Box::new((parts, merge))))
 }
 
-/// Adds a request for this node and for every other group that keeps keys to the session's round.
-fn add_for_all(
+/// Adds a request for each of `groups` to the session's round.
+fn add_for_each(
     request: &ResolvedRequest<'_>,
-    needs: Needs,
+    (groups, merge): (Vec<usize>, Merge),
     session: &mut Session,
 ) -> Option<Parts> {
     let round = session.forwarding.round.as_mut()?;
-    let groups = round.owners.groups.len();
     let add = |group| {
         let (index, part) = round.part_for(group);
         part.push(request.args.iter(), may_write(request.entry));
         index
     };
-    let parts = (0..groups).map(add).collect();
+    let parts = groups.into_iter().map(add).collect();
     session.after = After::AwaitRound;
-    Some(Parts::Several(Box::new((parts, Merge::Alike(needs)))))
+    Some(Parts::Several(Box::new((parts, merge))))
 }

@@ -5,10 +5,13 @@
 //! the order of the queue.
 
 use super::routing::{CROSS_SLOT, locate, refusal_with_groups};
+use super::routing_primary::end_round_if_mixed;
 use super::*;
+use crate::request::placement::Placement;
 use crate::request::queue::{Queue, Queued};
 use crate::request::round::{Forwarded, Holder, Last, Parts};
 use headcount_base::key_slot;
+use headcount_replication::Owners;
 use headcount_resp::items;
 use headcount_store::WatchedKey;
 
@@ -39,26 +42,39 @@ impl Batch<'_, '_> {
         }
         let (slot, refusal) = self.slot_of(exec, queue, session);
         let is_remote_watch = session.forwarding.watch.is_some();
-        let Some(table) = self.slot_table(session) else {
-            return if is_remote_watch {
-                ExecDestination::WatchLost
-            } else {
-                ExecDestination::Here
-            };
-        };
+        let table = self.slot_table(session);
         // Only commands on keys can run while earlier ones are in progress.
-        let is_alone = is_remote_watch || queue.requests().iter().any(Queued::stays_local);
-        if is_alone && session.forwarding.round.as_ref().is_some_and(|it| !it.requests.is_empty()) {
+        if session.forwarding.round.as_ref().is_some_and(|it| !it.requests.is_empty())
+            && (is_remote_watch || queue.requests().iter().any(Queued::stays_local))
+        {
             return ExecDestination::Later;
         }
-        match (refusal, slot.map_or(Destination::Here, |slot| locate(slot, table, session))) {
+        let destination = match slot.zip(table).map(|(slot, table)| locate(slot, table, session)) {
+            None | Some(Destination::Here) => {
+                self.locate_in_group(self.placement_of_exec(queue, session), session)
+            }
+            Some(elsewhere) => elsewhere,
+        };
+        match (table.and(refusal), destination) {
             (Some(text), _) => ExecDestination::Refused(text),
             (_, Destination::Here) if is_remote_watch => ExecDestination::WatchLost,
             (_, Destination::Here) => ExecDestination::Here,
-            (_, Destination::Group(_)) if session.watches() => ExecDestination::WatchLost,
+            (_, Destination::Group(group)) if self.loses_watch(group, session) => {
+                ExecDestination::WatchLost
+            }
             (_, Destination::Group(group)) => destination_in(group, queue, session),
             _ => ExecDestination::Later,
         }
+    }
+
+    /// Whether a transaction for another node has to fail because of keys that are watched here.
+    /// Keys outside `primary-prefix` are always watched here, and are checked now.
+    fn loses_watch(&self, group: usize, session: &Session) -> bool {
+        let config = self.primary_config(session).filter(|_| group == Owners::OWN_PRIMARY);
+        session.watches()
+            && (config
+                .is_none_or(|it| Placement::of_keys(session.watched_names(), it).needs_primary)
+                || session.client.watch().has_changed())
     }
 
     /// Returns the slot of a transaction's keys, and why it is refused if there are several groups.
@@ -93,6 +109,13 @@ impl Batch<'_, '_> {
         watched: &[WatchedKey],
         session: &Session,
     ) -> bool {
+        if let Some(config) = self.primary_config(session) {
+            let watched = Placement::of_keys(watched.iter().map(|it| it.key().name), config);
+            let placement = Placement::of_queue(queue, config).join(watched);
+            if placement.needs_primary && !self.serves_as_primary(session) {
+                return false;
+            }
+        }
         let Some(table) = self.slot_table(session) else { return true };
         let is_elsewhere = |request: &Queued, args: Args<'_>| {
             !self.is_still_here(&ResolvedRequest::new(request.entry, args), session)
@@ -106,11 +129,14 @@ impl Batch<'_, '_> {
     pub(super) fn forward_transaction(
         &self,
         exec: &'static CommandEntry,
-        queue: Box<Queue>,
+        mut queue: Box<Queue>,
         (group, position): (usize, usize),
         session: &mut Session,
     ) -> Option<Box<Queue>> {
-        let silent = take_silence(session);
+        let (silent, placement) = (take_silence(session), self.placement_of_exec(&queue, session));
+        if group == Owners::OWN_PRIMARY {
+            queue.address_to_primary();
+        }
         let watched_on = match session.forwarding.watch.map(|watch| watch.holder) {
             Some(Holder::Channel(channel)) => Some(channel),
             _ => None,
@@ -130,6 +156,7 @@ impl Batch<'_, '_> {
             (round.last, session.after) =
                 (Last::Transaction { watched_on, rest }, After::AwaitRound);
         }
+        end_round_if_mixed(placement, session);
         spare
     }
 
@@ -164,8 +191,9 @@ fn destination_in(group: usize, queue: &Queue, session: &Session) -> ExecDestina
     let logs_in = |request: &&Queued| request.entry.command.flags.has(Flags::NO_AUTH);
     if let Some(request) = queue.requests().iter().find(logs_in) {
         let name = request.entry.command.name.to_ascii_uppercase();
+        let owner = if group == Owners::OWN_PRIMARY { "the primary" } else { "another group" };
         return ExecDestination::Refused(format!(
-            "{name} cannot be part of a transaction on keys of another group. Send it before MULTI"
+            "{name} cannot be part of a transaction on keys of {owner}. Send it before MULTI"
         ));
     }
     match session.forwarding.watch.map(|watch| watch.holder) {

@@ -57,6 +57,8 @@ impl<'b> Batch<'b, '_> {
 
     /// Runs a script that a connection has handed over to the script thread.
     pub fn execute_handed_over(&mut self, mut request: ScriptRequest) -> ScriptDone {
+        // Whether the request may still run here depends on the current `primary-prefix`.
+        self.config.get(&self.node.config);
         let mut reply = Vec::new();
         let entry = request.entry;
         let (session, args) = request.parts();
@@ -233,8 +235,13 @@ impl Calls<'_, '_, '_> {
         Ok(request)
     }
 
-    /// The error for a command that needs keys of another group.
+    /// The error for a command that needs keys of another node.
     fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
+        if self.batch.placement(request, &self.session).needs_primary
+            && !self.batch.serves_as_primary(&self.session)
+        {
+            return Some(refusals::NOT_ON_PRIMARY.to_owned());
+        }
         if let Some(reason) = request.entry.command.route.refusal_when_nested() {
             self.batch.count_cross_slot(request.entry);
             let is_divided = self.batch.slot_table(&self.session).is_some();

@@ -2,6 +2,8 @@
 
 use crate::table::Needs;
 use headcount_resp::{ErrorCode, Protocol, ReplyToken, ReplyWriter, items};
+use rand::seq::IteratorRandom;
+use std::collections::HashSet;
 
 /// How the reply to a request follows from those to its pieces.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,6 +13,10 @@ pub enum Merge {
     /// The replies are arrays of values. For each key of the request, this has the index of the
     /// reply with its value.
     Values(Vec<usize>),
+    /// The replies are arrays, whose distinct items are joined.
+    Union,
+    /// One of the replies is drawn, which is nil only if all are.
+    Random,
     /// The replies are alike. The first one is that of this node, if it has a piece.
     Alike(Needs),
 }
@@ -40,6 +46,15 @@ impl Merge {
             }
             (Merge::Sum, None) => {
                 return reply.integer(replies.iter().filter_map(|reply| integer(reply)).sum());
+            }
+            (Merge::Random, None) => {
+                let found = replies.iter().filter(|it| !matches!(&it[..], b"$-1\r\n" | b"_\r\n"));
+                found.choose(&mut rand::rng()).or(replies.first())
+            }
+            (Merge::Union, None) => {
+                let all: HashSet<&[u8]> = replies.iter().flat_map(|reply| items(reply)).collect();
+                reply.array(all.len());
+                return all.into_iter().for_each(|item| reply.written(item));
             }
             (Merge::Values(sources), None) => {
                 let mut values: Vec<_> = replies.iter().map(|reply| items(reply)).collect();

@@ -4,6 +4,7 @@ pub(crate) mod key_positions;
 pub mod linearizable;
 pub mod merge;
 pub mod permission;
+pub(crate) mod placement;
 pub(crate) mod queue;
 pub(crate) mod redaction;
 pub(crate) mod refusal;

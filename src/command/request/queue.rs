@@ -32,6 +32,8 @@ pub(crate) struct Queued {
     pub(crate) hash: Option<u64>,
     /// The number of entries of `databases` in which the request may run.
     databases: u16,
+    /// Whether the transaction is forwarded to the primary of this node's group.
+    is_for_primary: bool,
     first_span: u32,
     spans: u32,
 }
@@ -45,8 +47,11 @@ impl Queued {
     /// Whether the client's node has to run the command even if another group has the
     /// transaction's keys.
     pub(crate) fn stays_local(&self) -> bool {
-        // FCALL depends on FUNCTION, whose libraries reach all nodes from wherever it runs.
-        !self.entry.command.route.follows_keys() && self.entry.command.reach != Reach::Script
+        match self.entry.command.route {
+            route if route.covers_database() => !self.is_for_primary,
+            // FCALL depends on FUNCTION, whose libraries reach all nodes from wherever it runs.
+            route => !route.follows_keys() && self.entry.command.reach != Reach::Script,
+        }
     }
 
     /// Whether the node that has the transaction's keys has to run the command. Both nodes run
@@ -65,6 +70,11 @@ thread_local! {
 }
 
 impl Queue {
+    /// Lets the commands on whole databases run where the keys are, because that is in this group.
+    pub(crate) fn address_to_primary(&mut self) {
+        self.requests.iter_mut().for_each(|request| request.is_for_primary = true);
+    }
+
     /// Creates an empty queue for a client whose database is `db`.
     pub(crate) fn begin(db: u16) -> Box<Queue> {
         let mut queue = SPARE.take().unwrap_or_else(|| {
@@ -112,7 +122,14 @@ impl Queue {
         let Ok(first_span) = u32::try_from(first_span) else { return false };
         let spans = args.len() as u32;
         let known = self.databases.len() as u16;
-        self.requests.push(Queued { entry, hash, databases: known, first_span, spans });
+        self.requests.push(Queued {
+            entry,
+            hash,
+            databases: known,
+            is_for_primary: false,
+            first_span,
+            spans,
+        });
         if flags.has(Flags::SELECTS) {
             let index = args.get(1).and_then(parse_i64).and_then(|index| u16::try_from(index).ok());
             let is_new = |index: &u16| *index < databases && !self.databases.contains(index);

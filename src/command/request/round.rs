@@ -38,6 +38,8 @@ pub struct Forwarding {
     /// Whether a forwarded transaction has changed a function library. Its client may use that on
     /// any node as soon as it has the reply.
     pub has_changed_libraries: bool,
+    /// Whether the origin has to have the writes of the requests before it gets their replies.
+    pub is_mixed: bool,
     /// How often the requests have been forwarded on their way to this node.
     pub hops: u8,
 }
@@ -54,7 +56,7 @@ impl Forwarding {
     }
 }
 
-/// Watched keys of another group.
+/// Keys that are watched on another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoteWatch {
     pub(crate) slot: u16,
@@ -81,7 +83,8 @@ pub struct Round {
     pub requests: Vec<Forwarded>,
     pub parts: Vec<Part>,
     pub last: Last,
-    /// Whether the request after the round has to wait until a hand-over has settled.
+    /// Whether the request after the round has to wait until slots or the role of the primary
+    /// have been handed over.
     pub awaits_move: bool,
     /// Whether this node executes one of the parts. Later requests must not overtake it.
     has_own_part: bool,
@@ -131,6 +134,11 @@ pub struct Part {
     /// The scripts that the pieces name by their digests, as far as this node knows them.
     pub scripts: Vec<Arc<Script>>,
     pub calls_functions: bool,
+    /// Whether the primary executes a request on keys that the client otherwise uses on its own
+    /// node. Both nodes then exchange their writes, so that the client sees all of its own.
+    pub is_mixed: bool,
+    /// Whether a request that is blocked at a target which fails goes on waiting at the next one.
+    pub resumes: bool,
 }
 
 /// The commands that one request contributes to a part.
@@ -156,6 +164,14 @@ impl Round {
         !self.has_own_part && self.owners.of(slot, sender) == Owner::ThisNode
     }
 
+    pub(crate) fn has_part_for(&self, group: usize) -> bool {
+        self.parts.iter().any(|part| part.group == group)
+    }
+
+    pub(crate) fn has_part_in_own_group(&self) -> bool {
+        self.has_own_part || self.has_part_for(Owners::OWN_PRIMARY)
+    }
+
     /// Returns the part of a group with its index, and adds it if there is none.
     pub(crate) fn part_for(&mut self, group: usize) -> (usize, &mut Part) {
         self.has_own_part |= group == Owners::OWN_GROUP;
@@ -171,7 +187,8 @@ impl Round {
 impl Part {
     pub fn new(group: usize) -> Part {
         let (bytes, pieces) = (Vec::with_capacity(PART_BYTES), Vec::new());
-        Part { group, bytes, pieces, scripts: Vec::new(), calls_functions: false }
+        let (scripts, calls_functions, is_mixed, resumes) = Default::default();
+        Part { group, bytes, pieces, scripts, calls_functions, is_mixed, resumes }
     }
 
     /// Adds a command as a piece of its own.

@@ -6,6 +6,7 @@ pub(crate) mod cluster_members;
 pub(crate) mod direct;
 pub(crate) mod encoding;
 pub(crate) mod hll_registers;
+pub(crate) mod key_cursor;
 pub(crate) mod key_deadline;
 pub(crate) mod known_types;
 pub(crate) mod linearizable_command;

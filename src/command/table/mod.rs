@@ -9,7 +9,7 @@ pub mod reference;
 pub mod registry;
 mod route;
 
-pub use route::{Needs, Route};
+pub use route::{Browse, Needs, Route};
 pub(crate) use route::{Split, check_routes};
 
 use super::call::CommandFn;

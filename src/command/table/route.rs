@@ -16,8 +16,23 @@ pub enum Route {
     Split(Split),
     /// On the client's node, and on a node of every other group.
     AllGroups(Needs),
+    /// In the client's group or, with `single-server-view`, in all groups.
+    Browse(Browse),
     /// Nowhere, for this reason.
     Refused(&'static str),
+}
+
+/// How a command covers the keys of all groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Browse {
+    /// The replies are added up (DBSIZE).
+    Sum,
+    /// The replies are joined (KEYS).
+    Union,
+    /// One reply is drawn (RANDOMKEY).
+    Random,
+    /// The cursor names the group (SCAN).
+    Cursor,
 }
 
 /// How a request is split by its keys, and how its reply follows from those of the groups.
@@ -53,6 +68,11 @@ impl Route {
     /// Whether the keys of a request decide where it is executed.
     pub(crate) const fn follows_keys(self) -> bool {
         matches!(self, Route::ByKey | Route::Split(_))
+    }
+
+    /// Whether the command reads or changes all keys of a database.
+    pub(crate) fn covers_database(self) -> bool {
+        matches!(self, Route::Browse(_) | Route::AllGroups(Needs::All) | Route::Refused(_))
     }
 
     /// Why a transaction or script cannot run the command if there are several groups.

@@ -2,19 +2,20 @@
 //! detector, and serving threads read it, or wait for its changes, without the engine's lock.
 
 use headcount_replication::{Health, Now, PeerStatus, ReplicationEngine, Service};
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::sync::watch;
 
 /// Shortest time between two regular updates.
 const UPDATE_MS: u64 = 20;
 
-/// The other members of the cluster, listed only while there are several node groups.
+/// The other members of the cluster, listed only while requests may be forwarded to them.
 #[derive(Default)]
 pub struct PeerDirectory {
     listings: watch::Sender<Listings>,
     /// When the listings were last updated (monotonic ms).
     updated_ms: AtomicU64,
+    is_used: AtomicBool,
 }
 
 /// The content of the [`PeerDirectory`].
@@ -23,6 +24,8 @@ pub struct Listings {
     pub members: Vec<Listing>,
     /// The version of the slots' owners. It is listed so that their changes, too, wake the readers.
     pub(crate) owners_version: u64,
+    /// The primary of this node's group if it is another node, listed for the same reason.
+    followed: Option<u32>,
 }
 
 /// Another member of the cluster.
@@ -45,14 +48,20 @@ pub enum Presence {
     /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
     /// no new requests, and may still answer those that it has.
     Offline { since_ms: u64 },
-    /// The node is marked down, or has been offline for `cluster-node-timeout`. Its replies are no
-    /// longer awaited.
+    /// The node is marked down, has been offline for `cluster-node-timeout`, or is silent and could
+    /// have been replaced as the primary. Its replies are no longer awaited.
     Down,
 }
 
 impl Listings {
     pub fn presence_of(&self, node: u32) -> Option<Presence> {
         self.members.iter().find(|member| member.node == node).map(|member| member.presence)
+    }
+
+    /// The member with this id, if it is online.
+    pub fn online(&self, node: u32) -> Option<&Listing> {
+        let member = self.members.iter().find(|member| member.node == node);
+        member.filter(|member| matches!(member.presence, Presence::Online { .. }))
     }
 
     pub fn of_group(&self, group: &str) -> impl Iterator<Item = &Listing> {
@@ -91,7 +100,7 @@ impl PeerDirectory {
     /// Updates the listings unless that has just been done. The peers' thread calls this after each
     /// tick, and again by the time that it returns (monotonic ms).
     pub fn update_if_stale(&self, engine: &ReplicationEngine, now: Now) -> u64 {
-        if !engine.slot_map().is_divided() {
+        if !self.is_needed(engine) {
             return u64::MAX;
         }
         let stale_ms = self.updated_ms.load(Relaxed) + UPDATE_MS;
@@ -106,33 +115,53 @@ impl PeerDirectory {
         self.read(|listings| listings.members.iter().map(down_ms).fold(u64::MAX, u64::min))
     }
 
+    /// Whether the listings have to be kept up to date. Links outlive the reason for which they
+    /// were opened.
+    fn is_needed(&self, engine: &ReplicationEngine) -> bool {
+        engine.slot_map().is_divided() || engine.wants_primary() || self.is_used.load(Relaxed)
+    }
+
+    /// Keeps the listings up to date from now on.
+    pub fn note_used(&self) {
+        self.is_used.store(true, Relaxed);
+    }
+
     pub(super) fn update(&self, engine: &ReplicationEngine, now: Now) {
         self.updated_ms.store(now.mono_ms, Relaxed);
-        if !engine.slot_map().is_divided() {
+        if !self.is_needed(engine) {
             return;
         }
-        let (status, timeout_ms) =
-            (engine.status_without_keys(now), engine.settings().node_timeout_ms);
+        self.note_used();
+        let (status, followed) =
+            (engine.status_without_keys(now), engine.primary_role().followed());
         let owners_version = engine.slot_table().owners().version;
         self.listings.send_if_modified(|listings| {
             let listing = |peer: PeerStatus| Listing {
-                presence: presence(&peer, listings.presence_of(peer.node), now.mono_ms, timeout_ms),
+                presence: presence(&peer, listings.presence_of(peer.node), now.mono_ms, engine),
                 knows_groups: engine.knows_groups(peer.node),
                 node: peer.node,
                 group: peer.group,
                 address: peer.address,
             };
             let members = status.peers.into_iter().map(listing).collect();
-            let updated = Listings { members, owners_version };
+            let updated = Listings { members, owners_version, followed };
             std::mem::replace(listings, updated) != *listings
         });
     }
 }
 
-fn presence(peer: &PeerStatus, before: Option<Presence>, now_ms: u64, timeout_ms: u64) -> Presence {
+fn presence(
+    peer: &PeerStatus,
+    before: Option<Presence>,
+    now_ms: u64,
+    engine: &ReplicationEngine,
+) -> Presence {
+    let timeout_ms = engine.settings().node_timeout_ms;
+    // Another node is the primary by then, so clients must not go on waiting for this one.
+    let is_replaced = engine.wants_primary() && peer.last_contact_ms > Some(engine.silent_ms());
     match (peer.service, before) {
         (Service::Since(since_ms), _) if peer.is_reached() => Presence::Online { since_ms },
-        _ if peer.health == Health::Down => Presence::Down,
+        _ if peer.health == Health::Down || is_replaced => Presence::Down,
         (_, Some(Presence::Offline { since_ms })) if now_ms >= since_ms + timeout_ms => {
             Presence::Down
         }

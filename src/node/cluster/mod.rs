@@ -11,7 +11,7 @@ use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
-    DrainProgress, GcRecord, HandingOver, HealthReport, KnownTypes, Now, Readiness,
+    DrainProgress, GcRecord, HandingOver, HealthReport, KnownTypes, Now, PrimaryRole, Readiness,
     ReplicationEngine, SlotTable, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
@@ -44,6 +44,8 @@ pub struct Cluster {
     pub(crate) readiness: Arc<Readiness>,
     /// Which keys this node answers for. The dispatcher reads it for every command.
     pub slot_table: Arc<SlotTable>,
+    /// Which node is the primary of this node's group, while a directive needs one.
+    pub primary: Arc<PrimaryRole>,
     /// The nodes to which requests for other keys are forwarded.
     pub directory: PeerDirectory,
     /// The drain that has this node's last change of a function library. FCALL is forwarded only to
@@ -78,7 +80,7 @@ impl Cluster {
     pub fn new(engine: ReplicationEngine) -> Cluster {
         let (progress, readiness) = (engine.progress(), engine.readiness());
         let (collected, known_types) = (engine.collected(), engine.known_types());
-        let slot_table = engine.slot_table();
+        let (slot_table, primary) = (engine.slot_table(), engine.primary_role().clone());
         Cluster {
             engine: Mutex::new(engine),
             progress,
@@ -86,6 +88,7 @@ impl Cluster {
             known_types,
             collected,
             slot_table,
+            primary,
             directory: PeerDirectory::default(),
             functions_drain: AtomicU64::new(0),
             cross_slot: CrossSlotCommands::default(),
@@ -234,7 +237,15 @@ impl Cluster {
 
     /// The current time on both clocks that the engine needs.
     pub fn now(&self) -> Now {
-        let mono_ms = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        Now { wall_ms: unix_ms(), mono_ms }
+        Now { wall_ms: unix_ms(), mono_ms: self.mono_ms() }
+    }
+
+    /// Whether this node may begin a command as the primary of its group.
+    pub fn is_primary(&self) -> bool {
+        self.primary.serves(self.mono_ms())
+    }
+
+    fn mono_ms(&self) -> u64 {
+        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }

@@ -58,4 +58,10 @@ impl CachedConfig {
         }
         self.config.get_or_insert_with(|| cell.get())
     }
+
+    /// What [`CachedConfig::get`] has last returned.
+    #[inline]
+    pub fn last(&self) -> Option<&Config> {
+        self.config.as_deref()
+    }
 }

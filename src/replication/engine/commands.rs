@@ -238,7 +238,7 @@ impl ReplicationEngine {
         self.other_members().map(|(node, peer)| (node, peer.silence_ms(now))).collect()
     }
 
-    fn other_members(&self) -> impl Iterator<Item = (u32, &PeerState)> {
+    pub(super) fn other_members(&self) -> impl Iterator<Item = (u32, &PeerState)> {
         let members = self.peers.iter().filter(|(node, _)| self.view.is_member(**node));
         members.map(|(node, peer)| (*node, peer))
     }

@@ -292,7 +292,7 @@ impl ReplicationEngine {
             &self.identity.settings().group,
         );
         self.identity.continue_count(&before.identity);
-        self.notices = before.notices.unconnected();
+        (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
         self.peers.publish_types_to(before.peers.known_types());
         self.collector.replace(before.collector);
         self.gate.close(stale_since_ms.is_none(), now);

@@ -14,8 +14,8 @@ use crate::wire::message::{
     SyncRequest, SyncResponse, VersionReport,
 };
 use crate::wire::{
-    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, Service, VersionVector,
-    ViewEntry, ack_request, batch, vector,
+    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, Service, Standing,
+    VersionVector, ViewEntry, ack_request, batch, vector,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -373,8 +373,8 @@ impl ReplicationEngine {
         self.report_progress_of(node);
     }
 
-    /// Handles a gossip packet: a slot map, notice, marks, health report or request for an
-    /// acknowledgement, or a packet of the failure detector.
+    /// Handles a gossip packet: a slot map, notice, standing, marks, health report or request for
+    /// an acknowledgement, or a packet of the failure detector.
     fn receive_packet(
         &mut self,
         keyspace: &Keyspace,
@@ -403,6 +403,8 @@ impl ReplicationEngine {
                 false => peer.report_soon(),
             }
             self.ticks.wake_now(now);
+        } else if let Some(standing) = Standing::read(packet) {
+            self.receive_standing(node, standing, now);
         } else if let Some(marks) = Marks::read(packet) {
             peer.marked(marks);
         } else if let Some(health_report) = HealthReport::read(packet) {

@@ -221,7 +221,7 @@ impl ReplicationEngine {
     }
 
     /// The time of silence after which a connection is closed.
-    pub(super) fn silent_ms(&self) -> u64 {
+    pub fn silent_ms(&self) -> u64 {
         SILENT_MS_MIN.max(self.settings().node_timeout_ms / 3)
     }
 

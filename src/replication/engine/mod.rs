@@ -22,6 +22,7 @@ mod identity;
 mod incoming;
 mod links;
 mod moves;
+mod primary;
 mod reports;
 mod survivors;
 mod ticks;
@@ -38,7 +39,7 @@ use super::outbound::{BatchContext, Outbound};
 use super::peers::{KnownTypes, PeerTable};
 use super::progress::DrainProgress;
 use super::rejoin::Rejoining;
-use super::service::{Gate, Readiness, ServiceNotices};
+use super::service::{Gate, Readiness, ServiceNotices, Succession};
 use super::settings::ReplicationSettings;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
@@ -85,6 +86,7 @@ pub struct ReplicationEngine {
     /// Decides whether clients are served.
     gate: Gate,
     notices: ServiceNotices,
+    succession: Succession,
     reported: Reported,
 }
 
@@ -133,6 +135,7 @@ impl ReplicationEngine {
             moves: Moves::default(),
             gate: Gate::closed(now),
             notices: ServiceNotices::default(),
+            succession: Succession::default(),
             reported: Reported::default(),
         };
         engine.restart_move_step();
@@ -207,6 +210,7 @@ impl ReplicationEngine {
         self.advance_moves(keyspace, now);
         self.review_empty_start(now);
         self.send_notice(now);
+        self.advance_succession(keyspace, now);
         self.send_acks(now);
         self.report_progress();
         self.report_collected();
@@ -223,6 +227,7 @@ impl ReplicationEngine {
         self.close_silent_links(now);
         self.flush_beside_script(keyspace, now);
         self.send_notice(now);
+        self.succession.renew(now.mono_ms, self.lease_ms());
         self.send_acks(now);
         self.report_progress();
         self.ticks.plan(now.mono_ms, self.identity.settings());
@@ -246,6 +251,7 @@ impl ReplicationEngine {
         let is_busy = !self.gate.is_open()
             || self.identity.is_asking()
             || self.departure.is_some()
+            || self.succession.is_claiming()
             || self.peers.has_rounds()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
@@ -287,6 +293,9 @@ impl ReplicationEngine {
     /// Records a tick. A late tick means that this node was stalled, perhaps by a merge. Its peers'
     /// messages are still unread then, so the peers must not count as silent.
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.ticks.since_last_ms(now) >= self.lease_ms() {
+            self.succession.restart_claim();
+        }
         if self.ticks.begin(now) {
             self.gate.restart_wait(now);
         }

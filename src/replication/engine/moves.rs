@@ -76,6 +76,7 @@ impl ReplicationEngine {
             match effect {
                 MoveEffect::CompareWithAll => self.peers.compare_with_all_after(now),
                 MoveEffect::Drain => {
+                    keyspace.await_commands();
                     self.drain(keyspace, now);
                     self.outbound.request_all_acks();
                     self.moves.note_drained(self.outbound.batch_log().last());

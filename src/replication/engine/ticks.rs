@@ -78,6 +78,11 @@ impl Ticks {
         is_late
     }
 
+    /// The time since the last tick began.
+    pub(crate) fn since_last_ms(&self, now: Now) -> u64 {
+        now.mono_ms.saturating_sub(self.last_ms)
+    }
+
     /// Records that the current tick has found writes. On average such ticks are `tick_ms` apart.
     pub(crate) fn pace_drain(&mut self, tick_ms: u64) {
         let rested_ms = self.last_ms.saturating_sub(tick_ms * (DRAINS_AT_ONCE - 1));

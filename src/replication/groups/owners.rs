@@ -50,6 +50,8 @@ impl Default for Owners {
 impl Owners {
     /// The index of this node's group in [`Owners::groups`].
     pub const OWN_GROUP: usize = 0;
+    /// An index that stands for the primary of this node's group instead of this node.
+    pub const OWN_PRIMARY: usize = usize::MAX;
 
     pub(super) fn new(
         slot_map: &SlotMap,
@@ -93,7 +95,13 @@ impl Owners {
 
     /// The name of the group with this index.
     pub fn name(&self, group: usize) -> &str {
+        let group = if group == Owners::OWN_PRIMARY { Owners::OWN_GROUP } else { group };
         self.groups.get(group).map_or("", String::as_str)
+    }
+
+    /// Whether this node serves some slots only.
+    pub fn is_partial(&self) -> bool {
+        self.ranges.iter().any(|range| range.for_clients != Owner::ThisNode)
     }
 
     /// Whether commands on any slot have to wait.

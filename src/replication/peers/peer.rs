@@ -1,6 +1,7 @@
 //! What this node knows about one other node, and the connections to and from it.
 
 mod sending;
+mod standings;
 mod status;
 
 use super::clocks::PeerClock;
@@ -16,6 +17,7 @@ use crate::wire::{
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
+use standings::Standings;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Age at which a health report is ignored. Nodes send them more often than that.
@@ -37,6 +39,7 @@ pub(crate) struct PeerState {
     /// Whether the peer knows the quiet protocol between groups.
     pub(super) is_quiet: bool,
     pub(crate) owed: OwedReports,
+    standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(HealthReport, u64)>,
     /// The replica that the peer writes as; `None` until the peer was met.
@@ -210,6 +213,7 @@ impl PeerState {
         self.connection = 0;
         (self.version_report, self.service, self.requests_acks) = (None, None, false);
         (self.is_quiet, self.owed) = (false, OwedReports::default());
+        self.standings = Standings::default();
         self.position.note_restart();
         let links = self.hang_up();
         self.sync.clear_gap_keys();
@@ -384,6 +388,7 @@ impl PeerState {
     pub(crate) fn noticed(&mut self, notice: Notice, packet: &[u8]) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
         self.types = Some(Notice::types(packet));
+        self.standings.are_known = Notice::consents(packet);
         (self.requests_acks, self.is_quiet) =
             (Notice::requests_acks(packet), Notice::is_quiet(packet));
     }

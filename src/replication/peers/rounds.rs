@@ -23,6 +23,12 @@ impl PeerTable {
         peer.send(question);
     }
 
+    /// Requests a round with a peer that begins later than `now`.
+    pub(crate) fn compare_after(&mut self, node: u32, now: Now) {
+        self.rounds_from_ms = now.mono_ms + 1;
+        self.get_mut(&node).into_iter().for_each(|peer| peer.sync.request_round());
+    }
+
     /// Whether a round is in progress, or can begin.
     pub(crate) fn has_rounds(&self) -> bool {
         self.values().any(|peer| peer.sync.is_pulling() || peer.is_round_due())

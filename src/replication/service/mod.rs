@@ -1,8 +1,12 @@
-//! Decides whether this node serves clients, and tells its peers in notices.
+//! Decides whether this node serves clients and whether it is the primary, and tells its peers.
 
 mod notices;
+mod primary_role;
 mod readiness;
+mod succession;
 
 pub(crate) use notices::ServiceNotices;
+pub use primary_role::PrimaryRole;
 pub(crate) use readiness::Gate;
 pub use readiness::Readiness;
+pub(crate) use succession::{GroupFacts, PeerFacts, Succession};

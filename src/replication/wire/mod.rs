@@ -12,6 +12,7 @@ pub mod message;
 mod notice;
 mod payload;
 mod post;
+mod standing;
 pub(crate) mod vector;
 
 pub(crate) use frame::decompress;
@@ -28,4 +29,5 @@ pub use notice::Service;
 pub(crate) use notice::{FIRST_TYPES, Notice};
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
+pub(crate) use standing::{Consent, Standing};
 pub(crate) use vector::VersionVector;

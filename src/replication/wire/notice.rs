@@ -25,6 +25,8 @@ pub(crate) const FIRST_TYPES: u8 = 5;
 const REQUESTS_ACKS: bool = true;
 /// This release knows `EmptyBatches`, and needs few version reports of other groups.
 const IS_QUIET: bool = true;
+/// This release answers the claims of a new primary (see `standing`).
+const CONSENTS: bool = true;
 
 /// Whether a node serves clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +50,7 @@ pub(crate) struct Notice {
 impl Notice {
     pub(crate) fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        let notice = (self, self.clients.tls_port, TYPES, REQUESTS_ACKS, IS_QUIET);
+        let notice = (self, self.clients.tls_port, TYPES, REQUESTS_ACKS, IS_QUIET, CONSENTS);
         let notice = postcard::to_stdvec(&notice).unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &notice].concat()).to_frame()
     }
@@ -81,5 +83,12 @@ impl Notice {
         let notice = packet.strip_prefix(&MARK).unwrap_or_default();
         let notice = postcard::take_from_bytes::<(Notice, u16, u8, bool, bool)>(notice);
         notice.is_ok_and(|((.., is_quiet), _)| is_quiet)
+    }
+
+    /// Reads from a notice whether its sender answers the claims of a new primary.
+    pub(crate) fn consents(packet: &[u8]) -> bool {
+        let notice = packet.strip_prefix(&MARK).unwrap_or_default();
+        let notice = postcard::take_from_bytes::<(Notice, u16, u8, bool, bool, bool)>(notice);
+        notice.is_ok_and(|((.., consents), _)| consents)
     }
 }

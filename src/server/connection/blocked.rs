@@ -52,6 +52,8 @@ impl Connection<'_> {
             channel.resume(&request());
             return Err(End::Idle);
         }
+        // An element that has been popped is delivered even though the server stops.
+        let ended = if served.is_some() && self.events.is_stopping() { Ok(true) } else { ended };
         let has_moved = ended? && served.is_none() && unblocked.is_none();
         self.put_back_held();
         if has_moved {
@@ -62,6 +64,7 @@ impl Connection<'_> {
         }
         if let Some(served) = &served {
             self.session.drains.wrote = served.wrote.max(self.session.drains.wrote);
+            self.await_origin().await?;
         }
         if !silent {
             self.reply(|reply| match (served, unblocked) {
@@ -97,15 +100,23 @@ impl Connection<'_> {
         }
     }
 
-    /// Waits until the new groups of all slots that are handed over answer for them.
+    /// Waits until the new groups of all slots that are handed over answer for them, and until
+    /// this node is no longer about to become the primary.
     pub(super) async fn await_settled(&mut self) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
+        let shared = self.shared;
+        let is_claiming = || {
+            shared.with_config(|config| config.needs_primary())
+                && cluster.primary.followed().is_none()
+                && !cluster.is_primary()
+                && !shared.node.is_loading()
+        };
         let settled = async {
-            while cluster.slot_table.owners().is_any_settling() {
+            while cluster.slot_table.owners().is_any_settling() || is_claiming() {
                 sleep(SETTLING_PAUSE).await;
             }
         };
-        self.wait_for(flag::AWAITS_REPLY, settled).await
+        self.finish(flag::AWAITS_REPLY, settled).await
     }
 
     pub(super) fn say_unblocked(&self, reply: &mut ReplyWriter<'_>) {

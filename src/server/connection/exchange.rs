@@ -19,8 +19,9 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// Maximum number of times that a request is forwarded. A second time happens when its slot moves
-/// while it is in progress. The limit ends a circle among nodes whose slot maps differ.
-const HOPS_MAX: u8 = 4;
+/// or its primary changes while it is in progress. The limit ends a circle among nodes whose slot
+/// maps differ.
+const HOPS_MAX: u8 = 8;
 /// Pause before requests are sent again, in which the directory may name another target.
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -91,7 +92,7 @@ impl Connection<'_> {
             _ if self.session.forwarding.hops >= HOPS_MAX => Err(ExchangeFailure::NotExecuted(
                 "the nodes disagree on which group has the keys".into(),
             )),
-            Some(link) if !part.calls_functions => Ok(self.channel_on(&link)),
+            Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, Instant::now())).await?,
         };
         Ok(Exchange { part, next: 0, state, troubled_since: None })
@@ -108,12 +109,16 @@ impl Connection<'_> {
         loop {
             let reach =
                 shared.links.reach(owners, part.group, self.session.forwarding.origin, begun);
-            let link = match self.wait_for(flag::AWAITS_REPLY, reach).await? {
+            let link = match self.finish(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),
             };
             if part.calls_functions {
                 self.await_libraries(|node| Some(node) == link.target && link.is_open()).await?;
+            }
+            if let Some(progress) = shared.node.progress().filter(|_| part.is_mixed) {
+                let drain = progress.seen(&shared.node.keyspace);
+                self.await_drain(drain, |node| Some(node) == link.target && link.is_open()).await?;
             }
             if link.is_open() {
                 return Ok(Ok(self.channel_on(&link)));
@@ -134,7 +139,23 @@ impl Connection<'_> {
     /// libraries. A node that lags for too long runs its old versions of the functions.
     async fn await_libraries(&mut self, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
-        let drain = cluster.functions_drain.load(SeqCst);
+        self.await_drain(cluster.functions_drain.load(SeqCst), is_meant).await
+    }
+
+    /// Holds the replies to a mixed round back until its origin has the client's writes.
+    pub(super) async fn await_origin(&mut self) -> Result<(), End> {
+        let forwarding = &self.session.forwarding;
+        let Some(origin) = forwarding.origin.filter(|_| forwarding.is_mixed) else { return Ok(()) };
+        self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
+        self.await_drain(self.session.drains.wrote, |node| node == origin).await?;
+        self.put_back_held();
+        Ok(())
+    }
+
+    /// Waits until the online nodes that `is_meant` selects have a drain of this node, but no longer
+    /// than [`TARGET_TIMEOUT`].
+    async fn await_drain(&mut self, drain: u64, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
+        let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let lacks = |member: &Listing| {
             let is_online = matches!(member.presence, Presence::Online { .. });
             is_online && is_meant(member.node) && cluster.progress.lacks(member.node, drain)
@@ -152,7 +173,7 @@ impl Connection<'_> {
                 confirmed.await;
             }
         };
-        self.wait_for(flag::AWAITS_REPLY, timeout(TARGET_TIMEOUT, have_all)).await.map(drop)
+        self.finish(flag::AWAITS_REPLY, timeout(TARGET_TIMEOUT, have_all)).await.map(drop)
     }
 
     /// Returns the client's channel on an open link, and opens it if there is none.
@@ -182,7 +203,8 @@ impl Connection<'_> {
         let session = &self.session;
         let (db, is_resp3) = (session.db, session.protocol == Protocol::Resp3);
         let hops = session.forwarding.hops + 1;
-        RoundContext { db, is_resp3, no_touch: session.modes.no_touch, keeps_watch, hops }
+        let no_touch = session.modes.no_touch;
+        RoundContext { db, is_resp3, no_touch, keeps_watch, hops, is_mixed: false }
     }
 
     /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are
@@ -195,6 +217,7 @@ impl Connection<'_> {
             if with_scripts { (&part.scripts[..], &[][..]) } else { (&[][..], &part.scripts[..]) };
         sent.iter().for_each(|script| channel.send_script(script));
         let context = self.context(has_watch || self.is_watched_on(channel));
+        let context = RoundContext { is_mixed: part.is_mixed, ..context };
         channel.send_round(&context, needed, part.bytes_from(*next));
         if pieces.iter().any(|piece| piece.writes) {
             self.session.forwarding.has_written = true;
@@ -226,7 +249,7 @@ impl Connection<'_> {
             exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));
             return Ok(());
         }
-        self.wait_for(flag::AWAITS_REPLY, sleep(PAUSE)).await?;
+        self.finish(flag::AWAITS_REPLY, sleep(PAUSE)).await?;
         exchange.state = self.reach(owners, &exchange.part, begun).await?;
         self.send_part(exchange, false, false);
         Ok(())
@@ -247,7 +270,7 @@ impl Connection<'_> {
             }
         }
         self.session.client.activity.forwarded_bytes.store(held_bytes + received_bytes, Relaxed);
-        self.wait_for(flag::AWAITS_REPLY, poll_fn(|context| channel.poll_more(context))).await
+        self.finish(flag::AWAITS_REPLY, poll_fn(|context| channel.poll_more(context))).await
     }
 
     /// Like [`Connection::await_more`], for a request that may be waiting at the target. If CLIENT
@@ -267,7 +290,11 @@ impl Connection<'_> {
                 never = channel.follow_user(&account) => match never {},
             }
         };
-        *unblocked = self.wait_or_unblock(more).await?;
+        *unblocked = match self.wait_or_unblock(more).await {
+            // The target may have popped an element, which the client has to get.
+            Err(End::Ended) if self.events.is_stopping() => Some(Unblock::TimeOut),
+            other => other?,
+        };
         if unblocked.is_some() {
             channel.cancel();
         }

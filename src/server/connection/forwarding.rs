@@ -172,6 +172,14 @@ impl Connection<'_> {
                     break;
                 }
                 Some(ChannelEvent::Resume(resumed)) => break self.resume(resumed, request.silent),
+                Some(ChannelEvent::Ended(ChannelEnd::Broken))
+                    if may_wait && exchange.part.resumes =>
+                {
+                    if progress.unblocked.is_none() {
+                        self.resume(exchange.part.bytes_from(exchange.next).into(), request.silent);
+                    }
+                    break;
+                }
                 Some(ChannelEvent::Ended(ChannelEnd::Closed)) if watched_on.is_some() => {
                     break flight.lose_watch(self.session.protocol);
                 }
@@ -188,8 +196,22 @@ impl Connection<'_> {
             }
         }
         flight.exchanges[part].next += 1;
-        if let Some(how) = progress.unblocked {
-            unblock(how, self.session.protocol, &mut flight.out, start);
+        progress.unblocked.map_or(Ok(()), |how| self.unblock(how, &mut flight.out, start))
+    }
+
+    /// Completes the reply of a request that CLIENT UNBLOCK or a shutdown has ended, unless it was
+    /// served before.
+    fn unblock(&self, how: Unblock, out: &mut Vec<u8>, start: usize) -> Result<(), End> {
+        if matches!(&out[start..], b"" | b"*-1\r\n" | b"_\r\n") {
+            if self.events.is_stopping() {
+                return Err(if self.has_unsent() { End::Ended } else { End::Idle });
+            }
+            out.truncate(start);
+            let mut reply = ReplyWriter::new(out, self.session.protocol);
+            match how {
+                Unblock::TimeOut => reply.null_array(),
+                Unblock::Error => reply.error(UNBLOCKED),
+            }
         }
         Ok(())
     }
@@ -371,17 +393,6 @@ impl PieceReplies {
             ReplyWriter::new(out, Protocol::Resp2).error(&format!("{ABORTED_BECAUSE}{refusal}"));
         }
         self.replies >= commands
-    }
-}
-
-/// Completes the reply of a request that CLIENT UNBLOCK has ended, unless it was served before.
-fn unblock(how: Unblock, protocol: Protocol, out: &mut Vec<u8>, start: usize) {
-    if matches!(&out[start..], b"" | b"*-1\r\n" | b"_\r\n") {
-        out.truncate(start);
-        match how {
-            Unblock::TimeOut => ReplyWriter::new(out, protocol).null_array(),
-            Unblock::Error => ReplyWriter::new(out, protocol).error(UNBLOCKED),
-        }
     }
 }
 

@@ -13,6 +13,7 @@ use headcount_node::clients::flag;
 use headcount_node::{Disk, Met, Unblock};
 use headcount_resp::ReplyWriter;
 use std::future::{pending, poll_fn};
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -20,6 +21,9 @@ use tokio::time::timeout;
 
 /// How long CLUSTER MEET waits for the other node to answer.
 const MEETING: Duration = Duration::from_secs(3);
+
+/// How long a node that shuts down waits for a request that is in progress.
+const FINISHING: Duration = Duration::from_millis(1500);
 
 const SNAPSHOT_FAILED: &str = "ERR the snapshot failed; see the server's log";
 
@@ -74,6 +78,22 @@ impl Connection<'_> {
         ended
     }
 
+    /// Like [`Connection::wait_for`], for work that may have taken effect. A node of a cluster that
+    /// shuts down still answers it, or the client would repeat it on another node.
+    pub(super) async fn finish<T>(
+        &mut self,
+        waits: u32,
+        awaited: impl Future<Output = T>,
+    ) -> Result<T, End> {
+        let mut awaited = pin!(awaited);
+        match self.wait_for(waits, &mut awaited).await {
+            Err(End::Ended) if self.shared.node.cluster.is_some() && self.events.is_stopping() => {
+                Box::pin(timeout(FINISHING, awaited)).await.map_err(|_| End::Ended)
+            }
+            other => other,
+        }
+    }
+
     /// Waits for something for which a client asked to be blocked. Ends early if CLIENT UNBLOCK
     /// says so, or the client disconnects.
     pub(super) async fn wait_or_unblock(
@@ -110,7 +130,7 @@ impl Connection<'_> {
     /// `busy-reply-threshold`, those that wait in the queue are answered with BUSY.
     async fn await_script(&mut self, request: Box<ScriptRequest>, silent: bool) -> Result<(), End> {
         let ran = self.shared.scripts.run(*request, &self.shared.node);
-        let done = self.wait_for(flag::BLOCKED, ran).await?;
+        let done = self.finish(flag::BLOCKED, ran).await?;
         if let Some(request) = &done.moved {
             self.repeat(encode(request), silent);
             return Ok(());
@@ -121,6 +141,7 @@ impl Connection<'_> {
         }
         self.session.drains.wrote = self.session.drains.wrote.max(done.drains.wrote);
         self.session.drains.dumped = self.session.drains.dumped.max(done.drains.dumped);
+        self.await_origin().await?;
         if !silent {
             self.shared.io_buffers.borrow_mut().replies.bytes.extend_from_slice(&done.reply);
         }
@@ -225,7 +246,7 @@ impl Connection<'_> {
             AppendFsync::EverySec | AppendFsync::No => return Ok(()),
         };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
-        self.wait_for(flag::AWAITS_REPLY, awaited.wait(disk, wrote)).await?;
+        self.finish(flag::AWAITS_REPLY, awaited.wait(disk, wrote)).await?;
         self.put_back_held();
         Ok(())
     }

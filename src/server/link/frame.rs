@@ -55,6 +55,8 @@ pub(crate) struct RoundContext {
     pub(crate) keeps_watch: bool,
     /// How often the requests have been forwarded, including this time.
     pub(crate) hops: u8,
+    /// Whether the origin has to have the writes of the requests before it gets their replies.
+    pub(crate) is_mixed: bool,
 }
 
 /// The digests of the scripts that a round needs, one after the other. They follow its context.
@@ -127,8 +129,8 @@ mod tests {
         let context = RoundContext { db: 3, is_resp3: true, hops: 1, ..RoundContext::default() };
         let mut bytes = Vec::new();
         append(&mut bytes, kind::ROUND, 7, &(&context, &b""[..]), b"PING\r\n");
-        let header = [4, 7, 0, 0, 0, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
-        assert_eq!(bytes, [&header[..], &[3, 1, 0, 0, 1, 0], b"PING\r\n"].concat());
+        let header = [4, 7, 0, 0, 0, 0, 0, 0, 0, 13, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(bytes, [&header[..], &[3, 1, 0, 0, 1, 0, 0], b"PING\r\n"].concat());
         for end in 0..bytes.len() {
             assert_eq!(LinkFrame::take(&mut &bytes[..end]), None, "{end} bytes");
         }

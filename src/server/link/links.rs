@@ -38,6 +38,7 @@ pub(crate) struct Links {
 
 /// The result of looking up a group's target in the directory.
 enum TargetChoice {
+    ThisNode,
     Target(Listing),
     /// No node is online, but that may change in a moment.
     Wait,
@@ -61,8 +62,12 @@ impl Links {
             return Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 .filter(|link| link.is_open());
         }
-        let link = self.node.cluster.as_ref()?.directory.read(|listings| {
-            let target = listings.target(owners.name(group), origin)?;
+        let cluster = self.node.cluster.as_ref()?;
+        let link = cluster.directory.read(|listings| {
+            let target = match group {
+                Owners::OWN_PRIMARY => listings.online(cluster.primary.followed()?)?,
+                _ => listings.target(owners.name(group), origin)?,
+            };
             self.known(Some(target.node), Some(target.presence))
         });
         link.filter(|link| link.is_open())
@@ -80,8 +85,13 @@ impl Links {
         let name = owners.name(group);
         let Some(cluster) = &self.node.cluster else { return Err(unreachable(name)) };
         loop {
-            let link = match choose(cluster, name, origin) {
-                _ if group == Owners::OWN_GROUP => {
+            let choice = match group {
+                Owners::OWN_GROUP => TargetChoice::ThisNode,
+                Owners::OWN_PRIMARY => choose_primary(cluster),
+                _ => choose(cluster, name, origin),
+            };
+            let link = match choice {
+                TargetChoice::ThisNode => {
                     Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
                 }
                 TargetChoice::Target(target) => {
@@ -108,6 +118,7 @@ impl Links {
     /// detector declares that node down. Its blocked requests must not pop elements for nobody.
     pub(crate) async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
         let Some(cluster) = &self.node.cluster else { return };
+        cluster.directory.note_used();
         let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
         let goes_down = async {
             cluster.directory.until(|listings| !is_down(listings)).await;
@@ -224,6 +235,14 @@ fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> TargetChoice {
         choice => return choice,
     }
     cluster.directory.read(read)
+}
+
+/// Chooses the primary of this node's group. If this node is about to become it, the requests wait
+/// at the other end of its own link.
+fn choose_primary(cluster: &Cluster) -> TargetChoice {
+    let Some(node) = cluster.primary.followed() else { return TargetChoice::ThisNode };
+    let listing = cluster.directory.read(|listings| listings.online(node).cloned());
+    listing.map_or(TargetChoice::Wait, TargetChoice::Target)
 }
 
 /// Returns the reason why a group has no target.

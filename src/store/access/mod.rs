@@ -36,6 +36,7 @@ mod value_elements;
 mod value_snapshot;
 
 pub use count_note::Increment;
+pub use databases::SCAN_CURSOR_BITS;
 pub use digest::Digest;
 pub use direct::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 pub use eviction::Room;

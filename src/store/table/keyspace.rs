@@ -304,6 +304,14 @@ impl Keyspace {
         })
     }
 
+    /// Waits until all commands that hold keys now have released them. The caller must hold no key,
+    /// and must keep scripts from running.
+    pub fn await_commands(&self) {
+        for (_, database) in self.all_databases() {
+            database.shards.iter().for_each(|shard| drop(shard.write()));
+        }
+    }
+
     /// All databases that were ever written to, hidden ones included.
     pub(crate) fn all_databases(&self) -> impl Iterator<Item = (u16, &Database)> {
         let hidden = [(FUNCTIONS, &self.functions), (TOKENS, &self.tokens)];

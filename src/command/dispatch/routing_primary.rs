@@ -1,0 +1,99 @@
+//! Decides whether a request for this node's group is executed here or on the group's primary
+//! (docs/design/primary.md).
+
+use super::*;
+use crate::request::placement::Placement;
+use crate::request::queue::Queue;
+use crate::table::Route;
+use headcount_config::Config;
+use headcount_replication::Owners;
+
+impl Batch<'_, '_> {
+    /// The configuration, if some of the session's requests have to run on the primary.
+    #[inline]
+    pub(super) fn primary_config(&self, session: &Session) -> Option<&Config> {
+        self.node.cluster.as_ref()?;
+        self.config.last().filter(|it| it.needs_primary() && !session.execution.is_importer)
+    }
+
+    #[inline]
+    pub(super) fn placement(&self, request: &ResolvedRequest<'_>, session: &Session) -> Placement {
+        // Within a transaction or script, DBSIZE and its like show the node that runs them.
+        let is_for_this_node = || {
+            matches!(request.entry.command.route, Route::Browse(_))
+                && (session.modes.read_only || session.execution.in_exec)
+        };
+        match self.primary_config(session) {
+            Some(config) if !is_for_this_node() => Placement::of(request, config),
+            _ => Placement::default(),
+        }
+    }
+
+    /// Whether this node may execute a request of the session as the primary now, without
+    /// overtaking one in the session's round.
+    pub(super) fn serves_as_primary(&self, session: &Session) -> bool {
+        let Some(cluster) = &self.node.cluster else { return true };
+        if session.execution.in_exec {
+            return cluster.primary.is_held();
+        }
+        let round = session.forwarding.round.as_ref();
+        cluster.is_primary() && round.is_none_or(|round| !round.has_part_in_own_group())
+    }
+
+    /// Whether a request, or the transaction of EXEC, is forwarded because this node follows a
+    /// primary.
+    pub(super) fn is_for_another_primary(
+        &self,
+        request: &ResolvedRequest<'_>,
+        session: &Session,
+    ) -> bool {
+        let placement = match &session.transaction.queue {
+            Some(queue) if request.entry.is_exec() => self.placement_of_exec(queue, session),
+            _ => self.placement(request, session),
+        };
+        placement.needs_primary && self.follows_primary(session)
+    }
+
+    pub(super) fn follows_primary(&self, session: &Session) -> bool {
+        self.primary_config(session).is_some()
+            && self.node.cluster.iter().any(|cluster| cluster.primary.followed().is_some())
+    }
+
+    /// The kinds of keys that a transaction uses or watches.
+    pub(super) fn placement_of_exec(&self, queue: &Queue, session: &Session) -> Placement {
+        let Some(config) = self.primary_config(session) else { return Placement::default() };
+        let remote = session.forwarding.watch.map(|_| Placement::PRIMARY).unwrap_or_default();
+        let watched = Placement::of_keys(session.watched_names(), config).join(remote);
+        Placement::of_queue(queue, config).join(watched)
+    }
+
+    /// Finds out which node of this group executes a request, and begins a round unless that is
+    /// this one.
+    pub(super) fn locate_in_group(
+        &self,
+        placement: Placement,
+        session: &mut Session,
+    ) -> Destination {
+        let Some(cluster) = &self.node.cluster else { return Destination::Here };
+        if !placement.needs_primary || self.serves_as_primary(session) {
+            return Destination::Here;
+        }
+        let round = session.forwarding.round(&cluster.slot_table);
+        if cluster.primary.followed().is_some() && !round.has_part_for(Owners::OWN_GROUP) {
+            return Destination::Group(Owners::OWN_PRIMARY);
+        }
+        round.awaits_move = true;
+        Destination::Later
+    }
+}
+
+/// Ends the session's round after a request that the primary executes on keys of both kinds. The
+/// client's next request may use one of them on this node.
+pub(super) fn end_round_if_mixed(placement: Placement, session: &mut Session) {
+    if let Some(round) = session.forwarding.round.as_mut().filter(|_| placement.is_mixed())
+        && round.has_part_for(Owners::OWN_PRIMARY)
+    {
+        round.part_for(Owners::OWN_PRIMARY).1.is_mixed = true;
+        session.after = After::AwaitRound;
+    }
+}

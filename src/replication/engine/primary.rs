@@ -1,0 +1,96 @@
+//! Connects the change of primaries (`service::Succession`) with the other parts of the engine.
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::peers::PeerState;
+use crate::service::{GroupFacts, PeerFacts, PrimaryRole};
+use crate::wire::{Standing, VersionVector, vector};
+use headcount_store::Keyspace;
+use std::sync::Arc;
+
+impl ReplicationEngine {
+    /// Returns a handle by which commands learn which node is the primary of this node's group.
+    pub fn primary_role(&self) -> &Arc<PrimaryRole> {
+        self.succession.published()
+    }
+
+    /// Says whether any commands have to run on the primary.
+    pub fn want_primary(&mut self, is_wanted: bool) {
+        self.succession.is_wanted = is_wanted;
+    }
+
+    /// Whether any commands have to run on the primary.
+    pub fn wants_primary(&self) -> bool {
+        self.succession.is_wanted
+    }
+
+    /// Updates this node's role, and tells the peers what has changed for them. No script may run.
+    pub(super) fn advance_succession(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.succession.is_idle() && !self.peers.values().any(PeerState::claims) {
+            return;
+        }
+        let facts = self.group_facts(now);
+        self.succession.advance(&facts);
+        for told in &facts.peers {
+            let standing = self.succession.standing_for(told, &facts);
+            if !self.peers.get(&told.node).is_some_and(|peer| peer.lacks_standing(&standing)) {
+                continue;
+            }
+            if standing.consent.is_some() {
+                keyspace.await_commands();
+                self.drain(keyspace, now);
+            }
+            if let Some(peer) = self.peers.get_mut(&told.node) {
+                peer.send_standing(self.outbound.batch_log().last(), standing, self.versions.may());
+            }
+        }
+    }
+
+    pub(super) fn receive_standing(
+        &mut self,
+        node: u32,
+        (standing, may): (Standing, VersionVector),
+        now: Now,
+    ) {
+        let is_awaited = self.succession.consent_in(&standing).is_some();
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        // Only a round brings what the peer has of a node that has failed.
+        let is_ahead = is_awaited && !vector::covers(self.versions.holds(), &may);
+        if peer.note_standing(standing, may, now) {
+            self.succession.note_rival();
+        }
+        if is_ahead {
+            self.peers.compare_after(node, now);
+        }
+        self.ticks.wake_now(now);
+    }
+
+    /// How long after a tick no peer can have found this node silent.
+    pub(super) fn lease_ms(&self) -> u64 {
+        self.silent_ms() - self.settings().heartbeat_ms()
+    }
+
+    fn group_facts(&self, now: Now) -> GroupFacts {
+        let awake_ms = now.mono_ms.saturating_sub(self.ticks.woke_ms());
+        let facts_of = |(node, peer): (u32, &PeerState)| PeerFacts {
+            node,
+            service: peer.service(),
+            is_connected: peer.is_connected(),
+            is_reached: peer.is_up() && self.knows_groups(node),
+            is_older_release: peer.never_consents(),
+            silence_ms: peer.away_ms(now).min(awake_ms),
+            standing: peer.standing().cloned().unwrap_or_default(),
+            is_caught_up_with: peer.is_caught_up_with(self.versions.holds()),
+        };
+        let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
+        GroupFacts {
+            node: self.settings().node,
+            service: self.notices.latest().service,
+            peers: members.map(facts_of).collect(),
+            now_ms: now.mono_ms,
+            silent_ms: self.silent_ms(),
+            lease_ms: self.lease_ms(),
+            node_timeout_ms: self.settings().node_timeout_ms,
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! What this node and a peer have told each other about the role of the primary.
+
+use super::PeerState;
+use crate::caller::{LinkId, Now};
+use crate::wire::{Standing, VersionVector, vector};
+
+/// The last standing in each direction. One counts only while its connection is open.
+#[derive(Debug, Default)]
+pub(super) struct Standings {
+    /// Whether the peer's notice says that its release answers claims.
+    pub(super) are_known: bool,
+    sent: Standing,
+    sent_on: Option<LinkId>,
+    received: Standing,
+    received_on: Option<LinkId>,
+    /// When the peer's standing arrived (monotonic ms).
+    received_ms: u64,
+    /// The upper bound of the peer's state when it sent its standing.
+    may: VersionVector,
+}
+
+impl PeerState {
+    /// What the peer has said on its current connection.
+    pub(crate) fn standing(&self) -> Option<&Standing> {
+        (self.standings.received_on == self.link_in()).then_some(&self.standings.received)
+    }
+
+    /// Whether the peer waits to become the primary.
+    pub(crate) fn claims(&self) -> bool {
+        self.standings.received.claim.is_some() && self.standing().is_some()
+    }
+
+    /// Whether the peer is known to run a release that does not answer claims.
+    pub(crate) fn never_consents(&self) -> bool {
+        self.has_sent_frame() && !self.standings.are_known
+    }
+
+    /// Whether this node, which `holds` these batches, has all that the peer had when it sent its
+    /// standing.
+    pub(crate) fn is_caught_up_with(&self, holds: &VersionVector) -> bool {
+        self.sync.compared_ms() > Some(self.standings.received_ms)
+            || vector::covers(holds, &self.standings.may)
+    }
+
+    /// Records the peer's standing. Returns true if it has become the primary since its last one.
+    pub(crate) fn note_standing(&mut self, new: Standing, may: VersionVector, now: Now) -> bool {
+        let (link, known) = (self.link_in(), &mut self.standings);
+        let has_served = new.last_served > known.received.last_served;
+        (known.received, known.may) = (new, may);
+        (known.received_on, known.received_ms) = (link, now.mono_ms);
+        has_served
+    }
+
+    /// Whether the peer can be sent this standing, and does not have it.
+    pub(crate) fn lacks_standing(&self, standing: &Standing) -> bool {
+        let Standings { are_known, sent, sent_on, .. } = &self.standings;
+        *are_known && self.out.is_some() && (*sent_on != self.link_out() || sent != standing)
+    }
+
+    /// Sends a standing after the batches up to `seq`.
+    pub(crate) fn send_standing(&mut self, seq: u64, standing: Standing, may: &VersionVector) {
+        self.send_after(seq, standing.to_frame(may));
+        (self.standings.sent, self.standings.sent_on) = (standing, self.link_out());
+    }
+}

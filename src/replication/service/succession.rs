@@ -1,0 +1,195 @@
+//! Decides when this node executes commands as the primary of its group, as a state machine without
+//! I/O. docs/design/primary.md explains the rules.
+//!
+//! A node *follows* the reachable node that has served clients for longest. If that is the node
+//! itself, it *claims* the role. Its peers *consent* once they have stopped acting as the primary,
+//! and say what data they have. The node *serves* when it has all consents and that data.
+
+use super::primary_role::PrimaryRole;
+use crate::wire::{Consent, Service, Standing};
+use std::sync::Arc;
+
+/// What this node knows of its group at one moment.
+#[derive(Debug)]
+pub(crate) struct GroupFacts {
+    pub(crate) node: u32,
+    pub(crate) service: Service,
+    pub(crate) peers: Vec<PeerFacts>,
+    /// The monotonic time.
+    pub(crate) now_ms: u64,
+    /// The time of silence after which nodes close their connections.
+    pub(crate) silent_ms: u64,
+    /// How long after a tick no peer can have found this node silent.
+    pub(crate) lease_ms: u64,
+    pub(crate) node_timeout_ms: u64,
+}
+
+/// What this node knows of another member of its group.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PeerFacts {
+    pub(crate) node: u32,
+    pub(crate) service: Service,
+    /// Whether any connection with the peer is open.
+    pub(crate) is_connected: bool,
+    /// Whether requests can be forwarded to the peer.
+    pub(crate) is_reached: bool,
+    /// Whether the peer runs a release that never consents.
+    pub(crate) is_older_release: bool,
+    /// How long the peer has been silent while this node was running.
+    pub(crate) silence_ms: u64,
+    /// What the peer has said on its current connection.
+    pub(crate) standing: Standing,
+    /// Whether this node has all data that the peer had when it said so.
+    pub(crate) is_caught_up_with: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Role {
+    /// The node is loading its data, or no directive needs a primary.
+    #[default]
+    None,
+    Follows(u32),
+    Claims {
+        since_ms: u64,
+    },
+    Serves,
+}
+
+/// This node's side of the change of primaries.
+#[derive(Debug, Default)]
+pub(crate) struct Succession {
+    /// Whether a directive needs a primary.
+    pub(crate) is_wanted: bool,
+    role: Role,
+    /// The number of this node's last claim.
+    claim: u64,
+    last_served: u64,
+    /// Whether another node has been the primary without this one having noticed.
+    has_rival: bool,
+    published: Arc<PrimaryRole>,
+}
+
+impl Succession {
+    /// A handle by which other threads learn this node's role.
+    pub(crate) fn published(&self) -> &Arc<PrimaryRole> {
+        &self.published
+    }
+
+    /// Whether this node has no role, and needs none.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.is_wanted && self.role == Role::None
+    }
+
+    pub(crate) fn is_claiming(&self) -> bool {
+        matches!(self.role, Role::Claims { .. })
+    }
+
+    /// Records that a peer has been the primary since this node last heard from it.
+    pub(crate) fn note_rival(&mut self) {
+        self.has_rival = true;
+    }
+
+    /// Extends a lease that has not ended. Unlike a change of the role, this is safe beside a script.
+    pub(crate) fn renew(&self, now_ms: u64, lease_ms: u64) {
+        if self.published.serves(now_ms) {
+            self.published.publish(now_ms + lease_ms, None);
+        }
+    }
+
+    /// Takes the role that follows from the facts, and publishes it.
+    pub(crate) fn advance(&mut self, facts: &GroupFacts) {
+        let (before, now_ms) = (self.role, facts.now_ms);
+        let is_in_doubt = std::mem::take(&mut self.has_rival) || !self.published.serves(now_ms);
+        self.role = match (facts.oldest().filter(|_| self.is_wanted), before) {
+            (None, _) => Role::None,
+            (Some(oldest), _) if oldest != facts.node => Role::Follows(oldest),
+            (_, Role::Claims { .. }) => before,
+            (_, Role::Serves) if !is_in_doubt => before,
+            _ => {
+                self.claim += 1;
+                Role::Claims { since_ms: now_ms }
+            }
+        };
+        if let Role::Claims { since_ms } = self.role
+            && self.may_serve(facts, now_ms.saturating_sub(since_ms))
+        {
+            tracing::info!("This node is the primary of its group");
+            (self.role, self.last_served) = (Role::Serves, self.claim);
+        }
+        match self.role {
+            Role::Serves => self.published.publish(now_ms + facts.lease_ms, None),
+            Role::Follows(_) if self.role == before => {}
+            Role::Follows(node) => {
+                tracing::info!("Node {node:08x} is the primary of this node's group");
+                self.published.publish(0, Some(node));
+            }
+            Role::None | Role::Claims { .. } => self.published.publish(0, None),
+        }
+    }
+
+    /// Discards the consents so far, because this node was stalled and they may be outdated.
+    pub(crate) fn restart_claim(&mut self) {
+        if self.is_claiming() {
+            self.role = Role::None;
+        }
+    }
+
+    /// What a peer has to be told. Before the caller sends a consent, it has to let the commands
+    /// in progress end, and to drain their writes.
+    pub(crate) fn standing_for(&self, peer: &PeerFacts, facts: &GroupFacts) -> Standing {
+        let yields = matches!(self.role, Role::None | Role::Follows(_));
+        let connected = facts.peers.iter().filter(|peer| peer.is_connected).map(|peer| peer.node);
+        let consent = |claim| Consent { claim, connected: connected.collect() };
+        Standing {
+            claim: self.is_claiming().then_some(self.claim),
+            last_served: self.last_served,
+            consent: peer.standing.claim.filter(|_| yields).map(consent),
+        }
+    }
+
+    /// A peer's consent to this node's open claim.
+    pub(crate) fn consent_in<'s>(&self, standing: &'s Standing) -> Option<&'s Consent> {
+        standing.consent.as_ref().filter(|it| it.claim == self.claim && self.is_claiming())
+    }
+
+    /// Whether a claim that was made `age_ms` ago has to wait for no peer any more.
+    fn may_serve(&self, facts: &GroupFacts, age_ms: u64) -> bool {
+        let consents = || facts.peers.iter().filter_map(|peer| self.consent_in(&peer.standing));
+        let has_majority = 2 * (consents().count() + 1) > facts.peers.len() + 1;
+        let is_awaited = |peer: &&PeerFacts| match self.consent_in(&peer.standing) {
+            Some(_) => !peer.is_caught_up_with,
+            None if peer.is_connected && peer.is_older_release => peer.service == Service::Ending,
+            None if peer.is_connected => true,
+            // The peer may be the primary, and about to connect again.
+            None if consents().any(|consent| consent.connected.contains(&peer.node)) => {
+                age_ms < facts.silent_ms
+            }
+            None if has_majority || peer.service == Service::Ending => false,
+            None => peer.silence_ms < facts.silent_ms,
+        };
+        let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };
+        let is_overdue = age_ms >= facts.node_timeout_ms.max(2 * facts.silent_ms);
+        if is_overdue {
+            tracing::warn!(
+                "Node {node:08x} has not handed over in time. Commands on keys of primary-prefix \
+                 may miss its writes until these have arrived"
+            );
+        }
+        is_overdue
+    }
+}
+
+impl GroupFacts {
+    /// The reachable node that has served clients for longest. A node that shuts down chooses
+    /// itself only if there is no other.
+    fn oldest(&self) -> Option<u32> {
+        let reached = self.peers.iter().filter(|peer| peer.is_reached);
+        let all = reached.map(|peer| (peer.service, peer.node)).chain([(self.service, self.node)]);
+        let ranked = all.filter_map(|(service, node)| match service {
+            Service::Since(since_ms) => Some((since_ms, node)),
+            Service::Ending if node == self.node => Some((u64::MAX, node)),
+            Service::Ending | Service::Loading => None,
+        });
+        ranked.min().map(|(_, node)| node)
+    }
+}
