@@ -5,6 +5,7 @@ use crate::request::linearizable::PendingRequests;
 use crate::server::info::InfoReport;
 use headcount_node::{Confirmation, Met};
 use headcount_paxos::router::MembershipChangeError;
+use headcount_resp::Words;
 use headcount_store::Waiter;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -42,6 +43,8 @@ pub enum After {
     AwaitVoters { outcome: VotersOutcome, silent: bool },
     /// Wait briefly for the first attempt to reach another node (CLUSTER MEET).
     AwaitMeeting { outcome: oneshot::Receiver<Met>, silent: bool },
+    /// Run this request on every node (CLUSTER EACH).
+    AwaitEach { request: Box<Words>, silent: bool },
     /// Have the script thread run the request, and send its reply.
     AwaitScript { request: Box<ScriptRequest>, silent: bool },
     /// Take the values of INFO, which has replied OK. Only a caller within this process gets them.

@@ -6,6 +6,7 @@
 
 mod blocked;
 mod confirmed;
+mod each;
 mod exchange;
 mod forwarding;
 mod linearizable;

@@ -4,9 +4,12 @@
 //! Node 0 is the client's node, and its group has the hash tag `{b}`. Node 1 is the primary of the
 //! group that has `{a}`.
 
+mod each;
+mod failover;
 mod faults;
 mod moves;
 mod permissions;
+mod primary;
 mod upgrade;
 mod waiting;
 
@@ -18,16 +21,33 @@ use crate::support::{eventually, show, words};
 
 /// Starts nodes in these groups, and gives the upper half of the slots to the group of node 1.
 fn divided(groups: &[&str]) -> Cluster {
-    let mut cluster = Cluster::planned(&[]);
+    let cluster = in_order(groups, &[]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster
+}
+
+/// Starts nodes in these groups, one after the other.
+fn in_order(groups: &[&str], flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::planned(flags);
     let first = cluster.network.address(0).to_string();
     for (node, group) in groups.iter().enumerate() {
         cluster.run_with(node, &["--cluster-peer", &first, "--cluster-group", group]);
         // Each node serves clients before the next one starts, so the earliest is the primary.
         cluster.connect(node);
     }
-    cluster.wait_for_links();
-    give(&cluster, (8_192, 16_383), 1);
+    await_online(&cluster);
     cluster
+}
+
+/// Waits until each node knows that all others serve clients.
+fn await_online(cluster: &Cluster) {
+    cluster.wait_for_links();
+    for node in cluster.running() {
+        let client = &mut cluster.server(node).connect();
+        eventually("all nodes are online", || {
+            call(client, "CLUSTER SHARDS").matches("online").count() == cluster.running().count()
+        });
+    }
 }
 
 fn send(client: &mut Client, commands: &[&str]) {

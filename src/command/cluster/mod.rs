@@ -1,6 +1,7 @@
 //! The cluster commands: CLUSTER and COUNTER.INFO.
 
 mod counter_info;
+mod each;
 mod identity;
 mod info;
 mod links;
@@ -35,6 +36,7 @@ const CLUSTER: Command = Command {
         moves::CANCELSLOTMIGRATIONS,
         links::COUNT_FAILURE_REPORTS,
         slots::COUNTKEYSINSLOT,
+        each::EACH,
         membership::FORGET,
         slots::GETKEYSINSLOT,
         moves::GETSLOTMIGRATIONS,

@@ -141,6 +141,12 @@ impl Cluster {
         }
     }
 
+    /// Lists all members in the directory, now and from now on. The caller must hold no key.
+    pub fn list_all_members(&self) {
+        self.directory.note_used();
+        self.directory.update(&self.engine.lock(), self.now());
+    }
+
     /// Caches the status periodically, and when the slot map has changed: a client that was
     /// redirected asks for the map next. The peers' thread calls this.
     pub fn note_status(&self, engine: &ReplicationEngine, keyspace: &Keyspace, now: Now) {

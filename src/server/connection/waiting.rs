@@ -47,6 +47,9 @@ impl Connection<'_> {
             After::AwaitMeeting { outcome, silent } => {
                 Box::pin(self.await_meeting(outcome, silent)).await
             }
+            After::AwaitEach { request, silent } => {
+                Box::pin(self.await_each(&request, silent)).await
+            }
             After::AwaitScript { request, silent } => {
                 Box::pin(self.await_script(request, silent)).await
             }

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, timeout_at};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
@@ -59,8 +59,7 @@ impl Links {
         origin: Option<u32>,
     ) -> Option<Rc<ForwardingLink>> {
         if group == Owners::OWN_GROUP {
-            return Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
-                .filter(|link| link.is_open());
+            return Some(self.own()).filter(|link| link.is_open());
         }
         let cluster = self.node.cluster.as_ref()?;
         let link = cluster.directory.read(|listings| {
@@ -91,13 +90,8 @@ impl Links {
                 _ => choose(cluster, name, origin),
             };
             let link = match choice {
-                TargetChoice::ThisNode => {
-                    Some(self.known(None, None).unwrap_or_else(|| self.connect_own()))
-                }
-                TargetChoice::Target(target) => {
-                    let known = self.known(Some(target.node), Some(target.presence));
-                    Some(known.unwrap_or_else(|| self.connect(target)))
-                }
+                TargetChoice::ThisNode => Some(self.own()),
+                TargetChoice::Target(target) => Some(self.to(target)),
                 TargetChoice::Wait => None,
                 TargetChoice::Down => return Err(cluster.directory.read(|all| refusal(all, name))),
             };
@@ -112,6 +106,21 @@ impl Links {
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Returns the id of this node and of each other member, with an open link if there can be one.
+    pub(crate) async fn reach_all(&self) -> Vec<(u32, Option<Rc<ForwardingLink>>)> {
+        let mut all = vec![(self.node.keyspace.me().node, Some(self.own()))];
+        let Some(cluster) = &self.node.cluster else { return all };
+        for member in cluster.directory.read(|listings| listings.members.clone()) {
+            let is_online = matches!(member.presence, Presence::Online { .. });
+            all.push((member.node, is_online.then(|| self.to(member))));
+        }
+        let end = Instant::now() + TARGET_TIMEOUT;
+        for link in all.iter().filter_map(|(_, link)| link.as_ref()) {
+            let _ = timeout_at(end.into(), link.settled()).await;
+        }
+        all.into_iter().map(|(node, link)| (node, link.filter(|link| link.is_open()))).collect()
     }
 
     /// Executes what the node `origin` forwards on a link, until the link ends or the failure
@@ -130,6 +139,15 @@ impl Links {
             () = goes_down => io::Error::other("it is down"),
         };
         tracing::debug!("The link from node {origin:08x} has ended: {reason}");
+    }
+
+    fn own(&self) -> Rc<ForwardingLink> {
+        self.known(None, None).unwrap_or_else(|| self.connect_own())
+    }
+
+    fn to(&self, target: Listing) -> Rc<ForwardingLink> {
+        let known = self.known(Some(target.node), Some(target.presence));
+        known.unwrap_or_else(|| self.connect(target))
     }
 
     fn known(&self, target: Option<u32>, presence: Option<Presence>) -> Option<Rc<ForwardingLink>> {

@@ -84,7 +84,12 @@ impl AllKeys {
             let link = self.group.as_mut().map_or(&mut self.first, |(link, _)| link);
             let pages = match &mut self.pages {
                 Some(pages) => pages,
-                none => none.insert(Pages::of(&mut **link)?),
+                none => {
+                    // A scan of the primaries would repeat keys after a failover. A server that is
+                    // in no cluster refuses the command, and does not need it.
+                    ask(&mut **link, &[b"READONLY"])?;
+                    none.insert(Pages::of(&mut **link)?)
+                }
             };
             match pages.next(&mut **link)? {
                 None if !self.groups.is_empty() => self.pages = None,

@@ -1,0 +1,113 @@
+//! The role of the primary passes from node to node. Node 0 has it first.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::thread;
+
+use headcount_client::{Client, Reply};
+use rustix::process::Signal;
+
+use super::{assert_error, await_blocked, await_online, call, in_order, last, reply, send};
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::proxy::Way;
+use crate::support::eventually;
+
+const ALL_KEYS: &[&str] = &["--primary-prefix", "*"];
+/// A busy machine does not reach this timeout, so all changes of the primary are the test's own.
+const PATIENT: &[&str] = &["--primary-prefix", "*", "--cluster-node-timeout", "60000"];
+
+/// Draws ids through all nodes during `disturb`, and checks that each was returned exactly once. A
+/// client ends when its node closes the connection.
+fn draw_ids_during(cluster: &mut Cluster, disturb: impl FnOnce(&mut Cluster) + Send) {
+    // The loop sends this script to the script thread.
+    const SCRIPT: &str = "for i = 1, 1 do end return redis.call('INCR', KEYS[1])";
+    let commands: [&[&str]; 2] = [&["INCR", "{a}id"], &["EVAL", SCRIPT, "1", "{a}id"]];
+    let is_over = AtomicBool::new(false);
+    let draw = |(mut client, command): (Client, &[&str])| {
+        let next = || (!is_over.load(Relaxed)).then(|| client.call(command).ok())?;
+        let id = |reply| if let Reply::Integer(id) = reply { id } else { panic!("{reply:?}") };
+        std::iter::from_fn(next).map(id).collect::<Vec<i64>>()
+    };
+    let connect = |node| commands.map(|command| (cluster.server(node).connect(), command));
+    let clients: Vec<_> = cluster.running().flat_map(connect).collect();
+    let mut ids: Vec<i64> = thread::scope(|scope| {
+        let drawing: Vec<_> = clients.into_iter().map(|it| scope.spawn(|| draw(it))).collect();
+        let disturbed = scope.spawn(|| disturb(cluster)).join();
+        is_over.store(true, Relaxed);
+        disturbed.expect("the disturbance ends");
+        drawing.into_iter().flat_map(|client| client.join().expect("no error")).collect()
+    });
+    ids.sort_unstable();
+    assert_eq!(ids.iter().zip(1..).find(|(id, expected)| *id != expected), None);
+    assert_eq!(call(&mut cluster.server(2).connect(), "GET {a}id"), format!("\"{}\"", ids.len()));
+}
+
+/// Waits until further ids have been drawn.
+fn await_progress(cluster: &Cluster) {
+    let client = &mut cluster.server(2).connect();
+    let before = call(client, "GET {a}id");
+    eventually("ids are drawn", || call(client, "GET {a}id") != before);
+}
+
+#[test]
+fn ids_are_unique_and_none_is_lost_while_primaries_stop() {
+    draw_ids_during(&mut in_order(&["main"; 3], PATIENT), |cluster| {
+        for node in [0, 1] {
+            await_progress(cluster);
+            cluster.stop(node);
+        }
+        await_progress(cluster);
+    });
+}
+
+#[test]
+fn ids_are_unique_while_their_slot_moves() {
+    draw_ids_during(&mut in_order(&["main", "b", "main", "b"], PATIENT), |cluster| {
+        for node in [1, 0, 1] {
+            give(cluster, (8_192, 16_383), node);
+            await_progress(cluster);
+        }
+    });
+}
+
+#[test]
+fn a_new_primary_first_fetches_what_only_its_peer_has() {
+    let mut cluster = in_order(&["main"; 3], PATIENT);
+    let [first, second, worker] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
+    send(worker, &["BLPOP jobs 0"]);
+    await_blocked(&cluster, 0, 1);
+    cluster.between(&[0], &[1], Way::Silent);
+    assert_eq!(last(first, &["INCRBY id 7", "WAIT 1 0"]), "(integer) 1");
+    cluster.kill(0);
+    cluster.between(&[0], &[1], Way::Reset);
+    assert_eq!(call(second, "GET id"), "\"7\"");
+    call(second, "RPUSH jobs job");
+    assert_eq!(reply(worker), "1) \"jobs\"\n2) \"job\"", "a blocked client goes on waiting");
+}
+
+#[test]
+fn a_primary_that_thaws_executes_nothing_before_it_has_caught_up() {
+    let cluster = in_order(&["main"; 3], ALL_KEYS);
+    let [first, second, third] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
+    assert_eq!(last(third, &["INCR id", "WAIT 2 0"]), "(integer) 2");
+    cluster.server(0).send_signal(Signal::STOP);
+    assert_error(&call(third, "INCR other"), "UNKNOWN");
+    assert_eq!(call(second, "INCR id"), "(integer) 2");
+    send(first, &["INCR id"]);
+    cluster.server(0).send_signal(Signal::CONT);
+    assert_eq!(reply(first), "(integer) 3");
+    assert_eq!(call(third, "INCR id"), "(integer) 4");
+}
+
+#[test]
+fn each_side_of_a_partition_has_a_primary_and_their_writes_merge() {
+    let cluster = in_order(&["main"; 3], ALL_KEYS);
+    let clients = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
+    cluster.between(&[0, 1], &[2], Way::Reset);
+    let ids = clients.each_mut().map(|client| call(client, "INCR id"));
+    assert_eq!(ids, ["(integer) 1", "(integer) 2", "(integer) 1"]);
+    await_online(cluster.heal());
+    cluster.converge();
+    let ids = clients.each_mut().map(|client| call(client, "INCR id"));
+    assert_eq!(ids, ["(integer) 4", "(integer) 5", "(integer) 6"]);
+}

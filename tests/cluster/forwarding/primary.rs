@@ -1,0 +1,83 @@
+//! Keys of `primary-prefix` beside others, and commands on whole databases. Node 0 is the primary.
+
+use std::collections::BTreeSet;
+
+use headcount_client::Client;
+
+use super::{assert_error, call, in_order, last, pipeline};
+use crate::clients::ask;
+use crate::groups::give;
+use crate::support::eventually;
+
+#[test]
+fn only_keys_with_a_prefix_run_on_the_primary() {
+    let cluster = in_order(&["main"; 2], &[]);
+    let [primary, other] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(call(other, "CLUSTER EACH CONFIG SET primary-prefix \"lock: q:\""), "OK");
+    for count in 1..=50 {
+        let client = if count % 2 == 0 { &mut *primary } else { &mut *other };
+        assert_eq!(call(client, "INCR q:id"), format!("(integer) {count}"));
+    }
+    assert_eq!(call(other, "DECR views"), "(integer) -1");
+    assert_eq!(cluster.server(0).info("cmdstat_decr"), None);
+    let undeclared = call(other, "EVAL \"return redis.call('INCR', 'q:id')\" 1 views");
+    assert_error(&undeclared, "ERR Script attempted to access a key of primary-prefix");
+    assert_eq!(call(other, "EVAL \"return redis.call('INCR', 'q:id')\" 0"), "(integer) 51");
+    assert_error(&call(other, "CONFIG SET primary-prefix q:*"), "ERR CONFIG SET failed");
+}
+
+#[test]
+fn a_client_sees_its_own_writes_around_requests_on_keys_of_both_kinds() {
+    let cluster = in_order(&["main"; 2], &["--primary-prefix", "q:"]);
+    let [client, neighbour] = &mut [1, 1].map(|node| cluster.server(node).connect());
+    let script = "EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 2 n q:n";
+    for _ in 0..20 {
+        let requests = ["INCR n", "MULTI", "INCR n", "INCR q:n", "EXEC", "INCR n", script, "GET n"];
+        let replies = pipeline(client, &requests);
+        let expected = ["1) (integer) 2\n2) (integer) 1", "(integer) 3", "(integer) 4", "\"4\""];
+        assert_eq!(replies[4..], expected);
+        assert_eq!(last(client, &["SET x 1", "DBSIZE"]), "(integer) 3");
+        assert_eq!(last(client, &["FLUSHALL", "EXISTS n x"]), "(integer) 0");
+    }
+    for (watched, written) in [("n", "SET q:n 1"), ("q:n", "SET n 1")] {
+        let (watch, transaction) = (format!("WATCH {watched}"), ["MULTI", written, "EXEC"]);
+        call(client, &watch);
+        call(neighbour, &format!("INCR {watched}"));
+        assert_eq!(last(client, &transaction), "(nil)");
+        call(client, &watch);
+        assert_eq!(last(client, &transaction), "1) OK");
+    }
+}
+
+#[test]
+fn the_keys_of_all_groups_are_counted_and_scanned_through_any_node() {
+    let mut cluster = in_order(&["main", "b", "main", "b"], &["--single-server-view", "yes"]);
+    give(&cluster, (8_192, 16_383), 1);
+    let names: BTreeSet<String> = (0..100).map(|number| format!("session:{number}")).collect();
+    let client: &mut Client = &mut cluster.server(2).connect();
+    names.iter().for_each(|name| drop(call(client, &format!("SET {name} 1"))));
+    assert_eq!(last(client, &["WAIT 1 0", "DBSIZE"]), "(integer) 100");
+    let mut connections = [2, 3].map(|node| cluster.connect(node));
+    assert_eq!(ask::<BTreeSet<String>>(&mut connections[1], "KEYS *"), names);
+    assert!(names.contains(&ask::<String>(&mut connections[1], "RANDOMKEY")));
+    eventually("READONLY shows one node", || {
+        last(client, &["READONLY", "DBSIZE"]) != "(integer) 100"
+    });
+    for disturbance in ["none", "move", "failover"] {
+        let (mut cursor, mut found) = (0, Vec::new());
+        for page in 0.. {
+            let command = format!("SCAN {cursor}");
+            let (next, more): (u64, Vec<String>) = ask(&mut connections[page % 2], &command);
+            found.extend(more);
+            cursor = next;
+            match (page, disturbance) {
+                _ if cursor == 0 => break,
+                (3, "move") => give(&cluster, (0, 4_000), 1),
+                (3, "failover") => cluster.stop(1),
+                _ => {}
+            }
+        }
+        assert!(disturbance != "none" || found.len() == names.len());
+        assert_eq!(BTreeSet::from_iter(found), names, "{disturbance}");
+    }
+}
