@@ -191,11 +191,25 @@ impl Session {
 
     /// Whether keys that are read now are remembered for CLIENT TRACKING.
     pub(crate) fn remembers(&self) -> bool {
+        self.remembers_with(self.modes.caching)
+    }
+
+    /// Whether the keys that the session's round reads have to be remembered.
+    pub fn round_remembers(&self) -> bool {
+        self.remembers_with(self.forwarding.is_round_caching)
+    }
+
+    /// Sets whether the keys that forwarded requests read are remembered.
+    pub fn set_remembering(&mut self, remembers: bool) {
+        self.modes.remember = remembers.then_some(Remember::Always);
+    }
+
+    fn remembers_with(&self, is_caching: bool) -> bool {
         match self.modes.remember {
             None => false,
             Some(Remember::Always) => true,
-            Some(Remember::IfAsked) => self.modes.caching,
-            Some(Remember::UnlessAsked) => !self.modes.caching,
+            Some(Remember::IfAsked) => is_caching,
+            Some(Remember::UnlessAsked) => !is_caching,
         }
     }
 

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `clients` | connected clients, their users and inboxes, and the limits that apply to them |
 //! | `pubsub`, `tracking` | messages to clients: channels, keyspace events, invalidations |
+//! | `view` | extends these and the script cache to the cluster, for `single-server-view` |
 //! | `scripts` | cached scripts and functions, and the one that is running |
 //! | `cluster`, `disk` | what clients share with the threads of peers, consensus and the disk |
 //! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
@@ -22,6 +23,7 @@ pub mod scripts;
 pub mod stats;
 pub mod system;
 mod tracking;
+mod view;
 
 pub use clients::access::{Access, Account};
 pub use clients::flag as client_flag;
@@ -61,6 +63,7 @@ pub(crate) use stats::slowlog::SlowLog;
 pub(crate) use stats::timers::TimerStats;
 pub(crate) use tracking::Tracking;
 pub use tracking::{Overlap, Remember, TrackingOptions};
+pub use view::{Receipts, View};
 
 use headcount_config::Config;
 use headcount_net::Tls;
@@ -114,6 +117,8 @@ pub struct Node {
     pub pubsub: Arc<PubSub>,
     /// Client-side caching.
     pub tracking: Arc<Tracking>,
+    /// The state of `single-server-view`.
+    pub view: Arc<View>,
     /// CLIENT PAUSE.
     pub pause: Pause,
     /// Cached scripts, function libraries, and the running script.
@@ -159,12 +164,13 @@ impl Node {
         let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
         let stats = Stats::new(commands);
         stats.track_latencies(config.get().latency.tracking);
-        let clients = Arc::new(Clients::default());
-        let tracking = Arc::new(Tracking::new(config.clone(), clients.clone()));
+        let (clients, view) = (Arc::new(Clients::default()), Arc::new(View::default()));
+        let tracking = Arc::new(Tracking::new(config.clone(), clients.clone(), view.clone()));
         keyspace.observed.set_observer(Notifier {
             config: config.clone(),
             pubsub: pubsub.clone(),
             tracking: tracking.clone(),
+            view: view.clone(),
         });
         Node {
             access,
@@ -186,6 +192,7 @@ impl Node {
             monitors: Monitors::default(),
             pubsub,
             tracking,
+            view,
             pause: Pause::default(),
             scripts,
             shutdown: Shutdown::default(),
@@ -219,7 +226,10 @@ impl Node {
 
     /// Ends client-side caching for this client, so that it receives no more invalidations.
     pub fn stop_tracking(&self, client: &ClientHandle) {
-        self.tracking.end(client, |on| self.keyspace.observed.report_changes(on));
+        if client.has(client_flag::TRACKING) {
+            self.tracking.end(client, |on| self.keyspace.observed.report_changes(on));
+            self.announce_tracking(client);
+        }
     }
 
     /// CLIENT PAUSE: commands selected by `mode` wait until `until_ms` (Unix milliseconds), and no

@@ -9,7 +9,7 @@ use super::{consensus, forwarding, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS};
-use headcount_replication::{Affected, InputFault, PeerFrame, PeerRefusal};
+use headcount_replication::{Affected, InputFault, PeerFrame, PeerRefusal, ViewPacket};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -159,7 +159,10 @@ async fn receive_some(
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
-            _ => deferred_frames.take_in(link, frame)?,
+            _ => match ViewPacket::read(&frame) {
+                Some(packet) => posts::receive_packet(link, &packet)?,
+                None => deferred_frames.take_in(link, frame)?,
+            },
         }
         if *turn_bytes >= TURN_BYTES {
             *turn_bytes = 0;

@@ -68,6 +68,7 @@ async fn send(
 }
 
 fn pull(link: &PeerLink, outbox: &mut WriteBuffer) {
+    let of_view = link.shared.node.view.take_frames(link.peer, link.id);
     link.shared.engine(|engine, now| {
         for _ in 0..BATCH_FRAMES {
             match engine.next_frame(link.id) {
@@ -86,6 +87,7 @@ fn pull(link: &PeerLink, outbox: &mut WriteBuffer) {
         {
             outbox.push(&frame);
         }
+        of_view.iter().for_each(|frame| outbox.push(frame));
         engine.transferred(link.id, outbox.remaining() as u64, now);
     });
 }

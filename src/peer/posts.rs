@@ -6,7 +6,7 @@ use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
 use headcount_node::Space;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{EncodedFrame, InputFault, Post};
+use headcount_replication::{EncodedFrame, InputFault, Post, ViewPacket};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.
@@ -22,6 +22,18 @@ pub(crate) fn send(shared: &PeerContext) {
     let missed = (peers as u64).saturating_sub(taken);
     posts.sent.fetch_add(taken * waiting.messages, Relaxed);
     posts.dropped.fetch_add(missed * waiting.messages, Relaxed);
+}
+
+/// Handles a packet of `single-server-view`. Its invalidations precede its published messages, so
+/// a subscriber that hears of a write finds no old value in its cache.
+pub(crate) fn receive_packet(link: &PeerLink, packet: &ViewPacket<'_>) -> Result<(), LinkError> {
+    link.shared.engine(|engine, now| engine.heard(link.id, now))?;
+    if packet.acknowledged == 0 && link.shared.node.view.is_on() {
+        // The snapshot of a new pairing has to be current even if the view was off at the last tick.
+        link.shared.node.tick_view();
+    }
+    link.shared.node.receive_view_packet(link.peer, packet);
+    if packet.posts.is_empty() { Ok(()) } else { receive(link, packet.posts) }
 }
 
 /// Delivers the messages in a peer's frame to this node's subscribers.

@@ -60,7 +60,7 @@ pub(crate) struct LinkSignals {
     /// Whether this node has dialled the connection, and so sends on it.
     sends: bool,
     /// Notified when the engine may have something to send.
-    pub(crate) wake: Notify,
+    pub(crate) wake: Arc<Notify>,
     close: Notify,
     /// Frames that bypass the engine (pub/sub and consensus messages) and wait to be sent.
     posts: RefCell<VecDeque<EncodedFrame>>,
@@ -311,6 +311,10 @@ impl PeerLink {
     ) -> PeerLink {
         let signals = Rc::new(LinkSignals { sends, ..LinkSignals::default() });
         shared.links.borrow_mut().insert(id, signals.clone());
+        match sends {
+            true => shared.node.open_view_link(peer, id, signals.wake.clone()),
+            false => shared.node.interrupt_view(peer),
+        }
         if shared.node.config().cluster_secret != config.cluster_secret {
             shared.close(id, SECRET_CHANGED.to_owned());
         }
@@ -348,6 +352,10 @@ impl PeerLink {
 impl Drop for PeerLink {
     fn drop(&mut self) {
         self.shared.links.borrow_mut().remove(&self.id);
+        match self.signals.sends {
+            true => self.shared.node.close_view_link(self.peer, self.id),
+            false => self.shared.node.interrupt_view(self.peer),
+        }
         self.shared.engine(|engine, now| engine.closed(self.id, now));
     }
 }

@@ -80,6 +80,9 @@ impl Ticker {
             (engine.dials(now), engine.take_closings(), StoredIdentity::of(engine.settings()))
         });
         closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
+        if shared.node.view.is_on() {
+            shared.node.tick_view();
+        }
         shared.follow_up();
         self.keep(identity);
         dials

@@ -47,4 +47,4 @@ pub use wire::{
     PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, Service,
     WorstProblem,
 };
-pub use wire::{batch, handshake, message};
+pub use wire::{ViewMessage, ViewPacket, batch, handshake, message};

@@ -12,6 +12,7 @@ mod forwarding;
 mod linearizable;
 mod messages;
 mod sending;
+mod view;
 mod waiting;
 
 use super::events::ConnectionEvents;
@@ -23,8 +24,8 @@ use super::workers::WorkerState;
 use exchange::Handle;
 use headcount_command::{After, Batch, Session};
 use headcount_config::Config;
-use headcount_node::ClientHandle;
 use headcount_node::clock::unix_ms;
+use headcount_node::{ClientHandle, Receipts};
 use headcount_resp::{Limits, Protocol, ReplyWriter, RequestParser};
 use messages::collect;
 use std::future::poll_fn;
@@ -149,9 +150,16 @@ impl Connection<'_> {
             let mut overrun = self.shared.node.keyspace.locks.held_up_by();
             let mut stop = self.execute_fresh(fresh);
             loop {
+                if self.shared.node.view.expects_receipts() {
+                    Box::pin(self.await_receipts(Receipts::take())).await;
+                }
                 if self.session.forwarding.round.is_some() {
                     // Boxed, because most connections forward nothing and need no room for this.
                     Box::pin(self.forward_round()).await?;
+                    self.session.forwarding.is_round_caching = false;
+                    if self.shared.node.view.expects_receipts() {
+                        Box::pin(self.await_receipts(Receipts::take())).await;
+                    }
                 }
                 if self.session.forwarding.has_changed_libraries {
                     Box::pin(self.spread_libraries()).await?;
@@ -260,6 +268,7 @@ impl Connection<'_> {
         session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
         (session.modes.no_touch, session.forwarding.is_mixed) =
             (context.no_touch, context.is_mixed);
+        session.set_remembering(channel.remembers());
         (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
         if let Some(account) = account {
             session.account = account;

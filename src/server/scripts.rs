@@ -5,7 +5,7 @@
 
 use headcount_command::{Batch, Drains, ScriptDone, ScriptRequest};
 use headcount_node::clock::unix_ms;
-use headcount_node::{CachedConfig, Node};
+use headcount_node::{CachedConfig, Node, Receipts};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::AcqRel, Ordering::Acquire};
@@ -126,7 +126,13 @@ fn busy(node: &Node, protocol: headcount_resp::Protocol) -> ScriptDone {
     let text = headcount_command::busy(node);
     node.stats.error(text);
     headcount_resp::ReplyWriter::new(&mut reply, protocol).error(text);
-    ScriptDone { reply, drains: Drains::default(), closes: false, moved: None }
+    ScriptDone {
+        reply,
+        drains: Drains::default(),
+        closes: false,
+        moved: None,
+        receipts: Receipts::default(),
+    }
 }
 
 /// Drains all changes for the log. If the next script runs for long, the keys that it holds cannot
@@ -153,7 +159,6 @@ fn work(node: &Node, mut jobs: mpsc::Receiver<Job>) {
         let mut batch = Batch::new(node, &recorder, &mut config, unix_ms());
         let ran = batch.execute_handed_over(request);
         batch.finish();
-        node.tracking.broadcast();
         // Sending fails if the client has disconnected.
         let _ = done.send(ran);
     }

@@ -65,8 +65,7 @@ pub(crate) struct ClientRegistration {
 impl Drop for ClientRegistration {
     fn drop(&mut self) {
         self.node.monitors.remove(self.client.id);
-        self.node.pubsub.leave(&self.client);
-        self.node.stop_tracking(&self.client);
+        self.node.stop_messages(&self.client);
         self.node.clients.remove(self.client.id);
     }
 }

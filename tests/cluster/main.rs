@@ -50,5 +50,6 @@ mod status;
 mod streams;
 mod tls;
 mod together;
+mod view;
 mod wait;
 mod waiting;

@@ -99,7 +99,7 @@ fn quit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.node.monitors.remove(call.session.client.id);
-    call.node.pubsub.leave(&call.session.client);
+    call.node.unsubscribe_all(&call.session.client);
     call.node.stop_tracking(&call.session.client);
     call.write_queued_messages();
     call.session.reset(&call.node.access, &call.node.keyspace);

@@ -102,7 +102,7 @@ impl Batch<'_, '_> {
         let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
             names.iter().map(|name| (KeyRef::new(session.db, name), ())).collect();
         let (start, protocol) = (out.len(), session.protocol);
-        let (id, no_touch) = (session.client.id, session.modes.no_touch);
+        let (id, no_touch) = (session.client.tracking_id(), session.modes.no_touch);
         let access = DirectAccess { client: id, no_touch, will_write: false, now_ms: self.now_ms };
         ReplyWriter::new(out, protocol).array(keys.len());
         let mut hits = 0;
@@ -174,7 +174,7 @@ impl Batch<'_, '_> {
     ) -> usize {
         let node = self.node;
         let (mut done, mut end, mut has_written) = (0, out.len(), false);
-        let (id, no_touch) = (session.client.id, session.modes.no_touch);
+        let (id, no_touch) = (session.client.tracking_id(), session.modes.no_touch);
         let will_write = group.iter().any(|(_, it)| it.entry.command.flags.has(Flags::WRITE));
         let access = DirectAccess { client: id, no_touch, will_write, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();

@@ -182,6 +182,7 @@ impl Batch<'_, '_> {
             }
         }
         (session.execution.in_exec, session.after) = (false, after);
+        self.end_late_tracking(queue, session);
     }
 }
 

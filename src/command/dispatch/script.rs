@@ -9,6 +9,7 @@ use crate::table::CommandGroup;
 use crate::{ScriptDone, ScriptRequest};
 use headcount_acl::DenialContext;
 use headcount_base::key_slot;
+use headcount_node::Receipts;
 use headcount_node::Scripts;
 use headcount_node::scripts::Started;
 use headcount_resp::{Protocol, Span};
@@ -70,7 +71,8 @@ impl<'b> Batch<'b, '_> {
         self.serve_waiting();
         let closes = matches!(session.after, After::Close);
         let moved = (matches!(session.after, After::Repeat)).then(|| args.to_words());
-        ScriptDone { reply, drains: session.drains, closes, moved }
+        self.node.tracking.broadcast();
+        ScriptDone { reply, drains: session.drains, closes, moved, receipts: Receipts::take() }
     }
 }
 

@@ -31,7 +31,8 @@ pub(crate) const SPUBLISH: Command = Command {
     ..BASE
 };
 
-/// Replies with the number of receivers on this node, as a node of a Redis cluster does.
+/// Replies with the number of receivers on this node, as a node of a Redis cluster does, or on
+/// all nodes under `single-server-view`.
 fn publish(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
     let heard = call.node.publish(space, &call.args[1], &call.args[2]);
     call.reply.integer(heard as i64);

@@ -76,7 +76,7 @@ fn channels(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
         return Err(subcommand_refused("PUBSUB", &call.args[1]));
     }
     let pattern = call.args.get(2);
-    let mut names = call.node.pubsub.names(space);
+    let mut names = call.node.subscribed_names(space);
     names.retain(|name| pattern.is_none_or(|pattern| glob::matches(pattern, name, false)));
     call.reply.array(names.len());
     names.iter().for_each(|name| call.reply.bulk(name));
@@ -88,12 +88,12 @@ fn numsub(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
     call.reply.array(2 * names.len());
     for name in names.iter() {
         call.reply.bulk(name);
-        call.reply.integer(call.node.pubsub.subscribers(space, name) as i64);
+        call.reply.integer(call.node.subscribers(space, name) as i64);
     }
     Ok(())
 }
 
 fn numpat(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    call.reply.integer(call.node.pubsub.count(Space::Patterns) as i64);
+    call.reply.integer(call.node.subscribed_patterns() as i64);
     Ok(())
 }

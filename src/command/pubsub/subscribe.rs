@@ -78,7 +78,7 @@ pub(crate) const SUNSUBSCRIBE: Command = Command {
 
 fn subscribe(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
     for name in call.args.from(1).iter() {
-        call.node.pubsub.subscribe(space, name, &call.session.client);
+        call.node.subscribe(space, name, &call.session.client);
         confirm(call, verb(space, true), Some(name), space);
     }
     Ok(())
@@ -94,7 +94,7 @@ fn unsubscribe(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError
         confirm(call, verb(space, false), None, space);
     }
     for name in named {
-        call.node.pubsub.unsubscribe(space, &name, &call.session.client);
+        call.node.unsubscribe(space, &name, &call.session.client);
         call.write_queued_messages();
         confirm(call, verb(space, false), Some(&name), space);
     }

@@ -35,11 +35,13 @@ pub struct Forwarding {
     pub is_forwarded: bool,
     /// The other node that has forwarded the session's requests, if one has.
     pub origin: Option<u32>,
-    /// Whether a forwarded transaction has changed a function library. Its client may use that on
-    /// any node as soon as it has the reply.
+    /// Whether a function library was changed by a forwarded transaction, or under
+    /// `single-server-view`. The client may use it on any node as soon as it has the reply.
     pub has_changed_libraries: bool,
     /// Whether the origin has to have the writes of the requests before it gets their replies.
     pub is_mixed: bool,
+    /// Whether CLIENT CACHING covers the requests of the round.
+    pub is_round_caching: bool,
     /// How often the requests have been forwarded on their way to this node.
     pub hops: u8,
 }

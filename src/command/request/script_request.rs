@@ -2,6 +2,7 @@
 
 use crate::registry::CommandEntry;
 use crate::{Args, Drains, Session};
+use headcount_node::Receipts;
 use headcount_resp::{Protocol, Words};
 
 /// An EVAL or similar request that is detached from its connection.
@@ -42,4 +43,6 @@ pub struct ScriptDone {
     pub closes: bool,
     /// The request, if it was not executed because its keys have moved to another group.
     pub moved: Option<Words>,
+    /// The acknowledgements of peers that the reply has to wait for.
+    pub receipts: Receipts,
 }

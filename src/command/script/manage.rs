@@ -135,7 +135,7 @@ fn flush(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             return Err(CommandError::fixed("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
         }
     }
-    call.node.scripts.flush();
+    call.node.flush_scripts();
     call.reply.ok();
     Ok(())
 }

@@ -104,7 +104,7 @@ pub(crate) fn load(node: &Node, body: &[u8]) -> Result<Arc<Script>, CommandError
     let script = Script::new(body).map_err(|why| CommandError::text(format!("ERR {why}")))?;
     let script = Arc::new(script);
     with_engine(node, |engine| engine.compile(&script)).map_err(CommandError::Script)?;
-    node.scripts.add(script.clone());
+    node.cache_script(&script);
     Ok(script)
 }
 

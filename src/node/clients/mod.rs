@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod activity;
 pub mod flag;
+mod ids;
 mod inbox;
 pub(crate) mod internal;
 pub(crate) mod log_limit;
@@ -79,6 +80,8 @@ impl ClientNames {
 /// A connected client as other connections see it (CLIENT LIST, CLIENT KILL), with its inbox.
 pub struct ClientHandle {
     pub id: u64,
+    /// See [`ClientHandle::tracking_id`].
+    tracking_id: AtomicU64,
     pub addr: String,
     pub laddr: String,
     pub created_ms: u64,
@@ -108,6 +111,7 @@ impl ClientHandle {
         activity.protocol.store(2, Relaxed);
         ClientHandle {
             id,
+            tracking_id: AtomicU64::new(id),
             addr: new.addr,
             laddr: new.laddr,
             created_ms: new.created_ms,

@@ -41,7 +41,7 @@ pub struct PubSub {
 
 impl PubSub {
     /// Subscribes `client` to `name`. Returns false if it was subscribed already.
-    pub fn subscribe(&self, space: Space, name: &[u8], client: &Arc<ClientHandle>) -> bool {
+    pub(crate) fn subscribe(&self, space: Space, name: &[u8], client: &Arc<ClientHandle>) -> bool {
         client.open_inbox();
         let Some(name) = client.subscriptions().add(space, name) else { return false };
         if !client.has(flag::PUBSUB) {
@@ -57,7 +57,7 @@ impl PubSub {
     }
 
     /// Ends the subscription of `client` to `name`. Returns false if there was none.
-    pub fn unsubscribe(&self, space: Space, name: &[u8], client: &ClientHandle) -> bool {
+    pub(crate) fn unsubscribe(&self, space: Space, name: &[u8], client: &ClientHandle) -> bool {
         let was_there = client.subscriptions().remove(space, name);
         if was_there {
             match space {
@@ -73,14 +73,15 @@ impl PubSub {
         was_there
     }
 
-    /// Ends all subscriptions of `client` (RESET, or the end of the connection).
-    pub fn leave(&self, client: &ClientHandle) {
+    /// Ends all subscriptions of `client`, and calls `ended` after each.
+    pub(crate) fn leave(&self, client: &ClientHandle, ended: impl Fn(Space, &[u8])) {
         if !client.has(flag::PUBSUB) {
             return;
         }
         for space in Space::ALL {
             for name in client.subscriptions().names(space) {
                 self.unsubscribe(space, &name, client);
+                ended(space, &name);
             }
         }
     }
@@ -130,19 +131,21 @@ impl PubSub {
         }
     }
 
-    /// The channels, or shard channels, that have subscribers.
-    pub fn names(&self, space: Space) -> Vec<Arc<[u8]>> {
+    /// The names in `space` that have subscribers.
+    pub(crate) fn names(&self, space: Space) -> Vec<Arc<[u8]>> {
         match space {
             Space::ShardChannels => self.shard_channels.names(),
-            _ => self.channels.names(),
+            Space::Channels => self.channels.names(),
+            Space::Patterns => self.patterns.names(),
         }
     }
 
-    /// Number of clients that have subscribed to a channel, or shard channel, by its name.
-    pub fn subscribers(&self, space: Space, name: &[u8]) -> usize {
+    /// Number of clients that have subscribed to a name in `space`.
+    pub(crate) fn subscribers(&self, space: Space, name: &[u8]) -> usize {
         let channels = match space {
             Space::ShardChannels => &self.shard_channels,
-            _ => &self.channels,
+            Space::Channels => &self.channels,
+            Space::Patterns => return self.patterns.subscribers(name),
         };
         channels.with(name, |subscribers| subscribers.map_or(0, Subscribers::len))
     }
@@ -157,14 +160,15 @@ fn deliver(subscribers: &Subscribers, message: &mut Encoded<'_>, limit: BufferLi
 
 impl Node {
     /// Publishes a message on this node and its peers, and returns the number of subscribers on
-    /// this node. Delivery to peers is best effort.
+    /// this node, or on all nodes of the view. Delivery to peers is best effort.
     pub fn publish(&self, space: Space, channel: &[u8], payload: &[u8]) -> usize {
         if let Some(cluster) = &self.cluster {
-            cluster.posts.push(Post {
-                is_sharded: space == Space::ShardChannels,
-                channel,
-                payload,
-            });
+            let post = Post { is_sharded: space == Space::ShardChannels, channel, payload };
+            if self.view.is_on() {
+                let remote = self.publish_in_view(post);
+                return remote.saturating_add(self.publish_here(space, channel, payload));
+            }
+            cluster.posts.push(post);
         }
         self.publish_here(space, channel, payload)
     }

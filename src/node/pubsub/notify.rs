@@ -1,22 +1,23 @@
 //! Delivers events of keys to clients: as keyspace notifications, and as invalidations for
 //! client-side caching.
 
-use crate::{ConfigCell, PubSub, Tracking};
+use crate::{ConfigCell, PubSub, Tracking, View};
 use headcount_config::EventClasses;
 use headcount_store::Observer;
 use std::sync::Arc;
 
-/// Publishes the events of the keyspace. They are not sent to peers: every node reports the
-/// commands of its own clients, and the keys that expire on it.
+/// Publishes the events of the keyspace. Every node reports the commands that it executes, and the
+/// keys that expire on it. Only under `single-server-view` are the events sent to peers.
 pub(crate) struct Notifier {
     pub(crate) config: Arc<ConfigCell>,
     pub(crate) pubsub: Arc<PubSub>,
     pub(crate) tracking: Arc<Tracking>,
+    pub(crate) view: Arc<View>,
 }
 
 impl Observer for Notifier {
     fn event(&self, _class: EventClasses, event: &'static str, db: u16, key: &[u8]) {
-        if !self.pubsub.any() {
+        if !self.pubsub.any() && !self.view.has_subscribers() {
             return;
         }
         let config = self.config.get();
@@ -25,11 +26,17 @@ impl Observer for Notifier {
         if channels.has(EventClasses::KEYSPACE) {
             let channel = [format!("__keyspace@{db}__:").as_bytes(), key].concat();
             self.pubsub.publish(&channel, event.as_bytes(), limit);
+            self.view.publish_event(&channel, event.as_bytes());
         }
         if channels.has(EventClasses::KEYEVENT) {
             let channel = format!("__keyevent@{db}__:{event}");
             self.pubsub.publish(channel.as_bytes(), key, limit);
+            self.view.publish_event(channel.as_bytes(), key);
         }
+    }
+
+    fn wants_expiry(&self, key: &[u8]) -> bool {
+        self.view.reports_expiry(key)
     }
 
     fn changed(&self, key: &[u8], by: u64) {

@@ -40,6 +40,14 @@ impl Patterns {
         self.count.load(Relaxed)
     }
 
+    pub(crate) fn names(&self) -> Vec<Arc<[u8]>> {
+        self.by_pattern.read().keys().cloned().collect()
+    }
+
+    pub(crate) fn subscribers(&self, pattern: &[u8]) -> usize {
+        self.by_pattern.read().get(pattern).map_or(0, Subscribers::len)
+    }
+
     /// Sends a message to clients with a pattern that matches `channel`, and returns the number of
     /// messages. As in Redis, a client with several matching patterns receives it several times.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {

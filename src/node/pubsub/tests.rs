@@ -48,8 +48,8 @@ fn nothing_is_left_of_a_client_that_is_gone() {
     }
     pubsub.subscribe(Space::Channels, b"channel:7", &stays);
     assert_eq!(pubsub.clients(), 2);
-    pubsub.leave(&gone);
-    pubsub.leave(&gone);
+    pubsub.leave(&gone, |_, _| {});
+    pubsub.leave(&gone, |_, _| {});
     assert_eq!(Space::ALL.map(|space| pubsub.count(space)), [1, 0, 0]);
     assert_eq!(pubsub.subscribers(Space::Channels, b"channel:7"), 1);
     assert_eq!((pubsub.clients(), gone.subscriptions().bytes()), (1, 0));
@@ -120,6 +120,6 @@ fn leaving_many_names_takes_as_long_for_each() {
     for number in 0..NAMES {
         assert!(pubsub.unsubscribe(Space::Channels, &name(number), &leaves));
     }
-    pubsub.leave(&leaves);
+    pubsub.leave(&leaves, |_, _| {});
     assert_eq!(Space::ALL.map(|space| pubsub.count(space)), [0, 1, 0]);
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
-/// The scripts and function libraries of a node. Scripts are not replicated: a client that is
+/// The scripts and function libraries of a node. Without `single-server-view`, a client that is
 /// redirected to another node loads its scripts there, as with Redis Cluster.
 pub struct Scripts {
     known: RwLock<HashMap<Digest, Arc<Script>, foldhash::fast::FixedState>>,
@@ -63,6 +63,10 @@ impl Scripts {
     /// valid.
     pub fn version(&self) -> u64 {
         self.version.load(Acquire)
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Script>> {
+        self.known.read().values().cloned().collect()
     }
 
     pub fn add(&self, script: Arc<Script>) {

@@ -10,7 +10,7 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// An invalidation of keys, encoded at most once per protocol.
 pub(crate) struct Invalidation<'n> {
     /// The changed keys; `None` invalidates all keys.
-    keys: Option<&'n [&'n [u8]]>,
+    pub(super) keys: Option<&'n [&'n [u8]]>,
     push: OnceCell<Bytes>,
     message: OnceCell<Bytes>,
 }

@@ -7,18 +7,21 @@
 mod invalidation;
 mod options;
 mod prefixes;
+mod remote;
 mod table;
 
 pub use options::{Remember, TrackingOptions};
 pub use prefixes::Overlap;
 
 use super::client_flag as flag;
-use super::{ClientHandle, Clients, ConfigCell};
+use super::{ClientHandle, Clients, ConfigCell, View};
 use bytes::Bytes;
 use headcount_resp::Protocol;
-use invalidation::{Invalidation, broken};
-use parking_lot::Mutex;
+use invalidation::Invalidation;
+use parking_lot::{Mutex, RwLock};
 use prefixes::{Changed, Prefixes};
+use remote::Tracker;
+use std::collections::HashMap;
 use std::sync::Arc;
 use table::{Readers, Table};
 
@@ -26,6 +29,9 @@ use table::{Readers, Table};
 pub struct Tracking {
     config: Arc<ConfigCell>,
     clients: Arc<Clients>,
+    view: Arc<View>,
+    /// The tracking clients of other nodes, by id.
+    remote: RwLock<HashMap<u64, Tracker>>,
     read: Table,
     /// The prefixes of clients in BCAST mode.
     prefixes: Prefixes,
@@ -34,10 +40,12 @@ pub struct Tracking {
 }
 
 impl Tracking {
-    pub(crate) fn new(config: Arc<ConfigCell>, clients: Arc<Clients>) -> Tracking {
+    pub(crate) fn new(config: Arc<ConfigCell>, clients: Arc<Clients>, view: Arc<View>) -> Tracking {
         Tracking {
             config,
             clients,
+            view,
+            remote: RwLock::default(),
             read: Table::default(),
             prefixes: Prefixes::default(),
             count: Mutex::default(),
@@ -75,16 +83,17 @@ impl Tracking {
     /// Turns tracking off (CLIENT TRACKING OFF, RESET, or the end of the connection). Calls
     /// `set_active` with `false` if no client has tracking on any more.
     pub(crate) fn end(&self, client: &ClientHandle, set_active: impl Fn(bool)) {
-        if !client.has(flag::TRACKING) {
-            return;
-        }
         let mut count = self.count.lock();
         client.set_tracking(None);
         let all = flag::TRACKING | flag::TRACKING_BROKEN | flag::TRACKING_BROADCAST;
         client.set_flag(all, false);
         self.prefixes.remove(client.id);
         *count -= 1;
-        if *count == 0 {
+        self.stop_if_unused(*count, set_active);
+    }
+
+    fn stop_if_unused(&self, count: usize, set_active: impl Fn(bool)) {
+        if count == 0 && self.remote.read().is_empty() {
             self.read.clear();
             set_active(false);
         }
@@ -92,7 +101,7 @@ impl Tracking {
 
     /// Records that a client has read a key. The caller still holds the key's lock.
     pub fn reads(&self, client: &ClientHandle, key: &[u8]) {
-        self.read.add(key, client.id);
+        self.read.add(key, client.tracking_id());
         self.limit_keys(self.config.get().tracking_table_max_keys, Some(key));
     }
 
@@ -121,12 +130,9 @@ impl Tracking {
     /// Invalidates all keys, for example after FLUSHALL.
     pub(crate) fn all_changed(&self) {
         self.read.clear();
+        self.invalidate_own_clients();
         let all = Invalidation::of_all();
-        for client in self.clients.all() {
-            if let Some(options) = client.tracking() {
-                self.notify(&client, &options, &all);
-            }
-        }
+        self.remote_trackers().iter().for_each(|tracker| self.notify(tracker, &all));
     }
 
     /// Like [`Tracking::broadcast`], and also sends the invalidations that other threads have left
@@ -142,75 +148,67 @@ impl Tracking {
         self.prefixes.tell(|clients, changed| {
             let keys: Vec<&[u8]> = changed.keys().map(|key| &**key).collect();
             let invalidation = Invalidation::of(&keys);
-            for (client, options) in clients.iter().filter_map(|id| self.listener(*id)) {
-                if options.no_loop {
-                    self.notify_of_others(&client, &options, changed);
+            for tracker in clients.iter().filter_map(|id| self.tracker(*id)) {
+                if tracker.options.no_loop || self.view.is_on() {
+                    self.notify_of_some(&tracker, changed);
                 } else {
-                    self.notify(&client, &options, &invalidation);
+                    self.notify(&tracker, &invalidation);
                 }
             }
         });
     }
 
-    /// Sends an invalidation without the keys that the client has changed itself (NOLOOP).
-    fn notify_of_others(
-        &self,
-        client: &ClientHandle,
-        options: &TrackingOptions,
-        changed: &Changed,
-    ) {
-        let of_others = changed.iter().filter(|(_, by)| **by != client.id);
-        let keys: Vec<&[u8]> = of_others.map(|(key, _)| &**key).collect();
+    /// Sends an invalidation without the keys that the client has changed itself (NOLOOP), and
+    /// without those that another node reports to it.
+    fn notify_of_some(&self, tracker: &Tracker, changed: &Changed) {
+        let wanted =
+            changed.iter().filter(|(_, by)| !tracker.options.no_loop || **by != tracker.id);
+        let mut keys: Vec<&[u8]> = wanted.map(|(key, _)| &**key).collect();
+        if self.view.is_on() {
+            self.view.retain_read_here(tracker.node, &mut keys);
+        }
         if !keys.is_empty() {
-            self.notify(client, options, &Invalidation::of(&keys));
+            self.notify(tracker, &Invalidation::of(&keys));
         }
     }
 
     fn notify_readers(&self, readers: &Readers, key: &[u8], by: u64) {
         let keys = [key];
         let invalidation = Invalidation::of(&keys);
-        for (client, options) in readers.iter().filter_map(|id| self.listener(*id)) {
-            let is_own = options.no_loop && by == client.id;
+        for tracker in readers.iter().filter_map(|id| self.tracker(*id)) {
+            let is_own = tracker.options.no_loop && by == tracker.id;
             // A client in BCAST mode only receives invalidations for its prefixes. It may have read
             // this key before it chose that mode.
-            if !is_own && !options.is_broadcast {
-                self.notify(&client, &options, &invalidation);
+            if !is_own && !tracker.options.is_broadcast {
+                self.notify(&tracker, &invalidation);
             }
         }
     }
 
-    /// The client with this id and its options, if it is still connected and tracks changes.
-    fn listener(&self, id: u64) -> Option<(Arc<ClientHandle>, TrackingOptions)> {
-        let client = self.clients.get(id)?;
-        let options = client.tracking()?;
-        Some((client, options))
+    /// The client with this id, if it is still connected and tracks changes.
+    fn tracker(&self, id: u64) -> Option<Tracker> {
+        match self.clients.get(id) {
+            Some(client) => Some(Tracker { id, node: None, options: client.tracking()? }),
+            None => self.remote.read().get(&id).cloned(),
+        }
     }
 
-    fn notify(
-        &self,
-        client: &ClientHandle,
-        options: &TrackingOptions,
-        invalidation: &Invalidation<'_>,
-    ) {
-        if options.redirect == 0 {
+    fn notify(&self, tracker: &Tracker, invalidation: &Invalidation<'_>) {
+        let is_redirected = tracker.options.redirect != 0;
+        let recipient = if is_redirected { tracker.options.redirect } else { tracker.id };
+        match self.clients.get(recipient) {
+            Some(client) => self.deliver(&client, is_redirected, invalidation),
+            None => self.notify_remote(tracker.id, recipient, invalidation),
+        }
+    }
+
+    fn deliver(&self, client: &ClientHandle, is_redirected: bool, invalidation: &Invalidation<'_>) {
+        match client.protocol() {
+            Protocol::Resp3 => self.send(client, invalidation.push()),
+            Protocol::Resp2 if is_redirected && client.has(flag::PUBSUB) => {
+                self.send(client, invalidation.message());
+            }
             // RESP2 has no push messages.
-            if client.protocol() == Protocol::Resp3 {
-                self.send(client, invalidation.push());
-            }
-            return;
-        }
-        let Some(target) = self.clients.get(options.redirect) else {
-            client.set_flag(flag::TRACKING_BROKEN, true);
-            if client.protocol() == Protocol::Resp3 {
-                self.send(client, broken(options.redirect));
-            }
-            return;
-        };
-        match target.protocol() {
-            Protocol::Resp3 => self.send(&target, invalidation.push()),
-            Protocol::Resp2 if target.has(flag::PUBSUB) => {
-                self.send(&target, invalidation.message())
-            }
             Protocol::Resp2 => {}
         }
     }

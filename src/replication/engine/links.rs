@@ -208,6 +208,11 @@ impl ReplicationEngine {
         self.peers.links_out().collect()
     }
 
+    /// Whether this node serves clients, as it tells its peers.
+    pub fn own_service(&self) -> crate::wire::Service {
+        self.notices.latest().service
+    }
+
     /// Counts bytes that were sent or received on a connection. Received bytes are a sign of life,
     /// even while a large frame is still incomplete.
     pub fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {

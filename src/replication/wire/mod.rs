@@ -14,6 +14,7 @@ mod payload;
 mod post;
 mod standing;
 pub(crate) mod vector;
+mod view_packet;
 
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
@@ -31,3 +32,4 @@ pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
 pub(crate) use standing::{Consent, Standing};
 pub(crate) use vector::VersionVector;
+pub use view_packet::{ViewMessage, ViewPacket};

@@ -213,6 +213,7 @@ impl Connection<'_> {
         let Exchange { part, next, state: Ok(channel), .. } = exchange else { return };
         let Some(pieces @ [_, ..]) = part.pieces.get(*next..) else { return };
         channel.send_user(&self.session.account);
+        self.send_tracking(channel);
         let (sent, needed) =
             if with_scripts { (&part.scripts[..], &[][..]) } else { (&[][..], &part.scripts[..]) };
         sent.iter().for_each(|script| channel.send_script(script));

@@ -138,7 +138,8 @@ impl Connection<'_> {
             self.repeat(encode(request), silent);
             return Ok(());
         }
-        if self.session.forwarding.origin.is_some() {
+        self.await_receipts(done.receipts).await;
+        if self.session.forwarding.origin.is_some() || self.shared.node.view.is_on() {
             // The script thread does not say whether a transaction has changed a library.
             self.spread_libraries().await?;
         }

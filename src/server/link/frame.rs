@@ -28,6 +28,9 @@ pub(crate) mod kind {
     pub(crate) const CANCEL: u8 = 6;
     /// From the origin: the client has disconnected.
     pub(crate) const CLOSE: u8 = 7;
+    /// From the origin: the client's [`ChannelTracking`](super::ChannelTracking) from now on. Only
+    /// a target that has taken part in `single-server-view` is sent this.
+    pub(crate) const TRACKING: u8 = 12;
     /// The first frame of the origin, which the target echoes once a serving thread has taken the
     /// link over. The target must not begin, or the origin might read that with the handshake.
     pub(crate) const READY: u8 = 15;
@@ -57,6 +60,15 @@ pub(crate) struct RoundContext {
     pub(crate) hops: u8,
     /// Whether the origin has to have the writes of the requests before it gets their replies.
     pub(crate) is_mixed: bool,
+}
+
+/// What a target has to know of a client's CLIENT TRACKING.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ChannelTracking {
+    /// The client's cluster-wide id; 0 if it has tracking off.
+    pub(crate) client: u64,
+    /// Whether the keys that the client reads are remembered.
+    pub(crate) remembers: bool,
 }
 
 /// The digests of the scripts that a round needs, one after the other. They follow its context.

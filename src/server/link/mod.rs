@@ -20,7 +20,7 @@ mod origin;
 mod pipe;
 mod target;
 
-pub(crate) use frame::RoundContext;
+pub(crate) use frame::{ChannelTracking, RoundContext};
 pub(crate) use links::{Links, TARGET_TIMEOUT};
 pub(crate) use origin::{Channel, ChannelEnd, ChannelEvent, ForwardingLink};
 pub(crate) use target::{Executor, ServedChannel};

@@ -1,6 +1,8 @@
 //! The end of a link at which clients send their requests.
 
-use super::frame::{Digests, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
+use super::frame::{
+    ChannelTracking, Digests, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+};
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::User;
@@ -43,6 +45,8 @@ pub(crate) struct Channel {
     pub(crate) link: Rc<ForwardingLink>,
     /// The rules of the user as the target knows them.
     user: RefCell<Option<Arc<User>>>,
+    /// The client's tracking as the target knows it.
+    tracking: Cell<ChannelTracking>,
     inbox: RefCell<ChannelInbox>,
 }
 
@@ -162,7 +166,7 @@ impl Channel {
     pub(crate) fn open(link: &Rc<ForwardingLink>) -> Rc<Channel> {
         LAST_CHANNEL.set(LAST_CHANNEL.get() + 1);
         let (id, link, (user, inbox)) = (LAST_CHANNEL.get(), link.clone(), Default::default());
-        let channel = Rc::new(Channel { id, link, user, inbox });
+        let channel = Rc::new(Channel { id, link, user, tracking: Cell::default(), inbox });
         channel.link.channels.borrow_mut().insert(id, Rc::downgrade(&channel));
         channel.link.pipe.send(kind::OPEN, id, &(), &[]);
         channel
@@ -195,6 +199,13 @@ impl Channel {
                 self.link.pipe.flush();
             }
             changed.await;
+        }
+    }
+
+    /// Sends the client's tracking, unless the target has it.
+    pub(crate) fn send_tracking(&self, tracking: ChannelTracking) {
+        if self.tracking.replace(tracking) != tracking {
+            self.link.pipe.send(kind::TRACKING, self.id, &tracking, &[]);
         }
     }
 

@@ -1,7 +1,7 @@
 //! The end of a link at which requests are executed. Each channel is served like the connection of
 //! a client, by a task of its own.
 
-use super::frame::{LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
+use super::frame::{ChannelTracking, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, User};
@@ -45,6 +45,8 @@ struct ChannelState {
     context: Cell<Option<RoundContext>>,
     /// The client's user, if it has changed since it was last taken.
     account: Cell<Option<Arc<Account>>>,
+    /// Whether the keys that the client reads are remembered for CLIENT TRACKING.
+    remembers: Cell<bool>,
     /// Bytes of replies that may still be sent.
     credit: Cell<usize>,
     is_cancelled: Cell<bool>,
@@ -117,6 +119,11 @@ impl LinkTarget {
                 let script = Script::new(frame.payload).map_err(|_| frame.invalid())?;
                 self.node.scripts.add(Arc::new(script));
             }
+            kind::TRACKING => {
+                let ChannelTracking { client, remembers } = frame.decode()?.0;
+                state.client.track_for(self.node.view.local_id(client));
+                state.remembers.set(remembers);
+            }
             kind::CREDIT => state.credit.set(state.credit.get().saturating_add(frame.decode()?.0)),
             kind::CANCEL => {
                 state.is_cancelled.set(true);
@@ -139,8 +146,17 @@ impl LinkTarget {
             None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node)),
         };
         let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
-        let state =
-            ChannelState { client, input, read, context, account, credit, is_cancelled, waker };
+        let state = ChannelState {
+            client,
+            input,
+            read,
+            context,
+            account,
+            remembers: Cell::default(),
+            credit,
+            is_cancelled,
+            waker,
+        };
         let (state, pipe, origin) = (Rc::new(state), self.pipe.clone(), self.origin);
         self.channels.borrow_mut().insert(id, state.clone());
         let is_stopping = node.shutdown.requested().is_some();
@@ -190,6 +206,11 @@ impl ServedChannel {
     /// that has changed.
     pub(crate) fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
         Some((self.state.context.take()?, self.state.account.take()))
+    }
+
+    /// Whether the keys that the round reads are remembered for CLIENT TRACKING.
+    pub(crate) fn remembers(&self) -> bool {
+        self.state.remembers.get()
     }
 
     /// Whether the round's last request has to stop waiting.

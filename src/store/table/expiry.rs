@@ -288,6 +288,9 @@ impl Keyspace {
     /// Publishes the keyspace events of an expiry. `members` is the key's type if members have
     /// expired; `key_expired` means that the key is no longer visible.
     fn notify_expired(&self, key: KeyRef<'_>, members: Option<Kind>, key_expired: bool) {
+        if !self.observed.reports_expiry(key) {
+            return;
+        }
         let members = members.filter(|kind| kind.rules().announces_expired_members);
         match members {
             Some(Kind::Hash) => self.observed.event(EventClasses::HASH, "hexpired", key),

@@ -15,6 +15,9 @@ pub trait Observer: Send + Sync {
     /// A command, expiry or eviction has acted on a key.
     fn event(&self, class: EventClasses, event: &'static str, db: u16, key: &[u8]);
 
+    /// Whether the events of this key's expiry are reported. Every replica of the key has them.
+    fn wants_expiry(&self, key: &[u8]) -> bool;
+
     /// The visible value of a key has changed, for whatever reason. `by` is the client that changed
     /// it, or 0.
     fn changed(&self, key: &[u8], by: u64);
@@ -41,8 +44,9 @@ impl Observed {
 
     /// Selects the classes of events to report.
     pub fn select_events(&self, classes: EventClasses) {
-        let changes = self.wanted.load(Relaxed) & CHANGES;
-        self.wanted.store(classes.0 | changes, Relaxed);
+        // Another thread may switch the reporting of changes meanwhile.
+        self.wanted.fetch_and(classes.0 | CHANGES, Relaxed);
+        self.wanted.fetch_or(classes.0 & !CHANGES, Relaxed);
     }
 
     /// Switches the reporting of changes on or off.
@@ -65,6 +69,10 @@ impl Observed {
     /// Whether any events are reported.
     pub fn reports_events(&self) -> bool {
         self.wants(!CHANGES).is_some()
+    }
+
+    pub(crate) fn reports_expiry(&self, key: KeyRef<'_>) -> bool {
+        self.wants(!CHANGES).is_some_and(|observer| observer.wants_expiry(key.name))
     }
 
     /// Reports an event. Costs one load if the observer does not want it.

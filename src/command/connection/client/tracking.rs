@@ -6,7 +6,7 @@ use crate::table::Command;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_node::clients::flag;
-use headcount_node::{Clients, Overlap, Remember, TrackingOptions};
+use headcount_node::{Node, Overlap, Remember, TrackingOptions};
 
 pub(crate) const TRACKING: Command = Command {
     name: "tracking",
@@ -94,7 +94,7 @@ struct Words<'a> {
 }
 
 impl<'a> Words<'a> {
-    fn parse(words: Args<'a>, clients: &Clients) -> Result<Words<'a>, CommandError> {
+    fn parse(words: Args<'a>, node: &Node) -> Result<Words<'a>, CommandError> {
         let mut parsed = Words::default();
         let mut rest = words.iter();
         while let Some(word) = rest.next() {
@@ -109,8 +109,11 @@ impl<'a> Words<'a> {
                         return Err(ONE_REDIRECT);
                     }
                     let id = parse_i64(id).ok_or(CommandError::NOT_INTEGER)?;
-                    let client = u64::try_from(id).ok().and_then(|id| clients.get(id));
-                    parsed.redirect = client.ok_or(NO_SUCH_CLIENT)?.id;
+                    let is_known = |id: &u64| {
+                        node.clients.get(*id).is_some() || node.view.is_remote_client(*id)
+                    };
+                    parsed.redirect =
+                        u64::try_from(id).ok().filter(is_known).ok_or(NO_SUCH_CLIENT)?;
                 }
                 b"prefix" => parsed.prefixes.push(rest.next().ok_or(CommandError::SYNTAX)?),
                 _ => return Err(CommandError::SYNTAX),
@@ -167,7 +170,7 @@ fn refuse_overlap(overlap: &Overlap) -> CommandError {
 }
 
 fn tracking(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let words = Words::parse(call.args.from(3), &call.node.clients)?;
+    let words = Words::parse(call.args.from(3), call.node)?;
     let (node, client) = (call.node, call.session.client.clone());
     match call.args[2].to_ascii_lowercase().as_slice() {
         b"on" => {
@@ -178,6 +181,7 @@ fn tracking(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.session.modes.remember = (!options.is_broadcast).then_some(options.remember);
             let tell = |on| node.keyspace.observed.report_changes(on);
             node.tracking.begin(&client, options, words.prefixes(), tell);
+            node.announce_tracking(&client);
         }
         b"off" => {
             (call.session.modes.remember, call.session.modes.caching) = (None, false);

@@ -40,6 +40,7 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     let changed: Result<(), SetError> = node.config.try_change(change);
     changed.map_err(|error| CommandError::text(error.to_string()))?;
+    node.configure_view();
     // The disk thread must react to changes of `appendonly` and `save`.
     node.disk().into_iter().for_each(|disk| disk.request_write());
     // The peers' thread applies its directives at a tick.
@@ -83,6 +84,9 @@ fn put_into_effect(
         node.access.set_default_password(new.requirepass.as_deref());
     }
     node.keyspace.observed.select_events(new.notify_keyspace_events);
+    if pairs.iter().any(|(name, _)| name.eq_ignore_ascii_case(b"notify-keyspace-events")) {
+        node.announce_event_setting(new.notify_keyspace_events);
+    }
     node.keyspace.access_clock.configure(new);
     node.tracking.limit_keys(new.tracking_table_max_keys, None);
     node.stats.track_latencies(new.latency.tracking);

@@ -1,0 +1,182 @@
+//! Tells peers of this node's subscriptions, scripts and tracking clients, and applies what they
+//! tell.
+
+use super::Receipts;
+use super::primaries::Placement;
+use crate::clock::unix_ms;
+use crate::{ClientHandle, Node, Space, TrackingOptions};
+use headcount_config::{Config, EventClasses};
+use headcount_replication::ViewMessage;
+use headcount_script::Script;
+use std::sync::Arc;
+
+/// Size of a snapshot at which no further scripts are added to it.
+const SNAPSHOT_SCRIPTS_BYTES: usize = 16 << 20;
+
+impl Node {
+    /// Subscribes `client` to `name`.
+    pub fn subscribe(&self, space: Space, name: &[u8], client: &Arc<ClientHandle>) {
+        if self.pubsub.subscribe(space, name, client) {
+            self.announce_subscribers(space, name);
+        }
+    }
+
+    /// Ends the subscription of `client` to `name`, if there is one.
+    pub fn unsubscribe(&self, space: Space, name: &[u8], client: &ClientHandle) {
+        if self.pubsub.unsubscribe(space, name, client) {
+            self.announce_subscribers(space, name);
+        }
+    }
+
+    /// Ends all subscriptions of `client`.
+    pub fn unsubscribe_all(&self, client: &ClientHandle) {
+        self.pubsub.leave(client, |space, name| self.announce_subscribers(space, name));
+    }
+
+    /// Ends the subscriptions and the tracking of a client that has disconnected.
+    pub fn stop_messages(&self, client: &ClientHandle) {
+        self.unsubscribe_all(client);
+        self.stop_tracking(client);
+        // The thread's next client must not wait for these announcements.
+        Receipts::take();
+    }
+
+    fn announce_subscribers(&self, space: Space, name: &[u8]) {
+        if self.view.is_on() {
+            let _changing = self.view.changing.lock();
+            self.view.send_to_all(&self.describe_subscribers(space, name));
+        }
+    }
+
+    fn describe_subscribers<'n>(&self, space: Space, name: &'n [u8]) -> ViewMessage<'n> {
+        let count = self.pubsub.subscribers(space, name);
+        ViewMessage::Subscribers { space: space as u8, name, count }
+    }
+
+    /// Adds a script to the cache of all nodes of the view.
+    pub fn cache_script(&self, script: &Arc<Script>) {
+        let _changing = self.view.changing.lock();
+        self.scripts.add(script.clone());
+        self.view.send_to_all(&ViewMessage::Script(&script.body));
+    }
+
+    /// Empties the script cache of all nodes of the view.
+    pub fn flush_scripts(&self) {
+        let _changing = self.view.changing.lock();
+        self.scripts.flush();
+        self.view.send_to_all(&ViewMessage::FlushScripts);
+    }
+
+    /// Tells the peers that a client's options of CLIENT TRACKING have changed.
+    pub fn announce_tracking(&self, client: &ClientHandle) {
+        if self.view.is_on() {
+            let _changing = self.view.changing.lock();
+            self.view.send_to_all(&self.describe_tracking(client, &self.tracking.prefixes(client)));
+        }
+    }
+
+    fn describe_tracking<'p>(
+        &self,
+        handle: &ClientHandle,
+        prefixes: &'p [Box<[u8]>],
+    ) -> ViewMessage<'p> {
+        let client = self.view.cluster_id(handle.id);
+        let Some(options) = handle.tracking() else { return ViewMessage::TrackerEnded { client } };
+        let redirect = self.view.cluster_id(options.redirect);
+        let prefixes = prefixes.iter().map(|prefix| &**prefix).collect();
+        ViewMessage::Tracker { client, redirect, no_loop: options.no_loop, prefixes }
+    }
+
+    /// Tells the peers that CONFIG SET has set `notify-keyspace-events`. The caller is changing the
+    /// configuration, so the stamps have the order of the values.
+    pub fn announce_event_setting(&self, EventClasses(classes): EventClasses) {
+        let _changing = self.view.changing.lock();
+        let mut setting = self.view.event_setting.lock();
+        let stamp_ms = unix_ms().max(setting.map_or(0, |(stamp_ms, _)| stamp_ms.saturating_add(1)));
+        *setting = Some((stamp_ms, classes));
+        self.view.send_to_all(&ViewMessage::EventSetting { stamp_ms, classes });
+    }
+
+    /// Takes a peer's value of `notify-keyspace-events` if it was set later than this node's.
+    pub(super) fn adopt_event_setting(&self, stamp_ms: u64, classes: u32) {
+        // The error means that this node's value stays.
+        let _ = self.config.try_change(|old| {
+            let mut setting = self.view.event_setting.lock();
+            if *setting >= Some((stamp_ms, classes)) {
+                return Err(());
+            }
+            *setting = Some((stamp_ms, classes));
+            self.keyspace.observed.select_events(EventClasses(classes));
+            Ok(((), Config { notify_keyspace_events: EventClasses(classes), ..old.clone() }))
+        });
+    }
+
+    /// Encodes all that a peer has to know at the start of a pairing.
+    pub(super) fn view_snapshot(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        self.view.identity(&self.view.state.lock().own).write(&mut out);
+        if let Some((stamp_ms, classes)) = *self.view.event_setting.lock() {
+            ViewMessage::EventSetting { stamp_ms, classes }.write(&mut out);
+        }
+        for script in self.scripts.all() {
+            if out.len() + script.body.len() <= SNAPSHOT_SCRIPTS_BYTES {
+                ViewMessage::Script(&script.body).write(&mut out);
+            }
+        }
+        for space in Space::ALL {
+            for name in self.pubsub.names(space) {
+                self.describe_subscribers(space, &name).write(&mut out);
+            }
+        }
+        for client in self.clients.all().iter().filter(|client| client.tracking().is_some()) {
+            self.describe_tracking(client, &self.tracking.prefixes(client)).write(&mut out);
+        }
+        out
+    }
+
+    pub(super) fn apply_view_message(&self, peer: u32, message: ViewMessage<'_>) {
+        let (view, tracking) = (&self.view, &self.tracking);
+        let set_active = |on| self.keyspace.observed.report_changes(on);
+        match message {
+            ViewMessage::Identity { id_base, group, since_ms } => {
+                let placement = Placement { node: peer, group: group.to_owned(), since_ms };
+                view.with_member(peer, |member| {
+                    (member.pairing.id_base, member.pairing.placement) = (Some(id_base), placement);
+                });
+                tracking.restore_redirects();
+                self.follow_primaries();
+            }
+            ViewMessage::Subscribers { space, name, count } => {
+                view.with_member(peer, |it| it.pairing.subscribers.set(space, name, count));
+            }
+            // The caller applies the setting once it has released its lock.
+            ViewMessage::EventSetting { .. } => {}
+            ViewMessage::Script(body) => {
+                Script::new(body).into_iter().for_each(|script| self.scripts.add(Arc::new(script)));
+            }
+            ViewMessage::FlushScripts => self.scripts.flush(),
+            ViewMessage::Tracker { client, redirect, no_loop, prefixes } => {
+                let (redirect, is_broadcast) = (view.local_id(redirect), !prefixes.is_empty());
+                let options = TrackingOptions {
+                    redirect,
+                    is_broadcast,
+                    no_loop,
+                    ..TrackingOptions::default()
+                };
+                tracking.begin_remote(peer, client, options, &prefixes, set_active);
+            }
+            ViewMessage::TrackerEnded { client } => tracking.end_remote(client, set_active),
+            ViewMessage::ReadsFrom { prefixes } => {
+                let prefixes = prefixes.into_iter().map(Vec::from).collect();
+                view.with_member(peer, |member| member.pairing.reads_here = prefixes);
+                tracking.invalidate_broadcast_clients_of(peer);
+            }
+            ViewMessage::Invalidate { client, recipient, keys } => {
+                tracking.receive(view.local_id(client), view.local_id(recipient), keys.as_deref());
+            }
+            ViewMessage::RedirectBroken { client, recipient } => {
+                tracking.break_redirect(view.local_id(client), recipient);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! `single-server-view`: subscriptions, keyspace events, scripts and client-side caches cover the
+//! cluster. docs/design/view.md explains the protocol.
+//!
+//! `View::changing` is taken before the locks of channels, tracking and scripts, and
+//! `View::state` after them. The holder of neither waits for a key or for the engine, so a thread
+//! that holds keys may take both.
+
+mod announcing;
+mod client_ids;
+mod member;
+mod pairing;
+mod primaries;
+mod receipts;
+mod subscribers;
+
+pub use receipts::Receipts;
+
+use client_ids::ClientIds;
+use headcount_replication::{SlotTable, ViewMessage};
+use member::Member;
+use parking_lot::Mutex;
+use primaries::Placement;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
+use tokio::sync::Notify;
+
+/// What this node knows of its peers' clients, and what it has to tell its peers.
+#[derive(Default)]
+pub struct View {
+    is_on: AtomicBool,
+    /// Whether a client of any peer has a subscription.
+    has_subscribers: AtomicBool,
+    /// Held while a fact is read and announced, and while a pairing begins or ends. So the last
+    /// message about a fact has its latest value.
+    changing: Mutex<()>,
+    state: Mutex<State>,
+    /// Notified (all waiters) when a packet has arrived or a pairing has ended.
+    progressed: Notify,
+    /// Set when the view is first turned on.
+    ids: OnceLock<ClientIds>,
+    slot_table: OnceLock<Arc<SlotTable>>,
+    /// When CONFIG SET has last set `notify-keyspace-events` on any node (Unix ms), and to what.
+    event_setting: Mutex<Option<(u64, u32)>>,
+    /// The version of the slots' owners at the last tick.
+    owners_version: AtomicU64,
+}
+
+#[derive(Default)]
+struct State {
+    /// The peers to which this node has a connection, by node id.
+    members: BTreeMap<u32, Member>,
+    /// The place of this node, as its peers were told.
+    own: Placement,
+    /// The value of `primary-prefix`.
+    primary_prefixes: Vec<Vec<u8>>,
+    /// Whether another node is the primary of this node's group.
+    is_follower: bool,
+}
+
+impl View {
+    /// Whether `single-server-view` is set on a node that can have peers.
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        self.is_on.load(Relaxed)
+    }
+
+    /// Whether a peer and this node have each other's state.
+    pub fn includes(&self, node: u32) -> bool {
+        self.state.lock().members.get(&node).is_some_and(Member::is_settled)
+    }
+
+    fn send_to_all(&self, message: &ViewMessage<'_>) {
+        self.state.lock().members.values_mut().for_each(|member| member.send(message));
+    }
+}

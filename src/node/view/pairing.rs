@@ -1,0 +1,163 @@
+//! Begins and ends the pairings with peers, and exchanges their packets.
+
+use super::client_ids::ClientIds;
+use super::member::{Member, Pairing, Tokens};
+use super::{Receipts, View};
+use crate::Node;
+use headcount_replication::message::KIND_POSTS;
+use headcount_replication::{EncodedFrame, LinkId, ViewMessage, ViewPacket};
+use std::mem::take;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use tokio::sync::Notify;
+
+impl View {
+    /// Takes the frames that wait for the connection `link` to a peer.
+    pub fn take_frames(&self, peer: u32, link: LinkId) -> Vec<EncodedFrame> {
+        let mut state = self.state.lock();
+        let member = state.members.get_mut(&peer).filter(|it| it.is_due && it.link == link);
+        let Some(Member { is_due, posts, pairing, .. }) = member else { return Vec::new() };
+        *is_due = false;
+        let (messages, mut posts) = (take(&mut pairing.messages), take(posts));
+        let Pairing { tokens, queued: sequence, applied: acknowledged, .. } = *pairing;
+        drop(state);
+        let mut frames = Vec::new();
+        if !tokens.are_complete() && !posts.is_empty() {
+            // The peer may run a release that ignores the packets.
+            frames.push(EncodedFrame::new(KIND_POSTS, take(&mut posts)));
+        }
+        let (from, to, messages, posts) = (tokens.own, tokens.peer, &messages[..], &posts[..]);
+        frames.push(ViewPacket { from, to, sequence, acknowledged, messages, posts }.to_frame());
+        frames
+    }
+
+    pub(super) fn with_member<R>(
+        &self,
+        peer: u32,
+        act: impl FnOnce(&mut Member) -> R,
+    ) -> Option<R> {
+        self.state.lock().members.get_mut(&peer).map(act)
+    }
+
+    fn peers(&self, is_meant: impl Fn(&Member) -> bool) -> Vec<u32> {
+        self.state.lock().members.values().filter(|it| is_meant(it)).map(|it| it.node).collect()
+    }
+}
+
+impl Node {
+    /// Applies `single-server-view` and `primary-prefix`, at the start and after CONFIG SET.
+    pub fn configure_view(&self) {
+        let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
+        let _changing = view.changing.lock();
+        let config = self.config();
+        let is_on = config.single_server_view;
+        if is_on {
+            view.ids.get_or_init(|| ClientIds::begin(&self.clients));
+            view.slot_table.get_or_init(|| cluster.slot_table.clone());
+        }
+        view.state.lock().primary_prefixes.clone_from(&config.primary_prefixes);
+        if view.is_on.swap(is_on, Relaxed) != is_on {
+            for peer in view.peers(|_| true) {
+                self.restart_pairing(peer);
+                view.with_member(peer, |member| Receipts::expect_from(member));
+            }
+        }
+        self.follow_primaries();
+    }
+
+    /// Notes a new connection on which this node sends to a peer. `wake` is notified whenever
+    /// [`View::take_frames`] has something for it.
+    pub fn open_view_link(&self, peer: u32, link: LinkId, wake: Arc<Notify>) {
+        let _changing = self.view.changing.lock();
+        self.replace_pairing(peer, Tokens::default());
+        self.view.state.lock().members.insert(peer, Member::new(peer, link, wake));
+        self.restart_pairing(peer);
+    }
+
+    /// Notes the end of a connection on which this node has sent to a peer.
+    pub fn close_view_link(&self, peer: u32, link: LinkId) {
+        let _changing = self.view.changing.lock();
+        if self.view.with_member(peer, |member| member.link) == Some(link) {
+            self.replace_pairing(peer, Tokens::default());
+            self.view.state.lock().members.remove(&peer);
+        }
+    }
+
+    /// Notes that packets of a peer may be lost, because a connection from it has begun or ended.
+    pub fn interrupt_view(&self, peer: u32) {
+        let _changing = self.view.changing.lock();
+        self.restart_pairing(peer);
+    }
+
+    pub(super) fn end_broken_pairings(&self) {
+        for peer in self.view.peers(|member| member.pairing.is_broken) {
+            tracing::warn!(
+                "Node {peer:08x} does not keep up with single-server-view. Its clients miss \
+                 keyspace events until it answers again. Check its load and its network"
+            );
+            self.restart_pairing(peer);
+        }
+    }
+
+    fn restart_pairing(&self, peer: u32) {
+        let own = if self.view.is_on() { rand::random_range(1..=u64::MAX) } else { 0 };
+        self.replace_pairing(peer, Tokens { own, peer: 0 });
+    }
+
+    /// Drops all that a peer has said, and sends it a snapshot if both nodes have a token.
+    fn replace_pairing(&self, peer: u32, tokens: Tokens) {
+        let view = &self.view;
+        let messages = if tokens.are_complete() { self.view_snapshot() } else { Vec::new() };
+        let (snapshot_bytes, queued) = (messages.len(), u64::from(tokens.are_complete()));
+        let pairing = Pairing { tokens, messages, snapshot_bytes, queued, ..Pairing::default() };
+        let ended = view.with_member(peer, |member| {
+            if member.pairing.tokens != tokens {
+                member.send_soon();
+            }
+            std::mem::replace(&mut member.pairing, pairing)
+        });
+        if ended.is_some_and(|ended| ended.tokens.are_complete()) {
+            view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
+            view.state.lock().choose_primaries();
+            self.tracking.lose_node(peer, |on| self.keyspace.observed.report_changes(on));
+        }
+        view.progressed.notify_waiters();
+    }
+
+    /// Applies the messages in a peer's packet. The caller delivers its posts before it lets the
+    /// acknowledgement be sent.
+    pub fn receive_view_packet(&self, peer: u32, packet: &ViewPacket<'_>) {
+        let view = &self.view;
+        let changing = view.changing.lock();
+        let Some(known) = view.with_member(peer, |member| member.pairing.tokens) else { return };
+        let tokens = Tokens { peer: packet.from, ..known };
+        if tokens != known {
+            self.replace_pairing(peer, tokens);
+        }
+        if packet.to != tokens.own || tokens.own == 0 {
+            return;
+        }
+        let mut event_setting = None;
+        for message in ViewMessage::read_all(packet.messages) {
+            match message {
+                ViewMessage::EventSetting { stamp_ms, classes } => {
+                    event_setting = Some((stamp_ms, classes));
+                }
+                message => self.apply_view_message(peer, message),
+            }
+        }
+        view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
+        view.with_member(peer, |member| {
+            (member.pairing.is_answered, member.pairing.acknowledged) = (true, packet.acknowledged);
+            if std::mem::replace(&mut member.pairing.applied, packet.sequence) != packet.sequence {
+                member.send_soon();
+            }
+        });
+        // CONFIG SET takes this lock while it holds that of the configuration.
+        drop(changing);
+        if let Some((stamp_ms, classes)) = event_setting {
+            self.adopt_event_setting(stamp_ms, classes);
+        }
+        view.progressed.notify_waiters();
+    }
+}

@@ -1,0 +1,113 @@
+//! Chooses one node to report what all nodes of a group see: expiry, and changes for BCAST.
+//!
+//! That is the group's primary: the node of the view that has served clients for longest.
+
+use super::{State, View};
+use crate::Node;
+use headcount_base::key_slot;
+use headcount_replication::{Sender, Service, ViewMessage};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The facts about a node that decide whether it is a primary.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(super) struct Placement {
+    pub(super) node: u32,
+    pub(super) group: String,
+    /// Since when the node has served clients, if it does (Unix ms).
+    pub(super) since_ms: Option<u64>,
+}
+
+impl State {
+    /// Finds the primaries, and tells them which keys this node's clients read from them. Returns
+    /// whether that has changed.
+    pub(super) fn choose_primaries(&mut self) -> bool {
+        let mut oldest = BTreeMap::new();
+        let others = self.members.values().map(|member| &member.pairing.placement);
+        for Placement { node, group, since_ms } in others.chain([&self.own]) {
+            if let Some(rank) = since_ms.map(|since_ms| (since_ms, *node)) {
+                let known = oldest.entry(group.clone()).or_insert(rank);
+                *known = rank.min(*known);
+            }
+        }
+        let primary_of = |group: &String| oldest.get(group).map(|(_, node)| *node);
+        self.is_follower = primary_of(&self.own.group).is_some_and(|node| node != self.own.node);
+        let mut has_changed = false;
+        for member in self.members.values_mut() {
+            let read = match &member.pairing.placement.group {
+                group if primary_of(group) != Some(member.node) => Vec::new(),
+                group if *group == self.own.group => self.primary_prefixes.clone(),
+                _ => vec![Vec::new()],
+            };
+            if read != member.pairing.read_there {
+                let prefixes = read.iter().map(Vec::as_slice).collect();
+                member.send(&ViewMessage::ReadsFrom { prefixes });
+                (member.pairing.read_there, has_changed) = (read, true);
+            }
+        }
+        has_changed
+    }
+}
+
+impl View {
+    /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups have
+    /// its keys.
+    pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
+        let Some(table) = self.slot_table.get().filter(|_| self.is_on()) else { return true };
+        !self.state.lock().is_follower && table.answers(key_slot(key), Sender::Client)
+    }
+
+    /// Keeps those keys of this node that the clients of `node` read here. `None` is this node.
+    pub(crate) fn retain_read_here(&self, node: Option<u32>, keys: &mut Vec<&[u8]>) {
+        let state = self.state.lock();
+        let has = |prefixes: &[Vec<u8>], key: &[u8]| prefixes.iter().any(|it| key.starts_with(it));
+        match node.map(|node| state.members.get(&node)) {
+            None => keys.retain(|key| !(state.is_follower && has(&state.primary_prefixes, key))),
+            Some(Some(member)) => keys.retain(|key| has(&member.pairing.reads_here, key)),
+            Some(None) => keys.clear(),
+        }
+    }
+
+    pub(super) fn identity<'p>(&self, own: &'p Placement) -> ViewMessage<'p> {
+        let id_base = self.ids.get().map_or(0, |ids| ids.base);
+        ViewMessage::Identity { id_base, group: &own.group, since_ms: own.since_ms }
+    }
+}
+
+impl Node {
+    /// Follows the state of the engine, whose lock the caller must not hold. The peers' thread calls
+    /// this after each tick while the view is on.
+    pub fn tick_view(&self) {
+        let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
+        let own = {
+            let engine = cluster.engine.lock();
+            let since_ms = match engine.own_service() {
+                Service::Since(since_ms) => Some(since_ms),
+                Service::Loading | Service::Ending => None,
+            };
+            let node = engine.settings().node;
+            Placement { node, group: engine.settings().group.clone(), since_ms }
+        };
+        let _changing = view.changing.lock();
+        if view.state.lock().own != own {
+            view.send_to_all(&view.identity(&own));
+            view.state.lock().own = own;
+            self.follow_primaries();
+        }
+        let version = cluster.slot_table.owners().version;
+        if view.owners_version.swap(version, Relaxed) != version {
+            // The new group of a slot does not know who has read its keys.
+            self.tracking.invalidate_own_clients();
+        }
+        self.end_broken_pairings();
+    }
+
+    /// Reacts to a change of the nodes or the prefixes. A change of a key can go unreported while
+    /// one node takes the reporting over from another, so the caches are dropped then.
+    pub(super) fn follow_primaries(&self) {
+        let has_changed = self.view.state.lock().choose_primaries();
+        if has_changed {
+            self.tracking.invalidate_own_clients();
+        }
+    }
+}
