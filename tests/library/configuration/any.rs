@@ -71,7 +71,7 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
                     words([vec![class], numbers.to_vec()].concat())
                 })
                 .boxed(),
-            "linearizable-prefix" => {
+            "linearizable-prefix" | "primary-prefix" => {
                 proptest::collection::vec("[a-z]{1,9}:", 1..4).prop_map(words).boxed()
             }
             "cluster-peer" | "linearizable-voters" => {

@@ -8,11 +8,12 @@ const HEAD: &str = "\
 ";
 
 /// Directives of several words whose lines add up. Of the others, the last line wins.
-const REPEATED: [&str; 5] = [
+const REPEATED: [&str; 6] = [
     "client-output-buffer-limit",
     "cluster-peer",
     "linearizable-prefix",
     "linearizable-voters",
+    "primary-prefix",
     "save",
 ];
 /// Directives with a syntax of their own, in which a single number is a decimal one.
