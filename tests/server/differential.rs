@@ -72,6 +72,18 @@ fn while_the_far_node_fails() {
     compare(Topology::FailingNode);
 }
 
+#[needs("redis-server")]
+#[test]
+fn behind_one_address() {
+    compare(Topology::OneAddress);
+}
+
+#[needs("redis-server")]
+#[test]
+fn behind_one_address_with_groups() {
+    compare(Topology::OneAddressWithGroups);
+}
+
 /// Runs the sessions in lanes, each of which has servers of its own.
 fn compare(topology: Topology) {
     let count = from_env("HEADCOUNT_DIFFERENTIAL_COMMANDS").unwrap_or(COMMANDS);
@@ -130,7 +142,7 @@ impl Lane {
     fn start(topology: Topology) -> Lane {
         let redis = Server::redis(&[]);
         let cluster = Cluster::start(topology);
-        if topology == Topology::FailingNode {
+        if matches!(topology, Topology::FailingNode | Topology::OneAddressWithGroups) {
             Mover::new(&cluster).give(&steps::slot_of(steps::NEAR_TAG), NEAR);
         }
         let moving = (topology == Topology::MovingSlots)

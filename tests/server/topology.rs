@@ -1,4 +1,4 @@
-//! The five arrangements of nodes on which the transcripts and the random commands run.
+//! The arrangements of nodes on which the transcripts and the random commands run.
 //!
 //! With groups, clients are connected to the *near* node, and the *far* node has the keys.
 //! `topology/exceptions.txt` lists what cannot hold on a topology.
@@ -31,11 +31,20 @@ pub enum Topology {
     MovingSlots = 4,
     /// Two groups, of which the far node is killed, frozen or restarted.
     FailingNode = 5,
+    /// Three nodes with `primary-prefix *` and `single-server-view yes`. Each connection goes to
+    /// any of them, and nothing waits for replication.
+    OneAddress = 6,
+    /// The same with two groups of two nodes.
+    OneAddressWithGroups = 7,
 }
 
 impl Topology {
     pub fn has_groups(self) -> bool {
-        !matches!(self, Topology::OneNode | Topology::ThreeNodes)
+        !matches!(self, Topology::OneNode | Topology::ThreeNodes | Topology::OneAddress)
+    }
+
+    pub fn has_one_address(self) -> bool {
+        matches!(self, Topology::OneAddress | Topology::OneAddressWithGroups)
     }
 }
 
@@ -51,7 +60,15 @@ impl Cluster {
     pub fn start(topology: Topology) -> Cluster {
         // The log is on by default, so most users have one.
         let logged = ["--appendonly", "yes"];
+        let as_one = ["--primary-prefix", "*", "--single-server-view", "yes"];
         let nodes = match topology {
+            Topology::OneAddress => {
+                start_nodes(&[&as_one, &[&as_one[..], &logged].concat(), &as_one])
+            }
+            Topology::OneAddressWithGroups => {
+                let near = [&as_one[..], &["--cluster-group", "near"]].concat();
+                start_nodes(&[&near, &as_one, &near, &as_one])
+            }
             Topology::OneNode => vec![Server::headcount(&logged)],
             Topology::ThreeNodes => start_nodes(&[&[], &logged, &[]]),
             Topology::TwoGroups | Topology::MovingSlots => {
@@ -68,6 +85,11 @@ impl Cluster {
             cluster.wait_for_links();
         }
         cluster
+    }
+
+    /// The index of the node that has started first, and so is the primary of the group `main`.
+    pub fn primary(&self) -> usize {
+        self.nodes.len() - 1
     }
 
     /// Waits until all nodes answer clients, are connected, and agree on the members.

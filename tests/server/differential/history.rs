@@ -104,7 +104,9 @@ pub struct Clients {
 impl Clients {
     pub fn new(cluster: &Cluster) -> Clients {
         let node_of = |client: usize| match cluster.topology {
-            Topology::ThreeNodes => &cluster.nodes[client % cluster.nodes.len()],
+            Topology::ThreeNodes | Topology::OneAddress | Topology::OneAddressWithGroups => {
+                &cluster.nodes[client % cluster.nodes.len()]
+            }
             _ => &cluster.nodes[NEAR],
         };
         let clients = (0..=READER).map(|client| node_of(client).connect()).collect();

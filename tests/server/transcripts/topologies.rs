@@ -52,11 +52,21 @@ fn while_the_far_node_fails() {
     replay_all(Topology::FailingNode, 1.0 / 20.0);
 }
 
+#[test]
+fn behind_one_address() {
+    replay_all(Topology::OneAddress, 1.0);
+}
+
+#[test]
+fn behind_one_address_with_groups() {
+    replay_all(Topology::OneAddressWithGroups, 1.0 / 5.0);
+}
+
 /// Checks that no exception names a transcript or command that is gone.
 #[test]
 fn every_exception_applies_to_a_step() {
     let files = files();
-    for topology in [Topology::ThreeNodes, Topology::MovingSlots] {
+    for topology in [Topology::ThreeNodes, Topology::MovingSlots, Topology::OneAddress] {
         let mut unused: BTreeSet<&str> = exceptions::of(topology)
             .filter(|exception| !exception.is_for_random_commands())
             .map(|exception| exception.subject)
@@ -177,8 +187,10 @@ impl Lane {
         let fault_line = choose_fault_line(&blocks, &mut rng);
         let fault_line = fault_line.filter(|_| topology == Topology::FailingNode);
         let connections = Connections::default();
-        let mut replay =
-            Replay { path, rng, connections, last: None, nodes: Vec::new(), stays: false };
+        // Behind one address a connection keeps its node, so this is decided for the whole file.
+        let stays = topology.has_one_address()
+            && (!may_move || blocks.iter().flatten().any(PlannedStep::needs_all_slots));
+        let mut replay = Replay { path, rng, connections, last: None, nodes: Vec::new(), stays };
         for steps in &blocks {
             self.prepare(steps, may_move);
             replay.stays |= steps.iter().any(|step| step.has(&Treatment::Stays));
@@ -204,6 +216,7 @@ impl Lane {
         let watches = steps.iter().any(|step| step.is_in_transaction && !step.is_in_multi);
         match topology {
             _ if !topology.has_groups() || steps.is_empty() => {}
+            Topology::OneAddressWithGroups => {}
             _ if steps.iter().any(PlannedStep::needs_all_slots) => self.place(Slots::Near),
             Topology::MovingSlots if may_move && !watches => self.place(Slots::Moving),
             _ => self.place(Slots::Far),
@@ -214,6 +227,10 @@ impl Lane {
         let mut client = self.cluster.nodes[NEAR].connect();
         if self.moving.is_none() {
             wait_until_alone(&mut client);
+        }
+        if self.cluster.topology.has_one_address() {
+            self.cluster.nodes[FAR..].iter().for_each(|it| wait_until_alone(&mut it.connect()));
+            client = self.cluster.nodes[self.cluster.primary()].connect();
         }
         // Writes that no WAIT has followed are on this node, whose FLUSHALL has seen them.
         ask(&mut client, &["FLUSHALL"]);
@@ -258,11 +275,14 @@ impl<'a> Replay<'a> {
         let PlannedStep { step, words, rules, .. } = planned;
         let node = match cluster.topology {
             Topology::ThreeNodes => self.change_node(cluster, planned),
+            topology if topology.has_one_address() => self.node_of(cluster, &step.connection),
             _ => NEAR,
         };
         let actual = self.connections.answer(&cluster.nodes[node], step, words, rules);
         if planned.has(&Treatment::Everywhere) {
-            self.connections.get(&cluster.nodes[FAR], "").call(words).expect("a reply");
+            for (_, other) in cluster.nodes.iter().enumerate().filter(|(at, _)| *at != node) {
+                self.connections.get(other, "").call(words).expect("a reply");
+            }
         }
         if matching::fits(&step.expected, &actual, rules) || planned.has(&Treatment::Allowed) {
             return;
@@ -271,6 +291,19 @@ impl<'a> Replay<'a> {
             Some(exception) => _ = report.needed.insert(exception.subject),
             None => report.failures.push(step.failure(self.path, &actual)),
         }
+    }
+
+    /// Returns the node to which a load balancer has led a connection.
+    fn node_of(&mut self, cluster: &Cluster, connection: &'a str) -> usize {
+        if self.stays {
+            return cluster.primary();
+        }
+        let known = self.nodes.iter().find(|(name, _)| *name == connection).map(|(_, node)| *node);
+        known.unwrap_or_else(|| {
+            let node = self.rng.random_range(0..cluster.nodes.len());
+            self.nodes.push((connection, node));
+            node
+        })
     }
 
     /// Chooses the node for a step, and waits until it has the writes of the steps before.
