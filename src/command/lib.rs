@@ -31,6 +31,7 @@ mod limit;
 mod list;
 mod pubsub;
 pub mod script;
+mod sentinel;
 pub mod server;
 mod set;
 mod sorted_set;
@@ -50,6 +51,7 @@ pub use request::refusal::write_refusal;
 pub use request::resolved::ResolvedRequest;
 pub use request::script_request::{ScriptDone, ScriptRequest};
 pub use request::users;
+pub use sentinel::announce_primary;
 pub use server::SHUTDOWN_REFUSED;
 pub use session::{Drains, ReplyMode, Session};
 pub use shared::script_refusals::busy;
@@ -71,6 +73,7 @@ pub(crate) const FAMILIES: &[&[Command]] = &[
     list::ROWS,
     pubsub::ROWS,
     script::ROWS,
+    sentinel::ROWS,
     server::ROWS,
     set::ROWS,
     sorted_set::ROWS,

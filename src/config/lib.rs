@@ -25,6 +25,7 @@ mod plain_text;
 mod primary;
 mod renaming;
 mod rewrite;
+mod sentinel;
 mod settings;
 mod share;
 mod signals;

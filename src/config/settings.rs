@@ -75,6 +75,8 @@ pub struct Config {
     /// `primary-prefix`, in sorted order. The empty prefix stands for `*`.
     pub primary_prefixes: Vec<Vec<u8>>,
     pub single_server_view: bool,
+    /// `sentinel-master-name`, in sorted order.
+    pub sentinel_master_names: Vec<String>,
 
     pub background: BackgroundSettings,
 
@@ -347,6 +349,7 @@ impl Default for Config {
             linearizable: Linearizable::default(),
             primary_prefixes: Vec::new(),
             single_server_view: false,
+            sentinel_master_names: Vec::new(),
             background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),

@@ -41,6 +41,7 @@ pub use cluster::consensus::{
 };
 pub use cluster::directory::{Listing, Listings, Presence};
 pub use cluster::meetings::Met;
+pub use cluster::sentinel::SentinelState;
 pub use disk::Disk;
 pub(crate) use disk::DiskStats;
 pub use disk::snapshots::Snapshots;
@@ -123,6 +124,8 @@ pub struct Node {
     pub pause: Pause,
     /// Cached scripts, function libraries, and the running script.
     pub scripts: Scripts,
+    /// What Sentinel clients have asked for, and have been told.
+    pub sentinel: SentinelState,
     pub shutdown: Shutdown,
     /// The number of idempotency tokens that ONCE has stored.
     pub tokens: TokenCount,
@@ -195,6 +198,7 @@ impl Node {
             view,
             pause: Pause::default(),
             scripts,
+            sentinel: SentinelState::default(),
             shutdown: Shutdown::default(),
             tokens: TokenCount::default(),
             server: OnceLock::new(),

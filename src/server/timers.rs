@@ -28,6 +28,8 @@ const RETRIES: Duration = Duration::from_millis(100);
 const REPLIES: Duration = Duration::from_millis(100);
 /// Poll interval while a running script delays clients that wait for keys.
 const SERVING: Duration = Duration::from_millis(10);
+/// Interval at which a node with Sentinel clients checks which node is the primary.
+const PRIMARY_CHECK: Duration = Duration::from_millis(100);
 /// Interval at which idle clients are closed.
 const IDLE_CHECK: Duration = Duration::from_secs(1);
 /// Interval at which the node looks for problems.
@@ -63,6 +65,7 @@ pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(sample(node.clone(), beat));
     timers.spawn_local(cancel_repeats(node.clone(), beat));
     timers.spawn_local(drop_replies(node.clone(), beat));
+    timers.spawn_local(announce_primary(node.clone(), beat));
     timers.spawn_local(close_idle(node.clone(), beat));
     timers.spawn_local(watch_certificates(node.clone()));
     timers.spawn_local(check_health(node.clone(), beat));
@@ -219,6 +222,15 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         let counted_bytes = allocator::used_bytes().saturating_sub(node.log_buffer_bytes());
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
         node.timer_stats.record_memory_excess(over, std::time::Instant::now());
+    }
+}
+
+/// Tells Sentinel clients when the primary has changed.
+async fn announce_primary(node: Arc<Node>, beat: Beat) {
+    let mut ticks = beat.every(PRIMARY_CHECK);
+    loop {
+        ticks.tick().await;
+        headcount_command::announce_primary(&node);
     }
 }
 

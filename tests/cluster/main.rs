@@ -46,6 +46,7 @@ mod rebalance;
 mod recovery;
 mod removals;
 mod secret;
+mod sentinel;
 mod status;
 mod streams;
 mod tls;

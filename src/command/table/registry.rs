@@ -51,7 +51,6 @@ const ABSENT: &[&str] = &[
     "migrate",
     "psync",
     "replconf",
-    "sentinel",
     "sflush",
     "stralgo",
     "sync",

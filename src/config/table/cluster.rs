@@ -7,6 +7,7 @@ use crate::cluster::{
 };
 use crate::number::Unit;
 use crate::primary::PRIMARY_PREFIX;
+use crate::sentinel::MASTER_NAME;
 
 pub(crate) const CLUSTER: DirectiveSection = DirectiveSection {
     title: "Cluster",
@@ -141,6 +142,14 @@ A peer that lags further behind is brought up to date by comparing the data inst
 Until then, the other nodes keep a record of deleted keys for it. If it returns later, it first
 fetches the whole state, and then contributes the counts that only it had.
 A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
+        ),
+        Directive::new(
+            "sentinel-master-name",
+            AtRunTime,
+            ValueKind::Words(MASTER_NAME),
+            "The names by which Sentinel clients know the primary; `mymaster` if there is none. SENTINEL
+answers for any name, but redis-py looks for its name in the list of SENTINEL MASTERS. The line may
+be repeated; `\"\"` clears the names of earlier lines.",
         ),
         Directive::new(
             "primary-prefix",

@@ -6,6 +6,7 @@ pub(crate) mod cross_slot;
 pub(crate) mod directory;
 pub(crate) mod meetings;
 mod posts;
+pub(crate) mod sentinel;
 
 use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;

@@ -9,6 +9,7 @@ mod channels;
 mod message;
 pub(crate) mod notify;
 mod patterns;
+mod selective;
 mod subscriptions;
 
 pub use subscriptions::Space;

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 /// Patterns with their subscribers.
 #[derive(Default)]
 pub(crate) struct Patterns {
-    by_pattern: RwLock<IndexMap<Arc<[u8]>, Subscribers, foldhash::quality::RandomState>>,
+    pub(super) by_pattern: RwLock<IndexMap<Arc<[u8]>, Subscribers, foldhash::quality::RandomState>>,
     count: AtomicUsize,
 }
 

@@ -82,6 +82,9 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
             "latency-tracking-info-percentiles" => {
                 proptest::collection::vec("[1-9]?[0-9](\\.[1-9])?", 0..4).prop_map(words).boxed()
             }
+            "sentinel-master-name" => {
+                proptest::collection::vec("[a-z]{1,9}", 1..4).prop_map(words).boxed()
+            }
             "rename-command" => any::<[Vec<u8>; 2]>().prop_map(Vec::from).boxed(),
             "loadmodule" => proptest::collection::vec(any::<Vec<u8>>(), 1..3).boxed(),
             "save" => proptest::collection::vec((1..u64::MAX, 0..u64::MAX), 0..3)

@@ -15,6 +15,7 @@ const REPEATED: [&str; 6] = [
     "linearizable-voters",
     "primary-prefix",
     "save",
+    "sentinel-master-name",
 ];
 /// Directives with a syntax of their own, in which a single number is a decimal one.
 const DECIMAL: [&str; 2] = ["latency-tracking-info-percentiles", "maxmemory-clients"];

@@ -46,6 +46,7 @@ fn sample(directive: &Directive) -> Vec<String> {
         (_, "loadmodule") => "a.so b",
         (_, "rename-command") => "get fetch",
         (_, "save") => "60 1 5 9",
+        (_, "sentinel-master-name") => "jobs shop",
         (_, "shutdown-on-sigint" | "shutdown-on-sigterm") => "nosave now",
         (_, "user") => "ann on",
         (ValueKind::Words(_), name) if default.is_empty() => panic!("{name} needs a sample"),
