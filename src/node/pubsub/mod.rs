@@ -142,7 +142,7 @@ impl PubSub {
     }
 
     /// Number of clients that have subscribed to a name in `space`.
-    pub(crate) fn subscribers(&self, space: Space, name: &[u8]) -> usize {
+    pub fn subscribers(&self, space: Space, name: &[u8]) -> usize {
         let channels = match space {
             Space::ShardChannels => &self.shard_channels,
             Space::Channels => &self.channels,
