@@ -45,6 +45,8 @@ pub enum After {
     AwaitMeeting { outcome: oneshot::Receiver<Met>, silent: bool },
     /// Run this request on every node (CLUSTER EACH).
     AwaitEach { request: Box<Words>, silent: bool },
+    /// Join this node's reply with those of the others (CLIENT LIST, KILL and UNBLOCK).
+    AwaitOthers(Box<OtherNodes>),
     /// Have the script thread run the request, and send its reply.
     AwaitScript { request: Box<ScriptRequest>, silent: bool },
     /// Take the values of INFO, which has replied OK. Only a caller within this process gets them.
@@ -54,6 +56,16 @@ pub enum After {
     /// Save the data, then stop the server (SHUTDOWN). If saving fails, the server keeps
     /// running, and its number of refused shutdowns exceeds `refusals`.
     AwaitShutdown { refusals: u64, silent: bool },
+}
+
+/// A request that this node has executed, and that the other nodes have to execute too.
+pub struct OtherNodes {
+    pub request: Words,
+    /// This node's reply.
+    pub own: Vec<u8>,
+    /// Whether the connection has to be closed after the reply.
+    pub closes: bool,
+    pub silent: bool,
 }
 
 /// Receives the outcome of a change of the voters from the consensus thread.

@@ -39,7 +39,7 @@ mod stream;
 mod string;
 mod transaction;
 
-pub use after::{After, AwaitConfirmed, VotersOutcome};
+pub use after::{After, AwaitConfirmed, OtherNodes, VotersOutcome};
 pub use args::Args;
 pub(crate) use call::Call;
 use dispatch::run_script;

@@ -38,7 +38,7 @@ pub struct ClientModes {
     pub reply: ReplyMode,
     /// Whether reads leave the idle times of keys unchanged (CLIENT NO-TOUCH).
     pub no_touch: bool,
-    /// Whether DBSIZE, KEYS, SCAN and RANDOMKEY show this node in any case (READONLY).
+    /// Whether DBSIZE, CLIENT LIST and their like show this node in any case (READONLY).
     pub(crate) read_only: bool,
     /// Whether the client receives every command (MONITOR).
     pub(crate) monitoring: bool,

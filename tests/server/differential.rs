@@ -147,8 +147,9 @@ impl Lane {
         }
         let moving = (topology == Topology::MovingSlots)
             .then(|| Mover::new(&cluster).repeat(steps::moves()));
-        let listeners = (!exceptions::has_kind(topology, "keyspace notifications"))
-            .then(|| [&cluster.nodes[NEAR], &redis].map(Listener::new));
+        let listeners = (!exceptions::has_kind(topology, "keyspace notifications")).then(|| {
+            [&cluster.nodes[NEAR], &redis].map(|it| Listener::new(it, topology.has_groups()))
+        });
         let (clients, oracle) = (Clients::new(&cluster), Oracle::new(redis));
         Lane { moving, clients, oracle, listeners, cluster }
     }

@@ -103,6 +103,15 @@ impl Cluster {
                     && info.contains("view_agreed:1")
             });
         }
+        if self.topology.has_one_address() {
+            let mut clients: Vec<Client> = self.nodes.iter().map(Server::connect).collect();
+            for client in &mut clients {
+                eventually("each node sees the clients of all", || {
+                    print::text(&ask(client, &["CLIENT", "LIST"])).lines().count()
+                        == self.nodes.len()
+                });
+            }
+        }
     }
 }
 

@@ -247,6 +247,9 @@ impl<'b> Batch<'b, '_> {
         session: &mut Session,
     ) -> Option<Parts> {
         let ResolvedRequest { entry, args, .. } = *request;
+        if group == Owners::OWN_PRIMARY {
+            self.track_forwarded(request, session);
+        }
         let may_block = may_block(request);
         let resumes = may_block && self.placement(request, session).needs_primary;
         let round = session.forwarding.round.as_mut()?;

@@ -136,6 +136,12 @@ impl Batch<'_, '_> {
         let (silent, placement) = (take_silence(session), self.placement_of_exec(&queue, session));
         if group == Owners::OWN_PRIMARY {
             queue.address_to_primary();
+            for request in queue.requests().iter().filter(|_| session.remembers()) {
+                self.track_forwarded(
+                    &ResolvedRequest::new(request.entry, queue.args(request)),
+                    session,
+                );
+            }
         }
         let watched_on = match session.forwarding.watch.map(|watch| watch.holder) {
             Some(Holder::Channel(channel)) => Some(channel),

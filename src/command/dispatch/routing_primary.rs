@@ -67,6 +67,18 @@ impl Batch<'_, '_> {
         Placement::of_queue(queue, config).join(watched)
     }
 
+    /// Remembers the keys that a request for this group's primary may read, for CLIENT TRACKING.
+    /// Without `single-server-view`, this node invalidates them when it merges their changes.
+    pub(super) fn track_forwarded(&self, request: &ResolvedRequest<'_>, session: &Session) {
+        let command = request.entry.command;
+        if session.remembers()
+            && (command.flags.has(Flags::READONLY) || command.script.is_some())
+            && !self.node.view.is_on()
+        {
+            request.keys().for_each(|key| self.node.tracking.reads(&session.client, key));
+        }
+    }
+
     /// Finds out which node of this group executes a request, and begins a round unless that is
     /// this one.
     pub(super) fn locate_in_group(

@@ -1,11 +1,12 @@
-//! Runs a command on every node of the cluster (CLUSTER EACH).
+//! Runs a command on every node of the cluster (CLUSTER EACH, CLIENT LIST).
 
 use super::blocked::encode;
 use super::{Connection, End};
 use crate::link::{Channel, ChannelEvent, TARGET_TIMEOUT};
+use headcount_command::OtherNodes;
 use headcount_command::request::merge::{error_text, is_error};
 use headcount_node::clients::flag;
-use headcount_resp::Words;
+use headcount_resp::{ReplyToken, ReplyWriter, Words};
 use std::future::poll_fn;
 use std::rc::Rc;
 use tokio::time::{Instant, timeout_at};
@@ -16,10 +17,39 @@ type Outcome = Result<Vec<u8>, String>;
 impl Connection<'_> {
     /// Sends a request to all nodes, and replies as this node does if it has succeeded on all.
     pub(super) async fn await_each(&mut self, request: &Words, silent: bool) -> Result<(), End> {
+        match summary(self.ask_nodes(request, |_| true).await?) {
+            Ok(_) if silent => Ok(()),
+            Ok(own) => {
+                self.reply(|reply| reply.written(&own));
+                self.send().await
+            }
+            Err(error) => self.send_outcome(Err(error), silent).await,
+        }
+    }
+
+    /// Adds the replies of the other nodes of the view to this node's. One that fails is left out.
+    pub(super) async fn await_others(&mut self, others: OtherNodes) -> Result<(), End> {
+        let (OtherNodes { request, own, closes, silent }, view) = (others, &self.shared.node.view);
+        let outcomes = self.ask_nodes(&request, |node| view.includes(node)).await?;
+        let replies = outcomes.into_iter().filter_map(|(_, outcome)| outcome.ok());
+        let replies: Vec<Vec<u8>> = std::iter::once(own).chain(replies).collect();
+        if !silent {
+            self.reply(|reply| join(&replies, reply));
+        }
+        self.send().await?;
+        if closes { Err(self.close().await) } else { Ok(()) }
+    }
+
+    /// Returns the outcome of a request on each node that `is_meant` selects, with the node's id.
+    async fn ask_nodes(
+        &mut self,
+        request: &Words,
+        is_meant: impl Fn(u32) -> bool,
+    ) -> Result<Vec<(u32, Outcome)>, End> {
         let (shared, request, context) = (self.shared, encode(request), self.context(false));
         let account = self.session.account.clone();
         // All links are opened first, because the request may change the secret that they need.
-        let links = self.wait_for(flag::AWAITS_REPLY, shared.links.reach_all()).await?;
+        let links = self.wait_for(flag::AWAITS_REPLY, shared.links.reach_all(is_meant)).await?;
         let send = |link| {
             let channel = Channel::open(link);
             channel.send_user(&account);
@@ -33,14 +63,7 @@ impl Connection<'_> {
         for (node, channel) in sent {
             outcomes.push((node, outcome(channel, end).await));
         }
-        match summary(outcomes) {
-            Ok(_) if silent => Ok(()),
-            Ok(own) => {
-                self.reply(|reply| reply.written(&own));
-                self.send().await
-            }
-            Err(error) => self.send_outcome(Err(error), silent).await,
-        }
+        Ok(outcomes)
     }
 }
 
@@ -57,6 +80,25 @@ async fn outcome(channel: Option<Rc<Channel>>, end: Instant) -> Outcome {
                 timeout_at(end, more).await.map_err(|_| SILENT)?;
             }
         }
+    }
+}
+
+/// Adds up integers and joins strings. Of other replies, a success is chosen if there is one.
+fn join(replies: &[Vec<u8>], out: &mut ReplyWriter<'_>) {
+    let (mut sum, mut text) = (None, None::<Vec<u8>>);
+    for (token, _) in replies.iter().filter_map(|reply| ReplyToken::split(reply).ok()) {
+        match token {
+            ReplyToken::Integer(count) => sum = Some(count.saturating_add(sum.unwrap_or(0))),
+            ReplyToken::Bulk(lines) | ReplyToken::Verbatim { text: lines, .. } => {
+                text.get_or_insert_default().extend_from_slice(lines);
+            }
+            _ => {}
+        }
+    }
+    match (sum, text) {
+        (Some(sum), _) => out.integer(sum),
+        (_, Some(text)) => out.verbatim(b"txt", &text),
+        _ => out.written(replies.iter().min_by_key(|it| is_error(it)).map_or(&[], Vec::as_slice)),
     }
 }
 

@@ -50,6 +50,7 @@ impl Connection<'_> {
             After::AwaitEach { request, silent } => {
                 Box::pin(self.await_each(&request, silent)).await
             }
+            After::AwaitOthers(others) => Box::pin(self.await_others(*others)).await,
             After::AwaitScript { request, silent } => {
                 Box::pin(self.await_script(request, silent)).await
             }

@@ -108,11 +108,17 @@ impl Links {
         }
     }
 
-    /// Returns the id of this node and of each other member, with an open link if there can be one.
-    pub(crate) async fn reach_all(&self) -> Vec<(u32, Option<Rc<ForwardingLink>>)> {
-        let mut all = vec![(self.node.keyspace.me().node, Some(self.own()))];
+    /// Returns the id of each member that `is_meant` selects, with an open link if there can be one.
+    /// This node comes first.
+    pub(crate) async fn reach_all(
+        &self,
+        is_meant: impl Fn(u32) -> bool,
+    ) -> Vec<(u32, Option<Rc<ForwardingLink>>)> {
+        let me = self.node.keyspace.me().node;
+        let mut all = Vec::from_iter(is_meant(me).then(|| (me, Some(self.own()))));
         let Some(cluster) = &self.node.cluster else { return all };
-        for member in cluster.directory.read(|listings| listings.members.clone()) {
+        let members = cluster.directory.read(|listings| listings.members.clone());
+        for member in members.into_iter().filter(|member| is_meant(member.node)) {
             let is_online = matches!(member.presence, Presence::Online { .. });
             all.push((member.node, is_online.then(|| self.to(member))));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use headcount_client::Client;
 
-use super::{assert_error, call, in_order, last, pipeline};
+use super::{assert_error, await_blocked, call, in_order, last, pipeline, reply, send};
 use crate::clients::ask;
 use crate::groups::give;
 use crate::support::eventually;
@@ -80,4 +80,29 @@ fn the_keys_of_all_groups_are_counted_and_scanned_through_any_node() {
         assert!(disturbance != "none" || found.len() == names.len());
         assert_eq!(BTreeSet::from_iter(found), names, "{disturbance}");
     }
+}
+
+#[test]
+fn a_key_that_was_read_on_the_primary_is_invalidated_without_the_view() {
+    let cluster = in_order(&["main"; 2], &["--primary-prefix", "*"]);
+    let [writer, reader] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    reader.hello3().expect("RESP3");
+    assert_eq!(last(reader, &["CLIENT TRACKING ON", "GET cached"]), "(nil)");
+    call(writer, "SET cached 1");
+    assert!(reply(reader).contains("cached"));
+}
+
+#[test]
+fn clients_of_other_nodes_are_listed_unblocked_and_killed() {
+    let cluster = in_order(&["main"; 3], &["--primary-prefix", "*", "--single-server-view", "yes"]);
+    let [admin, worker] = &mut [1, 2].map(|node| cluster.server(node).connect());
+    let id = last(worker, &["CLIENT SETNAME worker", "CLIENT ID"]).replace("(integer) ", "");
+    send(worker, &["BLPOP jobs 0"]);
+    await_blocked(&cluster, 0, 1);
+    eventually("the worker is listed", || call(admin, "CLIENT LIST").contains("name=worker"));
+    assert_eq!(call(admin, "CLIENT LIST").matches("cmd=blpop").count(), 1);
+    assert_eq!(call(admin, &format!("CLIENT UNBLOCK {id}")), "(integer) 1");
+    assert_eq!(reply(worker), "(nil)");
+    assert_eq!(call(admin, &format!("CLIENT KILL ID {id}")), "(integer) 1");
+    assert!(worker.receive().is_err());
 }

@@ -2,22 +2,25 @@
 
 use headcount_client::{Client, Reply};
 
+use super::steps::NEAR_TAG;
 use crate::support::{Server, print};
 
 /// A client that receives all keyspace notifications of a server, and one that marks their end.
 pub struct Listener {
     ears: Client,
     mouth: Client,
+    /// Whether groups execute their parts of a pipeline at the same time.
+    has_groups: bool,
 }
 
 impl Listener {
-    pub fn new(server: &Server) -> Listener {
+    pub fn new(server: &Server, has_groups: bool) -> Listener {
         let (mut ears, mut mouth) = (server.connect(), server.connect());
         let letters = ["CONFIG", "SET", "notify-keyspace-events", "KEAn"];
         mouth.call(&letters).expect("a reply");
         ears.call(&["PSUBSCRIBE", "__key*__:*", "end"]).expect("a confirmation");
         ears.receive().expect("another");
-        Listener { ears, mouth }
+        Listener { ears, mouth, has_groups }
     }
 
     /// Returns the notifications since the last call.
@@ -31,8 +34,9 @@ impl Listener {
         // Expiry is reported when a server notices it, which happens at different times. Redis 7.0
         // creates consumers later than 7.2 does.
         let differs = |event: &String| event.contains("expired") || event.contains("consumer");
-        let events = events.filter(|event| !differs(event)).collect::<Vec<_>>().join(" | ");
+        let mut events: Vec<String> = events.filter(|event| !differs(event)).collect();
+        events.sort_by_key(|event| self.has_groups && event.contains(NEAR_TAG));
         // Members that Headcount pops are removed from Redis by name.
-        events.replace("spop", "srem")
+        events.join(" | ").replace("spop", "srem")
     }
 }

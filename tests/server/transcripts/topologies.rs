@@ -228,10 +228,6 @@ impl Lane {
         if self.moving.is_none() {
             wait_until_alone(&mut client);
         }
-        if self.cluster.topology.has_one_address() {
-            self.cluster.nodes[FAR..].iter().for_each(|it| wait_until_alone(&mut it.connect()));
-            client = self.cluster.nodes[self.cluster.primary()].connect();
-        }
         // Writes that no WAIT has followed are on this node, whose FLUSHALL has seen them.
         ask(&mut client, &["FLUSHALL"]);
         if self.cluster.topology == Topology::ThreeNodes {
@@ -279,9 +275,10 @@ impl<'a> Replay<'a> {
             _ => NEAR,
         };
         let actual = self.connections.answer(&cluster.nodes[node], step, words, rules);
-        if planned.has(&Treatment::Everywhere) {
+        let is_alone = self.stays && cluster.topology.has_one_address();
+        if planned.has(&Treatment::Everywhere) && !is_alone {
             for (_, other) in cluster.nodes.iter().enumerate().filter(|(at, _)| *at != node) {
-                self.connections.get(other, "").call(words).expect("a reply");
+                self.connections.get(other, "everywhere").call(words).expect("a reply");
             }
         }
         if matching::fits(&step.expected, &actual, rules) || planned.has(&Treatment::Allowed) {

@@ -1,7 +1,7 @@
 //! CLIENT KILL and CLIENT UNBLOCK.
 
-use super::ADMIN_FLAGS;
 use super::list::class;
+use super::{ADMIN_FLAGS, all_nodes};
 use crate::connection::BASE;
 use crate::shared::client_line::Class;
 use crate::table::Command;
@@ -64,14 +64,15 @@ impl Filters<'_> {
 fn kill(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     // The old form, with only an address, can kill the calling client itself.
     let by_address = call.args.len() == 3;
-    let filters = if by_address {
+    let mut filters = if by_address {
         Filters { addr: call.args.get(2), ..Filters::default() }
     } else {
         parse(call.args, |user| call.node.access.get(user).is_some())?
     };
+    filters.id = filters.id.map(|id| all_nodes::local_id(call, id));
     let (own_id, now_ms) = (call.session.client.id, clock::unix_ms());
     let mut killed = 0;
-    for client in call.node.clients.all() {
+    for client in all_nodes::clients(call) {
         if !filters.pass(&client, own_id, now_ms) {
             continue;
         }
@@ -82,12 +83,14 @@ fn kill(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             client.kill();
         }
     }
-    match (by_address, killed) {
-        (true, 0) => return Err(CommandError::fixed("ERR No such client")),
-        (true, _) => call.reply.ok(),
-        (false, _) => call.reply.integer(killed),
-    }
-    Ok(())
+    all_nodes::reply(call, |reply| {
+        match (by_address, killed) {
+            (true, 0) => return Err(CommandError::fixed("ERR No such client")),
+            (true, _) => reply.ok(),
+            (false, _) => reply.integer(killed),
+        }
+        Ok(())
+    })
 }
 
 fn parse(args: Args<'_>, is_user: impl Fn(&[u8]) -> bool) -> Result<Filters<'_>, CommandError> {
@@ -142,11 +145,13 @@ fn unblock(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             return Err(CommandError::fixed(text));
         }
     };
-    let id = call.integer(2)?;
-    let client = u64::try_from(id).ok().and_then(|id| call.node.clients.get(id));
+    let id = u64::try_from(call.integer(2)?).ok();
+    let client = id.and_then(|id| call.node.clients.get(all_nodes::local_id(call, id)));
     let unblocked = client.is_some_and(|client| client.unblock(how));
-    call.reply.integer(unblocked.into());
-    Ok(())
+    all_nodes::reply(call, |reply| {
+        reply.integer(unblocked.into());
+        Ok(())
+    })
 }
 
 #[cfg(test)]

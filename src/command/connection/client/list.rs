@@ -1,6 +1,6 @@
 //! CLIENT LIST and CLIENT INFO.
 
-use super::{ADMIN_FLAGS, COMMON_FLAGS};
+use super::{ADMIN_FLAGS, COMMON_FLAGS, all_nodes};
 use crate::connection::BASE;
 use crate::shared::client_line::{Class, line};
 use crate::table::Command;
@@ -42,25 +42,30 @@ enum ClientSelection {
 }
 
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let clients = &call.node.clients;
+    let find = |id| call.node.clients.get(all_nodes::local_id(call, id));
     let listed = match parse(call.args)? {
-        ClientSelection::All => clients.all(),
+        ClientSelection::All => all_nodes::clients(call),
         ClientSelection::Class(class) => {
-            let mut of_class = clients.all();
+            let mut of_class = all_nodes::clients(call);
             of_class.retain(|client| Class::of(client) == class);
             of_class
         }
-        ClientSelection::Ids(ids) => ids.into_iter().filter_map(|id| clients.get(id)).collect(),
+        ClientSelection::Ids(ids) => ids.into_iter().filter_map(find).collect(),
     };
     let now_ms = clock::unix_ms();
     let mut text = String::new();
     // Killed clients are left out, although their thread may not have closed them yet.
     for client in listed.into_iter().filter(|client| !client.killed()) {
-        text.push_str(&line(&client, now_ms));
+        // The id is the first field.
+        let [own, shown] =
+            [client.id, all_nodes::shown_id(call, client.id)].map(|id| id.to_string());
+        text.push_str(&line(&client, now_ms).replacen(&own, &shown, 1));
         text.push('\n');
     }
-    call.reply.verbatim(b"txt", text.as_bytes());
-    Ok(())
+    all_nodes::reply(call, |reply| {
+        reply.verbatim(b"txt", text.as_bytes());
+        Ok(())
+    })
 }
 
 fn parse(args: Args<'_>) -> Result<ClientSelection, CommandError> {

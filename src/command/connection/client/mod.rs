@@ -1,5 +1,6 @@
 //! CLIENT: inspects and controls client connections.
 
+mod all_nodes;
 mod identity;
 mod kill;
 mod list;
