@@ -29,7 +29,7 @@ pub(crate) fn send(shared: &PeerContext) {
 pub(crate) fn receive_packet(link: &PeerLink, packet: &ViewPacket<'_>) -> Result<(), LinkError> {
     link.shared.engine(|engine, now| engine.heard(link.id, now))?;
     if packet.acknowledged == 0 && link.shared.node.view.is_on() {
-        // The snapshot of a new pairing has to be current even if the view was off at the last tick.
+        // The snapshot of a new pairing must be current even if the view was off at the last tick.
         link.shared.node.tick_view();
     }
     link.shared.node.receive_view_packet(link.peer, packet);

@@ -98,7 +98,7 @@ fn subscribers_count_on_all_nodes_as_soon_as_they_are_confirmed() {
     let cluster = start(&["main", "main", "b"], &[]);
     let _patterns = [0, 1].map(|node| client(&cluster, node, "PSUBSCRIBE c*"));
     let mut of_shard = client(&cluster, 1, "SSUBSCRIBE c");
-    for (node, leave) in [(0, "UNSUBSCRIBE"), (1, "RESET"), (2, "UNSUBSCRIBE c")] {
+    for (node, leave) in [(0, "UNSUBSCRIBE"), (1, "RESET"), (2, "QUIT")] {
         let mut subscriber = client(&cluster, node, "SUBSCRIBE c");
         assert_everywhere(&cluster, "PUBSUB NUMSUB c d", "c 1 d 0");
         assert_everywhere(&cluster, "PUBSUB CHANNELS", "c");

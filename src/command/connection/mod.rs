@@ -92,6 +92,10 @@ fn echo(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn quit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    if call.node.view.is_on() {
+        // No node may count the subscriber once it has the reply.
+        call.node.unsubscribe_all(&call.session.client);
+    }
     call.session.after = After::Close;
     call.reply.ok();
     Ok(())

@@ -1,4 +1,4 @@
-//! Client ids that are unique in the cluster, so that CLIENT TRACKING can name a client of any node.
+//! Client ids that are unique in the cluster, so that CLIENT TRACKING can name any client.
 //!
 //! A node adds a random base to its ids. An id belongs to the node with the nearest base below it.
 

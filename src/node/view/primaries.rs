@@ -50,8 +50,8 @@ impl State {
 }
 
 impl View {
-    /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups have
-    /// its keys.
+    /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups
+    /// have its keys.
     pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
         let Some(table) = self.slot_table.get().filter(|_| self.is_on()) else { return true };
         !self.state.lock().is_follower && table.answers(key_slot(key), Sender::Client)
@@ -75,8 +75,8 @@ impl View {
 }
 
 impl Node {
-    /// Follows the state of the engine, whose lock the caller must not hold. The peers' thread calls
-    /// this after each tick while the view is on.
+    /// Follows the state of the engine, whose lock the caller must not hold. The peers' thread
+    /// calls this after each tick while the view is on.
     pub fn tick_view(&self) {
         let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
         let own = {
