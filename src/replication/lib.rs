@@ -47,4 +47,5 @@ pub use wire::{
     PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, Service,
     WorstProblem,
 };
+pub use wire::{SharedSettings, UserDigest, UserDigests};
 pub use wire::{ViewMessage, ViewPacket, batch, handshake, message};

@@ -73,6 +73,11 @@ impl Merger {
                 }
             }
         }
+        if keyspace.claims.has_contestable(now.wall_ms) {
+            for ReceivedState { db, name, state } in states {
+                keyspace.claim_contested(*db, name, state, now.wall_ms);
+            }
+        }
         merged
     }
 

@@ -1,6 +1,7 @@
 //! Periodic tasks of the server: expiry, eviction, statistics, and idle clients.
 
 use headcount_command::blocking;
+use headcount_command::request::permission::catalog;
 use headcount_command::script::look_at_functions;
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
@@ -78,7 +79,8 @@ async fn check_health(node: Arc<Node>, beat: Beat) {
     loop {
         ticks.tick().await;
         let node = node.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || node.health.check(&node)).await {
+        let check = move || node.health.check(&node, catalog());
+        if let Err(error) = tokio::task::spawn_blocking(check).await {
             tracing::error!("The check for problems has failed. This is a bug: {error}");
         }
     }

@@ -12,7 +12,7 @@ mod table;
 mod watchers;
 
 pub use access::{
-    AnySet, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
+    AnySet, Claimant, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
     ExternalWriter, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView,
     MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, SCAN_CURSOR_BITS, SetEdit,
     SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, Value, once_tokens,
@@ -26,7 +26,10 @@ pub use forms::{AccessError, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
-pub use table::{ChangeHistory, Keyspace, MERGING_MS, PURGE_STEP, RECORD_HEAD_BYTES, SlotSet};
+pub use table::{
+    ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS, PURGE_STEP,
+    RECORD_HEAD_BYTES, SlotSet,
+};
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,
     WaitState, Waiter, Watch, WatchedKey,

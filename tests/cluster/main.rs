@@ -21,6 +21,7 @@ mod campaign;
 mod channels;
 mod clock_jump;
 mod cluster_commands;
+mod conflicts;
 mod crashes;
 mod cuts;
 mod external_writers;

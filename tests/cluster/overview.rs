@@ -57,7 +57,7 @@ fn node_of(overview: &Value, node: usize) -> &Value {
     nodes.find(|it| it["id"] == format!("{:08x}", node + 1)).expect("a member")
 }
 
-fn get(port: u16, path: &str) -> String {
+pub fn get(port: u16, path: &str) -> String {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         .expect("a request");

@@ -3,7 +3,7 @@
 use crate::shared::random_count::{self, DrawCount, Repeats};
 use crate::{Call, CommandError, shared::member_deadline};
 use headcount_resp::ReplyWriter;
-use headcount_store::{EventClasses, Missing, SetEdit};
+use headcount_store::{Claimant, EventClasses, Missing, SetEdit};
 
 pub(super) fn spop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match call.args.len() {
@@ -15,7 +15,8 @@ pub(super) fn spop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn pop_one(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    match call.keys.edit_set(key, Missing::Skip, pop)?.flatten() {
+    let claimant = call.keys.claimant(key);
+    match call.keys.edit_set(key, Missing::Skip, |set| pop(set, &claimant))?.flatten() {
         Some(member) => {
             member_deadline::removed(call.keys, EventClasses::SET, "spop", key)?;
             call.reply.bulk(&member);
@@ -31,14 +32,18 @@ fn pop_many(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let len = call.keys.set(key)?.map(|set| set.len());
     call.check_load(count.min(len.unwrap_or(0)))?;
+    let claimant = call.keys.claimant(key);
     // If every member is popped, the key is deleted as a whole.
     if len.is_some_and(|len| len <= count) {
         show_distinct(call, count, |reply, len| reply.set(len))?;
+        if let Some(set) = call.keys.set(key)? {
+            claimant.claim_members(&set);
+        }
         call.keys.delete(key);
         return Ok(member_deadline::removed(call.keys, EventClasses::SET, "spop", key)?);
     }
     let popped = call.keys.edit_set(key, Missing::Skip, |set| {
-        (0..count).map_while(|_| pop(set)).collect::<Vec<_>>()
+        (0..count).map_while(|_| pop(set, &claimant)).collect::<Vec<_>>()
     })?;
     let popped = popped.unwrap_or_default();
     if !popped.is_empty() {
@@ -52,9 +57,9 @@ fn pop_many(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Removes one random member.
-fn pop(set: &mut SetEdit<'_>) -> Option<Vec<u8>> {
+fn pop(set: &mut SetEdit<'_>, claimant: &Claimant<'_>) -> Option<Vec<u8>> {
     let member = random_count::draw(&set.view())?.to_vec();
-    set.remove(&member);
+    set.pop(&member, claimant);
     Some(member)
 }
 

@@ -11,8 +11,9 @@ pub(crate) fn take(
     end: End,
     count: usize,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
+    let claimant = keys.claimant(key);
     let taken = keys.edit_list(key, Missing::Skip, |list| {
-        (0..count).map_while(|_| list.pop(end)).collect::<Vec<_>>()
+        (0..count).map_while(|_| list.pop_claimed(end, &claimant)).collect::<Vec<_>>()
     })?;
     let taken = taken.unwrap_or_default();
     if !taken.is_empty() {
@@ -83,9 +84,10 @@ pub(crate) fn move_element(
     destination: KeyRef<'_>,
     to: End,
 ) -> Result<Option<Vec<u8>>, CommandError> {
+    let claimant = keys.claimant(source);
     if source == destination {
         let turned = keys.edit_list(source, Missing::Skip, |list| {
-            let element = list.pop(from)?;
+            let element = list.pop_claimed(from, &claimant)?;
             list.push(to, &element);
             Some(element)
         })?;
@@ -100,7 +102,7 @@ pub(crate) fn move_element(
         return Ok(None);
     }
     keys.list(destination)?;
-    let taken = keys.edit_list(source, Missing::Skip, |list| list.pop(from))?;
+    let taken = keys.edit_list(source, Missing::Skip, |list| list.pop_claimed(from, &claimant))?;
     let Some(element) = taken.flatten() else { return Ok(None) };
     keys.edit_list(destination, Missing::Create, |list| list.push(to, &element))?;
     keys.notify(EventClasses::LIST, pushed(to), destination);

@@ -5,7 +5,9 @@ use crate::call::MANY;
 use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
 use headcount_resp::ReplyWriter;
-use headcount_store::{AccessError, EventClasses, KeyRef, Keys, Missing, ScoreEnd, SortedEdit};
+use headcount_store::{
+    AccessError, Claimant, EventClasses, KeyRef, Keys, Missing, ScoreEnd, SortedEdit,
+};
 
 const BAD_NUMKEYS: CommandError = CommandError::fixed("ERR numkeys should be greater than 0");
 const BAD_COUNT: CommandError = CommandError::fixed("ERR count should be greater than 0");
@@ -119,7 +121,8 @@ pub(crate) fn pop(
     edge: ScoreEnd,
     count: usize,
 ) -> Result<Option<Popped>, AccessError> {
-    let popped = keys.edit_sorted(key, Missing::Skip, |set| take(set, edge, count))?;
+    let claimant = keys.claimant(key);
+    let popped = keys.edit_sorted(key, Missing::Skip, |set| take(set, edge, count, &claimant))?;
     if popped.as_ref().is_some_and(|popped| !popped.is_empty()) {
         let event = if edge == ScoreEnd::Min { "zpopmin" } else { "zpopmax" };
         member_deadline::removed(keys, EventClasses::SORTED_SET, event, key)?;
@@ -127,7 +130,7 @@ pub(crate) fn pop(
     Ok(popped)
 }
 
-fn take(set: &mut SortedEdit<'_>, edge: ScoreEnd, count: usize) -> Popped {
+fn take(set: &mut SortedEdit<'_>, edge: ScoreEnd, count: usize, claimant: &Claimant<'_>) -> Popped {
     let view = set.view();
     let (len, count) = (view.len(), count.min(view.len()));
     let owned = |(member, score): (&[u8], f64)| (member.to_vec(), score);
@@ -137,7 +140,7 @@ fn take(set: &mut SortedEdit<'_>, edge: ScoreEnd, count: usize) -> Popped {
     };
     drop(view);
     for (member, _) in &popped {
-        set.remove(member);
+        set.pop(member, claimant);
     }
     popped
 }

@@ -55,6 +55,9 @@ pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.reply.null();
         return Ok(());
     };
+    if let NewId::Given(_) = options.id {
+        call.keys.claimant(key).note_explicit_id();
+    }
     if added.is_new {
         notify(call, "xadd", key);
     }

@@ -7,7 +7,7 @@ use headcount_crdt::{
     ConsumerActivity, ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
 };
 use headcount_resp::ReplyWriter;
-use headcount_store::{BlockedConsumer, EntryId, KeyRef, Keys, Missing, StreamEdit};
+use headcount_store::{BlockedConsumer, Claimant, EntryId, KeyRef, Keys, Missing, StreamEdit};
 
 /// Returns the error for a consumer group that does not exist. `context` follows its name.
 pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError {
@@ -39,11 +39,11 @@ pub(super) fn consume(
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
 ) -> Result<Consumed, CommandError> {
-    let now_ms = keys.now_ms();
+    let (now_ms, claimant) = (keys.now_ms(), keys.claimant(key));
     let consumed = keys.edit_stream(key, Missing::Skip, |stream| {
         let count = count.unwrap_or(usize::MAX);
         let entries = match wanted {
-            ConsumerRead::New => deliver(stream, reader, count, now_ms, reply)?,
+            ConsumerRead::New => deliver(stream, reader, &claimant, count, now_ms, reply)?,
             ConsumerRead::History(after) => redeliver(stream, reader, after, count, now_ms, reply)?,
         };
         let is_active = entries > 0 && !reader.acknowledges;
@@ -84,6 +84,7 @@ pub(super) fn touch(
 fn deliver(
     stream: &mut StreamEdit<'_>,
     reader: &BlockedConsumer,
+    claimant: &Claimant<'_>,
     count: usize,
     now_ms: u64,
     reply: &mut ReplyWriter<'_>,
@@ -112,6 +113,7 @@ fn deliver(
             claimed.into_iter().map(|(entry, of)| (entry.id(), of)).collect();
         let ids: Vec<(EntryId, Replica)> =
             entries.iter().map(|entry| (entry.id(), entry.tag().replica)).collect();
+        claimant.claim_deliveries(&group, &entries);
         group.deliver(ids.iter().copied());
         (claimed, ids, group.progress)
     };

@@ -74,8 +74,10 @@ pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.keys.notify_missed(true);
     }
     let holds = options.condition.holds(call.keys, key)?;
-    if holds {
-        write(call.keys, key, &call.args[2], deadline);
+    match options.condition {
+        _ if !holds => {}
+        SetCondition::IfMissing => write_missing(call.keys, key, &call.args[2], deadline),
+        _ => write(call.keys, key, &call.args[2], deadline),
     }
     match (options.get, holds) {
         (true, _) => {}
@@ -102,11 +104,20 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
     }
 }
 
+/// Writes a key because it is missing, and claims it. The value 0 begins a counter, which several
+/// nodes may do without harm.
+fn write_missing(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: Deadline) {
+    match value {
+        b"0" => write(keys, key, value, deadline),
+        _ => keys.claim_missing(key, |keys| write(keys, key, value, deadline)),
+    }
+}
+
 pub(super) fn setnx(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let holds = SetCondition::IfMissing.holds(call.keys, key)?;
     if holds {
-        write(call.keys, key, &call.args[2], Deadline::Clear);
+        write_missing(call.keys, key, &call.args[2], Deadline::Clear);
     }
     call.reply.integer(holds.into());
     Ok(())

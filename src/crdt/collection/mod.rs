@@ -160,6 +160,11 @@ impl<V: Value> Collection<V> {
         self.members.get(member).is_some_and(is_by)
     }
 
+    /// The tag of the latest write of a live member.
+    pub fn latest_tag(&self, member: &[u8]) -> Option<Tag> {
+        Some(self.live_member(member)?.latest()?.tag())
+    }
+
     /// The deadline of a member: `None` if it does not exist, `Some(None)` if it has no deadline.
     pub fn deadline_ms(&self, member: &[u8]) -> Option<Option<u64>> {
         match V::Series::takes(member) {

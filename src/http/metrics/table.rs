@@ -45,6 +45,8 @@ const fn counter(field: &'static str, name: &'static str, help: &'static str) ->
     Metric { kind: MetricKind::Counter, ..gauge(field, name, help) }
 }
 
+const CONFLICTS: &str = "Elements, locks and stream entries that another node has given out too.";
+
 #[rustfmt::skip]
 pub(crate) const TABLE: &[Metric] = &[
     gauge("uptime_in_seconds", "headcount_uptime_seconds", "Time since the server has started."),
@@ -119,6 +121,10 @@ pub(crate) const TABLE: &[Metric] = &[
     counter("sync_rounds", "headcount_cluster_sync_rounds_total", "Comparisons with peers."),
     counter("keys_pulled", "headcount_cluster_keys_pulled_total", "Keys that were fetched after a comparison."),
     counter("refused_stamps", "headcount_cluster_refused_stamps_total", "Batches that were refused because their timestamps were too far ahead."),
+    counter("pop_conflicts", "headcount_cluster_conflicts_total", CONFLICTS).labels(&[("kind", "pop")]),
+    counter("set_nx_conflicts", "headcount_cluster_conflicts_total", CONFLICTS).labels(&[("kind", "set_nx")]),
+    counter("stream_id_conflicts", "headcount_cluster_conflicts_total", CONFLICTS).labels(&[("kind", "stream_id")]),
+    counter("delivery_conflicts", "headcount_cluster_conflicts_total", CONFLICTS).labels(&[("kind", "delivery")]),
     counter("type_conflicts", "headcount_cluster_type_conflicts_total", "Keys that two nodes have created with different types."),
     gauge("linearizable_voters", "headcount_linearizable_voters", "Voters."),
     gauge("linearizable_log_has_failed", "headcount_linearizable_log_failed", "1 if the voter's log has failed."),

@@ -181,6 +181,13 @@ impl Cluster {
         self.engine.lock().send_health_report(report);
     }
 
+    /// Sends this node's claims to its group, unless the engine is busy.
+    pub(crate) fn send_claims(&self, keyspace: &Keyspace) {
+        if let Some(mut engine) = self.engine.try_lock_for(STATUS_WAIT) {
+            engine.send_claims(keyspace);
+        }
+    }
+
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
     pub(crate) fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))

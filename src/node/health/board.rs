@@ -5,8 +5,10 @@ use super::moves::Tracker;
 use super::overview::Overview;
 use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
-use super::{Problem, away, disk, groups, key_counts, memory, peers, service};
+use super::users::DigestCache;
+use super::{Problem, away, conflicts, disk, groups, key_counts, memory, peers, service, settings};
 use crate::Node;
+use headcount_acl::Catalog;
 use headcount_replication::{HealthReport, Remedy, WorstProblem};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -40,6 +42,10 @@ struct BoardState {
     problems: Problems,
     /// The value of `maxmemory` at the last check.
     maxmemory_bytes: u64,
+    /// The value of `primary-prefix` at the last check, and when it has changed.
+    primary_prefixes: Option<Vec<Vec<u8>>>,
+    prefixes_changed_ms: u64,
+    user_digests: DigestCache,
     measured: Measured,
     moves: Tracker,
     /// The last report to the peers, and its time.
@@ -49,7 +55,14 @@ struct BoardState {
 impl Board {
     /// Looks for problems, and reports to the peers if it is time to. The server calls this every
     /// second. It may wait for the disk, for keys and for the replication engine.
-    pub fn check(&self, node: &Node) {
+    pub fn check(&self, node: &Node, catalog: &Catalog) {
+        if let Some(cluster) = &node.cluster {
+            cluster.send_claims(&node.keyspace);
+            let mut cache = std::mem::take(&mut self.0.lock().user_digests);
+            let users = cache.refresh(&node.access, catalog, &node.config().cluster_secret);
+            let mut state = self.0.lock();
+            (state.user_digests, state.measured.users) = (cache, Some(users));
+        }
         let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
@@ -75,6 +88,7 @@ impl Board {
         state.measured.update(status.as_ref(), reports, keys);
         let mut facts = Facts::of(node, status, &state.measured);
         (facts.moves, facts.stall) = state.moves.follow(&facts);
+        facts.prefixes_changed_ms = state.follow_prefixes(&facts);
         state.update(&facts);
         (facts, state.problems.clone())
     }
@@ -101,6 +115,15 @@ impl Board {
 }
 
 impl BoardState {
+    /// Returns when `primary-prefix` was last seen to change, or 0.
+    fn follow_prefixes(&mut self, facts: &Facts) -> u64 {
+        let prefixes = &facts.config.primary_prefixes;
+        if self.primary_prefixes.replace(prefixes.clone()).is_some_and(|last| last != *prefixes) {
+            self.prefixes_changed_ms = facts.now_ms;
+        }
+        self.prefixes_changed_ms
+    }
+
     fn update(&mut self, facts: &Facts) {
         for (code, count) in &facts.errors {
             self.errors.note(code.clone(), *count, facts.now_ms);
@@ -116,11 +139,14 @@ impl BoardState {
         let find = |checks: &[Check]| {
             checks.iter().filter_map(|check| check(facts, &self.rises)).collect::<Vec<_>>()
         };
-        let mut problems =
-            find(&[service::CHECKS, memory::CHECKS, disk::CHECKS, away::OWN_CHECKS].concat());
+        let mut problems = find(
+            &[service::CHECKS, memory::CHECKS, disk::CHECKS, away::OWN_CHECKS, conflicts::CHECKS]
+                .concat(),
+        );
         problems.iter_mut().for_each(|problem| problem.is_own = true);
         problems
             .extend(find(&[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS].concat()));
+        problems.extend(find(settings::CHECKS));
         self.since_ms.retain(|kind, _| problems.iter().any(|problem| problem.kind == *kind));
         for problem in &mut problems {
             let noticed_ms = problem.since_ms.min(facts.now_ms);

@@ -6,8 +6,10 @@ use super::rises::Event;
 use crate::clock::unix_ms;
 use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
-use headcount_replication::{HealthReport, KeyCounts, NodeStatistics, Status};
-use headcount_store::allocator;
+use headcount_replication::{
+    HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
+};
+use headcount_store::{Conflict, allocator};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -21,6 +23,7 @@ const REPORTED_LAG_MS: u64 = 100;
 #[derive(Default)]
 pub(crate) struct Measured {
     pub(crate) free_bytes: Option<u64>,
+    pub(crate) users: Option<UserDigests>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
     reports: BTreeMap<u32, HealthReport>,
@@ -98,6 +101,10 @@ pub(crate) struct Facts {
     pub(crate) consensus: Option<ConsensusStats>,
     /// Number of errors that clients got, by code.
     pub(crate) errors: BTreeMap<String, u64>,
+    /// The latest conflicts with other nodes, the oldest first.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// When `primary-prefix` was last seen to change, or 0. The board fills this in.
+    pub(crate) prefixes_changed_ms: u64,
     /// The counters of events.
     pub(crate) events: Vec<(Event, u64)>,
 }
@@ -148,6 +155,8 @@ impl Facts {
             moves: Vec::new(),
             stall: None,
             refusals: node.cluster.as_ref().map_or_else(BTreeMap::new, |it| it.refusals()),
+            conflicts: node.keyspace.claims.recent_conflicts(),
+            prefixes_changed_ms: 0,
             events: events(node, consensus.as_ref(), &errors),
             errors,
             cluster,
@@ -207,6 +216,8 @@ impl Facts {
             refusals: BTreeMap::new(),
             consensus: None,
             errors: BTreeMap::new(),
+            conflicts: Vec::new(),
+            prefixes_changed_ms: 0,
             events: Vec::new(),
         }
     }
@@ -224,13 +235,19 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         lags_ms: late.map(|peer| (peer.node, peer.lag_ms)).collect(),
         remedy: None,
     };
+    let config = node.config();
     HealthReport {
         commands_per_second: node.stats.rates().commands_per_second,
         memory_bytes: allocator::used_bytes(),
-        memory_max_bytes: node.config().maxmemory_bytes,
+        memory_max_bytes: config.maxmemory_bytes,
         clients: node.clients.len() as u64,
         problem: None,
         details: Some(details),
+        settings: Some(SharedSettings {
+            primary_prefixes: config.primary_prefixes.clone(),
+            single_server_view: config.single_server_view,
+            users: measured.users.clone(),
+        }),
     }
 }
 

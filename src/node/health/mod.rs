@@ -2,14 +2,15 @@
 //! the statistics of all nodes. `headcount status`, `GET /problems` and the dashboard show it.
 //!
 //! Every second, and whenever somebody asks, `facts` measures the node. The checks in `service`,
-//! `memory`, `disk`, `away`, `groups` and `peers` find the problems in these facts, and `board`
-//! remembers when each began. `overview` puts everything together.
+//! `memory`, `disk`, `away`, `groups`, `peers`, `settings` and `conflicts` find the problems in
+//! these facts, and `board` remembers when each began. `overview` puts everything together.
 //!
 //! No reader ever waits for another node, because each node sends its statistics and its worst
 //! problem to its peers unasked: within a second of a change, and otherwise every five seconds.
 
 mod away;
 mod board;
+mod conflicts;
 mod disk;
 mod facts;
 mod groups;
@@ -21,7 +22,9 @@ mod peers;
 mod problem;
 mod rises;
 mod service;
+mod settings;
 pub mod text;
+mod users;
 
 pub(crate) use board::Board;
 pub use facts::free_bytes;

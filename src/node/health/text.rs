@@ -65,6 +65,25 @@ pub(super) fn listed(some: &[&PeerStatus], all: usize) -> String {
     }
 }
 
+/// Lists the first few items, and says how many more there are.
+pub(super) fn some_of(mut items: impl Iterator<Item = String>) -> String {
+    const LISTED: usize = 8;
+    let listed = items.by_ref().take(LISTED).collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
+    }
+}
+
+/// Formats a value of `primary-prefix` as one quoted argument of CONFIG SET.
+pub(super) fn prefix_words<'p>(prefixes: impl IntoIterator<Item = &'p Vec<u8>>) -> String {
+    let words = prefixes.into_iter().map(|prefix| match prefix.as_slice() {
+        [] => "*".to_owned(),
+        prefix => prefix.escape_ascii().to_string(),
+    });
+    format!("\"{}\"", words.collect::<Vec<_>>().join(" "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,7 @@ use crate::settings::ReplicationSettings;
 use crate::status::{CounterReport, Health, PeerStatus, Status};
 use crate::wire::message::ControlMessage;
 use crate::wire::{
-    ClientAddress, HealthReport, KnownBatchLog, MemberState, Payload, PayloadOrigin, vector,
+    ClientAddress, HealthReport, KnownBatchLog, MemberState, Payload, PayloadOrigin, claims, vector,
 };
 use headcount_base::Name;
 use headcount_base::clock::MedianClock;
@@ -104,6 +104,19 @@ impl ReplicationEngine {
     /// Sends this node's health report to all connected peers.
     pub fn send_health_report(&mut self, health_report: &HealthReport) {
         self.peers.send_to_all(&health_report.to_frame());
+    }
+
+    /// Sends the fingerprints of this node's new claims to the connected nodes of its group, and
+    /// those of all its claims on each new connection.
+    pub fn send_claims(&mut self, keyspace: &Keyspace) {
+        let unsent = claims::frame(&keyspace.claims.take_unsent());
+        for entry in self.view.others().filter(|entry| self.view.is_in_my_group(entry.node)) {
+            if let Some(peer) = self.peers.get_mut(&entry.node) {
+                peer.send_claims(unsent.as_ref(), || {
+                    claims::frame(&keyspace.claims.fingerprints())
+                });
+            }
+        }
     }
 
     /// The peers' recent health reports, by node id.

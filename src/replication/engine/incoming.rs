@@ -15,7 +15,7 @@ use crate::wire::message::{
 };
 use crate::wire::{
     HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, Service, Standing,
-    VersionVector, ViewEntry, ack_request, batch, vector,
+    VersionVector, ViewEntry, ack_request, batch, claims, vector,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -373,8 +373,8 @@ impl ReplicationEngine {
         self.report_progress_of(node);
     }
 
-    /// Handles a gossip packet: a slot map, notice, standing, marks, health report or request for
-    /// an acknowledgement, or a packet of the failure detector.
+    /// Handles a gossip packet: a slot map, notice, standing, marks, health report, claims or
+    /// request for an acknowledgement, or a packet of the failure detector.
     fn receive_packet(
         &mut self,
         keyspace: &Keyspace,
@@ -409,6 +409,8 @@ impl ReplicationEngine {
             peer.marked(marks);
         } else if let Some(health_report) = HealthReport::read(packet) {
             peer.set_health_report(health_report, now);
+        } else if let Some(fingerprints) = claims::read(packet) {
+            keyspace.claims.compare(fingerprints, now.wall_ms);
         } else {
             self.detector.receive(packet, now);
             self.follow_detector(now);

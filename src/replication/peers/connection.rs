@@ -76,6 +76,7 @@ pub(crate) enum QueuedKind {
     VersionReport,
     View,
     SlotMap,
+    Claims,
     Other,
 }
 

@@ -42,6 +42,8 @@ pub(crate) struct PeerState {
     standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(HealthReport, u64)>,
+    /// The connection on which this node has last sent its claims.
+    claims_link: Option<LinkId>,
     /// The replica that the peer writes as; `None` until the peer was met.
     replica: Option<Replica>,
     /// The peer's boot id at the last handshake.

@@ -6,6 +6,7 @@
 
 use super::frame::EncodedFrame;
 use super::message::ControlMessage;
+use super::shared_settings::SharedSettings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -26,9 +27,13 @@ pub struct HealthReport {
     /// nor read them.
     #[serde(skip)]
     pub details: Option<NodeStatistics>,
+    /// The settings that nodes compare, which follow the details. Earlier releases neither send nor
+    /// read them.
+    #[serde(skip)]
+    pub settings: Option<SharedSettings>,
 }
 
-/// The statistics in a node's health report. Later releases may append fields.
+/// The statistics in a node's health report. New fields belong at the end of the packet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatistics {
     pub version: String,
@@ -83,7 +88,8 @@ impl HealthReport {
     /// Encodes the report as a frame.
     pub(crate) fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        let health_report = postcard::to_stdvec(&(self, &self.details)).unwrap_or_default();
+        let health_report =
+            postcard::to_stdvec(&(self, &self.details, &self.settings)).unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
     }
 
@@ -92,8 +98,9 @@ impl HealthReport {
     pub(crate) fn read(packet: &[u8]) -> Option<HealthReport> {
         let health_report = packet.strip_prefix(&MARK)?;
         let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
-        let details = postcard::take_from_bytes(appended).map_or(None, |(details, _)| details);
-        Some(HealthReport { details, ..health_report })
+        let (details, appended) = postcard::take_from_bytes(appended).unwrap_or_default();
+        let (settings, _) = postcard::take_from_bytes(appended).unwrap_or_default();
+        Some(HealthReport { details, settings, ..health_report })
     }
 }
 

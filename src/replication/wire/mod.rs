@@ -2,6 +2,7 @@
 
 pub(crate) mod ack_request;
 pub mod batch;
+pub(crate) mod claims;
 mod frame;
 mod greeting;
 pub mod handshake;
@@ -12,6 +13,7 @@ pub mod message;
 mod notice;
 mod payload;
 mod post;
+mod shared_settings;
 mod standing;
 pub(crate) mod vector;
 mod view_packet;
@@ -30,6 +32,7 @@ pub use notice::Service;
 pub(crate) use notice::{FIRST_TYPES, Notice};
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
+pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub(crate) use standing::{Consent, Standing};
 pub(crate) use vector::VersionVector;
 pub use view_packet::{ViewMessage, ViewPacket};

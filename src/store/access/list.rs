@@ -1,5 +1,6 @@
 //! Access to lists.
 
+use super::claims::Claimant;
 use super::data_type::DataType;
 use super::digest::{Digest, mix, mix_type};
 use super::list_view::{ListView, view};
@@ -103,6 +104,15 @@ impl ListEdit<'_> {
         let element = self.view().get(index)?.to_vec();
         self.remove(&[index]);
         Some(element)
+    }
+
+    /// Pops the element at an end for a client, and claims it.
+    pub fn pop_claimed(&mut self, end: End, claimant: &Claimant<'_>) -> Option<Vec<u8>> {
+        claimant.claim_element(|| {
+            let last = self.len().checked_sub(1)?;
+            self.view().name_at(if end == End::Left { 0 } else { last })
+        });
+        self.pop(end)
     }
 
     /// LSET: replaces the element at an index, if there is one.

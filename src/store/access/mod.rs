@@ -5,6 +5,7 @@
 
 mod age;
 mod cells;
+mod claims;
 mod count_note;
 mod data_type;
 mod databases;
@@ -35,6 +36,7 @@ mod trial;
 mod value_elements;
 mod value_snapshot;
 
+pub use claims::Claimant;
 pub use count_note::Increment;
 pub use databases::SCAN_CURSOR_BITS;
 pub use digest::Digest;

@@ -4,6 +4,7 @@
 
 mod change_replica_id;
 mod collect;
+mod contests;
 mod drain;
 mod load;
 mod merge;

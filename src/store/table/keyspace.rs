@@ -1,5 +1,6 @@
 //! All databases of a node.
 
+use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
 use super::eviction_pool::EvictionState;
 use super::expiry::ExpirySweep;
@@ -78,6 +79,8 @@ pub struct Keyspace {
     pub(crate) retried: Mutex<Retried>,
     /// The records of ONCE that have large replies.
     pub large_replies: LargeReplies,
+    /// What this node has given to clients that no other node should give too.
+    pub claims: CachePadded<Claims>,
     /// When the last GC epoch was closed.
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
@@ -126,6 +129,7 @@ impl Keyspace {
             ever_noted_ms: AtomicU64::new(0),
             retried: Mutex::default(),
             large_replies: LargeReplies::default(),
+            claims: CachePadded::default(),
             closed_ms: AtomicU64::new(0),
             gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),
@@ -253,6 +257,7 @@ impl Keyspace {
     /// Resets the counters (CONFIG RESETSTAT).
     pub fn reset_stats(&self) {
         self.counts.reset();
+        self.claims.reset_conflicts();
     }
 
     fn database_stats(&self, db: u16, now_ms: u64) -> DatabaseStats {

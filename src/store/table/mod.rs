@@ -4,6 +4,7 @@
 //! of that a node needs.
 
 mod account;
+mod claims;
 mod deferred_frees;
 mod dropped_slots;
 mod eviction_pool;
@@ -23,6 +24,8 @@ mod stats;
 mod watched;
 mod write_signal;
 
+pub use claims::{Claim, ClaimKind, Claims, Conflict};
+pub(crate) use claims::{Contestable, Created, RING_CLAIMS};
 pub(crate) use deferred_frees::Garbage;
 pub(crate) use eviction_pool::{Candidate, Pool};
 pub use expiry::PURGE_STEP;

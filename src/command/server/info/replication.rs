@@ -4,6 +4,7 @@ use super::report::{InfoReport, InfoValue};
 use crate::shared::cluster_members::ranges_text;
 use headcount_node::Node;
 use headcount_replication::{GroupStatus, Health, PeerStatus, Status};
+use headcount_store::ClaimKind;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section. Redis clients see every node as a master. Peers are not listed as its
@@ -28,6 +29,11 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
     if let Some(cluster) = &node.cluster {
         let status = cluster.status(&node.keyspace);
         write(&status, node.config().cluster_clock_warning_ms.into(), report);
+        let claims = &node.keyspace.claims;
+        report.field("pop_conflicts", claims.conflicts(ClaimKind::Pop));
+        report.field("set_nx_conflicts", claims.conflicts(ClaimKind::SetNx));
+        report.field("stream_id_conflicts", claims.conflicts(ClaimKind::StreamId));
+        report.field("delivery_conflicts", claims.conflicts(ClaimKind::Delivery));
         report.field("cross_slot_commands", cluster.cross_slot.to_text());
         let posts = &cluster.posts;
         report.field("pubsub_sent_to_peers", posts.sent.load(Relaxed));

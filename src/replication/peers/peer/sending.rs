@@ -38,6 +38,21 @@ impl PeerState {
         }
     }
 
+    /// Sends the `unsent` claims, or `all` if the connection is new. They replace claims that are
+    /// still queued.
+    pub(crate) fn send_claims(
+        &mut self,
+        unsent: Option<&EncodedFrame>,
+        all: impl FnOnce() -> Option<EncodedFrame>,
+    ) {
+        let Some(link) = self.link_out() else { return };
+        let is_new = self.claims_link.replace(link) != Some(link);
+        let frame = if is_new { all() } else { unsent.cloned() };
+        if let Some(frame) = frame {
+            self.send_latest(QueuedKind::Claims, frame);
+        }
+    }
+
     /// Sends digests. If they equal the peer's own, the peer holds this node's batch log up to
     /// batch `seq`.
     pub(crate) fn send_digests(&mut self, seq: u64, frame: EncodedFrame) {

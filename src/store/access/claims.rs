@@ -1,0 +1,114 @@
+//! Records the claims of commands (see `table::claims`). A node without peers records none.
+
+use super::members::{EditTarget, MembersEdit, MembersView};
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use crate::table::{Claim, ClaimKind, Claims, Created, RING_CLAIMS};
+use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_crdt::{ConsumerGroup, StreamEntry, Value};
+
+/// Records claims on one key, also while the key is being changed.
+#[derive(Clone, Copy)]
+pub struct Claimant<'a> {
+    /// `None` on a node without peers.
+    claims: Option<&'a Claims>,
+    key: KeyRef<'a>,
+    now_ms: u64,
+}
+
+impl<'k> Keys<'k> {
+    pub fn claimant<'a>(&self, key: KeyRef<'a>) -> Claimant<'a>
+    where
+        'k: 'a,
+    {
+        let claims = self.keyspace.has_peers().then_some(&*self.keyspace.claims);
+        Claimant { claims, key, now_ms: self.now_ms }
+    }
+
+    /// Runs `set`, which writes a string because the key is missing, and claims the key.
+    pub fn claim_missing(&mut self, key: KeyRef<'_>, set: impl FnOnce(&mut Keys<'k>)) {
+        let claimant = self.claimant(key);
+        let Some(claims) = claimant.claims else { return set(self) };
+        let seen = self.state(key).map_or(Stamp::NEVER, |state| state.max_stamp());
+        set(self);
+        let (me, lock) = (self.keyspace.me(), self.keyspace.lock_of(key));
+        let tag = self.with_shard(lock, |shard| string_tag(shard.find(key.hash, key.name)?, me));
+        if let Some(tag) = tag {
+            claimant.claim(ClaimKind::SetNx, tag, &[]);
+            claims.add_contestable(key, Created::String { seen, tag }, self.now_ms);
+        }
+    }
+}
+
+/// The tag with which the string of an entry was written.
+fn string_tag(entry: &Entry, me: Replica) -> Option<Tag> {
+    match entry.plain(me) {
+        Some(plain) => Some(Tag::new(plain.created, plain.replica)),
+        None => Some(entry.to_key(me).newest()?.counter().base().get()?.0),
+    }
+}
+
+impl Claimant<'_> {
+    fn claim(&self, kind: ClaimKind, tag: Tag, names: &[&[u8]]) {
+        if let Some(claims) = self.claims {
+            claims.add(self.key, Claim::new(kind, self.key, tag, names, self.now_ms));
+        }
+    }
+
+    /// Claims the list element at a position, which contains the tag of its write.
+    pub(super) fn claim_element(&self, position: impl FnOnce() -> Option<Name>) {
+        if let Some(position) = self.claims.and_then(|_| position()) {
+            self.claim(ClaimKind::Pop, Tag::NEVER, &[&position]);
+        }
+    }
+
+    /// Claims the members of a set that is popped as a whole.
+    pub fn claim_members(&self, set: &MembersView<'_, ()>) {
+        // The members of joined incarnations do not have their own tags.
+        if self.claims.is_none() || matches!(set, MembersView::Joined(_)) {
+            return;
+        }
+        for member in set.iter().take(RING_CLAIMS) {
+            if let Some(tag) = set.all().latest_tag(member) {
+                self.claim(ClaimKind::Pop, tag, &[member]);
+            }
+        }
+    }
+
+    /// Claims the first delivery of entries. After XGROUP SETID, entries may be delivered again.
+    pub fn claim_deliveries(&self, group: &ConsumerGroup<'_>, entries: &[StreamEntry<'_>]) {
+        if self.claims.is_none() {
+            return;
+        }
+        let since = group.progress.since.to_le_bytes();
+        for entry in entries.iter().take(RING_CLAIMS) {
+            let names = [group.name, &since, &entry.id().to_bytes()];
+            self.claim(ClaimKind::Delivery, entry.tag(), &names);
+        }
+    }
+
+    /// Records that a client has chosen the id of a new stream entry.
+    pub fn note_explicit_id(&self) {
+        if let Some(claims) = self.claims {
+            claims.add_contestable(self.key, Created::StreamEntries, self.now_ms);
+        }
+    }
+}
+
+impl<V: Value> MembersEdit<'_, V> {
+    /// Removes a member that a client gets, and claims it.
+    pub fn pop(&mut self, member: &[u8], claimant: &Claimant<'_>) {
+        let tag = claimant.claims.and_then(|_| match &mut self.target {
+            // The tombstone needs the full form anyway.
+            EditTarget::Members(members) => members.full_mut().latest_tag(member),
+            EditTarget::Whole(key) => {
+                key.members::<V>(claimant.now_ms).filter_map(|all| all.latest_tag(member)).max()
+            }
+        });
+        if let Some(tag) = tag {
+            claimant.claim(ClaimKind::Pop, tag, &[member]);
+        }
+        self.remove(member);
+    }
+}

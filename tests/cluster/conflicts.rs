@@ -1,0 +1,157 @@
+//! Nodes notice that they have given one element, lock or stream entry to two clients, and that
+//! their users or directives differ.
+
+use serde_json::Value;
+
+use crate::clients::{ask, tell};
+use crate::nodes::Cluster;
+use crate::proxy::Way;
+use crate::support::{eventually, free_port};
+
+/// A node's counts of conflicts: of pops, SET NX, stream ids and deliveries.
+fn counts(cluster: &Cluster, node: usize) -> [u64; 4] {
+    let info: redis::InfoDict = ask(&mut cluster.connect(node), "INFO replication");
+    ["pop", "set_nx", "stream_id", "delivery"]
+        .map(|kind| info.get(&format!("{kind}_conflicts")).expect("a field"))
+}
+
+fn await_counts(cluster: &Cluster, expected: [u64; 4]) {
+    for node in 0..2 {
+        eventually("the conflicts are counted", || {
+            counts(cluster, node).into_iter().zip(expected).all(|(count, least)| count >= least)
+        });
+        assert_eq!(counts(cluster, node), expected);
+    }
+}
+
+fn problem(cluster: &Cluster, node: usize, kind: &str) -> Option<Value> {
+    let info: String = ask(&mut cluster.connect(node), "INFO health");
+    let line = info.lines().find_map(|line| line.strip_prefix("health:")).expect("a field");
+    let health: Value = serde_json::from_str(line).expect("JSON");
+    health["problems"].as_array()?.iter().find(|problem| problem["kind"] == kind).cloned()
+}
+
+fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Value {
+    let mut found = None;
+    eventually(&format!("{kind} is reported with {text}"), || {
+        found = problem(cluster, node, kind).filter(|it| it.to_string().contains(text));
+        found.is_some()
+    });
+    found.expect("a problem")
+}
+
+/// Runs commands on one node, and waits until all have their effects.
+fn replicated(cluster: &Cluster, node: usize, commands: &[&str]) {
+    let wait = format!("WAIT {} 0", cluster.running().count() - 1);
+    tell(&mut cluster.connect(node), &[commands, &[&wait]].concat());
+}
+
+/// Runs commands on nodes 0 and 1 while neither hears of the other.
+fn concurrently(cluster: &Cluster, commands: [&[&str]; 2]) {
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    eventually("the link is down", || cluster.peer(0, 1).contains(",link=down,"));
+    (0..2).for_each(|node| tell(&mut cluster.connect(node), commands[node]));
+    cluster.heal().wait_for_links();
+    cluster.converge();
+}
+
+#[test]
+fn conflicts_are_counted_once_and_name_their_prefixes() {
+    let (mut cluster, http_port) = (Cluster::planned(&[]), free_port());
+    cluster.run_with(0, &["--http-port", &http_port.to_string()]);
+    (1..3).for_each(|node| cluster.run(node));
+    cluster.wait_for_links();
+    replicated(&cluster, 2, &["RPUSH q:list a b c", "ZADD q:sorted 1 a", "SADD q:set a"]);
+    replicated(&cluster, 2, &["SADD q:all a", "XADD log:a * f v", "XGROUP CREATE log:a g 0"]);
+    let both = [
+        "BLPOP q:list 0",
+        "RPOPLPUSH q:list q:active",
+        "ZPOPMIN q:sorted",
+        "SPOP q:set",
+        "SPOP q:all 5",
+        "SET lock:5ecret token NX EX 3600",
+        "XREADGROUP GROUP g c NOACK STREAMS log:a >",
+    ];
+    concurrently(&cluster, [&both; 2]);
+    await_counts(&cluster, [5, 1, 0, 1]);
+    concurrently(&cluster, [&["XADD log:b 1-1 f x"], &["XADD log:b 1-1 f y"]]);
+    await_counts(&cluster, [5, 1, 1, 1]);
+    assert_eq!(counts(&cluster, 2), [0; 4]);
+    let metrics = crate::overview::get(http_port, "/metrics");
+    assert!(metrics.contains("headcount_cluster_conflicts_total{kind=\"pop\"} 5\n"), "{metrics}");
+
+    let found = await_problem(&cluster, 0, "conflicts", "lock:*, log:*, q:*");
+    assert_eq!(found["command"], "CLUSTER EACH CONFIG SET primary-prefix \"lock: log: q:\"");
+    assert!(!found.to_string().contains("5ecret"));
+    await_problem(&cluster, 2, "peer-troubled", "primary-prefix");
+    tell(&mut cluster.connect(0), &["CONFIG SET primary-prefix *"]);
+    tell(&mut cluster.connect(1), &["CONFIG RESETSTAT"]);
+    for (node, kind) in [(0, "conflicts"), (0, "primary-conflicts"), (1, "conflicts")] {
+        assert_eq!(problem(&cluster, node, kind), None);
+    }
+}
+
+#[test]
+fn ordinary_use_of_two_nodes_is_no_conflict() {
+    let mut cluster = Cluster::start(3);
+    replicated(&cluster, 0, &["RPUSH list a a a a a a", "XADD s * f v", "XGROUP CREATE s g 0"]);
+    for node in [0, 1, 0] {
+        replicated(&cluster, node, &["LPOP list", "SADD set a", "SPOP set", "ZADD z 1 a"]);
+        replicated(&cluster, node, &["ZPOPMAX z", "DEL lock ids", "SETNX lock a"]);
+        replicated(&cluster, node, &["XADD ids 1-1 f v", "XGROUP SETID s g 0"]);
+        replicated(&cluster, node, &["XREADGROUP GROUP g c STREAMS s >"]);
+    }
+    let both = [
+        "SET rate 0 NX EX 3600",
+        "INCR rate",
+        "SADDEX online 3600 ann",
+        "SET plain a",
+        "DEL lock",
+        "LTRIM list 1 -1",
+        "XADD ids * f v",
+        "XAUTOCLAIM s g d 0 0",
+    ];
+    let first = ["LPOP list", "SET mixed a", "SET brief a NX PX 5", "DEBUG SLEEP 0.01"];
+    let second = ["RPOP list", "SET mixed b NX", "SET brief b NX"];
+    concurrently(&cluster, [&[&both[..], &first].concat(), &[&both[..], &second].concat()]);
+    cluster.kill(2);
+    cluster.run(2);
+    cluster.wait_for_links();
+    // Once this conflict is counted, the nodes have compared all earlier claims.
+    replicated(&cluster, 0, &["RPUSH last a"]);
+    concurrently(&cluster, [&["LPOP last"]; 2]);
+    await_counts(&cluster, [1, 0, 0, 0]);
+}
+
+#[test]
+fn a_conflict_under_a_primary_prefix_points_to_a_partition() {
+    let cluster = Cluster::with(2, &["--primary-prefix", "q:", "--cluster-node-timeout", "1000"]);
+    tell(&mut cluster.connect(0), &["RPUSH q:jobs a"]);
+    cluster.converge();
+    concurrently(&cluster, [&["LPOP q:jobs"]; 2]);
+    await_problem(&cluster, 0, "primary-conflicts", "partition or failover");
+    assert_eq!(problem(&cluster, 0, "conflicts"), None);
+}
+
+#[test]
+fn nodes_that_disagree_are_a_problem_until_they_agree() {
+    let cluster = Cluster::with(2, &["--cluster-secret", "a-long-secret-of-the-cluster"]);
+    let set = "CONFIG SET primary-prefix q: single-server-view yes";
+    let users = ["ACL SETUSER ann on >a >b", "ACL SETUSER bob ~a ~b +get", "ACL SETUSER eve"];
+    tell(&mut cluster.connect(0), &[&users[..], &[set]].concat());
+    tell(&mut cluster.connect(1), &["ACL SETUSER ann on >b >c", "ACL SETUSER bob ~b"]);
+    for node in 0..2 {
+        let found = await_problem(&cluster, node, "settings-differ", "(00000002); yes on ");
+        let advised = "CLUSTER EACH CONFIG SET primary-prefix \"q:\" single-server-view yes";
+        assert_eq!(found["command"], advised);
+    }
+    let differences = "(00000002) has other passwords for 'ann', has other permissions for 'bob', \
+                       lacks the user 'eve'.";
+    await_problem(&cluster, 0, "users-differ", differences);
+    await_problem(&cluster, 1, "users-differ", "has the further user 'eve'");
+    let same = ["ACL SETUSER ann <c >a", "ACL SETUSER bob +get ~a", "ACL SETUSER eve reset", set];
+    tell(&mut cluster.connect(1), &same);
+    for kind in ["settings-differ", "users-differ"] {
+        eventually("the nodes agree", || (0..2).all(|it| problem(&cluster, it, kind).is_none()));
+    }
+}
