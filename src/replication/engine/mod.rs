@@ -251,7 +251,7 @@ impl ReplicationEngine {
         let is_busy = !self.gate.is_open()
             || self.identity.is_asking()
             || self.departure.is_some()
-            || self.succession.is_claiming()
+            || self.succession.is_bidding()
             || self.peers.has_rounds()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
@@ -294,7 +294,7 @@ impl ReplicationEngine {
     /// messages are still unread then, so the peers must not count as silent.
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
         if self.ticks.since_last_ms(now) >= self.lease_ms() {
-            self.succession.restart_claim();
+            self.succession.restart_bid();
         }
         if self.ticks.begin(now) {
             self.gate.restart_wait(now);

@@ -26,7 +26,7 @@ impl ReplicationEngine {
 
     /// Updates this node's role, and tells the peers what has changed for them. No script may run.
     pub(super) fn advance_succession(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.succession.is_idle() && !self.peers.values().any(PeerState::claims) {
+        if self.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
             return;
         }
         let facts = self.group_facts(now);

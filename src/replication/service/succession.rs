@@ -2,7 +2,7 @@
 //! I/O. docs/design/primary.md explains the rules.
 //!
 //! A node *follows* the reachable node that has served clients for longest. If that is the node
-//! itself, it *claims* the role. Its peers *consent* once they have stopped acting as the primary,
+//! itself, it *bids* for the role. Its peers *consent* once they have stopped acting as the primary,
 //! and say what data they have. The node *serves* when it has all consents and that data.
 
 use super::primary_role::PrimaryRole;
@@ -49,7 +49,7 @@ enum Role {
     #[default]
     None,
     Follows(u32),
-    Claims {
+    Bids {
         since_ms: u64,
     },
     Serves,
@@ -61,8 +61,8 @@ pub(crate) struct Succession {
     /// Whether a directive needs a primary.
     pub(crate) is_wanted: bool,
     role: Role,
-    /// The number of this node's last claim.
-    claim: u64,
+    /// The number of this node's last bid.
+    bid: u64,
     last_served: u64,
     /// Whether another node has been the primary without this one having noticed.
     has_rival: bool,
@@ -80,8 +80,8 @@ impl Succession {
         !self.is_wanted && self.role == Role::None
     }
 
-    pub(crate) fn is_claiming(&self) -> bool {
-        matches!(self.role, Role::Claims { .. })
+    pub(crate) fn is_bidding(&self) -> bool {
+        matches!(self.role, Role::Bids { .. })
     }
 
     /// Records that a peer has been the primary since this node last heard from it.
@@ -103,18 +103,18 @@ impl Succession {
         self.role = match (facts.oldest().filter(|_| self.is_wanted), before) {
             (None, _) => Role::None,
             (Some(oldest), _) if oldest != facts.node => Role::Follows(oldest),
-            (_, Role::Claims { .. }) => before,
+            (_, Role::Bids { .. }) => before,
             (_, Role::Serves) if !is_in_doubt => before,
             _ => {
-                self.claim += 1;
-                Role::Claims { since_ms: now_ms }
+                self.bid += 1;
+                Role::Bids { since_ms: now_ms }
             }
         };
-        if let Role::Claims { since_ms } = self.role
+        if let Role::Bids { since_ms } = self.role
             && self.may_serve(facts, now_ms.saturating_sub(since_ms))
         {
             tracing::info!("This node is the primary of its group");
-            (self.role, self.last_served) = (Role::Serves, self.claim);
+            (self.role, self.last_served) = (Role::Serves, self.bid);
         }
         match self.role {
             Role::Serves => self.published.publish(now_ms + facts.lease_ms, None),
@@ -123,13 +123,13 @@ impl Succession {
                 tracing::info!("Node {node:08x} is the primary of this node's group");
                 self.published.publish(0, Some(node));
             }
-            Role::None | Role::Claims { .. } => self.published.publish(0, None),
+            Role::None | Role::Bids { .. } => self.published.publish(0, None),
         }
     }
 
     /// Discards the consents so far, because this node was stalled and they may be outdated.
-    pub(crate) fn restart_claim(&mut self) {
-        if self.is_claiming() {
+    pub(crate) fn restart_bid(&mut self) {
+        if self.is_bidding() {
             self.role = Role::None;
         }
     }
@@ -139,20 +139,20 @@ impl Succession {
     pub(crate) fn standing_for(&self, peer: &PeerFacts, facts: &GroupFacts) -> Standing {
         let yields = matches!(self.role, Role::None | Role::Follows(_));
         let connected = facts.peers.iter().filter(|peer| peer.is_connected).map(|peer| peer.node);
-        let consent = |claim| Consent { claim, connected: connected.collect() };
+        let consent = |bid| Consent { bid, connected: connected.collect() };
         Standing {
-            claim: self.is_claiming().then_some(self.claim),
+            bid: self.is_bidding().then_some(self.bid),
             last_served: self.last_served,
-            consent: peer.standing.claim.filter(|_| yields).map(consent),
+            consent: peer.standing.bid.filter(|_| yields).map(consent),
         }
     }
 
-    /// A peer's consent to this node's open claim.
+    /// A peer's consent to this node's open bid.
     pub(crate) fn consent_in<'s>(&self, standing: &'s Standing) -> Option<&'s Consent> {
-        standing.consent.as_ref().filter(|it| it.claim == self.claim && self.is_claiming())
+        standing.consent.as_ref().filter(|it| it.bid == self.bid && self.is_bidding())
     }
 
-    /// Whether a claim that was made `age_ms` ago has to wait for no peer any more.
+    /// Whether a bid that was made `age_ms` ago has to wait for no peer any more.
     fn may_serve(&self, facts: &GroupFacts, age_ms: u64) -> bool {
         let consents = || facts.peers.iter().filter_map(|peer| self.consent_in(&peer.standing));
         let has_majority = 2 * (consents().count() + 1) > facts.peers.len() + 1;

@@ -25,7 +25,7 @@ pub(crate) const FIRST_TYPES: u8 = 5;
 const REQUESTS_ACKS: bool = true;
 /// This release knows `EmptyBatches`, and needs few version reports of other groups.
 const IS_QUIET: bool = true;
-/// This release answers the claims of a new primary (see `standing`).
+/// This release answers the bids of a new primary (see `standing`).
 const CONSENTS: bool = true;
 
 /// Whether a node serves clients.
@@ -85,7 +85,7 @@ impl Notice {
         notice.is_ok_and(|((.., is_quiet), _)| is_quiet)
     }
 
-    /// Reads from a notice whether its sender answers the claims of a new primary.
+    /// Reads from a notice whether its sender answers the bids of a new primary.
     pub(crate) fn consents(packet: &[u8]) -> bool {
         let notice = packet.strip_prefix(&MARK).unwrap_or_default();
         let notice = postcard::take_from_bytes::<(Notice, u16, u8, bool, bool, bool)>(notice);

@@ -105,14 +105,14 @@ impl Connection<'_> {
     pub(super) async fn await_settled(&mut self) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let shared = self.shared;
-        let is_claiming = || {
+        let is_bidding = || {
             shared.with_config(|config| config.needs_primary())
                 && cluster.primary.followed().is_none()
                 && !cluster.is_primary()
                 && !shared.node.is_loading()
         };
         let settled = async {
-            while cluster.slot_table.owners().is_any_settling() || is_claiming() {
+            while cluster.slot_table.owners().is_any_settling() || is_bidding() {
                 sleep(SETTLING_PAUSE).await;
             }
         };

@@ -7,7 +7,7 @@ use crate::wire::{Standing, VersionVector, vector};
 /// The last standing in each direction. One counts only while its connection is open.
 #[derive(Debug, Default)]
 pub(super) struct Standings {
-    /// Whether the peer's notice says that its release answers claims.
+    /// Whether the peer's notice says that its release answers bids.
     pub(super) are_known: bool,
     sent: Standing,
     sent_on: Option<LinkId>,
@@ -26,11 +26,11 @@ impl PeerState {
     }
 
     /// Whether the peer waits to become the primary.
-    pub(crate) fn claims(&self) -> bool {
-        self.standings.received.claim.is_some() && self.standing().is_some()
+    pub(crate) fn bids(&self) -> bool {
+        self.standings.received.bid.is_some() && self.standing().is_some()
     }
 
-    /// Whether the peer is known to run a release that does not answer claims.
+    /// Whether the peer is known to run a release that does not answer bids.
     pub(crate) fn never_consents(&self) -> bool {
         self.has_sent_frame() && !self.standings.are_known
     }
