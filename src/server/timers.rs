@@ -229,10 +229,10 @@ async fn sample(node: Arc<Node>, beat: Beat) {
 
 /// Tells Sentinel clients when the primary has changed.
 async fn announce_primary(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(PRIMARY_CHECK);
+    let (mut ticks, mut noticed) = (beat.every(PRIMARY_CHECK), [None; 2]);
     loop {
         ticks.tick().await;
-        headcount_command::announce_primary(&node);
+        headcount_command::announce_primary(&node, &mut noticed);
     }
 }
 

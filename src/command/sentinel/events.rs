@@ -3,11 +3,16 @@
 use super::instances::{Instances, replica_name};
 use headcount_node::clients::flag;
 use headcount_node::{ClientHandle, Node, Space};
+use std::time::{Duration, Instant};
 
 const SWITCH_MASTER: &[u8] = b"+switch-master";
+/// Time between a change of the primary and its announcement. The old primary's clients reconnect
+/// meanwhile, and ioredis closes for good if the message arrives while it asks for the address.
+const DELAY: Duration = Duration::from_secs(1);
 
-/// Publishes `+switch-master` if the primary has changed since the last call. A timer calls this.
-pub fn announce_primary(node: &Node) {
+/// Publishes `+switch-master` if the primary has changed. A timer calls this, and keeps `noticed`:
+/// when a change that is not yet announced was first seen, for clients without TLS and with it.
+pub fn announce_primary(node: &Node, noticed: &mut [Option<Instant>; 2]) {
     let Some(cluster) = &node.cluster else { return };
     if !expects_sentinel_clients(node) {
         return;
@@ -19,10 +24,14 @@ pub fn announce_primary(node: &Node) {
         if !primary.is_online || primary.port == 0 {
             continue;
         }
-        let new = primary.address();
-        let old = node.sentinel.announced.lock()[usize::from(uses_tls)].replace(new.clone());
-        if let Some(old) = old.filter(|old| *old != new) {
+        let (new, kind) = (primary.address(), usize::from(uses_tls));
+        let old = node.sentinel.announced.lock()[kind].get_or_insert_with(|| new.clone()).clone();
+        if old == new {
+            noticed[kind] = None;
+        } else if noticed[kind].get_or_insert_with(Instant::now).elapsed() >= DELAY {
+            noticed[kind] = None;
             publish_switch(node, uses_tls, &old, &new);
+            node.sentinel.announced.lock()[kind] = Some(new);
         }
     }
 }
