@@ -56,8 +56,8 @@ fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static
                 return Err("argument must be printable ASCII without blanks and quotes");
             }
             word if needs_quotes(word) => {
-                return Err("argument must be * alone, or prefixes that are separated by blanks \
-                            and have no wildcards");
+                return Err("argument must be * or a prefix. Prefixes are separated by blanks, \
+                            not by commas, and have no wildcards");
             }
             prefix => prefixes.push(prefix.to_vec()),
         }

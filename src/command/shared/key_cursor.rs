@@ -1,10 +1,10 @@
 //! The cursors of a SCAN that the primaries of the groups execute, one group after the other.
 //!
-//! From its high bits to its low ones, a cursor has the number of a group, a mark, and the cursor of
-//! that group's primary. Each process has the keys in an order of its own, and keys may move to a
-//! group that has been scanned. So the mark depends on the process and on the owners of the slots,
-//! and a scan whose mark no longer fits starts again. SCAN may return a key twice, but must miss
-//! none.
+//! From its high bits to its low ones, a cursor has the number of a group, a mark, and the cursor
+//! of that group's primary. Each process has the keys in an order of its own, and keys may move to
+//! a group that has been scanned. So the mark depends on the process and on the owners of the
+//! slots, and a scan whose mark no longer fits starts again. SCAN may return a key twice, but must
+//! miss none.
 
 use headcount_base::hash::hash_name;
 use headcount_replication::SlotMap;

@@ -293,8 +293,9 @@ impl ReplicationEngine {
     /// Records a tick. A late tick means that this node was stalled, perhaps by a merge. Its peers'
     /// messages are still unread then, so the peers must not count as silent.
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.ticks.since_last_ms(now) >= self.lease_ms() {
-            self.succession.restart_bid();
+        let stalled_ms = self.ticks.since_last_ms(now);
+        if stalled_ms >= self.lease_ms() {
+            self.succession.note_stall(stalled_ms > self.silent_ms());
         }
         if self.ticks.begin(now) {
             self.gate.restart_wait(now);

@@ -29,7 +29,12 @@ impl ReplicationEngine {
         if self.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
             return;
         }
-        let facts = self.group_facts(now);
+        let mut facts = self.group_facts(now);
+        if self.succession.loses_rank(&facts) && !facts.peers.is_empty() {
+            self.notices.restart_service(facts.last_rank_ms(now.wall_ms));
+            self.send_notice(now);
+            facts.service = self.notices.latest().service;
+        }
         self.succession.advance(&facts);
         for told in &facts.peers {
             let standing = self.succession.standing_for(told, &facts);

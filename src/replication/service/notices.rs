@@ -34,6 +34,13 @@ impl ServiceNotices {
         self.is_due = true;
     }
 
+    /// Lets a node that serves clients count as having begun at this Unix time in milliseconds.
+    pub(crate) fn restart_service(&mut self, at_ms: u64) {
+        if let Service::Since(since_ms) = &mut self.notice.service {
+            (*since_ms, self.is_due) = (at_ms, true);
+        }
+    }
+
     /// Updates the notice, and returns it if it has changed since the last call. `is_open`
     /// indicates whether clients are served.
     pub(crate) fn take_changed(&mut self, is_open: bool, now: Now) -> Option<EncodedFrame> {

@@ -2,8 +2,8 @@
 //! I/O. docs/design/primary.md explains the rules.
 //!
 //! A node *follows* the reachable node that has served clients for longest. If that is the node
-//! itself, it *bids* for the role. Its peers *consent* once they have stopped acting as the primary,
-//! and say what data they have. The node *serves* when it has all consents and that data.
+//! itself, it *bids* for the role. Its peers *consent* once they have stopped acting as the
+//! primary, and say what data they have. The node *serves* when it has all consents and that data.
 
 use super::primary_role::PrimaryRole;
 use crate::wire::{Consent, Service, Standing};
@@ -64,8 +64,12 @@ pub(crate) struct Succession {
     /// The number of this node's last bid.
     bid: u64,
     last_served: u64,
-    /// Whether another node has been the primary without this one having noticed.
+    /// Whether another node may have become the primary without this one's consent.
     has_rival: bool,
+    is_in_minority: bool,
+    /// Whether this node has just been stalled for so long that its peers have closed their
+    /// connections.
+    was_silent: bool,
     published: Arc<PrimaryRole>,
 }
 
@@ -89,7 +93,8 @@ impl Succession {
         self.has_rival = true;
     }
 
-    /// Extends a lease that has not ended. Unlike a change of the role, this is safe beside a script.
+    /// Extends a lease that has not ended. Unlike a change of the role, this is safe beside a
+    /// script.
     pub(crate) fn renew(&self, now_ms: u64, lease_ms: u64) {
         if self.published.serves(now_ms) {
             self.published.publish(now_ms + lease_ms, None);
@@ -127,11 +132,26 @@ impl Succession {
         }
     }
 
-    /// Discards the consents so far, because this node was stalled and they may be outdated.
-    pub(crate) fn restart_bid(&mut self) {
+    /// Records that this node was stalled for longer than a lease, so that the consents so far may
+    /// be outdated. `was_silent` means that its peers have closed their connections meanwhile.
+    pub(crate) fn note_stall(&mut self, was_silent: bool) {
+        self.was_silent |= was_silent && self.is_wanted;
         if self.is_bidding() {
             self.role = Role::None;
         }
+    }
+
+    /// Whether this node has just lost most of its group, and so has to rank after all others.
+    /// Connections come back one by one. If it kept its rank, some peers would then follow it while
+    /// the others still follow its successor.
+    pub(crate) fn loses_rank(&mut self, facts: &GroupFacts) -> bool {
+        let running = facts.peers.iter().filter(|peer| peer.service != Service::Ending);
+        let reached = running.clone().filter(|peer| peer.is_reached).count();
+        let is_in_minority = self.is_wanted && 2 * (reached + 1) < running.count() + 1;
+        let was_in_minority = std::mem::replace(&mut self.is_in_minority, is_in_minority);
+        let loses = std::mem::take(&mut self.was_silent) || is_in_minority && !was_in_minority;
+        self.has_rival |= loses;
+        loses
     }
 
     /// What a peer has to be told. Before the caller sends a consent, it has to let the commands
@@ -180,6 +200,16 @@ impl Succession {
 }
 
 impl GroupFacts {
+    /// A time since which a node would have served clients for less long than all peers, whatever
+    /// their clocks say.
+    pub(crate) fn last_rank_ms(&self, wall_ms: u64) -> u64 {
+        let after = |peer: &PeerFacts| match peer.service {
+            Service::Since(since_ms) => since_ms.saturating_add(1),
+            Service::Loading | Service::Ending => 0,
+        };
+        self.peers.iter().map(after).fold(wall_ms, u64::max)
+    }
+
     /// The reachable node that has served clients for longest. A node that shuts down chooses
     /// itself only if there is no other.
     fn oldest(&self) -> Option<u32> {

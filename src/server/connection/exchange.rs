@@ -5,7 +5,9 @@
 //! none of them writes.
 
 use super::{Connection, End};
-use crate::link::{Channel, ChannelEnd, ForwardingLink, RoundContext, TARGET_TIMEOUT};
+use crate::link::{
+    Channel, ChannelEnd, ChannelEvent, ForwardingLink, RoundContext, TARGET_TIMEOUT,
+};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
@@ -53,6 +55,19 @@ pub(super) struct Exchange {
     pub(crate) state: Result<Rc<Channel>, ExchangeFailure>,
     /// When the first attempt failed.
     troubled_since: Option<Instant>,
+}
+
+impl Exchange {
+    /// Lets a blocked request go on waiting at the next primary if its target has failed.
+    #[inline]
+    pub(crate) fn or_resume(&self, event: ChannelEvent, may_wait: bool) -> ChannelEvent {
+        match event {
+            ChannelEvent::Ended(ChannelEnd::Broken) if may_wait && self.part.resumes => {
+                ChannelEvent::Resume(self.part.bytes_from(self.next).to_vec())
+            }
+            event => event,
+        }
+    }
 }
 
 /// Why the remaining pieces of a part have no replies.
@@ -152,8 +167,8 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Waits until the online nodes that `is_meant` selects have a drain of this node, but no longer
-    /// than [`TARGET_TIMEOUT`].
+    /// Waits until the online nodes that `is_meant` selects have a drain of this node, but no
+    /// longer than [`TARGET_TIMEOUT`].
     async fn await_drain(&mut self, drain: u64, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let lacks = |member: &Listing| {

@@ -154,7 +154,8 @@ impl Connection<'_> {
                 }
             };
             let commands = exchange.part.pieces.get(exchange.next).map_or(1, |it| it.commands);
-            match channel.receive(&mut flight.out) {
+            match channel.receive(&mut flight.out).map(|event| exchange.or_resume(event, may_wait))
+            {
                 Some(ChannelEvent::Reply)
                     if progress.is_complete(commands, &mut flight.out, start) =>
                 {
@@ -172,14 +173,6 @@ impl Connection<'_> {
                     break;
                 }
                 Some(ChannelEvent::Resume(resumed)) => break self.resume(resumed, request.silent),
-                Some(ChannelEvent::Ended(ChannelEnd::Broken))
-                    if may_wait && exchange.part.resumes =>
-                {
-                    if progress.unblocked.is_none() {
-                        self.resume(exchange.part.bytes_from(exchange.next).into(), request.silent);
-                    }
-                    break;
-                }
                 Some(ChannelEvent::Ended(ChannelEnd::Closed)) if watched_on.is_some() => {
                     break flight.lose_watch(self.session.protocol);
                 }

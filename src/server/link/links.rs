@@ -108,8 +108,8 @@ impl Links {
         }
     }
 
-    /// Returns the id of each member that `is_meant` selects, with an open link if there can be one.
-    /// This node comes first.
+    /// Returns the id of each member that `is_meant` selects, with an open link if there can be
+    /// one. This node comes first.
     pub(crate) async fn reach_all(
         &self,
         is_meant: impl Fn(u32) -> bool,

@@ -111,3 +111,20 @@ fn each_side_of_a_partition_has_a_primary_and_their_writes_merge() {
     let ids = clients.each_mut().map(|client| call(client, "INCR id"));
     assert_eq!(ids, ["(integer) 4", "(integer) 5", "(integer) 6"]);
 }
+
+#[test]
+fn the_majority_keeps_its_primary_while_the_old_one_reconnects() {
+    let cluster = in_order(&["main"; 3], ALL_KEYS);
+    let [first, second, third] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    assert_eq!(call(second, "INCR id"), "(integer) 1");
+    eventually("the old primary is alone", || {
+        call(first, "CLUSTER SHARDS").matches("online").count() == 1
+    });
+    cluster.between(&[0], &[2], Way::Open);
+    eventually("one link is back", || call(third, "CLUSTER SHARDS").matches("online").count() == 3);
+    for id in 2..50 {
+        let client = if id % 2 == 0 { &mut *second } else { &mut *third };
+        assert_eq!(call(client, "INCR id"), format!("(integer) {id}"));
+    }
+}

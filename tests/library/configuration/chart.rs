@@ -8,7 +8,7 @@ const HEAD: &str = "\
 ";
 
 /// Directives of several words whose lines add up. Of the others, the last line wins.
-const REPEATED: [&str; 6] = [
+const REPEATED: [&str; 7] = [
     "client-output-buffer-limit",
     "cluster-peer",
     "linearizable-prefix",
