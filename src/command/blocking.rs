@@ -192,7 +192,7 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
 pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> bool {
     let Some(cluster) = &node.cluster else { return false };
     let (table, config) = (&cluster.slot_table, node.config());
-    let lacks_role = !config.primary_prefixes.is_empty() && !cluster.is_primary();
+    let lacks_role = !config.one_address.primary_prefixes.is_empty() && !cluster.is_primary();
     if !table.is_partial() && !lacks_role {
         return false;
     }

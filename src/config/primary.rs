@@ -10,19 +10,19 @@ const ALL: &str = "*";
 pub(super) const PRIMARY_PREFIX: CustomSyntax = CustomSyntax {
     syntax: "prefix …",
     show: |config| words(config).join(" "),
-    lines: |config| match config.primary_prefixes.as_slice() {
+    lines: |config| match config.one_address.primary_prefixes.as_slice() {
         [] => vec!["\"\"".to_owned()],
         _ => words(config),
     },
     set: add_prefixes,
-    reset: |config| config.primary_prefixes.clear(),
+    reset: |config| config.one_address.primary_prefixes.clear(),
 };
 
 impl Config {
     /// Whether any commands run on the primary of a group, if the node is in a cluster.
     #[inline]
     pub fn needs_primary(&self) -> bool {
-        self.single_server_view || !self.primary_prefixes.is_empty()
+        self.one_address.single_server_view || !self.one_address.primary_prefixes.is_empty()
     }
 
     /// Whether a key begins with a `primary-prefix`.
@@ -32,7 +32,7 @@ impl Config {
         let begins = |prefix: &Vec<u8>| {
             prefix.len() <= key.len() && prefix.iter().zip(key).all(|(ours, its)| ours == its)
         };
-        self.primary_prefixes.iter().any(begins)
+        self.one_address.primary_prefixes.iter().any(begins)
     }
 }
 
@@ -41,13 +41,13 @@ fn words(config: &Config) -> Vec<String> {
         [] => ALL.to_owned(),
         prefix => String::from_utf8_lossy(prefix).into_owned(),
     };
-    config.primary_prefixes.iter().map(word).collect()
+    config.one_address.primary_prefixes.iter().map(word).collect()
 }
 
 /// Adds the prefixes of one line. A pattern or list is refused, because it would match no key
 /// although nothing fails.
 fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static str> {
-    let mut prefixes = config.primary_prefixes.clone();
+    let mut prefixes = config.one_address.primary_prefixes.clone();
     for argument in arguments {
         match *argument {
             [] => prefixes.clear(),
@@ -65,6 +65,6 @@ fn add_prefixes(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static
     // Nodes compare their prefixes, and the order has no meaning.
     prefixes.sort_unstable();
     prefixes.dedup();
-    config.primary_prefixes = prefixes;
+    config.one_address.primary_prefixes = prefixes;
     Ok(())
 }

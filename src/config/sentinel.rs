@@ -5,18 +5,18 @@ use super::settings::Config;
 
 pub(super) const MASTER_NAME: CustomSyntax = CustomSyntax {
     syntax: "name …",
-    show: |config| config.sentinel_master_names.join(" "),
-    lines: |config| match config.sentinel_master_names.as_slice() {
+    show: |config| config.one_address.sentinel_master_names.join(" "),
+    lines: |config| match config.one_address.sentinel_master_names.as_slice() {
         [] => vec!["\"\"".to_owned()],
         names => names.to_vec(),
     },
     set: add_names,
-    reset: |config| config.sentinel_master_names.clear(),
+    reset: |config| config.one_address.sentinel_master_names.clear(),
 };
 
 fn add_names(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static str> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_:/@".contains(byte);
-    let mut names = config.sentinel_master_names.clone();
+    let mut names = config.one_address.sentinel_master_names.clone();
     for argument in arguments {
         match *argument {
             [] => names.clear(),
@@ -26,6 +26,6 @@ fn add_names(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static st
     }
     names.sort_unstable();
     names.dedup();
-    config.sentinel_master_names = names;
+    config.one_address.sentinel_master_names = names;
     Ok(())
 }

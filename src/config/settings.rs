@@ -48,9 +48,7 @@ pub struct Config {
     pub maxclients: u32,
     pub client_output_buffer_limit: BufferLimits,
     pub client_query_buffer_limit_bytes: u64,
-    pub proto_max_bulk_len_bytes: u64,
-    /// Maximum number of arguments of a request.
-    pub proto_max_multibulk_len: u32,
+    pub proto_max: ProtoMax,
 
     pub requirepass: Option<Vec<u8>>,
     pub renamed_commands: Vec<RenamedCommand>,
@@ -72,11 +70,7 @@ pub struct Config {
     pub eviction: Eviction,
     pub once: Once,
     pub linearizable: Linearizable,
-    /// `primary-prefix`, in sorted order. The empty prefix stands for `*`.
-    pub primary_prefixes: Vec<Vec<u8>>,
-    pub single_server_view: bool,
-    /// `sentinel-master-name`, in sorted order.
-    pub sentinel_master_names: Vec<String>,
+    pub one_address: OneAddress,
 
     pub background: BackgroundSettings,
 
@@ -127,6 +121,24 @@ pub struct Inert {
     pub values: BTreeMap<&'static str, Vec<u8>>,
     /// Names of settings for modules.
     pub(crate) module_settings: BTreeSet<String>,
+}
+
+/// Settings for clients that take a cluster for one server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OneAddress {
+    /// `primary-prefix`, in sorted order. The empty prefix stands for `*`.
+    pub primary_prefixes: Vec<Vec<u8>>,
+    pub single_server_view: bool,
+    /// `sentinel-master-name`, in sorted order.
+    pub sentinel_master_names: Vec<String>,
+}
+
+/// Limits of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProtoMax {
+    pub bulk_len_bytes: u64,
+    /// Maximum number of arguments.
+    pub multibulk_len: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -329,8 +341,7 @@ impl Default for Config {
             maxclients: 10_000,
             client_output_buffer_limit: BufferLimits::default(),
             client_query_buffer_limit_bytes: GB,
-            proto_max_bulk_len_bytes: 512 * MB,
-            proto_max_multibulk_len: i32::MAX as u32,
+            proto_max: ProtoMax { bulk_len_bytes: 512 * MB, multibulk_len: i32::MAX as u32 },
             requirepass: None,
             renamed_commands: Vec::new(),
             users: UserSettings::default(),
@@ -347,9 +358,7 @@ impl Default for Config {
             eviction: Eviction::default(),
             once: Once::default(),
             linearizable: Linearizable::default(),
-            primary_prefixes: Vec::new(),
-            single_server_view: false,
-            sentinel_master_names: Vec::new(),
+            one_address: OneAddress::default(),
             background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),

@@ -392,8 +392,8 @@ impl Connection<'_> {
         // Before AUTH, requests are parsed one by one: AUTH raises the limits of later ones.
         let max = if authenticated { BATCH_REQUESTS } else { 1 };
         let limits = Limits {
-            max_bulk_len: usize::try_from(config.proto_max_bulk_len_bytes).unwrap_or(usize::MAX),
-            max_args: config.proto_max_multibulk_len as usize,
+            max_bulk_len: usize::try_from(config.proto_max.bulk_len_bytes).unwrap_or(usize::MAX),
+            max_args: config.proto_max.multibulk_len as usize,
             authenticated,
             ..Limits::default()
         };

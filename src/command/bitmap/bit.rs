@@ -45,6 +45,6 @@ pub(super) fn offset(
     };
     let place = parse_i64(number).and_then(|number| number.checked_mul(factor));
     let place = place.and_then(|place| u32::try_from(place).ok());
-    let max_bytes = call.node.config().proto_max_bulk_len_bytes;
+    let max_bytes = call.node.config().proto_max.bulk_len_bytes;
     place.filter(|place| u64::from(*place) / 8 < max_bytes).ok_or(BAD_OFFSET)
 }

@@ -158,7 +158,9 @@ impl<'b> Batch<'b, '_> {
         let table = &*cluster.slot_table;
         let covers_groups = table.is_partial()
             && placement.needs_primary
-            && self.primary_config(session).is_some_and(|config| config.single_server_view);
+            && self
+                .primary_config(session)
+                .is_some_and(|config| config.one_address.single_server_view);
         let adds_primary = !placement.needs_primary && self.follows_primary(session);
         let merge = match request.entry.command.route {
             Route::AllGroups(needs) if table.is_partial() || adds_primary => Merge::Alike(needs),

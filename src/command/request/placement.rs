@@ -21,7 +21,7 @@ impl Placement {
         let command = request.entry.command;
         let may_use_any_key = match command.route {
             route if route.covers_database() => true,
-            _ if config.primary_prefixes.is_empty() => false,
+            _ if config.one_address.primary_prefixes.is_empty() => false,
             _ if command.reach == Reach::Patterns => sort_options::has_patterns(request.args),
             _ => command.script.is_some() && request.key_arguments.is_empty(),
         };

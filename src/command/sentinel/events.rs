@@ -40,7 +40,7 @@ pub fn announce_primary(node: &Node, noticed: &mut [Option<Instant>; 2]) {
 /// is none: an application that subscribes to `*` does not expect messages from the server.
 fn expects_sentinel_clients(node: &Node) -> bool {
     node.sentinel.is_in_use()
-        || !node.config().sentinel_master_names.is_empty()
+        || !node.config().one_address.sentinel_master_names.is_empty()
         || node.pubsub.clients() > 0 && node.pubsub.subscribers(Space::Channels, SWITCH_MASTER) > 0
 }
 

@@ -122,7 +122,7 @@ fn populate(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     need_exclusive(call)?;
     let number = |at| parse_i64(&call.args[at]).filter(|number| *number >= 0);
     let count = number(2).ok_or(CommandError::OUT_OF_RANGE)?;
-    let size_max = call.node.config().proto_max_bulk_len_bytes;
+    let size_max = call.node.config().proto_max.bulk_len_bytes;
     let size = match call.args.len() {
         5 => number(4).filter(|size| *size as u64 <= size_max).ok_or(CommandError::OUT_OF_RANGE)?,
         _ => 0,

@@ -7,7 +7,7 @@ const TOO_LONG: CommandError =
 
 /// Returns the maximum length of a string in bytes (`proto-max-bulk-len`).
 pub(super) fn max_bytes(call: &Call<'_, '_>) -> u64 {
-    call.node.config().proto_max_bulk_len_bytes
+    call.node.config().proto_max.bulk_len_bytes
 }
 
 /// Checks that a string stays within the limit if `added` bytes are written at `offset`. Fails with

@@ -164,7 +164,7 @@ are separated by blanks, and are not patterns. One cannot contain any of `# , ; 
         Directive::new(
             "single-server-view",
             AtRunTime,
-            yes_no!(single_server_view),
+            yes_no!(one_address.single_server_view),
             "Whether Pub/Sub, notifications, client-side caching, the script cache, DBSIZE, KEYS, SCAN and RANDOMKEY cover the cluster.
 This is for clients that know of one server only, as behind a load balancer. Cluster clients add up
 the replies of the nodes themselves, and need `no`. All nodes need the same value.",

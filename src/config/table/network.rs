@@ -105,13 +105,13 @@ that does not read cannot use up all memory. For Pub/Sub messages, a hard limit 
         Directive::new(
             "proto-max-bulk-len",
             AtRunTime,
-            number!(proto_max_bulk_len_bytes, Memory, 1 << 20..=LONG_MAX),
+            number!(proto_max.bulk_len_bytes, Memory, 1 << 20..=LONG_MAX),
             "Maximum size of one argument in a request, and of a string value.",
         ),
         Directive::new(
             "proto-max-multibulk-len",
             AtRunTime,
-            number!(proto_max_multibulk_len, Plain, 1024..=INT_MAX),
+            number!(proto_max.multibulk_len, Plain, 1024..=INT_MAX),
             "Maximum number of arguments in a request.
 Redis does not have this directive: its limit is fixed.",
         ),

@@ -50,7 +50,7 @@ impl SentinelState {
 
     /// Returns the names of the configuration, and those that clients have asked for.
     pub fn names(&self, config: &Config) -> BTreeSet<String> {
-        let configured = &config.sentinel_master_names;
+        let configured = &config.one_address.sentinel_master_names;
         let usual = configured.is_empty().then(|| USUAL_NAME.to_owned());
         self.asked.lock().iter().chain(configured).cloned().chain(usual).collect()
     }

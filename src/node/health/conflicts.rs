@@ -25,7 +25,7 @@ fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
 }
 
 fn has_primary(facts: &Facts, conflict: &Conflict) -> bool {
-    facts.config.primary_prefixes.iter().any(|prefix| conflict.claim.has_prefix(prefix))
+    facts.config.one_address.primary_prefixes.iter().any(|prefix| conflict.claim.has_prefix(prefix))
 }
 
 fn without_primary(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -36,7 +36,7 @@ fn without_primary(facts: &Facts, _: &Rises) -> Option<Problem> {
     if advised.len() > ADVISED_PREFIXES || advised.contains(&b""[..]) {
         advised = BTreeSet::from([Vec::new()]);
     } else {
-        advised.extend(facts.config.primary_prefixes.iter().cloned());
+        advised.extend(facts.config.one_address.primary_prefixes.iter().cloned());
     }
     Some(
         Problem::new(Severity::Warning, "conflicts", title)

@@ -244,8 +244,8 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         problem: None,
         details: Some(details),
         settings: Some(SharedSettings {
-            primary_prefixes: config.primary_prefixes.clone(),
-            single_server_view: config.single_server_view,
+            primary_prefixes: config.one_address.primary_prefixes.clone(),
+            single_server_view: config.one_address.single_server_view,
             users: measured.users.clone(),
         }),
     }

@@ -50,12 +50,12 @@ impl Node {
         let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
         let _changing = view.changing.lock();
         let config = self.config();
-        let is_on = config.single_server_view;
+        let is_on = config.one_address.single_server_view;
         if is_on {
             view.ids.get_or_init(|| ClientIds::begin(&self.clients));
             view.slot_table.get_or_init(|| cluster.slot_table.clone());
         }
-        view.state.lock().primary_prefixes.clone_from(&config.primary_prefixes);
+        view.state.lock().primary_prefixes.clone_from(&config.one_address.primary_prefixes);
         if view.is_on.swap(is_on, Relaxed) != is_on {
             for peer in view.peers(|_| true) {
                 self.restart_pairing(peer);
