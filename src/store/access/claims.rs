@@ -11,7 +11,7 @@ use headcount_crdt::{ConsumerGroup, StreamEntry, Value};
 /// Records claims on one key, also while the key is being changed.
 #[derive(Clone, Copy)]
 pub struct Claimant<'a> {
-    /// `None` on a node without peers.
+    /// `None` on a node without peers, or after the sample of this second.
     claims: Option<&'a Claims>,
     key: KeyRef<'a>,
     now_ms: u64,
@@ -22,7 +22,9 @@ impl<'k> Keys<'k> {
     where
         'k: 'a,
     {
-        let claims = self.keyspace.has_peers().then_some(&*self.keyspace.claims);
+        let claims = &*self.keyspace.claims;
+        let claims =
+            (self.keyspace.has_peers() && claims.is_sampling(self.now_ms)).then_some(claims);
         Claimant { claims, key, now_ms: self.now_ms }
     }
 

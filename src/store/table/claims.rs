@@ -24,6 +24,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const RINGS: usize = 16;
 /// Number of claims in a ring.
 pub(crate) const RING_CLAIMS: usize = 256;
+/// Number of claims after which commands record none until the next second of the wall clock. So
+/// busy nodes pay little, and all of them sample the same moments.
+const CLAIMS_A_SECOND: u64 = 256;
 /// Number of cells for contestable keys. A key displaces the one that had its cell.
 const CONTESTABLE_CELLS: usize = 4096;
 /// Time after the last write of a contestable key for which merges look for such keys.
@@ -92,6 +95,9 @@ pub struct Claims {
     contestable: OnceLock<Box<[Mutex<Option<Contestable>>]>>,
     /// The time until which merges look for contestable keys, in Unix milliseconds.
     contestable_until_ms: AtomicU64,
+    /// The Unix second of the last claim, and the number of claims in that second.
+    second: AtomicU64,
+    in_second: AtomicU64,
     /// Number of conflicts of each [`ClaimKind`].
     counts: [AtomicU64; 4],
     recent: Mutex<VecDeque<Conflict>>,
@@ -122,7 +128,16 @@ impl Claim {
 }
 
 impl Claims {
+    /// Whether commands record their claims now.
+    pub(crate) fn is_sampling(&self, now_ms: u64) -> bool {
+        self.in_second.load(Relaxed) < CLAIMS_A_SECOND || self.second.load(Relaxed) != now_ms / 1000
+    }
+
     pub(crate) fn add(&self, key: KeyRef<'_>, claim: Claim) {
+        if self.second.swap(claim.at_ms / 1000, Relaxed) != claim.at_ms / 1000 {
+            self.in_second.store(0, Relaxed);
+        }
+        self.in_second.fetch_add(1, Relaxed);
         push_bounded(&mut self.ring(key).lock(), claim, RING_CLAIMS);
     }
 
@@ -220,4 +235,18 @@ fn push_bounded<T>(queue: &mut VecDeque<T>, item: T, max: usize) {
         queue.pop_front();
     }
     queue.push_back(item);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_node_samples_the_beginning_of_each_second() {
+        let (claims, key) = (Claims::default(), KeyRef::new(0, b"jobs"));
+        let add =
+            |at_ms: &u64| claims.add(key, Claim::new(ClaimKind::Pop, key, Tag::NEVER, &[], *at_ms));
+        let sampled = (1000..3000).filter(|at_ms| claims.is_sampling(*at_ms)).inspect(add);
+        assert!(sampled.eq((1000..1256).chain(2000..2256)));
+    }
 }
