@@ -89,6 +89,8 @@ impl Batch<'_, '_> {
 fn flags_of(entry: &CommandEntry, session: &Session) -> Flags {
     match &session.transaction.queue {
         None => entry.command.flags,
+        // A forwarded transaction has waited on its origin, and takes no memory here before EXEC.
+        Some(_) if session.forwarding.is_forwarded && !entry.is_exec() => entry.command.flags,
         Some(queue) => queue.flags_of(entry),
     }
 }

@@ -48,7 +48,7 @@ pub struct Forwarding {
 
 impl Forwarding {
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
-    pub(crate) fn is_own_part(&self) -> bool {
+    pub fn is_own_part(&self) -> bool {
         self.hops > 0 && self.origin.is_none()
     }
 

@@ -8,7 +8,7 @@ use headcount_node::{ClientHandle, Node, Unblock, clock};
 use headcount_resp::{Protocol, ReplyWriter, Words};
 use headcount_store::Waiter;
 use std::convert::Infallible;
-use std::future::{pending, poll_fn};
+use std::future::{pending, poll_fn, ready};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -33,6 +33,9 @@ impl Connection<'_> {
         let (client, node, begun) =
             (self.session.client.clone(), &self.shared.node, Instant::now());
         let ended = tokio::select! {
+            // This node has become the primary. Only the client's own session is registered, and so
+            // can be served.
+            () = ready(()), if self.session.forwarding.is_own_part() => Ok(true),
             () = poll_fn(|context| waiter.poll_served(context)) => Ok(true),
             () = moved(node, &client, &waiter) => Ok(true),
             () = elapsed(timeout_ms) => Ok(false),

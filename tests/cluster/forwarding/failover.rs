@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
+use std::time::Duration;
 
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
@@ -126,5 +127,22 @@ fn the_majority_keeps_its_primary_while_the_old_one_reconnects() {
     for id in 2..50 {
         let client = if id % 2 == 0 { &mut *second } else { &mut *third };
         assert_eq!(call(client, "INCR id"), format!("(integer) {id}"));
+    }
+}
+
+#[test]
+fn blocked_clients_of_the_node_that_takes_over_are_served() {
+    let mut cluster = in_order(&["main"; 3], PATIENT);
+    for (old, end) in [(0, Cluster::kill as fn(&mut Cluster, usize)), (1, Cluster::stop)] {
+        let worker = &mut cluster.server(old + 1).connect();
+        send(worker, &["BLPOP jobs 0"]);
+        await_blocked(&cluster, old, 1);
+        end(&mut cluster, old);
+        let producer = &mut cluster.server(2).connect();
+        assert_eq!(call(producer, "LLEN jobs"), "(integer) 0");
+        // The test passes without this pause, but the request might then not have to wait again.
+        thread::sleep(Duration::from_millis(100));
+        call(producer, "RPUSH jobs job");
+        assert_eq!(reply(worker), "1) \"jobs\"\n2) \"job\"");
     }
 }

@@ -106,3 +106,12 @@ fn clients_of_other_nodes_are_listed_unblocked_and_killed() {
     assert_eq!(call(admin, &format!("CLIENT KILL ID {id}")), "(integer) 1");
     assert!(worker.receive().is_err());
 }
+
+#[test]
+fn a_full_primary_runs_transactions_that_only_read() {
+    let cluster = in_order(&["main"; 2], &["--primary-prefix", "*"]);
+    let [primary, other] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    call(primary, "CONFIG SET maxmemory 1");
+    assert_eq!(last(other, &["MULTI", "GET x", "EXEC"]), "1) (nil)");
+    assert!(last(other, &["MULTI", "SET x 1", "EXEC"]).contains("OOM"));
+}
