@@ -20,6 +20,9 @@ fn add_names(config: &mut Config, arguments: &[&[u8]]) -> Result<(), &'static st
     for argument in arguments {
         match *argument {
             [] => names.clear(),
+            [first, ..] if !first.is_ascii_alphanumeric() => {
+                return Err("argument must begin with a letter or digit");
+            }
             name if name.iter().all(is_allowed) => names.push(String::from_utf8_lossy(name).into()),
             _ => return Err("argument must consist of letters, digits and . - _ : / @"),
         }

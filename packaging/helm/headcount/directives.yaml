@@ -215,6 +215,7 @@ pidfile: string
 port: number
 prefetch-batch-max-size: inert
 preload-file: inert
+primary-prefix: list
 primaryauth: inert
 primaryuser: inert
 proc-title-template: inert
@@ -260,6 +261,7 @@ req-res-logfile: inert
 requirepass: string
 sanitize-dump-payload: inert
 save: list
+sentinel-master-name: list
 server-cpulist: inert
 server_cpulist: inert
 set-max-intset-entries: number
@@ -269,6 +271,7 @@ set-proc-title: inert
 shutdown-on-sigint: string
 shutdown-on-sigterm: string
 shutdown-timeout: inert
+single-server-view: switch
 slave-announce-ip: inert
 slave-announce-port: inert
 slave-ignore-maxmemory: inert

@@ -144,14 +144,6 @@ fetches the whole state, and then contributes the counts that only it had.
 A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
         ),
         Directive::new(
-            "sentinel-master-name",
-            AtRunTime,
-            ValueKind::Words(MASTER_NAME),
-            "The names by which Sentinel clients know the primary; `mymaster` if there is none. SENTINEL
-answers for any name, but redis-py looks for its name in the list of SENTINEL MASTERS. The line may
-be repeated; `\"\"` clears the names of earlier lines.",
-        ),
-        Directive::new(
             "primary-prefix",
             AtRunTime,
             ValueKind::Words(PRIMARY_PREFIX),
@@ -160,6 +152,14 @@ Queues, locks and sessions then work as on one Redis, whichever nodes the client
 be repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes. Prefixes
 are separated by blanks, and are not patterns. One cannot contain any of `# , ; * ' \\`, begin with
 `-`, `=`, `[`, `//`, `${` or `$(`, or end with `.conf`.",
+        ),
+        Directive::new(
+            "sentinel-master-name",
+            AtRunTime,
+            ValueKind::Words(MASTER_NAME),
+            "The names by which Sentinel clients know the primary; `mymaster` if there is none. SENTINEL
+answers for any name, but redis-py looks for its name in the list of SENTINEL MASTERS. The line may
+be repeated; `\"\"` clears the names of earlier lines.",
         ),
         Directive::new(
             "single-server-view",
