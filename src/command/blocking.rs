@@ -77,7 +77,7 @@ pub fn serve(node: &Node) {
     let wakeups = node.keyspace.wakeups();
     while wakeups.has_any() {
         let Some(beside) = node.keyspace.locks.block_scripts_now() else { return };
-        let mut is_paused = false;
+        let (_alone, mut is_paused) = (node.serving_blocked.lock(), false);
         for (db, name) in wakeups.take() {
             let key = KeyRef::new(db, &name);
             is_paused = is_paused || serve_key(node, &beside, key).is_err();

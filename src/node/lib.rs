@@ -120,6 +120,9 @@ pub struct Node {
     pub tracking: Arc<Tracking>,
     /// The state of `single-server-view`.
     pub view: Arc<View>,
+    /// Held by the thread that serves blocked clients, so that keys are served in the order in
+    /// which they have changed. It is taken after the script lock, and before any key.
+    pub serving_blocked: parking_lot::Mutex<()>,
     /// CLIENT PAUSE.
     pub pause: Pause,
     /// Cached scripts, function libraries, and the running script.
@@ -196,6 +199,7 @@ impl Node {
             pubsub,
             tracking,
             view,
+            serving_blocked: parking_lot::Mutex::default(),
             pause: Pause::default(),
             scripts,
             sentinel: SentinelState::default(),

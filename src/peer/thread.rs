@@ -23,6 +23,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How long peers have to confirm what they were sent when the node leaves.
 const LEAVE: Duration = Duration::from_millis(500);
+/// Further time if the node may have been the primary, whose successor needs all of its writes.
+const HAND_OVER: Duration = Duration::from_secs(10);
 
 /// Why the connections to peers cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +72,11 @@ impl PeerThread {
         let thread = std::thread::Builder::new().name("peers".to_owned()).spawn(work)?;
         start.recv().map_err(io::Error::other)??;
         Ok(Some(PeerThread { stop, thread }))
+    }
+
+    /// How much longer than usual [`PeerThread::stop`] may wait for peers that lag.
+    pub fn time_to_hand_over(config: &Config) -> Duration {
+        if config.needs_primary() { HAND_OVER } else { Duration::ZERO }
     }
 
     /// Tells the peers that this node stops, and returns when all connections are closed.
@@ -150,7 +157,8 @@ impl PeerTasks {
         self.listener.close();
         let shared = self.shared.clone();
         let is_hurried = shared.node.shutdown.requested().is_some_and(|request| request.now);
-        let end = Instant::now() + if is_hurried { Duration::ZERO } else { LEAVE };
+        let patience = LEAVE + PeerThread::time_to_hand_over(&self.ticker.applied);
+        let end = Instant::now() + if is_hurried { Duration::ZERO } else { patience };
         let leave = |engine: &mut ReplicationEngine, keyspace: &Keyspace, now| match engine
             .settings()
             .survives
@@ -178,7 +186,7 @@ impl PeerTasks {
         }
         shared.leaving.set(true);
         shared.wake_all();
-        let sent = timeout_at(end, async {
+        let sent = timeout_at(end.min(Instant::now() + LEAVE), async {
             while shared.sends() && self.tasks.join_next().await.is_some() {}
         });
         if sent.await.is_err() && !is_hurried {

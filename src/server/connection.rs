@@ -93,6 +93,8 @@ struct Connection<'c> {
     send_error: Option<io::ErrorKind>,
     /// The channels on which requests of this client have been forwarded.
     handles: Vec<Handle>,
+    /// The drain with the client's last write on this node, as it was at the last WAIT.
+    awaited_drain: u64,
     /// Length of the read that has brought the present batch; 0 if its input is older.
     fresh_bytes: usize,
 }
@@ -112,6 +114,7 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
         output: OutputBuffer::default(),
         send_error: None,
         handles: Vec::new(),
+        awaited_drain: 0,
         fresh_bytes: 0,
     };
     let Err(end) = connection.run().await;

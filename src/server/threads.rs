@@ -67,7 +67,7 @@ impl Threads {
             .is_none_or(|it| end_by(by, "linearizable keys", || it.stop()).unwrap_or(false));
         // Peers end after the clients, so that they receive all acknowledged writes.
         if let Some(peers) = peers {
-            end_by(by, "peers", || peers.stop());
+            end_by(by + PeerThread::time_to_hand_over(&node.config()), "peers", || peers.stop());
         }
         let disk_thread = disk_thread.lock().take();
         let is_written = disk_thread.is_none_or(|disk_thread| match is_script_over {

@@ -94,7 +94,7 @@ impl ReplicationEngine {
     /// # Errors
     /// The connection was superseded.
     pub fn heard(&mut self, link: LinkId, now: Now) -> Result<(), InputFault> {
-        self.note_heard(link, now).map(|_| ())
+        self.peers.heard(link, false, now).map(drop).ok_or(InputFault::Superseded)
     }
 
     /// Computes some stale fingerprints if messages wait for them, and handles these messages once
@@ -111,7 +111,7 @@ impl ReplicationEngine {
     }
 
     fn note_heard(&mut self, link: LinkId, now: Now) -> Result<(u32, Replica), InputFault> {
-        self.peers.heard(link, now).ok_or(InputFault::Superseded)
+        self.peers.heard(link, true, now).ok_or(InputFault::Superseded)
     }
 
     fn receive_batch(

@@ -378,8 +378,10 @@ mod tests {
             .greeting(ClientAddress::default(), Vec::new());
         engine.opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
         engine.accept(INCOMING, peer, now)?;
+        engine.heard(INCOMING, now)?;
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));
+        assert_eq!(engine.status_without_keys(now).peers[0].service, crate::Service::Loading);
         let view = ControlMessage::View(engine.view.entries()).to_frame();
         engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
         engine.tick(&keyspace, now);

@@ -16,7 +16,7 @@ impl ReplicationEngine {
 
     /// Says whether any commands have to run on the primary.
     pub fn want_primary(&mut self, is_wanted: bool) {
-        self.succession.is_wanted = is_wanted;
+        (self.succession.is_wanted, self.gate.is_patient) = (is_wanted, is_wanted);
     }
 
     /// Whether any commands have to run on the primary.

@@ -113,8 +113,10 @@ impl IncomingLink {
     }
 
     /// Records that a whole frame has arrived.
-    pub(crate) fn note_frame(&mut self) {
-        (self.is_used, self.pieces) = (true, 0);
+    pub(crate) fn note_frame(&mut self, is_for_engine: bool) {
+        // A frame that bypasses the engine may overtake the notice, without which the peer would
+        // pass for an older release that serves clients.
+        (self.is_used, self.pieces) = (self.is_used || is_for_engine, 0);
     }
 
     pub(crate) fn marked(&mut self, marks: Marks) {

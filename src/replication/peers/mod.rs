@@ -275,9 +275,14 @@ impl PeerTable {
 
     /// Records that a whole frame has arrived on a connection that a peer has dialled. Returns the
     /// peer's node id and the replica that it writes as; `None` if the connection was replaced.
-    pub(crate) fn heard(&mut self, link: LinkId, now: Now) -> Option<(u32, Replica)> {
+    pub(crate) fn heard(
+        &mut self,
+        link: LinkId,
+        is_for_engine: bool,
+        now: Now,
+    ) -> Option<(u32, Replica)> {
         let (node, peer) = self.of_link_mut(link)?;
-        Some((node, peer.heard(link, now)?))
+        Some((node, peer.heard(link, is_for_engine, now)?))
     }
 
     /// Counts bytes that were sent or received on a connection.

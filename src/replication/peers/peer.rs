@@ -312,9 +312,9 @@ impl PeerState {
 impl PeerState {
     /// Records that a whole frame has arrived on a connection, and returns the replica that has
     /// sent it; `None` if the connection is not the peer's current one.
-    pub(crate) fn heard(&mut self, link: LinkId, now: Now) -> Option<Replica> {
+    pub(crate) fn heard(&mut self, link: LinkId, is_for_engine: bool, now: Now) -> Option<Replica> {
         let incoming = self.incoming.as_mut().filter(|incoming| incoming.link() == link)?;
-        incoming.note_frame();
+        incoming.note_frame(is_for_engine);
         self.heard_ms = Some(now.mono_ms);
         Some(incoming.replica())
     }

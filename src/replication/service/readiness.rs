@@ -38,6 +38,9 @@ pub(crate) struct Gate {
     closed_ms: Option<u64>,
     /// Whether the state is complete except for what other nodes have written meanwhile.
     has_state: bool,
+    /// Whether a node with its state waits for its peers as long as one without. It would otherwise
+    /// become a second primary, on old data.
+    pub(crate) is_patient: bool,
     /// Whether the gate stays closed for now, whatever reason there is to open it.
     is_held: bool,
     /// The reason for which the gate would have opened while it was held.
@@ -56,6 +59,7 @@ impl Gate {
             published: Arc::default(),
             closed_ms: Some(now.mono_ms),
             has_state: false,
+            is_patient: false,
             is_held: false,
             held_reason: None,
         }
@@ -127,10 +131,28 @@ impl Gate {
     /// Serves clients if they have been refused for the longest time allowed, which is `timeout_ms`
     /// or less.
     pub(crate) fn open_if_overdue(&mut self, why: &'static str, timeout_ms: u64, now: Now) {
-        let wait_ms = if self.has_state { timeout_ms.min(COMPARED_WITHIN_MS) } else { timeout_ms };
+        let is_brief = self.has_state && !self.is_patient;
+        let wait_ms = if is_brief { timeout_ms.min(COMPARED_WITHIN_MS) } else { timeout_ms };
         if self.closed_ms.is_some_and(|closed_ms| now.mono_ms >= closed_ms.saturating_add(wait_ms))
         {
             self.open(why);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_could_become_a_primary_waits_the_whole_timeout() {
+        let at = |mono_ms| Now { wall_ms: 1, mono_ms };
+        for (is_patient, wait_ms) in [(false, 1_000), (true, 5_000)] {
+            let mut gate = Gate { is_patient, has_state: true, ..Gate::closed(at(0)) };
+            gate.open_without_peers(false, false, 5_000, at(wait_ms - 1));
+            assert!(!gate.is_open());
+            gate.open_without_peers(false, false, 5_000, at(wait_ms));
+            assert!(gate.is_open());
         }
     }
 }

@@ -223,3 +223,6 @@ impl GroupFacts {
         ranked.min().map(|(_, node)| node)
     }
 }
+
+#[cfg(test)]
+mod tests;

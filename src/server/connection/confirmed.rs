@@ -23,6 +23,7 @@ impl Connection<'_> {
     /// number.
     pub(super) async fn await_confirmed(&mut self, wait: AwaitConfirmed) -> Result<(), End> {
         let (node, wrote, begun) = (&self.shared.node, self.session.drains.wrote, Instant::now());
+        self.forget_former_targets();
         let mut channels = Vec::new();
         for handle in self.handles.iter_mut().filter(|handle| handle.writes != Writes::None) {
             handle.writes = Writes::Reported;
@@ -58,6 +59,21 @@ impl Connection<'_> {
             });
         }
         self.send().await
+    }
+
+    /// Stops asking targets that are lost or no longer the primary, if WAIT has reported on them
+    /// and the client has written since.
+    fn forget_former_targets(&mut self) {
+        let wrote = self.session.drains.wrote;
+        let has_written = std::mem::replace(&mut self.awaited_drain, wrote) != wrote
+            || self.handles.iter().any(|handle| handle.writes == Writes::Unreported);
+        let followed = self.shared.node.cluster.as_ref().and_then(|it| it.primary.followed());
+        for handle in self.handles.iter_mut().filter(|handle| handle.writes == Writes::Reported) {
+            let is_primary = followed.is_some() && handle.channel.link.target == followed;
+            if has_written && (!handle.channel.is_open() || handle.was_primary && !is_primary) {
+                handle.writes = Writes::None;
+            }
+        }
     }
 
     /// Asks the target of a channel to wait for confirmations, and returns its counts. There are

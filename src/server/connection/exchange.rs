@@ -27,7 +27,7 @@ const HOPS_MAX: u8 = 8;
 /// Pause before requests are sent again, in which the directory may name another target.
 const PAUSE: Duration = Duration::from_millis(10);
 
-const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
+pub(super) const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
      take effect; with a ONCE token it is safe to repeat it";
 
 /// A channel on which the client's requests are forwarded. The target keeps the client's state as
@@ -35,6 +35,8 @@ const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The 
 pub(super) struct Handle {
     pub(crate) channel: Rc<Channel>,
     pub(crate) writes: Writes,
+    /// Whether the last writes were sent there because the target was this group's primary.
+    pub(crate) was_primary: bool,
 }
 
 /// Whether a target has executed writes of the client.
@@ -102,10 +104,16 @@ impl Connection<'_> {
         owners: &Owners,
         part: Part,
     ) -> Result<Exchange, End> {
+        let hops = self.session.forwarding.hops;
+        if part.group == Owners::OWN_PRIMARY && (3..HOPS_MAX).contains(&hops) {
+            // Two nodes that have lost their ranks follow each other until their notices arrive.
+            let pause = sleep(PAUSE * 4_u32.pow(u32::from(hops) - 3));
+            Box::pin(self.finish(flag::AWAITS_REPLY, pause)).await?;
+        }
         let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
         {
             _ if self.session.forwarding.hops >= HOPS_MAX => Err(ExchangeFailure::NotExecuted(
-                "the nodes disagree on which group has the keys".into(),
+                "the nodes disagree on which of them has the keys".into(),
             )),
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, Instant::now())).await?,
@@ -203,7 +211,11 @@ impl Connection<'_> {
         let kept = kept.max_by_key(|it| it.writes == Writes::Unreported).map(|it| it.channel.id);
         self.handles.retain(|handle| handle.channel.is_open() || Some(handle.channel.id) == kept);
         let channel = Channel::open(link);
-        self.handles.push(Handle { channel: channel.clone(), writes: Writes::None });
+        self.handles.push(Handle {
+            channel: channel.clone(),
+            writes: Writes::None,
+            was_primary: false,
+        });
         channel
     }
 
@@ -240,7 +252,10 @@ impl Connection<'_> {
             // The client knows that writes on an ended channel are unconfirmed, and has gone on.
             self.handles.retain(|it| it.channel.is_open() || it.writes == Writes::Unreported);
             let handle = self.handles.iter_mut().find(|handle| handle.channel.id == channel.id);
-            handle.into_iter().for_each(|handle| handle.writes = Writes::Unreported);
+            if let Some(handle) = handle {
+                handle.writes = Writes::Unreported;
+                handle.was_primary = part.group == Owners::OWN_PRIMARY;
+            }
         }
     }
 

@@ -4,7 +4,7 @@
 //! to the other requests.
 
 use super::blocked::UNBLOCKED;
-use super::exchange::{Exchange, ExchangeFailure};
+use super::exchange::{Exchange, ExchangeFailure, UNKNOWN};
 use super::{Connection, End, WRITE_BYTES};
 use crate::link::{ChannelEnd, ChannelEvent};
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
@@ -89,6 +89,7 @@ impl Connection<'_> {
             if is_error(&flight.out[start..]) {
                 flight.disarm(start);
                 self.count_error(request, &flight.out[start..], is_counted);
+                Box::pin(self.close_if_unknown(&mut flight.out, start)).await?;
             }
             self.conclude(&mut flight, request, start, is_last);
         }
@@ -261,6 +262,22 @@ impl Connection<'_> {
         }
         flight.held_bytes = held_bytes;
         Ok(())
+    }
+
+    /// Under `single-server-view`, closes the connection instead of replying that the outcome is
+    /// unknown. That is how a single server fails, and workers of Celery and rq end on an error.
+    async fn close_if_unknown(&mut self, out: &mut Vec<u8>, start: usize) -> Result<(), End> {
+        // Other nodes and the HTTP thread have no local address, and handle the error.
+        let is_application = !self.session.client.laddr.is_empty();
+        if !(self.shared.node.view.is_on()
+            && is_application
+            && error_text(&out[start..]) == UNKNOWN)
+        {
+            return Ok(());
+        }
+        out.truncate(start);
+        self.flush(out).await?;
+        Err(self.close().await)
     }
 
     fn count_error(&self, request: &Forwarded, reply: &[u8], is_counted: bool) {

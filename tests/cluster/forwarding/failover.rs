@@ -146,3 +146,34 @@ fn blocked_clients_of_the_node_that_takes_over_are_served() {
         assert_eq!(reply(worker), "1) \"jobs\"\n2) \"job\"");
     }
 }
+
+#[test]
+fn a_primary_that_stops_waits_for_peers_that_lag_and_wait_recovers() {
+    let mut cluster = in_order(&["main"; 3], PATIENT);
+    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(last(second, &["INCR id", "WAIT 2 0"]), "(integer) 2");
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    assert_eq!(call(first, "INCR id"), "(integer) 2");
+    cluster.server(0).send_signal(Signal::TERM);
+    thread::sleep(Duration::from_secs(1));
+    let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.server(0).pid()));
+    assert!(!status.is_ok_and(|status| status.contains("zombie")), "the node has not waited");
+    cluster.heal();
+    cluster.stop(0);
+    assert_eq!(call(second, "GET id"), "\"2\"");
+    for _ in 0..2 {
+        assert_eq!(last(second, &["INCR id", "WAIT 1 0"]), "(integer) 1");
+    }
+}
+
+#[test]
+fn under_the_view_only_a_connection_with_a_write_in_doubt_is_closed() {
+    let cluster = in_order(&["main"; 2], &[ALL_KEYS, &["--single-server-view", "yes"]].concat());
+    let [writer, reader] = &mut [1, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(last(writer, &["INCR id", "WAIT 1 0"]), "(integer) 1");
+    cluster.server(0).send_signal(Signal::STOP);
+    send(writer, &["PING", "INCR id"]);
+    assert_eq!(call(reader, "GET id"), "\"1\"");
+    assert_eq!([reply(writer), reply(writer)], ["PONG", "(closed)"]);
+    cluster.server(0).send_signal(Signal::CONT);
+}

@@ -115,3 +115,16 @@ fn a_full_primary_runs_transactions_that_only_read() {
     assert_eq!(last(other, &["MULTI", "GET x", "EXEC"]), "1) (nil)");
     assert!(last(other, &["MULTI", "SET x 1", "EXEC"]).contains("OOM"));
 }
+
+#[test]
+fn a_blocked_client_gets_the_key_that_a_transaction_has_filled_first() {
+    let cluster = in_order(&["main"; 2], &["--primary-prefix", "*"]);
+    let [producer, worker] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    for _ in 0..50 {
+        send(worker, &["BLPOP a b 0"]);
+        await_blocked(&cluster, 0, 1);
+        pipeline(producer, &["MULTI", "LPUSH a 1", "LPUSH b 1", "EXEC"]);
+        assert_eq!(reply(worker), "1) \"a\"\n2) \"1\"");
+        call(producer, "DEL b");
+    }
+}

@@ -1,0 +1,94 @@
+//! Three connected nodes change their ranks at random, and their messages take any time.
+
+use super::*;
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
+use std::collections::VecDeque;
+
+const NODES: usize = 3;
+
+/// What a node has told a peer: its notice, its standing, and the number of writes that it has.
+type Message = (Service, Standing, u64);
+
+#[derive(Default)]
+struct TestNode {
+    succession: Succession,
+    service: Service,
+    writes: u64,
+    heard: [Message; NODES],
+    inboxes: [VecDeque<Message>; NODES],
+}
+
+fn facts(node: usize, service: Service, peers: Vec<PeerFacts>, now_ms: u64) -> GroupFacts {
+    let (node, silent_ms, lease_ms, node_timeout_ms) = (node as u32 + 1, 1500, 1000, 5000);
+    GroupFacts { node, service, peers, now_ms, silent_ms, lease_ms, node_timeout_ms }
+}
+
+fn connected(node: usize, service: Service) -> PeerFacts {
+    let node = node as u32 + 1;
+    PeerFacts { node, service, is_connected: true, is_reached: true, ..PeerFacts::default() }
+}
+
+/// Time stands still, so that no wait ends by a timeout.
+fn tick(nodes: &mut [TestNode; NODES], me: usize) {
+    let TestNode { succession, service, writes, heard, .. } = &mut nodes[me];
+    let of_peer = |peer: usize| PeerFacts {
+        standing: heard[peer].1.clone(),
+        is_caught_up_with: *writes >= heard[peer].2,
+        ..connected(peer, heard[peer].0)
+    };
+    let facts = facts(me, *service, (0..NODES).filter(|it| *it != me).map(of_peer).collect(), 0);
+    succession.is_wanted = true;
+    succession.advance(&facts);
+    for peer in &facts.peers {
+        let standing = nodes[me].succession.standing_for(peer, &facts);
+        let message = (facts.service, standing, nodes[me].writes);
+        nodes[peer.node as usize - 1].inboxes[me].push_back(message);
+    }
+}
+
+#[test]
+fn connected_nodes_have_at_most_one_primary_and_it_has_all_writes() {
+    for seed in 0..200 {
+        let (mut rng, mut nodes) = (SmallRng::seed_from_u64(seed), <[TestNode; NODES]>::default());
+        let (mut writes, mut serving) = (0, 0);
+        for step in 0..2000 {
+            let (me, peer) = (rng.random_range(0..NODES), rng.random_range(0..NODES));
+            match rng.random_range(0..40) {
+                0..=2 if step < 1200 => nodes[me].service = Service::Since(rng.random_range(0..9)),
+                0..=7 => tick(&mut nodes, me),
+                8..=12 => nodes[me].writes = nodes[me].writes.max(nodes[peer].writes),
+                _ => {
+                    let TestNode { heard, inboxes, .. } = &mut nodes[me];
+                    inboxes[peer].pop_front().into_iter().for_each(|it| heard[peer] = it);
+                }
+            }
+            serving = 0;
+            for node in nodes.iter_mut().filter(|node| node.succession.published.serves(0)) {
+                assert_eq!((serving, node.writes), (0, writes), "seed {seed}, step {step}");
+                (node.writes, writes, serving) = (writes + 1, writes + 1, 1);
+            }
+        }
+        assert_eq!(serving, 1, "seed {seed} ends without a primary");
+    }
+}
+
+/// The time after which the older of two nodes serves, if the other one never consents.
+fn serves_after_ms(peer: &PeerFacts) -> Option<u64> {
+    let mut succession = Succession { is_wanted: true, ..Succession::default() };
+    (0..10_000).step_by(100).find(|now_ms| {
+        let peer = PeerFacts { silence_ms: *now_ms, ..peer.clone() };
+        succession.advance(&facts(0, Service::Since(1), vec![peer], *now_ms));
+        succession.published.serves(*now_ms)
+    })
+}
+
+#[test]
+fn every_wait_for_a_peer_ends() {
+    let mute = connected(1, Service::Since(2));
+    let lost = PeerFacts { is_connected: false, is_reached: false, ..mute.clone() };
+    assert_eq!(serves_after_ms(&mute), Some(5000));
+    assert_eq!(serves_after_ms(&lost), Some(1500));
+    assert_eq!(serves_after_ms(&PeerFacts { service: Service::Ending, ..lost }), Some(0));
+    assert_eq!(serves_after_ms(&PeerFacts { is_older_release: true, ..mute }), Some(0));
+}
