@@ -274,7 +274,7 @@ impl Connection<'_> {
             return Ok(());
         }
         let begun = *exchange.troubled_since.get_or_insert_with(Instant::now);
-        if begun.elapsed() > TARGET_TIMEOUT {
+        if begun.elapsed() > self.shared.links.patience() {
             let group = owners.name(exchange.part.group);
             let why = format!("no node of group '{group}', which has the keys, accepts commands");
             exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));

@@ -5,7 +5,7 @@ use super::origin::{ChannelEnd, ForwardingLink};
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
 use headcount_node::{Cluster, Listing, Listings, Node, Presence};
-use headcount_peer::open_link;
+use headcount_peer::{PeerThread, open_link};
 use headcount_replication::Owners;
 use std::cell::RefCell;
 use std::io;
@@ -101,11 +101,17 @@ impl Links {
                     return Ok(link);
                 }
             }
-            if begun.elapsed() > TARGET_TIMEOUT {
+            if begun.elapsed() > self.patience() {
                 return Err(unreachable(name));
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// How long a request looks for a target. The notice of a primary that shuts down may arrive
+    /// only after all writes that it hands over.
+    pub(crate) fn patience(&self) -> Duration {
+        TARGET_TIMEOUT + PeerThread::time_to_hand_over(&self.node.config())
     }
 
     /// Returns the id of each member that `is_meant` selects, with an open link if there can be

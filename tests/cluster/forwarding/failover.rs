@@ -150,16 +150,20 @@ fn blocked_clients_of_the_node_that_takes_over_are_served() {
 #[test]
 fn a_primary_that_stops_waits_for_peers_that_lag_and_wait_recovers() {
     let mut cluster = in_order(&["main"; 3], PATIENT);
-    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    let [first, second, third] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
     assert_eq!(last(second, &["INCR id", "WAIT 2 0"]), "(integer) 2");
     cluster.between(&[0], &[1, 2], Way::Silent);
     assert_eq!(call(first, "INCR id"), "(integer) 2");
     cluster.server(0).send_signal(Signal::TERM);
-    thread::sleep(Duration::from_secs(1));
+    eventually("the node stops", || cluster.log(0).contains("Shutting down"));
+    send(third, &["GET id"]);
+    // This is longer than a request looks for a target without `primary-prefix`.
+    thread::sleep(Duration::from_millis(3500));
     let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.server(0).pid()));
     assert!(!status.is_ok_and(|status| status.contains("zombie")), "the node has not waited");
     cluster.heal();
     cluster.stop(0);
+    assert_eq!(reply(third), "\"2\"");
     assert_eq!(call(second, "GET id"), "\"2\"");
     for _ in 0..2 {
         assert_eq!(last(second, &["INCR id", "WAIT 1 0"]), "(integer) 1");
