@@ -22,7 +22,7 @@ impl<'n> Invalidation<'n> {
     }
 
     /// An invalidation of all keys.
-    pub(crate) fn of_all() -> Invalidation<'static> {
+    pub(crate) fn of_all() -> Self {
         Invalidation { keys: None, push: OnceCell::new(), message: OnceCell::new() }
     }
 

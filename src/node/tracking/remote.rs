@@ -102,7 +102,7 @@ impl Tracking {
 
     /// Delivers an invalidation that another node has sent.
     pub(crate) fn receive(&self, id: u64, recipient: u64, keys: Option<&[&[u8]]>) {
-        let invalidation = keys.map_or_else(|| Invalidation::of_all(), Invalidation::of);
+        let invalidation = keys.map_or_else(Invalidation::of_all, Invalidation::of);
         match self.clients.get(recipient) {
             Some(client) if id == recipient && !client.has(flag::TRACKING) => {}
             Some(client) => {
