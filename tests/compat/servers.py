@@ -16,13 +16,18 @@ import tempfile
 import threading
 import time
 
-# The group of each node. Clients use the last node, and `main` has all slots at first.
+from balancer import Balancer
+
+# The group of each node. Clients use the last node or a proxy, and `main` has all slots at first.
 TOPOLOGIES = {
     "one-node": ["main"],
     "three-nodes": ["main", "main", "main"],
     "other-group": ["main", "b"],
     "moving-slots": ["main", "b"],
+    "one-address": ["main", "main", "main"],
 }
+# The settings of `one-address`, whose clients reach the nodes through a round-robin proxy.
+AS_ONE_SERVER = ["--primary-prefix", "*", "--single-server-view", "yes"]
 # Time for which the slots stay in one group while they move back and forth.
 STAY_S = 0.3
 PATIENCE_S = 60 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
@@ -89,13 +94,18 @@ class Cluster:
 
     def __init__(self, topology, program, settings=()):
         self.nodes, self.mover, self.moves = [], None, 0
-        self.is_over = threading.Event()
+        self.is_over, self.balancer = threading.Event(), None
+        if topology == "one-address":
+            settings = [*settings, *AS_ONE_SERVER]
         try:
             self.start(TOPOLOGIES[topology], program, settings)
         except BaseException:
             self.stop()
             raise
         self.port = self.nodes[-1].port
+        if topology == "one-address":
+            self.balancer = Balancer([node.port for node in self.nodes])
+            self.port = self.balancer.port
         if topology == "moving-slots":
             ids = [node.ask("CLUSTER MYID") for node in reversed(self.nodes)]
             self.mover = threading.Thread(target=self.move_slots, args=[ids])
@@ -133,6 +143,8 @@ class Cluster:
 
     def stop(self):
         self.is_over.set()
+        if self.balancer:
+            self.balancer.close()
         if self.mover:
             self.mover.join()
         for node in self.nodes:
