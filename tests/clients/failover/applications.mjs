@@ -99,20 +99,23 @@ function countOn(master) {
   }, 100);
 }
 
-function useIoredisSentinel() {
-  return countOn(new Redis({ name: "shop", sentinels, failoverDetector: true, sentinelCommandTimeout: 2000 }).on("error", noteError));
+function useIoredisSentinel(options) {
+  return countOn(new Redis({ name: "shop", sentinels, sentinelCommandTimeout: 2000, ...options }).on("error", noteError));
 }
 
 async function useNodeRedisSentinel() {
   const { createSentinel } = await import("redis");
-  await countOn(await createSentinel({ name: "shop", sentinelRootNodes: sentinels }).on("error", noteError).connect());
+  const sentinelClientOptions = { pingInterval: 500, socket: { socketTimeout: 2000 } };
+  const master = createSentinel({ name: "shop", sentinelRootNodes: sentinels, sentinelClientOptions });
+  await countOn(await master.on("error", noteError).connect());
 }
 
 await {
   bullmq: useBullMq,
   redlock: useRedlock,
   "socket.io": useSocketIo,
-  "sentinel-ioredis": useIoredisSentinel,
+  "sentinel-ioredis": () => useIoredisSentinel({ socketTimeout: 2000 }),
+  "sentinel-ioredis-detector": () => useIoredisSentinel({ failoverDetector: true }),
   "sentinel-node-redis": useNodeRedisSentinel,
 }[name]();
 note("stopped");
