@@ -23,7 +23,7 @@ let steps = 0;
 async function repeat(step, pauseMs) {
   while (!existsSync("stop")) {
     await step(steps++).catch(noteError);
-    await sleep(pauseMs);
+    await sleep(pauseMs * Number(process.env.SLOWDOWN));
   }
 }
 

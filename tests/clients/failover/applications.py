@@ -14,6 +14,7 @@ from redis.retry import Retry
 NAME, ROLE = sys.argv[1:3]
 PORT, *SENTINELS = map(int, sys.argv[3:])
 HOST = "127.0.0.1"
+SLOWDOWN = int(os.environ["SLOWDOWN"])
 note = Journal(Path.cwd(), NAME).note
 
 
@@ -25,7 +26,7 @@ def repeat(step, pause_s=0.05):
             step(number)
         except Exception as error:  # noqa: BLE001
             note("error", repr(error))
-        time.sleep(pause_s)
+        time.sleep(pause_s * SLOWDOWN)
     note("stopped")
 
 
@@ -47,6 +48,10 @@ def use_celery():
 
     app = Celery("shop", broker=f"redis://{HOST}:{PORT}/1")
     app.conf.update(broker_transport_options={"visibility_timeout": 20})
+    if ROLE == "worker":
+        # A worker whose connection closes requeues the task that it has just run, also with Redis. These settings skip that copy.
+        app.conf.update(result_backend=app.conf.broker_url, task_acks_late=True, worker_deduplicate_successful_tasks=True)
+        app.conf.update(result_backend_always_retry=True)
     task = app.task(name="work")(work)
     if ROLE == "worker":
         app.worker_main(["worker", "--pool=solo", f"--hostname=worker-{os.getpid()}", "--without-mingle"])
@@ -83,7 +88,7 @@ def use_sentinel():
 def probe():
     """Measures the failover time. It soon gives up on a connection, so that no library's backoff is included."""
     client = redis.Redis(HOST, PORT, socket_timeout=0.25, retry=Retry(ConstantBackoff(0), 0))
-    repeat(lambda number: client.incr(NAME) and note("ran", number), 0.02)
+    repeat(lambda number: client.incr(NAME) and note("ran", number), 0.02 / SLOWDOWN)
 
 
 if __name__ == "__main__":
