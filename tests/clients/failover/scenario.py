@@ -51,6 +51,7 @@ class Scenario:
 
     def run(self, rounds):
         self.expect_progress("at the start")
+        self.expect("have a job confirmed", lambda name, journal: name not in QUEUES or journal.values("confirmed"))
         for _ in range(rounds):
             self.disturb(self.system.await_primary())
         (self.folder / "stop").touch()
@@ -89,8 +90,6 @@ class Scenario:
 
     def defects(self):
         for name, journal in self.journals.items():
-            if name in QUEUES and not journal.values("confirmed"):
-                yield f"{name}: WAIT has confirmed nothing"
             # Broadcasts are not among these, because Pub/Sub keeps nothing for a subscriber that is reconnecting.
             promise = "accepted" if self.fault == "restart" else "confirmed"
             if name in QUEUES and (lost := journal.not_run(promise)):
