@@ -53,6 +53,12 @@ async function until(list, length) {
   while (list.length < length) await new Promise((done) => setTimeout(done, 10));
 }
 
+// Until it has read an entry, the adapter polls with `$`, and so misses what is added between two polls.
+const greetings = setInterval(() => servers.forEach(({ server }, at) => server.emit(`from ${at}`)), 100);
+await Promise.all([once(ann, "from 1"), once(bob, "from 0")]);
+clearInterval(greetings);
+const entriesBefore = await redis.xLen("socket.io");
+
 // Each hears both, in one order, texts and bytes.
 for (let number = 0; number < 20; number++) (number % 2 ? ann : bob).emit("say", "lobby", number);
 await Promise.all([until(heard.ann, 20), until(heard.bob, 20)]);
@@ -83,7 +89,7 @@ const gone = [ann, bob].map((client) => once(client, "disconnect"));
 servers[0].server.in("lobby").disconnectSockets();
 await Promise.all(gone);
 
-expect(await redis.xLen("socket.io") > 25, true);
+expect(await redis.xLen("socket.io") > entriesBefore + 25, true);
 for (const client of [ann, bob]) client.close();
 balancer.close();
 for (const { server, redis } of servers) {
