@@ -5,8 +5,9 @@ import statistics
 import time
 
 from journal import Journal
-from resp import PATIENCE_S
 from servers import Process
+
+from resp import PATIENCE_S
 
 FAULTS = {"restart": signal.SIGTERM, "kill": signal.SIGKILL, "freeze": signal.SIGSTOP}
 QUEUES = ["bullmq", "celery", "rq"]

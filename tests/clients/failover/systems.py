@@ -5,8 +5,9 @@ import socket
 import threading
 
 from balancer import Balancer
-from resp import Connection, Refused
 from servers import Process, Server, eventually, free_port
+
+from resp import Connection, Refused
 
 MASTER_NAME = "shop"
 # Interval of the proxy's health checks.
