@@ -106,7 +106,8 @@ function useIoredisSentinel(options) {
 async function useNodeRedisSentinel() {
   const { createSentinel } = await import("redis");
   const sentinelClientOptions = { pingInterval: 500, socket: { socketTimeout: 2000 } };
-  const master = createSentinel({ name: "shop", sentinelRootNodes: sentinels, sentinelClientOptions });
+  // Commands wait during a scan, which a frozen Sentinel prolongs. With a short interval the scans would never end.
+  const master = createSentinel({ name: "shop", sentinelRootNodes: sentinels, sentinelClientOptions, scanInterval: 20000 });
   await countOn(await master.on("error", noteError).connect());
 }
 
