@@ -4,7 +4,7 @@ import collections
 import pathlib
 import re
 
-from servers import has_groups
+from servers import has_groups, has_one_address
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / "target" / "compat"
@@ -13,6 +13,9 @@ DIFFERENCES = ROOT / "tests" / "compat" / "differences.md"
 PEERS = ROOT / "tests" / "compat" / "peers.md"
 # What cannot hold either when the keys are in another group.
 GROUPS = ROOT / "tests" / "compat" / "groups.md"
+# What cannot hold behind one address, and what else cannot there with two groups.
+ONE_ADDRESS = ROOT / "tests" / "compat" / "one-address.md"
+ONE_ADDRESS_GROUPS = ROOT / "tests" / "compat" / "one-address-groups.md"
 # The error for keys of several slots. Redis's runner and redis-py both drop its code.
 CROSS_SLOT = re.compile("Keys in request don't hash to the same slot")
 # Of what redis-server passes.
@@ -38,6 +41,8 @@ def pages(topology: str) -> list[pathlib.Path]:
     """The pages that list what cannot hold on a topology, the most specific one last."""
     if topology == "one-node":
         return [DIFFERENCES]
+    if has_one_address(topology):
+        return [DIFFERENCES, PEERS, ONE_ADDRESS, *([ONE_ADDRESS_GROUPS] if has_groups(topology) else [])]
     return [DIFFERENCES, PEERS, GROUPS] if has_groups(topology) else [DIFFERENCES, PEERS]
 
 

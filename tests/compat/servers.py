@@ -6,6 +6,7 @@ runs a command while a topology is up. `{port}` in its arguments stands for the 
 `{groups}` for the word `groups` if there are several, or else for nothing.
 """
 
+import contextlib
 import itertools
 import os
 import pathlib
@@ -25,9 +26,12 @@ TOPOLOGIES = {
     "other-group": ["main", "b"],
     "moving-slots": ["main", "b"],
     "one-address": ["main", "main", "main"],
+    "one-address-groups": ["main", "b", "main", "b"],
 }
-# The settings of `one-address`, whose clients reach the nodes through a round-robin proxy.
+# The settings of the topologies whose clients reach the nodes through a round-robin proxy.
 AS_ONE_SERVER = ["--primary-prefix", "*", "--single-server-view", "yes"]
+# The slots of the group `b` in `one-address-groups`. The suite blocks on none of them, so INFO of `main` shows all who wait.
+SHARED_SLOTS = "0 499"
 # Time for which the slots stay in one group while they move back and forth.
 STAY_S = 0.3
 PATIENCE_S = 60 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
@@ -95,15 +99,19 @@ class Cluster:
     def __init__(self, topology, program, settings=()):
         self.nodes, self.mover, self.moves = [], None, 0
         self.is_over, self.balancer = threading.Event(), None
-        if topology == "one-address":
+        if has_one_address(topology):
             settings = [*settings, *AS_ONE_SERVER]
         try:
             self.start(TOPOLOGIES[topology], program, settings)
+            if topology == "one-address-groups":
+                self.share_slots()
+            if has_one_address(topology):
+                self.wait_for_view()
         except BaseException:
             self.stop()
             raise
         self.port = self.nodes[-1].port
-        if topology == "one-address":
+        if has_one_address(topology):
             self.balancer = Balancer([node.port for node in self.nodes])
             self.port = self.balancer.port
         if topology == "moving-slots":
@@ -118,12 +126,30 @@ class Cluster:
             flags = ["--cluster-port", str(port), "--cluster-group", group, *seed]
             self.nodes.append(Server("headcount", program, [*settings, *flags]))
             seed = seed or ["--cluster-peer", f"127.0.0.1:{port}"]
+        self.wait_for_all("INFO", lambda info: has_joined(info, len(groups) - 1), "the nodes do not connect to each other")
+
+    def wait_for_all(self, command, is_expected, failure):
         end = time.monotonic() + PATIENCE_S
         for node in self.nodes:
-            while not has_joined(node.ask("INFO"), len(groups) - 1):
+            while not is_expected(node.ask(command)):
                 if time.monotonic() > end:
-                    raise SystemExit("the nodes do not connect to each other")
+                    raise SystemExit(failure)
                 time.sleep(0.05)
+
+    def share_slots(self):
+        reply = self.nodes[0].ask(f"CLUSTER MIGRATESLOTS SLOTSRANGE {SHARED_SLOTS} NODE {self.nodes[1].ask('CLUSTER MYID')}")
+        if reply != "+OK":
+            raise SystemExit(f"the slots do not move: {reply}")
+        self.wait_for_all("CLUSTER NODES", lambda nodes: f" {SHARED_SLOTS.replace(' ', '-')}" in nodes, "the slots do not move")
+        self.wait_for_all("INFO replication", lambda info: "slots_moving:0" in info, "the slots do not arrive")
+
+    def wait_for_view(self):
+        """Waits until each node counts a subscriber on every node."""
+        with contextlib.ExitStack() as subscribers:
+            for node in self.nodes:
+                subscribers.enter_context(socket.create_connection(("127.0.0.1", node.port))).sendall(b"SUBSCRIBE view\r\n")
+            self.wait_for_all("PUBLISH view 1", lambda count: count == f":{len(self.nodes)}", "the nodes do not share one view")
+        self.wait_for_all("PUBLISH view 1", lambda count: count == ":0", "the nodes count subscribers that have left")
 
     def move_slots(self, ids):
         """Gives all slots to each group in turn. It asks the first node, on which no test changes users or settings."""
@@ -157,6 +183,10 @@ def has_joined(info, peers):
 
 def has_groups(topology):
     return len(set(TOPOLOGIES[topology])) > 1
+
+
+def has_one_address(topology):
+    return topology.startswith("one-address")
 
 
 def start(kind, program, topology, settings=()):
