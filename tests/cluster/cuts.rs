@@ -135,6 +135,9 @@ fn noise(seed: u64) -> String {
 fn a_cut_may_be_longer_than_the_window() {
     let cluster = Cluster::with(3, &["--cluster-window", "1mb"]);
     cluster.between(&[0], &[1, 2], Way::Reset);
+    // The window may keep the last write of nearly all other keys. Only a round can bring these.
+    let early: Vec<_> = (0..1000).map(|key| (format!("early:{key}"), key)).collect();
+    redis::cmd("MSET").arg(early).exec(&mut cluster.connect(0)).expect("a reply");
     for node in 0..2 {
         let client = &mut cluster.connect(node);
         for round in 0..4 {
@@ -155,7 +158,7 @@ fn a_cut_may_be_longer_than_the_window() {
     cluster.converge();
     for node in 0..3 {
         let client = &mut cluster.connect(node);
-        assert_eq!(ask::<usize>(client, "DBSIZE"), 3000);
+        assert_eq!(ask::<usize>(client, "DBSIZE"), 4000);
         assert!((0..1000).all(|key| ask::<i64>(client, &format!("GET views:{key}")) == 8));
         assert_eq!(ask::<String>(client, "GET 0:999"), noise(999 + 3));
     }
