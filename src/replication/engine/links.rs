@@ -352,7 +352,7 @@ mod tests {
     use crate::identity::ReplicaIdentity;
     use crate::settings::ReplicationSettings;
     use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
-    use crate::wire::{ClientAddress, Resume};
+    use crate::wire::{ClientAddress, Resume, Service};
     use headcount_base::Replica;
     use headcount_store::{ChangeHistory, Keyspace};
 
@@ -381,7 +381,7 @@ mod tests {
         engine.heard(INCOMING, now)?;
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));
-        assert_eq!(engine.status_without_keys(now).peers[0].service, crate::Service::Loading);
+        assert_eq!(engine.status_without_keys(now).peers[0].service, Service::Loading);
         let view = ControlMessage::View(engine.view.entries()).to_frame();
         engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
         engine.tick(&keyspace, now);

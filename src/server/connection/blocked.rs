@@ -44,11 +44,7 @@ impl Connection<'_> {
         };
         let served = self.session.stop_waiting(&node.keyspace);
         let unblocked = client.end_waiting();
-        let request = || {
-            let waited_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-            let left_ms = timeout_ms.saturating_sub(waited_ms).max(timeout_ms.min(1));
-            encode(&blocking::resumed_request(&waiter, left_ms))
-        };
+        let request = || resumed(&waiter, timeout_ms, begun.elapsed());
         let is_stopping = served.is_none() && node.shutdown.requested().is_some();
         if let Some(channel) = self.stream.channel().filter(|_| is_stopping) {
             // The client goes on waiting on another node of this group.
@@ -140,6 +136,13 @@ pub(super) fn encode(request: &Words) -> Vec<u8> {
     let (mut bytes, words) = (Vec::new(), Args::of(request).iter().collect::<Vec<_>>());
     ReplyWriter::new(&mut bytes, Protocol::Resp2).request(&words);
     bytes
+}
+
+/// Encodes the request of a blocked client with what is left of its timeout.
+fn resumed(waiter: &Waiter, timeout_ms: u64, waited: Duration) -> Vec<u8> {
+    let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+    let left_ms = timeout_ms.saturating_sub(waited_ms).max(timeout_ms.min(1));
+    encode(&blocking::resumed_request(waiter, left_ms))
 }
 
 /// Returns when the node no longer answers for the keys of a blocked client.
