@@ -1,6 +1,7 @@
 //! The parsed configuration. See `table` for the documentation of the directives, which have the
 //! same names.
 
+use super::primary::PrimaryPrefixes;
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -126,8 +127,7 @@ pub struct Inert {
 /// Settings for clients that take a cluster for one server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OneAddress {
-    /// `primary-prefix`, in sorted order. The empty prefix stands for `*`.
-    pub primary_prefixes: Vec<Vec<u8>>,
+    pub primary_prefixes: PrimaryPrefixes,
     pub single_server_view: bool,
     /// `sentinel-master-name`, in sorted order.
     pub sentinel_master_names: Vec<String>,

@@ -74,7 +74,7 @@ impl Batch<'_, '_> {
     /// linearizable keys.
     fn permit(&self, session: &Session, request: &ResolvedRequest<'_>) -> Result<(), String> {
         // The node that has forwarded a request has checked it.
-        if !session.forwarding.is_forwarded {
+        if !session.forwarding.is_forwarded && !session.account.is_unrestricted() {
             let context = permission::context(session);
             permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
         }

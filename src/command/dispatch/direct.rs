@@ -179,22 +179,23 @@ impl Batch<'_, '_> {
         let access = DirectAccess { client: id, no_touch, will_write, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
         let slot_table = self.slot_table(session);
-        let has_primary = self.primary_config(session).is_some();
+        let has_primary = self
+            .primary_config(session)
+            .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
         let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
         // All keys of the group are locked before its first request runs.
         let mut serves = None;
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
-            let name = || entry.only_key.and_then(|at| args.get(at)).unwrap_or_default();
-            let is_linearizable =
-                |consensus: &Arc<Consensus>| consensus.prefix_of(name()).is_some();
-            let is_elsewhere = |table: &SlotTable| !session.runs_here(key_slot(name()), table);
+            let name = key.name();
+            let is_linearizable = |consensus: &Arc<Consensus>| consensus.prefix_of(name).is_some();
+            let is_elsewhere = |table: &SlotTable| !session.runs_here(key_slot(name), table);
             if end >= full_bytes && done > 0
                 || has_exceptions
                     && (consensus.is_some_and(is_linearizable)
                         || slot_table.is_some_and(is_elsewhere)
                         || has_primary
-                            && self.config.last().is_some_and(|it| it.is_on_primary(name()))
+                            && self.config.last().is_some_and(|it| it.is_on_primary(name))
                             && !*serves.get_or_insert_with(|| self.serves_as_primary(session)))
             {
                 return false;

@@ -16,6 +16,7 @@ impl Batch<'_, '_> {
 
     /// Whether the command must wait for the replies to earlier commands on linearizable keys,
     /// because it cannot join them.
+    #[inline]
     pub fn must_wait(&self, planned: Planned, session: &Session, args: Args<'_>) -> bool {
         let After::AwaitLinearizable(pending) = &session.after else { return false };
         let joins = |entry: &'static CommandEntry| {

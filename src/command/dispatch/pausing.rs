@@ -6,6 +6,7 @@ use crate::shared::lua::may_write;
 impl Batch<'_, '_> {
     /// Returns `None` if CLIENT PAUSE does not block this request, else whether the request may
     /// write.
+    #[inline]
     pub fn is_paused(&self, planned: Planned, session: &Session, args: Args<'_>) -> Option<bool> {
         let pause = &self.node.pause;
         if !pause.is_set() {

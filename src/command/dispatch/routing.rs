@@ -46,7 +46,16 @@ impl<'b> Batch<'b, '_> {
 
     /// Whether the node still answers for the keys of a request. They may have moved away between
     /// its dispatch and the moment at which they were locked.
+    #[inline]
     pub(super) fn is_still_here(&self, request: &ResolvedRequest<'_>, session: &Session) -> bool {
+        let is_local = || request.placement.get().is_some_and(|it| !it.needs_primary);
+        self.node.cluster.is_none()
+            || is_local() && self.slot_table(session).is_none()
+            || self.has_slots_and_role(request, session)
+    }
+
+    #[inline(never)]
+    fn has_slots_and_role(&self, request: &ResolvedRequest<'_>, session: &Session) -> bool {
         let is_here = |table: &SlotTable| {
             let needs_all = request.entry.command.route == Route::AllGroups(Needs::All);
             (session.forwarding.is_forwarded || !needs_all)
@@ -55,9 +64,7 @@ impl<'b> Batch<'b, '_> {
         let has_role =
             || !self.placement(request, session).needs_primary || self.serves_as_primary(session);
         // After MULTI only WATCH gets here with keys, and it is refused wherever they are.
-        self.node.cluster.is_none()
-            || self.slot_table(session).is_none_or(is_here) && has_role()
-            || session.is_in_transaction()
+        self.slot_table(session).is_none_or(is_here) && has_role() || session.is_in_transaction()
     }
 
     /// Whether a request, or the transaction of EXEC, has keys, and none of them is used on this
@@ -95,12 +102,25 @@ impl<'b> Batch<'b, '_> {
         request: &ResolvedRequest<'_>,
         session: &mut Session,
     ) -> Destination {
-        match self.node.cluster {
-            None => Destination::Here,
-            Some(_) => self.route(request, session),
+        if self.node.cluster.is_none() {
+            return Destination::Here;
+        }
+        if self.placement(request, session).needs_primary {
+            return self.route(request, session);
+        }
+        // These are the most frequent cases of `route`.
+        match (request.entry.command.route, &*request.key_arguments, self.slot_table(session)) {
+            (Route::ByKey, [_], None) | (Route::Split(_), [_, ..], None) => Destination::Here,
+            (Route::Local, [], _) if session.forwarding.round.is_none() => Destination::Here,
+            (Route::ByKey | Route::Split(_), [key], Some(table)) => {
+                let key = request.args.get(key.at).unwrap_or_default();
+                self.route_slot(key_slot(key), table, session)
+            }
+            _ => self.route(request, session),
         }
     }
 
+    #[inline(never)]
     fn route(&mut self, request: &ResolvedRequest<'_>, session: &mut Session) -> Destination {
         let (entry, route) = (request.entry, request.entry.command.route);
         let refusal = match route {

@@ -23,10 +23,13 @@ impl Batch<'_, '_> {
             matches!(request.entry.command.route, Route::Browse(_))
                 && (session.modes.read_only || session.execution.in_exec)
         };
-        match self.primary_config(session) {
+        let known = request.placement.get();
+        let placement = known.unwrap_or_else(|| match self.primary_config(session) {
             Some(config) if !is_for_this_node() => Placement::of(request, config),
             _ => Placement::default(),
-        }
+        });
+        request.placement.set(Some(placement));
+        placement
     }
 
     /// Whether this node may execute a request of the session as the primary now, without

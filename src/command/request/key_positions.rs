@@ -37,15 +37,23 @@ impl Deref for KeyArguments {
 
 /// Returns the arguments of a request that are keys. An invalid request (`SINTERCARD zero`) has
 /// none, and its command reports the error.
+#[inline]
 pub fn find_keys(entry: &'static CommandEntry, args: Args<'_>) -> KeyArguments {
-    if let Some(fixed) = &entry.fixed_keys {
-        return KeyArguments::Fixed(fixed);
+    match &entry.fixed_keys {
+        Some(fixed) => KeyArguments::Fixed(fixed),
+        None => search_keys(entry.command, args),
     }
+}
+
+#[inline(never)]
+fn search_keys(command: &'static Command, args: Args<'_>) -> KeyArguments {
     let mut found = SmallVec::new();
-    for spec in entry.command.keys.iter().filter(|spec| spec.are_keys()) {
+    for spec in command.keys.iter().filter(|spec| spec.are_keys()) {
         let argument = |at| KeyArgument { at, spec };
         found.extend(row(spec.place, args).map(argument));
-        found.extend(scattered(spec.place, args).into_iter().map(argument));
+        if !matches!(spec.place, KeyPositions::Range { .. } | KeyPositions::Counted { .. }) {
+            found.extend(scattered(spec.place, args).into_iter().map(argument));
+        }
     }
     KeyArguments::Found(found)
 }

@@ -3,7 +3,7 @@
 use crate::ResolvedRequest;
 use crate::request::queue::Queue;
 use crate::shared::sort_options;
-use crate::table::Reach;
+use crate::table::{Reach, Route};
 use headcount_config::Config;
 
 /// The kinds of keys that a request or transaction may use.
@@ -17,7 +17,17 @@ pub(crate) struct Placement {
 impl Placement {
     pub(crate) const PRIMARY: Placement = Placement { needs_primary: true, has_local_keys: false };
 
+    #[inline]
     pub(crate) fn of(request: &ResolvedRequest<'_>, config: &Config) -> Placement {
+        match request.entry.only_key.and_then(|at| request.args.get(at)) {
+            Some(key) => Placement::of_key(key, config),
+            None if request.entry.command.route == Route::Local => Placement::default(),
+            None => Placement::of_any(request, config),
+        }
+    }
+
+    #[inline(never)]
+    fn of_any(request: &ResolvedRequest<'_>, config: &Config) -> Placement {
         let command = request.entry.command;
         let may_use_any_key = match command.route {
             route if route.covers_database() => true,
@@ -38,9 +48,12 @@ impl Placement {
     }
 
     pub(crate) fn of_keys<'k>(keys: impl Iterator<Item = &'k [u8]>, config: &Config) -> Placement {
-        let of_key = |needs_primary| Placement { needs_primary, has_local_keys: !needs_primary };
-        keys.map(|key| of_key(config.is_on_primary(key)))
-            .fold(Placement::default(), Placement::join)
+        keys.map(|key| Placement::of_key(key, config)).fold(Placement::default(), Placement::join)
+    }
+
+    fn of_key(key: &[u8], config: &Config) -> Placement {
+        let needs_primary = config.is_on_primary(key);
+        Placement { needs_primary, has_local_keys: !needs_primary }
     }
 
     pub(crate) fn join(self, other: Placement) -> Placement {

@@ -4,7 +4,9 @@
 use crate::Args;
 use crate::registry::CommandEntry;
 use crate::request::key_positions::{KeyArguments, find_keys};
+use crate::request::placement::Placement;
 use headcount_store::KeyRef;
+use std::cell::Cell;
 
 pub struct ResolvedRequest<'a> {
     pub(crate) entry: &'static CommandEntry,
@@ -12,6 +14,8 @@ pub struct ResolvedRequest<'a> {
     pub(crate) key_arguments: KeyArguments,
     /// The hash of the request's only key, if it is known.
     pub(crate) hash: Option<u64>,
+    /// The kinds of its keys, once the dispatcher has asked for them.
+    pub(crate) placement: Cell<Option<Placement>>,
 }
 
 impl<'a> ResolvedRequest<'a> {
@@ -26,7 +30,8 @@ impl<'a> ResolvedRequest<'a> {
         args: Args<'a>,
         hash: Option<u64>,
     ) -> ResolvedRequest<'a> {
-        ResolvedRequest { entry, args, key_arguments: find_keys(entry, args), hash }
+        let key_arguments = find_keys(entry, args);
+        ResolvedRequest { entry, args, key_arguments, hash, placement: Cell::new(None) }
     }
 
     /// Returns the keys in the order of the arguments, including duplicates.

@@ -118,7 +118,7 @@ impl BoardState {
     /// Returns when `primary-prefix` was last seen to change, or 0.
     fn follow_prefixes(&mut self, facts: &Facts) -> u64 {
         let prefixes = &facts.config.one_address.primary_prefixes;
-        if self.primary_prefixes.replace(prefixes.clone()).is_some_and(|last| last != *prefixes) {
+        if self.primary_prefixes.replace(prefixes.to_vec()).is_some_and(|last| last != **prefixes) {
             self.prefixes_changed_ms = facts.now_ms;
         }
         self.prefixes_changed_ms

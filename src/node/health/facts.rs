@@ -244,7 +244,7 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         problem: None,
         details: Some(details),
         settings: Some(SharedSettings {
-            primary_prefixes: config.one_address.primary_prefixes.clone(),
+            primary_prefixes: config.one_address.primary_prefixes.to_vec(),
             single_server_view: config.one_address.single_server_view,
             users: measured.users.clone(),
         }),

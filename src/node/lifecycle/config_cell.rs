@@ -50,6 +50,7 @@ pub struct CachedConfig {
 
 impl CachedConfig {
     /// The current configuration of `cell`. If it has not changed, this costs one atomic load.
+    #[inline]
     pub fn get(&mut self, cell: &ConfigCell) -> &Arc<Config> {
         let version = cell.version.load(Ordering::Acquire);
         if self.version != version {

@@ -55,7 +55,7 @@ impl Node {
             view.ids.get_or_init(|| ClientIds::begin(&self.clients));
             view.slot_table.get_or_init(|| cluster.slot_table.clone());
         }
-        view.state.lock().primary_prefixes.clone_from(&config.one_address.primary_prefixes);
+        config.one_address.primary_prefixes[..].clone_into(&mut view.state.lock().primary_prefixes);
         if view.is_on.swap(is_on, Relaxed) != is_on {
             for peer in view.peers(|_| true) {
                 self.restart_pairing(peer);

@@ -128,6 +128,11 @@ fn find(probes: &mut [Probe<'_>], will_mark: bool) {
 }
 
 impl DirectKey<'_> {
+    #[inline]
+    pub fn name(&self) -> &[u8] {
+        self.key.name
+    }
+
     /// The visible string of the key, for a command that reads it.
     ///
     /// # Errors

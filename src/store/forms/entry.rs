@@ -69,6 +69,7 @@ impl Entry {
     }
 
     /// Prefetches what the entry points to, once the entry itself is in the cache.
+    #[inline]
     pub(crate) fn load_state(&self) {
         prefetch(&*self.name);
         with_form!(&*self.state, form => form.load());

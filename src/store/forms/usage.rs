@@ -72,14 +72,18 @@ impl AccessStats {
 
     /// Records an access. The word is written only if it changes, which spares other cores a cache
     /// miss.
+    #[inline]
     pub(crate) fn note(&self, now: AccessTime) {
-        self.set(match now.lfu {
-            None => now.tenths,
-            Some(lfu) => {
-                let frequency = now.frequency(self.0.load(Ordering::Relaxed));
-                now.word(raised(frequency, lfu.log_factor, rand::random()))
-            }
-        });
+        match now.lfu {
+            None => self.set(now.tenths),
+            Some(lfu) => self.count(now, lfu),
+        }
+    }
+
+    /// Not inlined, because drawing a random number would make all callers save registers.
+    #[inline(never)]
+    fn count(&self, now: AccessTime, lfu: Lfu) {
+        self.set(now.word(raised(self.frequency(now), lfu.log_factor, rand::random())));
     }
 
     fn set(&self, word: u32) {

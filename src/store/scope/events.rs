@@ -49,10 +49,15 @@ impl Keys<'_> {
 
     /// Publishes `keymiss` for the missing keys looked up since the last call, or drops them if the
     /// command was not a read.
+    #[inline]
     pub fn notify_missed(&self, was_read: bool) {
-        if self.missed.borrow().is_empty() {
-            return;
+        if !self.missed.borrow().is_empty() {
+            self.empty_missed(was_read);
         }
+    }
+
+    #[cold]
+    fn empty_missed(&self, was_read: bool) {
         let missed = self.missed.take();
         for (db, name) in missed.iter().filter(|_| was_read) {
             self.notify(EventClasses::KEY_MISS, "keymiss", KeyRef::new(*db, name));
