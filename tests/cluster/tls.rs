@@ -153,3 +153,19 @@ fn cluster_clients_get_the_ports_by_which_they_connect() {
         assert!(tls_ports.iter().any(|port| shown[0][0] == format!("127.0.0.1:{port}")));
     }
 }
+
+#[test]
+fn the_primary_serves_and_hands_over_by_tls() {
+    let (authority, ports) = (Authority::new(), [free_port(), free_port(), free_port()]);
+    let more = "--primary-prefix * --single-server-view yes --cluster-node-timeout 60000";
+    let flags = [flags(&authority, "yes"), more.split(' ').map(str::to_owned).collect()].concat();
+    let mut nodes = Vec::from([0, 1, 2].map(|at| node(&ports, at, &flags)));
+    wait_for_peers(&nodes.iter().collect::<Vec<_>>(), 2);
+    let mut ids = 1..;
+    while !nodes.is_empty() {
+        for (server, id) in nodes.iter().cycle().take(6).zip(&mut ids) {
+            assert_eq!(call(server, &["INCR", "id"]), format!("(integer) {id}"));
+        }
+        assert!(nodes.remove(0).signal(Signal::TERM).success());
+    }
+}

@@ -128,3 +128,15 @@ fn a_blocked_client_gets_the_key_that_a_transaction_has_filled_first() {
         call(producer, "DEL b");
     }
 }
+
+#[test]
+fn a_node_that_redirects_between_groups_forwards_to_its_primary() {
+    let flags = ["--primary-prefix", "*", "--cluster-enabled", "yes"];
+    let cluster = in_order(&["main", "b", "main"], &flags);
+    give(&cluster, (8_192, 16_383), 1);
+    let clients = &mut [0, 2].map(|node| cluster.server(node).connect());
+    for id in 1..=20 {
+        assert_eq!(call(&mut clients[id % 2], "INCR {b}id"), format!("(integer) {id}"));
+    }
+    assert_error(&call(&mut clients[1], "INCR {a}id"), "MOVED");
+}
