@@ -210,6 +210,7 @@ impl DirectKey<'_> {
     }
 
     /// The entry of the key if it is visible. The lookup counts as an access for eviction.
+    #[inline(always)]
     fn entry(&self) -> Result<Option<&Entry>, AccessError> {
         let Some(entry) = self.found() else { return Ok(None) };
         let now_ms = self.context.access.now_ms;

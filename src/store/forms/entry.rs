@@ -69,7 +69,6 @@ impl Entry {
     }
 
     /// Prefetches what the entry points to, once the entry itself is in the cache.
-    #[inline]
     pub(crate) fn load_state(&self) {
         prefetch(&*self.name);
         with_form!(&*self.state, form => form.load());
@@ -138,6 +137,7 @@ impl Entry {
 
     /// The atomic counter of an integer that this replica can increment under a shared lock.
     /// Returns `None` for other forms, and if anything in the entry has expired.
+    #[inline(always)]
     pub(crate) fn atomic_counter(&self, now_ms: u64) -> Option<SharedCounter<'_>> {
         // An increment resets the string's encoding, which needs exclusive access. So does clearing
         // the flag [`EXPIRED`] after the clock was set back.
