@@ -7,7 +7,7 @@ use super::shared::PeerContext;
 use super::wire::{FramedSocket, LinkError};
 use headcount_net::Stream;
 use headcount_node::Node;
-use headcount_replication::handshake::{Forwarder, HandshakeClient};
+use headcount_replication::handshake::{DialPurpose, Forwarder, HandshakeClient};
 use std::io;
 use std::time::Duration;
 use tokio::io::copy_bidirectional;
@@ -22,7 +22,7 @@ const OPENING: Duration = Duration::from_secs(2);
 /// # Errors
 /// The node cannot be reached, or refuses this one.
 pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
-    match open(node, address, true).await {
+    match open(node, address, Forwarder { node: node.keyspace.me().node, is_link: true }).await {
         Ok(stream) => Ok(Some(stream)),
         Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
         Err(error) => Err(io::Error::other(error)),
@@ -35,14 +35,19 @@ pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>>
 /// # Errors
 /// The node cannot be reached, or refuses this one.
 pub async fn open_session(node: &Node, address: &str) -> io::Result<Stream> {
-    open(node, address, false).await.map_err(io::Error::other)
+    let forwarder = Forwarder { node: node.keyspace.me().node, is_link: false };
+    open(node, address, forwarder).await.map_err(io::Error::other)
 }
 
-async fn open(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkError> {
-    timeout(OPENING, dial(node, address, is_link)).await.unwrap_or(Err(LinkError::Slow))
+pub(crate) async fn open(
+    node: &Node,
+    address: &str,
+    purpose: impl DialPurpose,
+) -> Result<Stream, LinkError> {
+    timeout(OPENING, dial(node, address, purpose)).await.unwrap_or(Err(LinkError::Slow))
 }
 
-async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkError> {
+async fn dial(node: &Node, address: &str, purpose: impl DialPurpose) -> Result<Stream, LinkError> {
     let config = node.config();
     let mut reached = Err(io::Error::from(io::ErrorKind::AddrNotAvailable));
     for socket in tokio::net::lookup_host(address).await? {
@@ -54,9 +59,8 @@ async fn dial(node: &Node, address: &str, is_link: bool) -> Result<Stream, LinkE
     let stream = reached?;
     set_options(&stream, &config)?;
     let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
-    let forwarder = Forwarder { node: node.keyspace.me().node, is_link };
-    let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), forwarder);
-    wire.begin_forwarding(dialler).await?;
+    let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), purpose);
+    wire.await_admission(dialler).await?;
     Ok(wire.into_parts().0)
 }
 

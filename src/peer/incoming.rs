@@ -5,9 +5,9 @@ use super::dial::set_options;
 use super::listener::PendingPeer;
 use super::shared::{PeerContext, PeerLink};
 use super::wire::{DialledBy, FramedSocket, LinkError};
-use super::{consensus, forwarding, posts, secure};
+use super::{consensus, forwarding, keepalives, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
-use headcount_replication::handshake::{Forwarder, HandshakeError, HandshakeServer};
+use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS};
 use headcount_replication::{Affected, InputFault, PeerFrame, PeerRefusal, ViewPacket};
 use headcount_store::ScriptsBlocked;
@@ -49,6 +49,9 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
             shared.clear_unauthenticated(from);
             forwarding::serve(&shared, forwarder, wire.into_parts().0).await;
         }
+        Ok(Admitted::BusyNode(node, wire)) => {
+            keepalives::receive(&shared, node, wire.into_parts().0).await
+        }
         Ok(Admitted::Peer(link, mut wire)) => {
             shared.clear_unauthenticated(from);
             link.log_connected(&format!(" (from {from})"));
@@ -89,6 +92,7 @@ fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &LinkError) {
 enum Admitted {
     Peer(PeerLink, FramedSocket),
     Forwarder(Forwarder, FramedSocket),
+    BusyNode(BusyNode, FramedSocket),
 }
 
 /// Runs the handshake, after which the peer may send.
@@ -99,6 +103,7 @@ async fn admit(shared: &Rc<PeerContext>, stream: TcpStream) -> Result<Admitted, 
     let proven = match wire.examine(acceptor).await? {
         DialledBy::Peer(proven) => proven,
         DialledBy::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
+        DialledBy::BusyNode(node) => return Ok(Admitted::BusyNode(node, wire)),
     };
     let (id, peer) = (shared.next_link(), proven.peer());
     let title = format!("From peer {:08x} ({})", peer.node, peer.address.escape_debug());

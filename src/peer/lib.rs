@@ -4,6 +4,7 @@
 //! the ticks of the replication engine. (The disk thread calls the engine too: see
 //! `replication::engine`.) Each pair of nodes has two connections, one dialled by each node. The
 //! node that has dialled sends (`outgoing`), the node that has accepted receives (`incoming`).
+//! While that thread is stalled, another one may send `keepalives`.
 #![warn(unreachable_pub)]
 
 mod announce;
@@ -14,6 +15,7 @@ mod forwarding;
 mod halves;
 mod identity;
 mod incoming;
+mod keepalives;
 mod listener;
 mod outbox;
 mod outgoing;

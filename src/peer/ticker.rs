@@ -2,6 +2,7 @@
 
 use super::announce;
 use super::identity::{IdentityFile, IdentitySaver, StoredIdentity};
+use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
 use super::shared::{PeerContext, SECRET_CHANGED};
@@ -23,20 +24,24 @@ pub(crate) struct Ticker {
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
     identity: IdentitySaver,
+    /// It runs while a directive needs a primary.
+    keepalives: Option<KeepaliveThread>,
 }
 
 impl Ticker {
     pub(crate) fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
-        shared.engine(|engine, _| engine.want_primary(applied.needs_primary()));
         let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
-        Ticker {
+        let mut ticker = Ticker {
             shared,
             directory_due_ms: 0,
             config: CachedConfig::default(),
             identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
             applied,
-        }
+            keepalives: None,
+        };
+        ticker.follow_need_for_primary();
+        ticker
     }
 
     /// Returns when the engine has something to do. The future may be dropped, and the method
@@ -101,8 +106,18 @@ impl Ticker {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
                 engine.serve_clients_at(clients);
-                engine.want_primary(config.needs_primary());
             });
+            self.follow_need_for_primary();
+        }
+    }
+
+    fn follow_need_for_primary(&mut self) {
+        let is_needed = self.applied.needs_primary();
+        self.shared.engine(|engine, _| engine.want_primary(is_needed));
+        if !is_needed {
+            self.keepalives = None;
+        } else if self.keepalives.is_none() {
+            self.keepalives = KeepaliveThread::start(self.shared.node.clone());
         }
     }
 

@@ -3,7 +3,7 @@
 use super::outbox::WriteBuffer;
 use headcount_net::{Stream, failure_text};
 use headcount_replication::handshake::{
-    Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
+    BusyNode, Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
     HandshakeError, HandshakeServer, Proven, Rejected,
 };
 use headcount_replication::{
@@ -87,6 +87,7 @@ pub(crate) enum DialledBy {
     Peer(Box<Proven>),
     /// A node that forwards the commands of its clients.
     Forwarder(Forwarder),
+    BusyNode(BusyNode),
 }
 
 /// A peer's socket, as a sequence of frames.
@@ -154,10 +155,10 @@ impl FramedSocket {
         Ok(challenged.answered(&self.receive().await?)?)
     }
 
-    /// Runs the dialler's side of the handshake of a node that forwards commands.
-    pub(crate) async fn begin_forwarding(
+    /// Runs the dialler's side of the handshake of a connection that is not for batches.
+    pub(crate) async fn await_admission(
         &mut self,
-        dialler: HandshakeClient<Forwarder>,
+        dialler: HandshakeClient<impl DialPurpose>,
     ) -> Result<(), LinkError> {
         let challenged = self.prove(dialler).await?;
         Ok(challenged.admitted(&self.receive().await?)?)
@@ -187,6 +188,11 @@ impl FramedSocket {
             let (forwarder, reply) = self.unless_rejected(greeted.forwarder(&proof)).await?;
             self.send(&reply).await?;
             return Ok(DialledBy::Forwarder(forwarder));
+        }
+        if Greeted::is_busy_node(&proof) {
+            let (node, reply) = self.unless_rejected(greeted.busy_node(&proof)).await?;
+            self.send(&reply).await?;
+            return Ok(DialledBy::BusyNode(node));
         }
         let proven = greeted.proven(&proof);
         self.unless_rejected(proven).await.map(|proven| DialledBy::Peer(Box::new(proven)))

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 pub(crate) const DEBUG: Command = Command {
     name: "debug",
     flags: ADMINISTRATION.or(Flags::INTERNAL),
-    // DIGEST needs the whole keyspace. The others hold these locks only briefly, since the
+    // DIGEST and STALL need the whole keyspace. The others hold these locks only briefly, since the
     // connection performs SLEEP after the command.
     reach: Reach::Whole,
     since: "1.0.0",
@@ -28,7 +28,8 @@ pub(crate) const DEBUG: Command = Command {
     syntax: "<CONFIG-REWRITE-FORCE-ALL | DIGEST | DIGEST-VALUE key [key ...] | ERROR text | LOADAOF | LOG text | \
              OBJECT key | PANIC | PAUSE-CRON <0 | 1> | POPULATE count [prefix [size]] | PROTOCOL type | \
              QUICKLIST-PACKED-THRESHOLD size | RELOAD [MERGE | NOFLUSH | NOSAVE] | REPLYBUFFER option value | \
-             SET-ACTIVE-EXPIRE <0 | 1> | SET-DISABLE-DENY-SCRIPTS <0 | 1> | SLEEP seconds | HELP>",
+             SET-ACTIVE-EXPIRE <0 | 1> | SET-DISABLE-DENY-SCRIPTS <0 | 1> | SLEEP seconds | \
+             STALL seconds | HELP>",
     run: debug,
     ..BASE
 };
@@ -68,13 +69,14 @@ fn debug(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         (b"reload", 2..) => reload(call)?,
         (b"loadaof", 2) => reload(call)?,
         (b"sleep", 3) => sleep(call),
+        (b"stall", 3) => stall(call)?,
         _ => return Err(subcommand_refused("DEBUG", &call.args[1])),
     }
     Ok(())
 }
 
-/// Demands exclusive access, because a digest covers only visible data and expired data must be
-/// removed first.
+/// Demands exclusive access. A digest needs it, because it covers only visible data and expired
+/// data must be removed first.
 fn need_exclusive(call: &Call<'_, '_>) -> Result<(), CommandError> {
     if call.keys.are_exclusive() { Ok(()) } else { Err(CommandError::NeedsExclusive) }
 }
@@ -216,6 +218,16 @@ fn sleep(call: &mut Call<'_, '_>) {
     // The conversion saturates, so a negative number means no delay.
     call.session.after = After::SleepMs((seconds * 1000.0) as u64);
     call.reply.ok();
+}
+
+/// Holds all keys and this thread, like a command that takes very long.
+fn stall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    let seconds = parse_f64(&call.args[2]).filter(|seconds| (0.0..=600.0).contains(seconds));
+    let seconds = seconds.ok_or(CommandError::fixed("ERR the time must be 0 to 600 seconds"))?;
+    need_exclusive(call)?;
+    std::thread::sleep(std::time::Duration::from_secs_f64(seconds));
+    call.reply.ok();
+    Ok(())
 }
 
 /// Replies with an example of the requested type, by which client libraries test their parsers.

@@ -13,7 +13,7 @@ use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, KnownTypes, Now, PrimaryRole, Readiness,
-    ReplicationEngine, SlotTable, Status,
+    ReplicationEngine, SlotTable, Stalls, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -47,6 +47,8 @@ pub struct Cluster {
     pub slot_table: Arc<SlotTable>,
     /// Which node is the primary of this node's group, while a directive needs one.
     pub primary: Arc<PrimaryRole>,
+    /// Whether the engine is stalled, so that keepalives have to be sent.
+    pub stalls: Arc<Stalls>,
     /// The nodes to which requests for other keys are forwarded.
     pub directory: PeerDirectory,
     /// The drain that has this node's last change of a function library. FCALL is forwarded only to
@@ -83,6 +85,7 @@ impl Cluster {
         let (collected, known_types) = (engine.collected(), engine.known_types());
         let (slot_table, primary) = (engine.slot_table(), engine.primary_role().clone());
         Cluster {
+            stalls: engine.stalls(),
             engine: Mutex::new(engine),
             progress,
             readiness,

@@ -197,7 +197,10 @@ impl ReplicationEngine {
     }
 
     fn peer_status(&self, node: u32, peer: &PeerState, now: Now) -> PeerStatus {
-        let health = match peer.is_heard(self.settings().node_timeout_ms, now) {
+        // A peer that is heard is alive, whatever the failure detector reports. After a partition
+        // it may keep a suspicion that no node spreads any more, and that therefore none refutes.
+        let silence_ms = self.ticks.silence_ms(peer.away_ms(now), now);
+        let health = match peer.is_up() && silence_ms < self.settings().node_timeout_ms {
             true => Health::Alive,
             false => self.detector.health(node).unwrap_or(Health::Down),
         };

@@ -39,7 +39,7 @@ use super::outbound::{BatchContext, Outbound};
 use super::peers::{KnownTypes, PeerTable};
 use super::progress::DrainProgress;
 use super::rejoin::Rejoining;
-use super::service::{Gate, Readiness, ServiceNotices, Succession};
+use super::service::{Gate, Readiness, ServiceNotices, Stalls, Succession};
 use super::settings::ReplicationSettings;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
@@ -87,6 +87,7 @@ pub struct ReplicationEngine {
     gate: Gate,
     notices: ServiceNotices,
     succession: Succession,
+    stalls: Arc<Stalls>,
     reported: Reported,
 }
 
@@ -136,6 +137,7 @@ impl ReplicationEngine {
             gate: Gate::closed(now),
             notices: ServiceNotices::default(),
             succession: Succession::default(),
+            stalls: Arc::default(),
             reported: Reported::default(),
         };
         engine.restart_move_step();
@@ -215,7 +217,7 @@ impl ReplicationEngine {
         self.report_progress();
         self.report_collected();
         let deadline_ms = self.deadline_ms(keyspace).min(now.mono_ms + until_ms);
-        self.ticks.plan(deadline_ms, self.identity.settings());
+        self.end_tick(deadline_ms);
     }
 
     /// Replaces [`ReplicationEngine::tick`] while a script runs. It does what needs no keys of the
@@ -230,7 +232,7 @@ impl ReplicationEngine {
         self.succession.renew(now.mono_ms, self.lease_ms());
         self.send_acks(now);
         self.report_progress();
-        self.ticks.plan(now.mono_ms, self.identity.settings());
+        self.end_tick(now.mono_ms);
     }
 
     /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next if nothing is
@@ -295,7 +297,8 @@ impl ReplicationEngine {
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
         let stalled_ms = self.ticks.since_last_ms(now);
         if stalled_ms >= self.lease_ms() {
-            self.succession.note_stall(stalled_ms > self.silent_ms());
+            let unannounced_ms = now.mono_ms.saturating_sub(self.stalls.last_keepalive_ms());
+            self.succession.note_stall(stalled_ms.min(unannounced_ms) > self.silent_ms());
         }
         if self.ticks.begin(now) {
             self.gate.restart_wait(now);
@@ -303,6 +306,12 @@ impl ReplicationEngine {
         if keyspace.has_dirty() {
             self.ticks.pace_drain(self.settings().tick_ms);
         }
+    }
+
+    fn end_tick(&mut self, deadline_ms: u64) {
+        self.ticks.plan(deadline_ms, self.identity.settings());
+        let timeout_ms = self.settings().node_timeout_ms;
+        self.stalls.expect_tick(self.ticks.due_ms(), self.lease_ms(), timeout_ms);
     }
 
     /// Tells the store that it needs no tombstones, if no other node can have its data.

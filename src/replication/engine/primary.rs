@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::peers::PeerState;
-use crate::service::{GroupFacts, PeerFacts, PrimaryRole};
+use crate::service::{GroupFacts, PeerFacts, PrimaryRole, Stalls};
 use crate::wire::{Standing, VersionVector, vector};
 use headcount_store::Keyspace;
 use std::sync::Arc;
@@ -12,6 +12,18 @@ impl ReplicationEngine {
     /// Returns a handle by which commands learn which node is the primary of this node's group.
     pub fn primary_role(&self) -> &Arc<PrimaryRole> {
         self.succession.published()
+    }
+
+    /// Returns a handle by which another thread learns when to send keepalives.
+    pub fn stalls(&self) -> Arc<Stalls> {
+        self.stalls.clone()
+    }
+
+    /// Records that a peer is alive, although it is too busy to send heartbeats.
+    pub fn receive_keepalive(&mut self, node: u32, now: Now) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.note_keepalive(now);
+        }
     }
 
     /// Says whether any commands have to run on the primary.
@@ -76,14 +88,14 @@ impl ReplicationEngine {
     }
 
     fn group_facts(&self, now: Now) -> GroupFacts {
-        let awake_ms = now.mono_ms.saturating_sub(self.ticks.woke_ms());
         let facts_of = |(node, peer): (u32, &PeerState)| PeerFacts {
             node,
             service: peer.service(),
             is_connected: peer.is_connected(),
             is_reached: peer.is_up() && self.knows_groups(node),
+            is_busy: peer.has_sent_keepalive(self.silent_ms(), now),
             is_older_release: peer.never_consents(),
-            silence_ms: peer.away_ms(now).min(awake_ms),
+            silence_ms: self.ticks.silence_ms(peer.away_ms(now), now),
             standing: peer.standing().cloned().unwrap_or_default(),
             is_caught_up_with: peer.is_caught_up_with(self.versions.holds()),
         };

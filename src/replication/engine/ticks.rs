@@ -78,6 +78,12 @@ impl Ticks {
         is_late
     }
 
+    /// How long a peer whose last sign of life is `away_ms` old was silent while this node ran. The
+    /// time since the last tick does not count, because it may turn out to be a stall.
+    pub(crate) fn silence_ms(&self, away_ms: u64, now: Now) -> u64 {
+        self.last_ms.saturating_sub(now.mono_ms.saturating_sub(away_ms).max(self.woke_ms))
+    }
+
     /// The time since the last tick began.
     pub(crate) fn since_last_ms(&self, now: Now) -> u64 {
         now.mono_ms.saturating_sub(self.last_ms)

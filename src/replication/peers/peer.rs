@@ -66,6 +66,8 @@ pub(crate) struct PeerState {
     pub(crate) clock: PeerClock,
     /// When the peer was last heard (monotonic ms).
     heard_ms: Option<u64>,
+    /// When its last keepalive arrived (monotonic ms). That brings no data and no answers.
+    keepalive_ms: Option<u64>,
     /// When this node first knew of the peer (monotonic ms). The absence of a peer that was never
     /// heard is counted from then.
     known_ms: u64,
@@ -450,9 +452,16 @@ impl PeerState {
         now.mono_ms.saturating_sub(self.last_sign_ms())
     }
 
-    /// When the peer was last heard or, if it never was, when it became known.
+    /// Records a keepalive, unless the peer's connection has been given up already.
+    pub(crate) fn note_keepalive(&mut self, now: Now) {
+        if self.has_sent_frame() {
+            self.keepalive_ms = Some(now.mono_ms);
+        }
+    }
+
+    /// When the peer gave its last sign of life or, if it never did, when it became known.
     fn last_sign_ms(&self) -> u64 {
-        self.heard_ms.unwrap_or(self.known_ms)
+        self.heard_ms.max(self.keepalive_ms).unwrap_or(self.known_ms)
     }
 
     /// When the peer was last heard (monotonic ms).

@@ -3,10 +3,12 @@
 mod notices;
 mod primary_role;
 mod readiness;
+mod stalls;
 mod succession;
 
 pub(crate) use notices::ServiceNotices;
 pub use primary_role::PrimaryRole;
 pub(crate) use readiness::Gate;
 pub use readiness::Readiness;
+pub use stalls::{KEEPALIVE_MS, Stalls};
 pub(crate) use succession::{GroupFacts, PeerFacts, Succession};

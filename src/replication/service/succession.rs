@@ -6,6 +6,7 @@
 //! primary, and say what data they have. The node *serves* when it has all consents and that data.
 
 use super::primary_role::PrimaryRole;
+use super::stalls::BUSY_TIMEOUTS;
 use crate::wire::{Consent, Service, Standing};
 use std::sync::Arc;
 
@@ -33,6 +34,8 @@ pub(crate) struct PeerFacts {
     pub(crate) is_connected: bool,
     /// Whether requests can be forwarded to the peer.
     pub(crate) is_reached: bool,
+    /// Whether the peer sends keepalives, or has just done so.
+    pub(crate) is_busy: bool,
     /// Whether the peer runs a release that never consents.
     pub(crate) is_older_release: bool,
     /// How long the peer has been silent while this node was running.
@@ -188,7 +191,9 @@ impl Succession {
             None => peer.silence_ms < facts.silent_ms,
         };
         let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };
-        let is_overdue = age_ms >= facts.node_timeout_ms.max(2 * facts.silent_ms);
+        let is_any_busy = facts.peers.iter().filter(is_awaited).any(|peer| peer.is_busy);
+        let timeouts = if is_any_busy { BUSY_TIMEOUTS } else { 1 };
+        let is_overdue = age_ms >= (timeouts * facts.node_timeout_ms).max(2 * facts.silent_ms);
         if is_overdue {
             tracing::warn!(
                 "Node {node:08x} has not handed over in time. Commands on keys of primary-prefix \

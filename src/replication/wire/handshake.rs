@@ -10,12 +10,12 @@
 //!
 //! A node that forwards the commands of its clients opens a *link* instead. Nodes of the first
 //! release with groups open a *session* for each client, and close a connection that asks for a
-//! link.
+//! link. A node that is too busy for heartbeats opens a connection for keepalives.
 //!
 //! | sender | frame | content |
 //! |---|---|---|
-//! | dialler | Link or Session | the dialler's node id, authenticated |
-//! | acceptor | Admitted | nothing, authenticated. The frames of a link, or RESP, follow |
+//! | dialler | Link, Session or Busy | the dialler's node id, authenticated |
+//! | acceptor | Admitted | nothing, authenticated. Link frames, RESP or keepalives follow |
 //!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the
@@ -57,6 +57,7 @@ mod kind {
     pub(crate) const SESSION: u8 = 0xF5;
     pub(crate) const ADMITTED: u8 = 0xF6;
     pub(crate) const LINK: u8 = 0xF7;
+    pub(crate) const BUSY: u8 = 0xF8;
 }
 
 /// Why a handshake has failed.
@@ -104,6 +105,16 @@ pub struct Forwarder {
 impl DialPurpose for Forwarder {
     fn kind(&self) -> u8 {
         if self.is_link { kind::LINK } else { kind::SESSION }
+    }
+}
+
+/// The dialler, which has this node id, sends keepalives.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct BusyNode(pub u32);
+
+impl DialPurpose for BusyNode {
+    fn kind(&self) -> u8 {
+        kind::BUSY
     }
 }
 
@@ -160,7 +171,7 @@ impl<P: DialPurpose> HandshakeClient<P> {
 }
 
 impl Challenged {
-    /// Reads the acceptor's reply to the proof of a [`Forwarder`].
+    /// Reads the acceptor's reply to the proof of a [`Forwarder`] or [`BusyNode`].
     ///
     /// # Errors
     /// The acceptor has refused this node, or its reply is invalid. The caller closes the
@@ -232,6 +243,19 @@ impl Greeted {
         let is_link = frame.kind == kind::LINK;
         let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
         Ok((Forwarder { node, is_link }, self.0.prove(kind::ADMITTED, &())))
+    }
+
+    /// Whether the dialler wants to send keepalives.
+    pub fn is_busy_node(frame: &PeerFrame) -> bool {
+        frame.kind == kind::BUSY
+    }
+
+    /// Verifies the proof of a dialler that sends keepalives, and returns it with the reply.
+    ///
+    /// # Errors
+    /// As for [`Greeted::forwarder`].
+    pub fn busy_node(self, frame: &PeerFrame) -> Result<(BusyNode, EncodedFrame), Rejected> {
+        Ok((self.verify(kind::BUSY, frame)?, self.0.prove(kind::ADMITTED, &())))
     }
 
     fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &PeerFrame) -> Result<T, Rejected> {

@@ -72,6 +72,39 @@ fn ids_are_unique_while_their_slot_moves() {
 }
 
 #[test]
+fn busy_nodes_cause_no_failover() {
+    let flags =
+        [ALL_KEYS, &["--enable-debug-command", "yes", "--cluster-node-timeout", "9000"]].concat();
+    draw_ids_during(&mut in_order(&["main"; 3], &flags), |cluster| {
+        // The first stall outlasts `cluster-node-timeout`, and all outlast the silence.
+        for (nodes, seconds) in [(&[0][..], 11), (&[1, 2], 4), (&[0, 1], 4)] {
+            await_progress(cluster);
+            let mut clients: Vec<_> =
+                nodes.iter().map(|it| cluster.server(*it).connect()).collect();
+            clients.iter_mut().for_each(|it| send(it, &[&format!("DEBUG STALL {seconds}")]));
+            clients.iter_mut().for_each(|client| assert_eq!(reply(client), "OK"));
+        }
+        await_progress(cluster);
+        for log in [1, 2].map(|node| cluster.log(node)) {
+            assert!(!log.contains("This node is the primary"), "{log}");
+        }
+    });
+}
+
+#[test]
+fn a_primary_that_stays_busy_is_replaced() {
+    let flags = ["--enable-debug-command", "yes", "--cluster-node-timeout", "1000"];
+    let mut cluster = in_order(&["main"; 3], &[ALL_KEYS, &flags].concat());
+    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(last(first, &["INCR id", "WAIT 2 0"]), "(integer) 2");
+    assert_error(&call(first, "DEBUG STALL -1"), "ERR the time");
+    send(first, &["DEBUG STALL 600"]);
+    eventually("another takes over", || cluster.log(1).contains("This node is the primary"));
+    assert_eq!(call(second, "INCR id"), "(integer) 2");
+    cluster.kill(0);
+}
+
+#[test]
 fn a_new_primary_first_fetches_what_only_its_peer_has() {
     let mut cluster = in_order(&["main"; 3], PATIENT);
     let [first, second, worker] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());

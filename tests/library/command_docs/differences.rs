@@ -181,7 +181,7 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
              nosave:pure-token=NOSAVE), replybuffer:block=REPLYBUFFER (option:string, value:string), \
              set-active-expire:oneof=SET-ACTIVE-EXPIRE (0:pure-token=0, 1:pure-token=1), \
              set-disable-deny-scripts:oneof=SET-DISABLE-DENY-SCRIPTS (0:pure-token=0, 1:pure-token=1), \
-             seconds:double=SLEEP, help:pure-token=HELP)",
+             seconds:double=SLEEP, seconds:double=STALL, help:pure-token=HELP)",
         ],
     ),
     (

@@ -20,11 +20,9 @@ impl PeerState {
         age_ms(self.heard_ms, now)
     }
 
-    /// Whether the peer was heard in the last `timeout_ms`. It is alive then, whatever the failure
-    /// detector reports: after a network partition the detector may keep a suspicion that no node
-    /// spreads any more, and that therefore none refutes.
-    pub(crate) fn is_heard(&self, timeout_ms: u64, now: Now) -> bool {
-        self.is_up() && self.silence_ms(now).is_some_and(|ms| ms < timeout_ms)
+    /// Whether a keepalive has arrived in the last `period_ms`.
+    pub(crate) fn has_sent_keepalive(&self, period_ms: u64, now: Now) -> bool {
+        age_ms(self.keepalive_ms, now).is_some_and(|age_ms| age_ms <= period_ms)
     }
 
     pub(crate) fn status(

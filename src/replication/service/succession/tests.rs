@@ -76,7 +76,7 @@ fn connected_nodes_have_at_most_one_primary_and_it_has_all_writes() {
 /// The time after which the older of two nodes serves, if the other one never consents.
 fn serves_after_ms(peer: &PeerFacts) -> Option<u64> {
     let mut succession = Succession { is_wanted: true, ..Succession::default() };
-    (0..10_000).step_by(100).find(|now_ms| {
+    (0..40_000).step_by(100).find(|now_ms| {
         let peer = PeerFacts { silence_ms: *now_ms, ..peer.clone() };
         succession.advance(&facts(0, Service::Since(1), vec![peer], *now_ms));
         succession.published.serves(*now_ms)
@@ -88,6 +88,7 @@ fn every_wait_for_a_peer_ends() {
     let mute = connected(1, Service::Since(2));
     let lost = PeerFacts { is_connected: false, is_reached: false, ..mute.clone() };
     assert_eq!(serves_after_ms(&mute), Some(5000));
+    assert_eq!(serves_after_ms(&PeerFacts { is_busy: true, ..mute.clone() }), Some(30_000));
     assert_eq!(serves_after_ms(&lost), Some(1500));
     assert_eq!(serves_after_ms(&PeerFacts { service: Service::Ending, ..lost }), Some(0));
     assert_eq!(serves_after_ms(&PeerFacts { is_older_release: true, ..mute }), Some(0));

@@ -1,0 +1,79 @@
+//! Tells a busy node from a frozen one.
+//!
+//! A long command, or the replication of a huge value, stalls the engine and so its heartbeats.
+//! Another thread then sends *keepalives* in their place, which a frozen process cannot do.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The time after a missed tick at which keepalives begin, and the time between two of them.
+pub const KEEPALIVE_MS: u64 = 250;
+/// A node that is busy for this many times `cluster-node-timeout` counts as frozen.
+pub(crate) const BUSY_TIMEOUTS: u64 = 6;
+
+/// What the engine and the thread for keepalives know of each other. Times are monotonic.
+#[derive(Debug, Default)]
+pub struct Stalls {
+    /// When the next tick is due.
+    due_ms: AtomicU64,
+    /// When keepalives end if that tick has not come.
+    end_ms: AtomicU64,
+    /// The longest pause between keepalives that peers are sure to accept.
+    pause_max_ms: AtomicU64,
+    last_keepalive_ms: AtomicU64,
+}
+
+impl Stalls {
+    pub(crate) fn expect_tick(&self, due_ms: u64, lease_ms: u64, node_timeout_ms: u64) {
+        self.due_ms.store(due_ms, Relaxed);
+        self.end_ms.store(due_ms + BUSY_TIMEOUTS * node_timeout_ms, Relaxed);
+        self.pause_max_ms.store(lease_ms, Relaxed);
+    }
+
+    pub(crate) fn last_keepalive_ms(&self) -> u64 {
+        self.last_keepalive_ms.load(Relaxed)
+    }
+
+    /// Whether keepalives have to be sent now. They do not resume after the caller itself was
+    /// stalled, because the peers may have replaced this node meanwhile.
+    pub fn take_keepalive(&self, now_ms: u64) -> bool {
+        let due_ms = self.due_ms.load(Relaxed);
+        let latest_ms = due_ms.max(self.last_keepalive_ms()) + self.pause_max_ms.load(Relaxed);
+        let end_ms = latest_ms.min(self.end_ms.load(Relaxed));
+        let is_due = (due_ms + KEEPALIVE_MS..end_ms).contains(&now_ms);
+        if is_due {
+            self.last_keepalive_ms.store(now_ms, Relaxed);
+        }
+        is_due
+    }
+
+    /// When to call [`Stalls::take_keepalive`] next.
+    pub fn next_check_ms(&self, now_ms: u64) -> u64 {
+        let first_ms = self.due_ms.load(Relaxed) + KEEPALIVE_MS;
+        if now_ms < first_ms { first_ms } else { now_ms + KEEPALIVE_MS }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::ops::Range;
+
+    /// The first and the last keepalive if the tick that is due after a second never comes.
+    fn keepalives_ms(frozen_ms: Range<u64>) -> Option<(u64, u64)> {
+        let stalls = Stalls::default();
+        stalls.expect_tick(1000, 1100, 5000);
+        let checks = std::iter::successors(Some(0), |now_ms| Some(stalls.next_check_ms(*now_ms)));
+        let checks = checks.take(200).filter(|now_ms| !frozen_ms.contains(now_ms));
+        let sent: Vec<u64> = checks.filter(|now_ms| stalls.take_keepalive(*now_ms)).collect();
+        Some((*sent.first()?, stalls.last_keepalive_ms()))
+    }
+
+    #[test]
+    fn keepalives_end_after_a_freeze_or_a_very_long_stall() {
+        assert_eq!(keepalives_ms(0..0), Some((1250, 30_750)));
+        assert_eq!(keepalives_ms(3000..3500), Some((1250, 30_750)));
+        assert_eq!(keepalives_ms(3000..4000), Some((1250, 2750)));
+        assert_eq!(keepalives_ms(900..2500), None);
+    }
+}
