@@ -72,7 +72,9 @@ fn plan_with_tag<'t>(
     let mut plan_step = |step: &'t Step, rules: &'t Rules| {
         let mut words = words::split(&step.command);
         let positions = keys::positions(&words);
-        positions.iter().for_each(|at| keys::prepend(tag, &mut words[*at]));
+        for at in positions.iter().chain(&tracked_prefixes(&words)) {
+            keys::prepend(tag, &mut words[*at]);
+        }
         let mut slots: BTreeSet<u16> = positions.iter().map(|at| key_slot(&words[*at])).collect();
         let transaction = transactions.entry(&step.connection).or_default();
         let is_in_multi = transaction.is_in_multi;
@@ -107,6 +109,12 @@ fn plan_with_tag<'t>(
     let plan_block =
         |block: &'t Block| block.steps.iter().map(|step| plan_step(step, &block.rules)).collect();
     blocks.iter().map(plan_block).collect()
+}
+
+/// The positions of the key prefixes of CLIENT TRACKING.
+fn tracked_prefixes(words: &[Vec<u8>]) -> Vec<usize> {
+    let is_prefix = |at: &usize| words[at - 1].eq_ignore_ascii_case(b"PREFIX");
+    (1..words.len()).filter(|at| name(words) == "CLIENT" && is_prefix(at)).collect()
 }
 
 fn names_keys(words: &[Vec<u8>]) -> bool {
