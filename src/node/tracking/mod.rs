@@ -129,6 +129,9 @@ impl Tracking {
 
     /// Invalidates all keys, for example after FLUSHALL.
     pub(crate) fn all_changed(&self) {
+        if !self.view.reports_flush() {
+            return;
+        }
         self.read.clear();
         self.invalidate_own_clients();
         let all = Invalidation::of_all();

@@ -4,7 +4,7 @@
 
 use super::{State, View};
 use crate::Node;
-use headcount_base::key_slot;
+use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_replication::{Sender, Service, ViewMessage};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -55,6 +55,14 @@ impl View {
     pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
         let Some(table) = self.slot_table.get().filter(|_| self.is_on()) else { return true };
         !self.state.lock().is_follower && table.answers(key_slot(key), Sender::Client)
+    }
+
+    /// Whether this node tells tracking clients of a flush. A group without slots has nothing that
+    /// they can have cached.
+    pub(crate) fn reports_flush(&self) -> bool {
+        let Some(table) = self.slot_table.get().filter(|_| self.is_on()) else { return true };
+        let answers = |sender| (0..KEY_SLOTS as u16).any(|slot| table.answers(slot, sender));
+        answers(Sender::Client) || answers(Sender::Peer)
     }
 
     /// Keeps those keys of this node that the clients of `node` read here. `None` is this node.

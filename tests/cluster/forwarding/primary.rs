@@ -140,3 +140,17 @@ fn a_node_that_redirects_between_groups_forwards_to_its_primary() {
     }
     assert_error(&call(&mut clients[1], "INCR {a}id"), "MOVED");
 }
+
+#[test]
+fn a_flush_in_a_group_without_slots_drops_no_cache() {
+    let cluster = in_order(&["main", "b"], &["--single-server-view", "yes"]);
+    let [reader, writer] = &mut [1, 1].map(|node| cluster.server(node).connect());
+    // The beginning of the view drops all caches, so tracking has to begin after it.
+    let subscriber = &mut cluster.server(0).connect();
+    call(subscriber, "SUBSCRIBE news");
+    eventually("the nodes share a view", || call(writer, "PUBLISH news 1") == "(integer) 1");
+    assert_eq!(last(reader, &["HELLO 3", "CLIENT TRACKING ON"]), "OK");
+    assert_eq!(call(writer, "FLUSHALL"), "OK");
+    assert!(reply(reader).contains("invalidate"));
+    assert_eq!(call(reader, "PING"), "PONG");
+}
