@@ -59,6 +59,15 @@ impl Stream {
         Ok(Stream::Tls(Box::new(stream.into())))
     }
 
+    /// The TCP socket, also that beneath TLS.
+    pub fn tcp(&self) -> Option<&TcpStream> {
+        match self {
+            Stream::Tcp(stream) => Some(stream),
+            Stream::Unix(_) => None,
+            Stream::Tls(stream) => Some(stream.get_ref().0),
+        }
+    }
+
     /// Whether both sides have chosen this protocol in the TLS handshake (ALPN).
     pub fn has_agreed_on(&self, protocol: &[u8]) -> bool {
         matches!(self, Stream::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(protocol))

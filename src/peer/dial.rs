@@ -4,8 +4,9 @@ use super::shared::{PeerContext, PeerLink};
 use super::wire::{FramedSocket, LinkError};
 use super::{outgoing, secure};
 use headcount_config::{Config, TlsCluster};
-use headcount_replication::PeerRefusal;
+use headcount_net::Stream;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
+use headcount_replication::{BUSY_TIMEOUTS, PeerRefusal};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -191,6 +192,19 @@ pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()>
     let keepalive = TcpKeepalive::new().with_time(idle).with_interval(Duration::from_secs(1));
     socket.set_tcp_keepalive(&keepalive)?;
     socket.set_tcp_user_timeout(Some(silence))
+}
+
+/// Chooses whether a connection outlasts the longest stall of a busy peer. The timeout of TCP also
+/// ends a connection whose peer acknowledges, but has a full buffer.
+pub(crate) fn allow_stalls(stream: &Stream, config: &Config, is_allowed: bool) {
+    let timeouts = if is_allowed { BUSY_TIMEOUTS + 1 } else { 1 };
+    let limit_ms = timeouts * u64::from(config.cluster_node_timeout_ms);
+    let limit = Duration::from_millis(limit_ms.min(i32::MAX as u64));
+    if let Some(socket) = stream.tcp()
+        && let Err(error) = SockRef::from(socket).set_tcp_user_timeout(Some(limit))
+    {
+        tracing::debug!("Cannot set the timeout of a connection to a peer: {error}");
+    }
 }
 
 /// Logs why no address of a name has led to a connection, and reports it to the engine and to

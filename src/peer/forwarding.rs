@@ -1,7 +1,7 @@
 //! Opens and accepts the connections on which nodes forward commands. They use the `cluster-port`,
 //! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
 
-use super::dial::{connect, set_options};
+use super::dial::{allow_stalls, connect, set_options};
 use super::secure;
 use super::shared::PeerContext;
 use super::wire::{FramedSocket, LinkError};
@@ -23,7 +23,10 @@ const OPENING: Duration = Duration::from_secs(2);
 /// The node cannot be reached, or refuses this one.
 pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
     match open(node, address, Forwarder { node: node.keyspace.me().node, is_link: true }).await {
-        Ok(stream) => Ok(Some(stream)),
+        Ok(stream) => {
+            allow_stalls(&stream, &node.config(), true);
+            Ok(Some(stream))
+        }
         Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
         Err(error) => Err(io::Error::other(error)),
     }
@@ -66,6 +69,7 @@ async fn dial(node: &Node, address: &str, purpose: impl DialPurpose) -> Result<S
 
 /// Has this node's server execute what another node forwards.
 pub(crate) async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
+    allow_stalls(&stream, &shared.node.config(), forwarder.is_link);
     let served = match stream {
         Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
             // The state of TLS cannot leave this thread, which therefore copies what is sent.

@@ -4,7 +4,7 @@
 use super::forwarding::open;
 use super::shared::PeerContext;
 use headcount_net::Stream;
-use headcount_node::{Node, Presence};
+use headcount_node::Node;
 use headcount_replication::KEEPALIVE_MS;
 use headcount_replication::handshake::BusyNode;
 use std::io;
@@ -71,8 +71,8 @@ async fn send_during_stalls(node: &Arc<Node>) {
         if !cluster.stalls.take_keepalive(now_ms) {
             senders.shutdown().await;
         } else if senders.is_empty() {
-            let members = cluster.directory.read(|listings| listings.members.clone());
-            for member in members.into_iter().filter(|it| it.presence != Presence::Down) {
+            // A member that is down may start meanwhile, and must not become a second primary.
+            for member in cluster.directory.read(|listings| listings.members.clone()) {
                 senders.spawn_local(send_to(node.clone(), member.address));
             }
         }

@@ -1,10 +1,12 @@
 //! A connection that this node has dialled: it sends what the engine has for the peer.
 
+use super::dial::allow_stalls;
 use super::halves::Half;
 use super::outbox::WriteBuffer;
 use super::shared::PeerLink;
 use super::wire::{FramedSocket, LinkError};
 use bytes::Buf;
+use headcount_node::CachedConfig;
 use std::cell::RefCell;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::yield_now;
@@ -47,7 +49,13 @@ async fn send(
     mut writer: Half<'_>,
     mut outbox: WriteBuffer,
 ) -> std::io::Result<()> {
+    let (mut config, mut allows_stalls) = (CachedConfig::default(), false);
     loop {
+        let config = config.get(&link.shared.node.config);
+        if allows_stalls != config.needs_primary() {
+            allows_stalls = config.needs_primary();
+            allow_stalls(&writer.0.borrow(), config, allows_stalls);
+        }
         // What the socket does not take stays with the engine, which bounds it.
         writer.writable().await?;
         pull(link, &mut outbox);

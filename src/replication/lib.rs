@@ -38,7 +38,7 @@ pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
 pub use peers::{ClockOffset, KnownTypes};
 pub use progress::DrainProgress;
-pub use service::{KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
+pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
 pub use settings::ReplicationSettings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{

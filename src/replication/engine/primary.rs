@@ -95,6 +95,7 @@ impl ReplicationEngine {
             is_reached: peer.is_up() && self.knows_groups(node),
             is_busy: peer.has_sent_keepalive(self.silent_ms(), now),
             is_older_release: peer.never_consents(),
+            was_heard: peer.heard_ms().is_some(),
             silence_ms: self.ticks.silence_ms(peer.away_ms(now), now),
             standing: peer.standing().cloned().unwrap_or_default(),
             is_caught_up_with: peer.is_caught_up_with(self.versions.holds()),

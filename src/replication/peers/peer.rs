@@ -452,11 +452,8 @@ impl PeerState {
         now.mono_ms.saturating_sub(self.last_sign_ms())
     }
 
-    /// Records a keepalive, unless the peer's connection has been given up already.
     pub(crate) fn note_keepalive(&mut self, now: Now) {
-        if self.has_sent_frame() {
-            self.keepalive_ms = Some(now.mono_ms);
-        }
+        self.keepalive_ms = Some(now.mono_ms);
     }
 
     /// When the peer gave its last sign of life or, if it never did, when it became known.

@@ -10,5 +10,5 @@ pub(crate) use notices::ServiceNotices;
 pub use primary_role::PrimaryRole;
 pub(crate) use readiness::Gate;
 pub use readiness::Readiness;
-pub use stalls::{KEEPALIVE_MS, Stalls};
+pub use stalls::{BUSY_TIMEOUTS, KEEPALIVE_MS, Stalls};
 pub(crate) use succession::{GroupFacts, PeerFacts, Succession};

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The time after a missed tick at which keepalives begin, and the time between two of them.
 pub const KEEPALIVE_MS: u64 = 250;
 /// A node that is busy for this many times `cluster-node-timeout` counts as frozen.
-pub(crate) const BUSY_TIMEOUTS: u64 = 6;
+pub const BUSY_TIMEOUTS: u64 = 6;
 
 /// What the engine and the thread for keepalives know of each other. Times are monotonic.
 #[derive(Debug, Default)]

@@ -38,6 +38,8 @@ pub(crate) struct PeerFacts {
     pub(crate) is_busy: bool,
     /// Whether the peer runs a release that never consents.
     pub(crate) is_older_release: bool,
+    /// Whether this node has heard the peer since its own start.
+    pub(crate) was_heard: bool,
     /// How long the peer has been silent while this node was running.
     pub(crate) silence_ms: u64,
     /// What the peer has said on its current connection.
@@ -182,12 +184,13 @@ impl Succession {
         let is_awaited = |peer: &&PeerFacts| match self.consent_in(&peer.standing) {
             Some(_) => !peer.is_caught_up_with,
             None if peer.is_connected && peer.is_older_release => peer.service == Service::Ending,
-            None if peer.is_connected => true,
+            None if peer.is_connected || peer.is_busy => true,
             // The peer may be the primary, and about to connect again.
             None if consents().any(|consent| consent.connected.contains(&peer.node)) => {
                 age_ms < facts.silent_ms
             }
-            None if has_majority || peer.service == Service::Ending => false,
+            // After a start, the peer's connection or keepalives may still be on their way.
+            None if has_majority && peer.was_heard || peer.service == Service::Ending => false,
             None => peer.silence_ms < facts.silent_ms,
         };
         let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };

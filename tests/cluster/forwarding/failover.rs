@@ -11,7 +11,7 @@ use super::{assert_error, await_blocked, await_online, call, in_order, last, rep
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::eventually;
+use crate::support::{eventually, show};
 
 const ALL_KEYS: &[&str] = &["--primary-prefix", "*"];
 /// A busy machine does not reach this timeout, so all changes of the primary are the test's own.
@@ -89,6 +89,23 @@ fn busy_nodes_cause_no_failover() {
             assert!(!log.contains("This node is the primary"), "{log}");
         }
     });
+}
+
+#[test]
+fn connections_to_a_busy_primary_stay_open_when_its_buffers_are_full() {
+    let flags = "--enable-debug-command yes --io-threads 1 --cluster-node-timeout 7500";
+    let cluster = in_order(&["main"; 2], &Vec::from_iter(flags.split(' ')));
+    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(call(second, "CLUSTER EACH CONFIG SET primary-prefix q:"), "OK");
+    assert_eq!(call(second, "INCR q:id"), "(integer) 1");
+    // Batches are compressed, so the value has to be random.
+    let large: Vec<u8> = (0..1 << 20).flat_map(|_| rand::random::<u128>().to_le_bytes()).collect();
+    send(first, &["DEBUG STALL 12"]);
+    for key in [&b"local"[..], b"q:forwarded"] {
+        assert_eq!(show(&second.call(&[b"SET", key, &large])), "OK");
+    }
+    let log = cluster.log(1);
+    assert!(!log.contains("timed out") && !log.contains("This node is the primary"), "{log}");
 }
 
 #[test]

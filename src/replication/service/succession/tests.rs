@@ -90,6 +90,21 @@ fn every_wait_for_a_peer_ends() {
     assert_eq!(serves_after_ms(&mute), Some(5000));
     assert_eq!(serves_after_ms(&PeerFacts { is_busy: true, ..mute.clone() }), Some(30_000));
     assert_eq!(serves_after_ms(&lost), Some(1500));
+    assert_eq!(serves_after_ms(&PeerFacts { is_busy: true, ..lost.clone() }), Some(30_000));
     assert_eq!(serves_after_ms(&PeerFacts { service: Service::Ending, ..lost }), Some(0));
     assert_eq!(serves_after_ms(&PeerFacts { is_older_release: true, ..mute }), Some(0));
+}
+
+#[test]
+fn a_majority_that_has_just_started_waits_for_the_other_member() {
+    let consent = Some(Consent { bid: 1, connected: vec![1] });
+    let standing = Standing { consent, ..Standing::default() };
+    let friend = PeerFacts { standing, is_caught_up_with: true, ..connected(1, Service::Since(2)) };
+    for (was_heard, silence_ms, serves) in [(true, 0, true), (false, 0, false), (false, 1500, true)]
+    {
+        let other = PeerFacts { node: 3, was_heard, silence_ms, ..PeerFacts::default() };
+        let mut succession = Succession { is_wanted: true, ..Succession::default() };
+        succession.advance(&facts(0, Service::Since(1), vec![friend.clone(), other], 0));
+        assert_eq!(succession.published.serves(0), serves);
+    }
 }
