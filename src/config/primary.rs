@@ -19,7 +19,7 @@ pub(super) const PRIMARY_PREFIX: CustomSyntax = CustomSyntax {
     reset: |config| config.one_address.primary_prefixes = PrimaryPrefixes::default(),
 };
 
-/// The prefixes in sorted order. The empty one stands for `*`.
+/// The prefixes in sorted order. `*` is stored as the empty prefix.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PrimaryPrefixes {
     sorted: Vec<Vec<u8>>,

@@ -198,7 +198,7 @@ impl ReplicationEngine {
 
     fn peer_status(&self, node: u32, peer: &PeerState, now: Now) -> PeerStatus {
         // A peer that is heard is alive, whatever the failure detector reports. After a partition
-        // it may keep a suspicion that no node spreads any more, and that therefore none refutes.
+        // the detector may keep a suspicion that no node spreads any more, and so none refutes.
         let silence_ms = self.ticks.silence_ms(peer.away_ms(now), now);
         let health = match peer.is_up() && silence_ms < self.settings().node_timeout_ms {
             true => Health::Alive,

@@ -80,7 +80,7 @@ impl AccessStats {
         }
     }
 
-    /// Not inlined, because drawing a random number would make all callers save registers.
+    /// Counts an access under LFU. If this were inlined, all callers would have to save registers.
     #[inline(never)]
     fn count(&self, now: AccessTime, lfu: Lfu) {
         self.set(now.word(raised(self.frequency(now), lfu.log_factor, rand::random())));
