@@ -6,6 +6,7 @@ pub mod chunks;
 pub mod clock;
 pub mod codec;
 pub mod decimal;
+pub mod derived_key;
 pub mod double;
 mod entry_id;
 pub mod expiry_queue;

@@ -22,7 +22,9 @@ mod modules;
 mod number;
 mod once;
 mod plain_text;
+mod prefixes;
 mod primary;
+mod recording;
 mod renaming;
 mod rewrite;
 mod sentinel;
@@ -50,6 +52,7 @@ pub use line::{Line, lines, quote, split_words};
 pub use mistakes::LineSource;
 pub use number::parse_memory;
 pub use plain_text::plain_text;
+pub use recording::RecordingRules;
 pub use renaming::RenamedCommand;
 pub use rewrite::{RewriteScope, rewrite};
 pub use settings::{

@@ -1,7 +1,8 @@
 //! The parsed configuration. See `table` for the documentation of the directives, which have the
 //! same names.
 
-use super::primary::PrimaryPrefixes;
+use super::prefixes::Prefixes;
+use super::recording::RecordingRules;
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -70,6 +71,9 @@ pub struct Config {
     pub maxmemory_policy: MaxmemoryPolicy,
     pub eviction: Eviction,
     pub once: Once,
+    pub recording: RecordingRules,
+    /// See [`Config::recording_limit_bytes`].
+    pub recording_max_bytes: u64,
     pub linearizable: Linearizable,
     pub one_address: OneAddress,
 
@@ -127,7 +131,7 @@ pub struct Inert {
 /// Settings for clients that take a cluster for one server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OneAddress {
-    pub primary_prefixes: PrimaryPrefixes,
+    pub primary_prefixes: Prefixes,
     pub single_server_view: bool,
     /// `sentinel-master-name`, in sorted order.
     pub sentinel_master_names: Vec<String>,
@@ -357,6 +361,8 @@ impl Default for Config {
             maxmemory_policy: MaxmemoryPolicy::NoEviction,
             eviction: Eviction::default(),
             once: Once::default(),
+            recording: RecordingRules::default(),
+            recording_max_bytes: 1 << 30,
             linearizable: Linearizable::default(),
             one_address: OneAddress::default(),
             background: BackgroundSettings::default(),

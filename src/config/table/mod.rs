@@ -9,6 +9,7 @@ mod linearizable;
 mod memory;
 mod monitoring;
 mod network;
+mod recording;
 mod security;
 mod text;
 mod tls;
@@ -32,6 +33,7 @@ pub const SECTIONS: &[&DirectiveSection] = &[
     &memory::BACKGROUND,
     &cluster::CLUSTER,
     &linearizable::LINEARIZABLE,
+    &recording::RECORDING,
     &data::PERSISTENCE,
     &data::ENCODINGS,
     &monitoring::MONITORING,

@@ -1,0 +1,55 @@
+//! Directives of events and history.
+
+use super::Mutability::AtRunTime;
+use super::{Directive, DirectiveSection, INT_MAX, ULONG_MAX, ValueKind, number};
+use crate::number::Unit;
+use crate::recording::{EVENTS_PREFIX, HISTORY_PREFIX, HISTORY_RETENTION};
+
+pub(crate) const RECORDING: DirectiveSection = DirectiveSection {
+    title: "Events and history",
+    directives: &[
+        Directive::new(
+            "events-max-entries",
+            AtRunTime,
+            number!(recording.events_max_entries, Plain, 1..=INT_MAX),
+            "Maximum number of entries in a stream of events.
+Beyond it the oldest are removed, even if a consumer group has not read them.",
+        ),
+        Directive::new(
+            "events-prefix",
+            AtRunTime,
+            ValueKind::Words(EVENTS_PREFIX),
+            "Joins and leaves are recorded for sets, hashes and sorted sets whose names start with this prefix; * for all.
+They are entries of the stream `hc:events:{key}`. All nodes need the same prefixes, which are
+written as those of primary-prefix.",
+        ),
+        Directive::new(
+            "events-retention",
+            AtRunTime,
+            number!(recording.events_retention_s, Plain, 1..=INT_MAX),
+            "Seconds for which events are kept, and the time at which a member has left.",
+        ),
+        Directive::new(
+            "history-prefix",
+            AtRunTime,
+            ValueKind::Words(HISTORY_PREFIX),
+            "Sums and peaks are recorded for keys whose names start with this prefix; * for all.
+TS.RANGE reads them by minute, hour or day. All nodes need the same prefixes, which are written as
+those of primary-prefix.",
+        ),
+        Directive::new(
+            "history-retention",
+            AtRunTime,
+            ValueKind::Words(HISTORY_RETENTION),
+            "How many minutes, hours and days of history are kept.
+A change applies to those that begin afterwards.",
+        ),
+        Directive::new(
+            "recording-max-memory",
+            AtRunTime,
+            number!(recording_max_bytes, Memory, 0..=ULONG_MAX),
+            "Memory that events and history may take on a node, and at most half of maxmemory; 0: no limit of its own.
+From half of it on, no further keys are recorded. At the limit, joins wait and history has gaps.",
+        ),
+    ],
+};
