@@ -61,6 +61,16 @@ impl User {
         self.all_selectors().any(allows)
     }
 
+    /// Whether some selector allows reading this key.
+    pub fn reads_key(&self, key: &[u8]) -> bool {
+        self.all_selectors().any(|one| one.keys.allow(key, AccessMode::READ))
+    }
+
+    /// Whether one pattern allows reading all keys that begin with a prefix.
+    pub fn reads_all_below(&self, prefix: &[u8]) -> bool {
+        self.all_selectors().any(|one| one.keys.allow_below(prefix, AccessMode::READ))
+    }
+
     /// Whether some selector allows this channel, or this pattern of channels.
     pub fn allows_channel(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.all_selectors().any(|one| one.channels.allow(channel, is_pattern))

@@ -58,6 +58,18 @@ impl AllowedPatterns<KeyPattern> {
         self.is_all() || self.listed().iter().any(fits)
     }
 
+    /// Whether one pattern allows this access to every key that begins with `prefix`. It does if it
+    /// matches the prefix and ends with a wildcard. A `*` after `[` or `\` may be none.
+    pub(crate) fn allow_below(&self, prefix: &[u8], needed: AccessMode) -> bool {
+        let fits = |KeyPattern { pattern, access }: &KeyPattern| {
+            let is_open = pattern.ends_with(b"*") && !pattern.iter().any(|it| b"[\\".contains(it));
+            access.covers(needed)
+                && is_open
+                && (pattern == b"*" || glob::matches(pattern, prefix, false))
+        };
+        self.is_all() || self.listed().iter().any(fits)
+    }
+
     /// Whether the patterns allow this access to every key.
     pub(crate) fn allow_any(&self, needed: AccessMode) -> bool {
         let fits = |listed: &KeyPattern| listed.access.covers(needed) && listed.pattern == b"*";

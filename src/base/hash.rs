@@ -1,5 +1,6 @@
 //! The hash of names: of keys in shards, and of members in collections.
 
+use crate::derived_key::{DISPLACED, Derived};
 use foldhash::fast::{FixedState, RandomState};
 use std::hash::{BuildHasher, Hasher};
 use std::sync::OnceLock;
@@ -36,10 +37,26 @@ impl BuildHasher for NameHasher {
     }
 }
 
-/// The hash of a name, equal to the hash that a map with [`NameHasher`] computes for it.
+/// Position of the ten hash bits that choose a key's shard. Tables use the lowest bits for buckets
+/// and the highest seven for tags.
+pub const SHARD_SHIFT: u32 = 44;
+/// The hash bits that choose a key's shard.
+pub const SHARD_BITS: u64 = 1023 << SHARD_SHIFT;
+
+/// The hash of a name. A history has the [`SHARD_BITS`] of its key, so that one lock covers both.
 #[inline]
 pub fn hash_name(name: &[u8]) -> u64 {
-    NameHasher::default().hash_one(name)
+    match name {
+        [b'h', b'c', b':', ..] => hash_derived(name),
+        _ => NameHasher::default().hash_one(name),
+    }
+}
+
+#[cold]
+fn hash_derived(name: &[u8]) -> u64 {
+    let hash = NameHasher::default().hash_one(name);
+    let source = Derived::History.source(name.strip_prefix(DISPLACED).unwrap_or(name));
+    source.map_or(hash, |source| hash & !SHARD_BITS | hash_name(source) & SHARD_BITS)
 }
 
 #[cfg(test)]

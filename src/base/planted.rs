@@ -84,6 +84,32 @@ pub enum Bug {
     MovedWithoutConsent,
     /// Tombstones are collected although members may still hold keys of slots that have moved.
     CollectsDuringMoves,
+    /// A new recorder does not compare the members that exist already (E1).
+    EventsNotComparedAtFirst,
+    /// A member is not compared again when another node's event for it arrives (E1).
+    EventsNotComparedAgain,
+    /// A recorder needs no majority (E3).
+    RecordsInMinority,
+    /// A recorder's clock need not agree with the others (E3).
+    RecordsWithWrongClock,
+    /// A node whose clock was ahead, and has removed members too early, is chosen as the recorder.
+    RecordsAfterWrongClock,
+    /// A round ends before all connected peers have answered (E4).
+    RoundEndsAtMajority,
+    /// A round ends before the recorder has what the answers name (E4).
+    RoundEndsWithoutFetch,
+    /// An event is written although its member no longer differs (E5).
+    EventNotCheckedAgain,
+    /// A round has no time limit (E6).
+    RoundNeverVoid,
+    /// A group records keys that it is only fetching or delivering.
+    RecordsMovingSlots,
+    /// Events leave their outbox when they are sent, not when the feed has them.
+    OutboxClearedEarly,
+    /// A batch has an increment, and only the next one its buckets (H1).
+    SumsInNextBatch,
+    /// All recorders write their peaks into one field (H2).
+    PeaksShareField,
 }
 
 thread_local! {

@@ -25,6 +25,7 @@ mod bitmap;
 mod cluster;
 mod connection;
 mod hash;
+mod history;
 mod hyperloglog;
 mod key;
 mod limit;
@@ -67,6 +68,7 @@ pub(crate) const FAMILIES: &[&[Command]] = &[
     cluster::ROWS,
     connection::ROWS,
     hash::ROWS,
+    history::ROWS,
     hyperloglog::ROWS,
     key::ROWS,
     limit::ROWS,

@@ -62,6 +62,11 @@ impl Prefixes {
         key.first().is_none_or(may_match) && self.sorted.iter().any(begins)
     }
 
+    /// The longest prefix with which a key begins.
+    pub fn longest_of(&self, key: &[u8]) -> Option<&[u8]> {
+        self.sorted.iter().map(Vec::as_slice).rfind(|prefix| key.starts_with(prefix))
+    }
+
     pub(super) fn words(&self) -> Vec<String> {
         let word = |prefix: &Vec<u8>| match prefix.as_slice() {
             [] => ALL.to_owned(),

@@ -64,8 +64,7 @@ impl RecordingRules {
     /// the key.
     pub fn feed_of(&self, key: &[u8]) -> Option<Vec<u8>> {
         let (_, shorter) = key.split_last()?;
-        let prefix = self.events.iter().rfind(|prefix| shorter.starts_with(prefix))?;
-        Some([FEED, prefix].concat())
+        Some([FEED, self.events.longest_of(shorter)?].concat())
     }
 
     /// The kind and the source of a key that these rules derive from another one.
@@ -85,6 +84,18 @@ impl RecordingRules {
 }
 
 impl Config {
+    /// The names and values of the directives that determine the [`RecordingRules`].
+    pub fn recording_directives(&self) -> [(&'static str, String); 5] {
+        let rules = &self.recording;
+        [
+            ("events-max-entries", rules.events_max_entries.to_string()),
+            ("events-prefix", rules.events.words().join(" ")),
+            ("events-retention", rules.events_retention_s.to_string()),
+            ("history-prefix", rules.history.words().join(" ")),
+            ("history-retention", retention_words(self)),
+        ]
+    }
+
     /// The memory that events and history may take. They are never evicted, so they get half of
     /// `maxmemory` at most.
     pub fn recording_limit_bytes(&self) -> u64 {

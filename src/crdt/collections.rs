@@ -174,6 +174,13 @@ macro_rules! collections {
                 }
             }
 
+            /// Visits the names of the delta's members, live or removed.
+            pub fn for_each_name<'d>(&'d self, visit: &mut dyn FnMut(&'d [u8])) {
+                match self {
+                    $($(#[$only])* Self::$kind(delta) => delta.names().for_each(visit),)*
+                }
+            }
+
             /// Whether any member of the delta has expired at `now_ms`.
             pub fn has_expired(&self, now_ms: u64) -> bool {
                 match self {

@@ -61,11 +61,18 @@ pub trait Members {
     }
 
     fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        self.purge_some_expired(now_ms, tombstones, usize::MAX)
+        self.purge_some_expired(now_ms, tombstones, usize::MAX, &mut |_| {})
     }
 
-    /// Removes up to `max` expired members and returns their number.
-    fn purge_some_expired(&mut self, _now_ms: u64, _tombstones: Tombstones, _max: usize) -> usize {
+    /// Removes up to `max` expired members, passes their names to `visit`, and returns their
+    /// number.
+    fn purge_some_expired(
+        &mut self,
+        _now_ms: u64,
+        _tombstones: Tombstones,
+        _max: usize,
+        _visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         0
     }
 
@@ -136,6 +143,8 @@ pub trait Members {
 
 /// The operations of a whole key on its collections, which only the full form supports.
 pub trait FullMembers: Members {
+    /// Visits the names of the live and the removed members, except for the entries of a stream.
+    fn for_each_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8]));
     fn is_blank(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;

@@ -166,6 +166,7 @@ impl Node {
         let scripts = Scripts::new(keyspace.locks.overrun());
         let access = Access::new(config.requirepass.as_deref());
         keyspace.observed.select_events(config.notify_keyspace_events);
+        keyspace.recording.configure(&config);
         keyspace.access_clock.configure(&config);
         let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
         let stats = Stats::new(commands);

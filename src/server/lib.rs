@@ -19,6 +19,7 @@ pub mod open_files;
 mod output;
 mod queue;
 mod reconfigure;
+mod recording;
 mod requests;
 mod scripts;
 mod signals;

@@ -31,6 +31,8 @@ const REPLIES: Duration = Duration::from_millis(100);
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which a node with Sentinel clients checks which node is the primary.
 const PRIMARY_CHECK: Duration = Duration::from_millis(100);
+/// Interval at which the node checks whether it may record events.
+const RECORDING: Duration = Duration::from_millis(100);
 /// Interval at which idle clients are closed.
 const IDLE_CHECK: Duration = Duration::from_secs(1);
 /// Interval at which the node looks for problems.
@@ -67,6 +69,7 @@ pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(cancel_repeats(node.clone(), beat));
     timers.spawn_local(drop_replies(node.clone(), beat));
     timers.spawn_local(announce_primary(node.clone(), beat));
+    timers.spawn_local(crate::recording::record(node.clone(), beat.every(RECORDING)));
     timers.spawn_local(close_idle(node.clone(), beat));
     timers.spawn_local(watch_certificates(node.clone()));
     timers.spawn_local(check_health(node.clone(), beat));

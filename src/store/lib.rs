@@ -12,10 +12,11 @@ mod table;
 mod watchers;
 
 pub use access::{
-    AnySet, Claimant, DIRECT_MAX_KEYS, Digest, DirectAccess, DirectKey, EntryIds, ExternalChange,
-    ExternalWriter, HashEdit, HashView, Increment, LimitReport, ListEdit, ListView,
-    MemberDeadlines, MemberExpiry, MembersView, Missing, Retries, Room, SCAN_CURSOR_BITS, SetEdit,
-    SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, Value, once_tokens,
+    Aggregation, AnySet, Claimant, ComparisonCursor, DIRECT_MAX_KEYS, Difference, Digest,
+    DirectAccess, DirectKey, EntryIds, ExternalChange, ExternalWriter, HashEdit, HashView,
+    Increment, LimitReport, ListEdit, ListView, MemberDeadlines, MemberExpiry, MembersView,
+    Missing, RecordedKeys, Retries, Room, SCAN_CURSOR_BITS, SetEdit, SetView, SortedEdit,
+    SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
 };
 pub use changes::{
     Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
@@ -27,8 +28,8 @@ pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
 pub use table::{
-    ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS, PURGE_STEP,
-    RECORD_HEAD_BYTES, SlotSet,
+    Allowance, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS, MINUTE_MS,
+    PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

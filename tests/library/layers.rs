@@ -31,7 +31,7 @@ const INSIDES: &[Inside] = &[
             &["caller", "progress", "settings"],
             &["wire"],
             &["groups"],
-            &["service", "status"],
+            &["recorder", "service", "status"],
             &["garbage", "merging", "outbound"],
             &["anti_entropy", "identity"],
             &["members", "peers"],

@@ -231,7 +231,7 @@ impl<'b> Batch<'b, '_> {
     ) {
         let (start, entry) = (out.len(), request.entry);
         let request = ResolvedRequest::with_hash(entry, args, request.hash);
-        match permission::check(&session.account, &request) {
+        match permission::check(self.node, &session.account, &request) {
             Ok(()) => self.run(&request, session, out, held),
             // The user's rules may have changed since the command was queued.
             Err(denied) => {

@@ -197,7 +197,7 @@ impl Calls<'_, '_, '_> {
         if flags.has(Flags::NOSCRIPT) && !self.admits_by_debug(entry) {
             return Err(self.refused(Some(entry), refusals::NOT_ALLOWED));
         }
-        if let Err(denied) = permission::check(&self.session.account, &request) {
+        if let Err(denied) = permission::check(self.batch.node, &self.session.account, &request) {
             let (caller, context) = (self.session.caller(), DenialContext::Script);
             let (node, now_ms) = (self.batch.node, self.batch.now_ms);
             permission::note(node, caller, denied, context, &request, now_ms);
@@ -286,7 +286,7 @@ impl Host for Calls<'_, '_, '_> {
     fn may_call(&mut self, bytes: &[u8], spans: &[Span]) -> Option<bool> {
         let args = Args::new(bytes, spans);
         let request = ResolvedRequest::new(resolve(args, None).ok()?, args);
-        Some(permission::check(&self.session.account, &request).is_ok())
+        Some(permission::check(self.batch.node, &self.session.account, &request).is_ok())
     }
 
     fn set_protocol(&mut self, protocol: Protocol) {

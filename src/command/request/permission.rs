@@ -7,7 +7,9 @@ use crate::table::{Command, Flags};
 use crate::{Args, ResolvedRequest, Session, table::categories};
 use headcount_acl::{
     AccessMode, AclRequest, Catalog, ChannelUse, Denial, DenialContext, Denied, KeyUse, Reason,
+    User,
 };
+use headcount_base::derived_key::{DISPLACED, Derived, FEED};
 use headcount_node::stats::slowlog::shortened_text;
 use headcount_node::{Account, ClientHandle, Node};
 use smallvec::SmallVec;
@@ -35,11 +37,40 @@ pub struct Caller<'a> {
 
 /// Checks whether the user may run the command. For an unrestricted user this takes a single
 /// comparison.
-pub fn check(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Denied> {
+pub(crate) fn check(
+    node: &Node,
+    account: &Account,
+    request: &ResolvedRequest<'_>,
+) -> Result<(), Denied> {
+    if account.is_unrestricted() {
+        return Ok(());
+    }
+    with_uses(request, |request| {
+        let user = account.user();
+        user.check(request)?;
+        if node.keyspace.recording.rules().is_none() {
+            return Ok(());
+        }
+        let denied = request.keys.iter().find(|used| !reads_sources(&user, used.key));
+        denied.map_or(Ok(()), |used| Err(Denied::Key(used.at)))
+    })
+}
+
+/// As [`check`], by the user's rules alone, for keys that cannot hold events or history.
+pub fn check_rules(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Denied> {
     if account.is_unrestricted() {
         return Ok(());
     }
     with_uses(request, |request| account.user().check(request))
+}
+
+/// Whether the user may read all keys whose events or history a key holds.
+fn reads_sources(user: &User, key: &[u8]) -> bool {
+    let key = key.strip_prefix(DISPLACED).unwrap_or(key);
+    match key.strip_prefix(FEED) {
+        Some(prefix) => user.reads_all_below(prefix),
+        None => Derived::parse(key).is_none_or(|(_, source)| user.reads_key(source)),
+    }
 }
 
 /// Checks whether the client's user may run the command, and records a denial in ACL LOG. The error
@@ -51,7 +82,7 @@ pub(crate) fn permit(
     context: DenialContext,
     now_ms: u64,
 ) -> Result<(), String> {
-    check(caller.account, request).map_err(|denied| {
+    check(node, caller.account, request).map_err(|denied| {
         note(node, caller, denied, context, request, now_ms);
         format!("NOPERM {}", text(denied, &caller.account.name, request, false))
     })
@@ -185,7 +216,7 @@ fn note_denial(
 mod tests {
     use super::*;
     use crate::args::with_words;
-    use headcount_acl::{RuleContext, User};
+    use headcount_acl::RuleContext;
     use headcount_node::Access as Users;
 
     fn denied(rules: &str, request: &str) -> Option<String> {
@@ -197,7 +228,7 @@ mod tests {
             let entry = registry::find(&args[0]).expect("a known command");
             let entry = args.get(1).and_then(|word| entry.subcommand(word)).unwrap_or(entry);
             let request = ResolvedRequest::new(entry, args);
-            let result = check(&account, &request);
+            let result = check_rules(&account, &request);
             result.err().map(|denied| text(denied, b"ann", &request, true))
         })
     }

@@ -2,7 +2,7 @@
 
 use super::ids::parse_ids;
 use super::notify;
-use super::trim::{References, drop_references};
+use super::trim::References;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_crdt::PartName;
@@ -113,7 +113,7 @@ fn delete_each(
 fn delete(stream: &mut StreamEdit<'_>, id: EntryId, references: References) -> i64 {
     match references {
         References::Acknowledged if stream.view().all().is_needed(id) => return NEEDED,
-        References::Delete => drop_references(stream, id),
+        References::Delete => stream.drop_references(id),
         _ => {}
     }
     if stream.delete([id].into_iter(), true) == 0 { MISSING } else { DELETED }

@@ -6,7 +6,7 @@ use super::notify;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_config::Config;
-use headcount_crdt::{PartName, Stream};
+use headcount_crdt::Stream;
 use headcount_store::{EntryId, Missing, StreamEdit};
 
 const TWO_THRESHOLDS: CommandError = CommandError::fixed(
@@ -154,7 +154,7 @@ impl Trim {
         }
         let ids = self.removed(stream.view().all(), references);
         if references == References::Delete {
-            ids.iter().for_each(|id| drop_references(stream, *id));
+            ids.iter().for_each(|id| stream.drop_references(*id));
         }
         stream.delete(ids.into_iter(), false)
     }
@@ -193,13 +193,5 @@ impl Trim {
             count += length;
         }
         count.min(excess)
-    }
-}
-
-/// Removes an entry from the entries that consumers have not acknowledged.
-pub(super) fn drop_references(stream: &mut StreamEdit<'_>, id: EntryId) {
-    let groups: Vec<_> = stream.view().all().groups_with_pending(id).cloned().collect();
-    for group in groups {
-        stream.drop_part(PartName::Pending { group: &group, id });
     }
 }

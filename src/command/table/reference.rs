@@ -26,6 +26,7 @@ const GROUPS: &[(CommandGroup, &str)] = &[
     (CommandGroup::Geo, "Geo"),
     (CommandGroup::Stream, "Streams"),
     (CommandGroup::Limit, "Limits"),
+    (CommandGroup::History, "History"),
     (CommandGroup::Connection, "Connection"),
     (CommandGroup::Server, "Server"),
     (CommandGroup::Cluster, "Cluster"),

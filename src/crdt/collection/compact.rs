@@ -199,7 +199,13 @@ impl<V: Value> Members for Compact<V> {
         either!(self, members => members.has_live_member(now_ms))
     }
 
-    fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
+    fn purge_some_expired(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        max: usize,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         let is_due = |next_ms: Option<u64>| next_ms.is_some_and(|at_ms| at_ms <= now_ms);
         if let Compact::Packed(packed) = self
             && is_due(packed.next_expiry_ms())
@@ -211,9 +217,9 @@ impl<V: Value> Members for Compact<V> {
         }
         match self {
             Compact::Packed(packed) if !V::LEAVES_TOMBSTONES || tombstones == Tombstones::Drop => {
-                packed.drop_expired(now_ms, max)
+                packed.drop_expired(now_ms, max, visit)
             }
-            _ => self.in_full(|full| full.purge_some_expired(now_ms, tombstones, max)),
+            _ => self.in_full(|full| full.purge_some_expired(now_ms, tombstones, max, visit)),
         }
     }
 

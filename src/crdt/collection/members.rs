@@ -72,10 +72,16 @@ impl<V: Value> Members for Collection<V> {
         !self.series.is_empty() || self.members.iter().any(|member| is_live(member.deadline_ms()))
     }
 
-    fn purge_some_expired(&mut self, now_ms: u64, tombstones: Tombstones, max: usize) -> usize {
+    fn purge_some_expired(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        max: usize,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         match max {
-            usize::MAX => Collection::purge_expired(self, now_ms, tombstones),
-            max => self.purge_one_by_one(now_ms, tombstones, max),
+            usize::MAX => self.purge_all(now_ms, tombstones, visit),
+            max => self.purge_one_by_one(now_ms, tombstones, max, visit),
         }
     }
 
@@ -112,6 +118,11 @@ impl<V: Value> Members for Collection<V> {
 }
 
 impl<V: Value> FullMembers for Collection<V> {
+    fn for_each_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
+        let live = self.members.iter().map(MemberRef::name);
+        live.chain(self.dead().map(|(name, _)| name)).for_each(visit);
+    }
+
     fn is_blank(&self) -> bool {
         Collection::is_blank(self)
     }

@@ -17,14 +17,24 @@ impl<V: Value> Collection<V> {
     /// A member that is renewed again and again costs an amortised O(log n) for each of its
     /// time-to-live periods, however often it is renewed within one.
     pub fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
+        self.purge_all(now_ms, tombstones, &mut |_| {})
+    }
+
+    /// Like [`Collection::purge_expired`], and passes the members' names to `visit`.
+    pub(super) fn purge_all(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         // Removing a single member costs up to three cache misses. Once this many have expired
         // together, a pass over all members is cheaper, and still costs O(1) for each expired one.
         let most = (self.members.len() / ONE_BY_ONE_PART).max(ONE_BY_ONE_MIN);
-        let expired = self.purge_one_by_one(now_ms, tombstones, most);
+        let expired = self.purge_one_by_one(now_ms, tombstones, most, visit);
         if self.next_expiry_ms().is_none_or(|expires_at_ms| expires_at_ms > now_ms) {
             return expired;
         }
-        expired + self.purge_in_one_pass(now_ms, tombstones)
+        expired + self.purge_in_one_pass(now_ms, tombstones, visit)
     }
 
     /// Like [`Collection::purge_expired`], but examines at most `max` members, so expired ones may
@@ -34,6 +44,7 @@ impl<V: Value> Collection<V> {
         now_ms: u64,
         tombstones: Tombstones,
         max: usize,
+        visit: &mut dyn FnMut(&[u8]),
     ) -> usize {
         let mut expired = 0;
         for _ in 0..max {
@@ -50,6 +61,7 @@ impl<V: Value> Collection<V> {
                 {
                     self.add_tombstone(&name, member, tombstones);
                 }
+                visit(&name);
                 expired += 1;
             }
         }
@@ -57,11 +69,17 @@ impl<V: Value> Collection<V> {
     }
 
     /// Removes all expired members in one pass.
-    fn purge_in_one_pass(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
+    fn purge_in_one_pass(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         let is_expired =
             |member: MemberRef<'_, V>| member.deadline_ms().is_some_and(|at_ms| at_ms <= now_ms);
         let mut expired = 0;
         self.members.extract(is_expired, |name, member| {
+            visit(&name);
             expired += 1;
             self.index.remove_member(&name, &member.value);
             if !V::LEAVES_TOMBSTONES

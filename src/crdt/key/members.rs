@@ -9,6 +9,12 @@ use either::{Left, Right};
 use headcount_base::decimal::Decimal;
 
 impl Key {
+    /// Visits the names of all members, live or removed, once for each collection that has them.
+    pub fn for_each_member_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
+        let all = self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());
+        all.for_each(|(_, members)| members.for_each_name(visit));
+    }
+
     /// Drops a live member from every collection of the key, without leaving a tombstone.
     pub fn drop_member(&mut self, name: &[u8]) {
         self.collections_mut().for_each(|members| members.drop_member(name));

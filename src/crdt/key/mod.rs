@@ -149,7 +149,18 @@ impl Key {
 
     /// Removes the members that have expired, and returns their number.
     pub fn purge_expired(&mut self, now_ms: u64, tombstones: Tombstones) -> usize {
-        self.collections_mut().map(|members| members.purge_expired(now_ms, tombstones)).sum()
+        self.purge_expired_with(now_ms, tombstones, &mut |_| {})
+    }
+
+    /// Like [`Key::purge_expired`], and passes the members' names to `visit`.
+    pub fn purge_expired_with(
+        &mut self,
+        now_ms: u64,
+        tombstones: Tombstones,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
+        let all = self.collections_mut();
+        all.map(|members| members.purge_some_expired(now_ms, tombstones, usize::MAX, visit)).sum()
     }
 
     /// Adds to the counter of the newest incarnation (INCR).

@@ -6,7 +6,9 @@ use super::overview::Overview;
 use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::users::DigestCache;
-use super::{Problem, away, conflicts, disk, groups, key_counts, memory, peers, service, settings};
+use super::{
+    Problem, away, conflicts, disk, groups, key_counts, memory, peers, recording, service, settings,
+};
 use crate::Node;
 use headcount_acl::Catalog;
 use headcount_replication::{HealthReport, Remedy, WorstProblem};
@@ -140,8 +142,15 @@ impl BoardState {
             checks.iter().filter_map(|check| check(facts, &self.rises)).collect::<Vec<_>>()
         };
         let mut problems = find(
-            &[service::CHECKS, memory::CHECKS, disk::CHECKS, away::OWN_CHECKS, conflicts::CHECKS]
-                .concat(),
+            &[
+                service::CHECKS,
+                memory::CHECKS,
+                disk::CHECKS,
+                away::OWN_CHECKS,
+                conflicts::CHECKS,
+                recording::CHECKS,
+            ]
+            .concat(),
         );
         problems.iter_mut().for_each(|problem| problem.is_own = true);
         problems

@@ -3,13 +3,15 @@
 use super::away::is_away;
 use super::moves::{Move, Stall};
 use super::rises::Event;
+use super::settings::changed_recording;
 use crate::clock::unix_ms;
 use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
+use headcount_replication::message::TrailingField;
 use headcount_replication::{
     HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
 };
-use headcount_store::{Conflict, allocator};
+use headcount_store::{Conflict, RecordingStatus, allocator};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -105,6 +107,9 @@ pub(crate) struct Facts {
     pub(crate) conflicts: Vec<Conflict>,
     /// When `primary-prefix` was last seen to change, or 0. The board fills this in.
     pub(crate) prefixes_changed_ms: u64,
+    pub(crate) recording: RecordingStatus,
+    /// The memory of events and history.
+    pub(crate) recording_bytes: u64,
     /// The counters of events.
     pub(crate) events: Vec<(Event, u64)>,
 }
@@ -157,6 +162,8 @@ impl Facts {
             refusals: node.cluster.as_ref().map_or_else(BTreeMap::new, |it| it.refusals()),
             conflicts: node.keyspace.claims.recent_conflicts(),
             prefixes_changed_ms: 0,
+            recording: node.keyspace.recording.status.lock().clone(),
+            recording_bytes: node.keyspace.recording.used_bytes(),
             events: events(node, consensus.as_ref(), &errors),
             errors,
             cluster,
@@ -195,6 +202,8 @@ impl Facts {
             loaded_bytes: (0, 0),
             busy_script: None,
             clients: 1,
+            recording: RecordingStatus::default(),
+            recording_bytes: 0,
             certificate_expires_s: None,
             used_bytes: 1 << 20,
             uncounted_bytes: 0,
@@ -247,7 +256,9 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
             primary_prefixes: config.one_address.primary_prefixes.to_vec(),
             single_server_view: config.one_address.single_server_view,
             users: measured.users.clone(),
+            recording: TrailingField(changed_recording(&config)),
         }),
+        is_recorder: node.keyspace.recording.status.lock().is_recorder,
     }
 }
 

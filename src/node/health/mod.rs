@@ -2,8 +2,8 @@
 //! the statistics of all nodes. `headcount status`, `GET /problems` and the dashboard show it.
 //!
 //! Every second, and whenever somebody asks, `facts` measures the node. The checks in `service`,
-//! `memory`, `disk`, `away`, `groups`, `peers`, `settings` and `conflicts` find the problems in
-//! these facts, and `board` remembers when each began. `overview` puts everything together.
+//! `memory`, `disk`, `away`, `groups`, `peers`, `settings`, `conflicts` and `recording` find the
+//! problems in these facts, and `board` remembers when each began. `overview` combines everything.
 //!
 //! No reader ever waits for another node, because each node sends its statistics and its worst
 //! problem to its peers unasked: within a second of a change, and otherwise every five seconds.
@@ -20,6 +20,7 @@ mod moves;
 mod overview;
 mod peers;
 mod problem;
+mod recording;
 mod rises;
 mod service;
 mod settings;

@@ -81,6 +81,9 @@ pub struct NodeView {
     pub group: String,
     /// Whether this is the queried node.
     pub is_self: bool,
+    /// Whether the node writes the events and peaks of its group.
+    #[serde(default)]
+    pub is_recorder: bool,
     /// Where clients reach the node without TLS, and with it.
     pub address: Option<String>,
     pub tls_address: Option<String>,
@@ -171,6 +174,7 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
         address: address(clients.port),
         tls_address: address(clients.tls_port),
         state,
+        is_recorder: report.is_some_and(|it| it.is_recorder),
         keys: report.and(details).map(|it| it.keys.held),
         memory_bytes: report.map(|it| it.memory_bytes),
         memory_max_bytes: report.map(|it| it.memory_max_bytes),

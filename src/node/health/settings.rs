@@ -7,8 +7,10 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{name, prefix_words, some_of};
 use super::{Problem, Severity};
+use headcount_config::Config;
 use headcount_replication::{PeerStatus, SharedSettings, UserDigest, UserDigests};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 pub(crate) const CHECKS: &[Check] = &[directives, users];
 
@@ -20,34 +22,48 @@ const UNREPORTED_MS: u64 = 20_000;
 const SILENT_MS: u64 = 3_000;
 const DOCS: &str = "monitoring.md#nodes-that-disagree";
 
-/// A directive that has to be the same on all nodes.
-struct SharedDirective {
-    name: &'static str,
-    /// Returns the value as an argument of CONFIG SET.
-    value: fn(&SharedSettings) -> String,
+static RECORDING_DEFAULTS: LazyLock<[(&str, String); 5]> =
+    LazyLock::new(|| Config::default().recording_directives());
+
+/// The directives of events and history that do not have their defaults.
+pub(super) fn changed_recording(config: &Config) -> BTreeMap<String, String> {
+    let changed =
+        config.recording_directives().into_iter().filter(|it| !RECORDING_DEFAULTS.contains(it));
+    changed.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-const DIRECTIVES: [SharedDirective; 2] = [
-    SharedDirective { name: "primary-prefix", value: |it| prefix_words(&it.primary_prefixes) },
-    SharedDirective {
-        name: "single-server-view",
-        value: |it| if it.single_server_view { "yes" } else { "no" }.to_owned(),
-    },
-];
+/// The directives that have to be the same on all nodes, with their values as arguments of CONFIG
+/// SET.
+fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
+    let view = if settings.single_server_view { "yes" } else { "no" };
+    let recording = RECORDING_DEFAULTS.iter().map(|(name, default)| {
+        (*name, format!("\"{}\"", settings.recording.0.get(*name).unwrap_or(default)))
+    });
+    let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));
+    [primary, ("single-server-view", view.to_owned())].into_iter().chain(recording).collect()
+}
 
 /// A node, and its settings unless it runs an earlier release.
 struct Compared<'f> {
     name: String,
     settings: Option<&'f SharedSettings>,
+    directives: Vec<(&'static str, String)>,
+}
+
+impl<'f> Compared<'f> {
+    fn new(name: String, settings: Option<&'f SharedSettings>) -> Compared<'f> {
+        let directives = shared_directives(settings.unwrap_or(&SharedSettings::default()));
+        Compared { name, settings, directives }
+    }
 }
 
 /// This node, and then the peers that answer and whose settings are known.
 fn nodes(facts: &Facts) -> Option<Vec<Compared<'_>>> {
     let status = facts.cluster.as_ref()?;
-    let own = Compared {
-        name: format!("{} ({:08x})", status.address, status.node),
-        settings: Some(facts.reports.get(&status.node)?.settings.as_ref()?),
-    };
+    let own = Compared::new(
+        format!("{} ({:08x})", status.address, status.node),
+        Some(facts.reports.get(&status.node)?.settings.as_ref()?),
+    );
     let never_reports = |peer: &PeerStatus| {
         peer.out_age_ms.is_some_and(|age_ms| age_ms >= UNREPORTED_MS)
             && peer.last_contact_ms.is_some_and(|silent_ms| silent_ms < SILENT_MS)
@@ -55,7 +71,7 @@ fn nodes(facts: &Facts) -> Option<Vec<Compared<'_>>> {
     let peers = status.peers.iter().filter(|peer| !is_away(peer)).filter_map(|peer| {
         let report = facts.reports.get(&peer.node);
         let settings = report.and_then(|report| report.settings.as_ref());
-        (report.is_some() || never_reports(peer)).then(|| Compared { name: name(peer), settings })
+        (report.is_some() || never_reports(peer)).then(|| Compared::new(name(peer), settings))
     });
     Some([own].into_iter().chain(peers).collect())
 }
@@ -63,8 +79,8 @@ fn nodes(facts: &Facts) -> Option<Vec<Compared<'_>>> {
 fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
     let (nodes, unset) = (nodes(facts)?, SharedSettings::default());
     let (mut names, mut sentences, mut arguments) = (Vec::new(), Vec::new(), Vec::new());
-    for SharedDirective { name, value } in DIRECTIVES {
-        let value_of = |node: &Compared<'_>| value(node.settings.unwrap_or(&unset));
+    for (at, (name, default)) in shared_directives(&unset).into_iter().enumerate() {
+        let value_of = |node: &Compared<'_>| node.directives[at].1.clone();
         let having =
             |it: &str| nodes.iter().filter(|node| value_of(node) == it).collect::<Vec<_>>();
         let values: BTreeSet<String> = nodes.iter().map(value_of).collect();
@@ -76,7 +92,7 @@ fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
         });
         sentences.push(format!("{name} is {}.", places.collect::<Vec<_>>().join("; ")));
         // All nodes advise the same: the most common value that somebody has set.
-        let advised = values.iter().max_by_key(|it| (**it != value(&unset), having(it).len()))?;
+        let advised = values.iter().max_by_key(|it| (**it != default, having(it).len()))?;
         arguments.push(format!("{name} {advised}"));
         names.push(name);
     }

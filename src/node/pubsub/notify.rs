@@ -2,6 +2,7 @@
 //! client-side caching.
 
 use crate::{ConfigCell, PubSub, Tracking, View};
+use headcount_base::derived_key::Derived;
 use headcount_config::EventClasses;
 use headcount_store::Observer;
 use std::sync::Arc;
@@ -41,6 +42,12 @@ impl Observer for Notifier {
 
     fn changed(&self, key: &[u8], by: u64) {
         self.tracking.changed(key, by);
+        // Clients cache the reply of TS.RANGE under the name of the recorded key.
+        if let Some(source) = Derived::History.source(key)
+            && self.config.get().recording.has_history(source)
+        {
+            self.tracking.changed(source, 0);
+        }
     }
 
     fn all_changed(&self) {

@@ -14,8 +14,8 @@ use crate::wire::message::{
     SyncRequest, SyncResponse, VersionReport,
 };
 use crate::wire::{
-    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, Service, Standing,
-    VersionVector, ViewEntry, ack_request, batch, claims, vector,
+    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, RecorderMessage, Service,
+    Standing, VersionVector, ViewEntry, ack_request, batch, claims, vector,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -79,8 +79,9 @@ impl ReplicationEngine {
         let message =
             (frame.kind == KIND_CONTROL).then(|| ControlMessage::read(&frame.payload)).flatten();
         let message = match message {
-            // A new slot map may make this node drop keys.
+            // A new slot map may make this node drop keys, and the recorder reads and writes them.
             Some(ControlMessage::Gossip(packet)) if SlotMap::is_in(&packet) => return Ok(false),
+            Some(ControlMessage::Gossip(it)) if RecorderMessage::is_in(&it) => return Ok(false),
             Some(message @ (ControlMessage::Ack(_) | ControlMessage::Gossip(_))) => message,
             _ => return Ok(false),
         };
@@ -374,7 +375,7 @@ impl ReplicationEngine {
     }
 
     /// Handles a gossip packet: a slot map, notice, standing, marks, health report, claims or
-    /// request for an acknowledgement, or a packet of the failure detector.
+    /// request for an acknowledgement, or a packet of the recorder or the failure detector.
     fn receive_packet(
         &mut self,
         keyspace: &Keyspace,
@@ -405,6 +406,9 @@ impl ReplicationEngine {
             self.ticks.wake_now(now);
         } else if let Some(standing) = Standing::read(packet) {
             self.receive_standing(node, standing, now);
+        } else if let Some(message) = RecorderMessage::read(packet) {
+            self.receive_for_recorder(keyspace, node, message, now);
+            return Affected::AllPeers;
         } else if let Some(marks) = Marks::read(packet) {
             peer.marked(marks);
         } else if let Some(health_report) = HealthReport::read(packet) {

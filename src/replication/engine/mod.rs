@@ -23,6 +23,7 @@ mod incoming;
 mod links;
 mod moves;
 mod primary;
+mod recording;
 mod reports;
 mod survivors;
 mod ticks;
@@ -38,6 +39,7 @@ use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
 use super::peers::{KnownTypes, PeerTable};
 use super::progress::DrainProgress;
+use super::recorder::EventRecorder;
 use super::rejoin::Rejoining;
 use super::service::{Gate, Readiness, ServiceNotices, Stalls, Succession};
 use super::settings::ReplicationSettings;
@@ -87,6 +89,7 @@ pub struct ReplicationEngine {
     gate: Gate,
     notices: ServiceNotices,
     succession: Succession,
+    recorder: EventRecorder,
     stalls: Arc<Stalls>,
     reported: Reported,
 }
@@ -137,6 +140,7 @@ impl ReplicationEngine {
             gate: Gate::closed(now),
             notices: ServiceNotices::default(),
             succession: Succession::default(),
+            recorder: EventRecorder::default(),
             stalls: Arc::default(),
             reported: Reported::default(),
         };
@@ -213,6 +217,7 @@ impl ReplicationEngine {
         self.review_empty_start(now);
         self.send_notice(now);
         self.advance_succession(keyspace, now);
+        self.advance_recorder(keyspace, now);
         self.send_acks(now);
         self.report_progress();
         self.report_collected();
@@ -260,7 +265,8 @@ impl ReplicationEngine {
             || self.is_under_back_pressure()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
-        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()) }
+        let recorder_ms = self.recorder.due_ms().unwrap_or(u64::MAX);
+        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()).min(recorder_ms) }
     }
 
     /// Drains local writes immediately, unless the journal is full.

@@ -77,6 +77,7 @@ pub(crate) enum QueuedKind {
     View,
     SlotMap,
     Claims,
+    Parcel,
     Other,
 }
 

@@ -31,6 +31,9 @@ pub struct HealthReport {
     /// read them.
     #[serde(skip)]
     pub settings: Option<SharedSettings>,
+    /// Whether the node writes the events of its group. This follows the settings.
+    #[serde(skip)]
+    pub is_recorder: bool,
 }
 
 /// The statistics in a node's health report. New fields belong at the end of the packet.
@@ -89,7 +92,8 @@ impl HealthReport {
     pub(crate) fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
         let health_report =
-            postcard::to_stdvec(&(self, &self.details, &self.settings)).unwrap_or_default();
+            postcard::to_stdvec(&(self, &self.details, &self.settings, self.is_recorder))
+                .unwrap_or_default();
         ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
     }
 
@@ -99,8 +103,9 @@ impl HealthReport {
         let health_report = packet.strip_prefix(&MARK)?;
         let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
         let (details, appended) = postcard::take_from_bytes(appended).unwrap_or_default();
-        let (settings, _) = postcard::take_from_bytes(appended).unwrap_or_default();
-        Some(HealthReport { details, settings, ..health_report })
+        let (settings, appended) = postcard::take_from_bytes(appended).unwrap_or_default();
+        let (is_recorder, _) = postcard::take_from_bytes(appended).unwrap_or_default();
+        Some(HealthReport { details, settings, is_recorder, ..health_report })
     }
 }
 

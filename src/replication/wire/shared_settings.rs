@@ -1,5 +1,6 @@
 //! The settings that all nodes should have in common, as health reports carry them.
 
+use super::message::TrailingField;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
@@ -13,6 +14,8 @@ pub struct SharedSettings {
     pub single_server_view: bool,
     /// `None` if the users are not known.
     pub users: Option<UserDigests>,
+    /// The directives of events and history that do not have their defaults, by name.
+    pub recording: TrailingField<BTreeMap<String, String>>,
 }
 
 /// The users of a node.

@@ -188,6 +188,6 @@ fn is_safe(entry: &'static CommandEntry, args: Args<'_>, account: &Account) -> b
         _ if account.is_unrestricted() || entry.command.group == CommandGroup::Transactions => true,
         Reach::Script | Reach::Token => false,
         Reach::Patterns if has_patterns(args) => permission::may_read_any_key(account, &request),
-        _ => permission::check(account, &request).is_ok(),
+        _ => permission::check_rules(account, &request).is_ok(),
     }
 }

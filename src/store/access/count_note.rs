@@ -2,13 +2,19 @@
 //!
 //! Each replica that runs an increment writes a *note* into the token's hash, in a field named `0,
 //! node id, epoch, user`. So both notes survive a merge if two nodes have run the command.
+//!
+//! If the key has a history, the note ends with the minute and the positions of the increment in its
+//! three buckets, where it is cancelled too. Earlier releases do not read that far.
 
+use super::buckets::sum_fields;
 use super::members::Missing;
 use super::once_tokens;
 use crate::forms::{Entry, StoredType};
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::Keys;
+use crate::table::MINUTE_MS;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
+use headcount_base::derived_key::Derived;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{Field, MemberDeadline, RepeatedCell, Score, Value};
 use smallvec::SmallVec;
@@ -61,6 +67,8 @@ pub(super) struct Note {
     user: Vec<u8>,
     format: u8,
     count: Count,
+    /// The same increment in the buckets of the key's history.
+    in_history: Vec<Count>,
     expires_at_ms: u64,
 }
 
@@ -71,6 +79,19 @@ pub(super) struct Repeat {
 }
 
 impl Count {
+    /// Reads what [`Keys::note_buckets`] has written about this increment.
+    fn read_buckets(&self, reader: &mut Reader<'_>) -> Result<Vec<Count>, Malformed> {
+        let Increment::String(by) = self.amount else { return Ok(Vec::new()) };
+        let fields = sum_fields(reader.varint()?.saturating_mul(MINUTE_MS));
+        let key = Name::from_slice(&Derived::History.name(&self.key));
+        let counts = fields.iter().map(|field| {
+            let amount = Increment::Field(Name::from_slice(field), by);
+            let (opened, position) = (Stamp(reader.varint()?), reader.varint_128()?);
+            Ok(Count { db: self.db, key: key.clone(), amount, opened, position })
+        });
+        counts.collect()
+    }
+
     fn put(&self, out: &mut Vec<u8>) {
         put_varint(out, self.db.into());
         put_bytes(out, &self.key);
@@ -118,7 +139,8 @@ impl Note {
             CANCELLED_BY_ALL => user = user.get(size_of::<u32>()..)?,
             _ => return None,
         }
-        Some(Note { tag, user: user.to_vec(), format, count, expires_at_ms })
+        let in_history = count.read_buckets(&mut reader).unwrap_or_default();
+        Some(Note { tag, user: user.to_vec(), format, count, in_history, expires_at_ms })
     }
 
     /// Whether `other` is the note of a later execution of the same command.
@@ -129,15 +151,18 @@ impl Note {
         other.tag > self.tag && (other.user == self.user || is_same)
     }
 
-    /// The increment to cancel for a note that has a later duplicate; `None` if the node `me` has
-    /// nothing to cancel.
-    pub(crate) fn to_repeat(&self, me: Replica) -> Option<Repeat> {
+    /// The increments that the node `me` has to cancel for a note that has a later duplicate.
+    pub(crate) fn to_repeats(&self, me: Replica) -> impl Iterator<Item = Repeat> {
         let is_left_to_writer =
             self.format == CANCELLED_BY_WRITER && self.tag.replica.node != me.node;
-        let has_counted = self.count.opened != Stamp::NEVER;
-        let (writer, opened) = (self.tag.replica, self.count.opened);
-        let slot = RepeatedCell { writer, opened, period: self.expires_at_ms / PERIOD_MS };
-        (has_counted && !is_left_to_writer).then(|| Repeat { slot, count: self.count.clone() })
+        let counts = [&self.count].into_iter().chain(&self.in_history);
+        counts.filter(move |count| count.opened != Stamp::NEVER && !is_left_to_writer).map(
+            |count| {
+                let (writer, opened) = (self.tag.replica, count.opened);
+                let slot = RepeatedCell { writer, opened, period: self.expires_at_ms / PERIOD_MS };
+                Repeat { slot, count: count.clone() }
+            },
+        )
     }
 }
 
@@ -184,8 +209,11 @@ impl Keys<'_> {
         let me = self.keyspace.me();
         let (opened, position) = self.own_position(key, &amount).unwrap_or_default();
         let mut note = vec![CANCELLED_BY_ALL];
-        Count { db: key.db, key: Name::from_slice(key.name), amount, opened, position }
-            .put(&mut note);
+        let count = Count { db: key.db, key: Name::from_slice(key.name), amount, opened, position };
+        count.put(&mut note);
+        if let Increment::String(by) = count.amount {
+            self.note_buckets(key, by, &mut note);
+        }
         let field = [&[0], &me.node.to_be_bytes()[..], &me.epoch.to_be_bytes(), user].concat();
         let of_users = once_tokens::name_of_users(token);
         let has_others = self.edit_hash(KeyRef::new(TOKENS, &of_users), Missing::Create, |all| {
@@ -194,6 +222,22 @@ impl Keys<'_> {
         });
         if has_others == Ok(Some(true)) {
             self.keyspace.note_retried(&of_users);
+        }
+    }
+
+    /// Appends to a note where its increment is in the key's history, if it is there.
+    fn note_buckets(&mut self, key: KeyRef<'_>, by: i64, note: &mut Vec<u8>) {
+        if !self.keyspace.recording.has_history(key.name) || !self.write_last_increment(key, by) {
+            return;
+        }
+        let name = Derived::History.name(key.name);
+        put_varint(note, self.now_ms / MINUTE_MS);
+        for field in sum_fields(self.now_ms) {
+            let amount = Increment::Field(Name::from_slice(&field), by);
+            let (opened, position) =
+                self.own_position(KeyRef::new(key.db, &name), &amount).unwrap_or_default();
+            put_varint(note, opened.0);
+            put_varint_128(note, position);
         }
     }
 

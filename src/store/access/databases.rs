@@ -157,6 +157,7 @@ impl Keys<'_> {
     pub fn flush(&mut self, db: u16) {
         let needs_no_tombstones = self.needs_no_tombstones();
         for lock in self.locks_held(db) {
+            self.write_sums(lock);
             match needs_no_tombstones {
                 true => self.flush_shard(lock),
                 false => self.delete_shard(db, lock),
@@ -189,7 +190,11 @@ impl Keys<'_> {
         if a == b {
             return;
         }
+        for lock in [self.locks_held(a), self.locks_held(b)].concat() {
+            self.write_sums(lock);
+        }
         if !self.keyspace.history.tracks_changes() {
+            self.keyspace.recording.note_all();
             let sweep = &self.keyspace.sweep;
             for (lock_a, lock_b) in self.locks_held(a).into_iter().zip(self.locks_held(b)) {
                 self.purge_watched([lock_a, lock_b]);

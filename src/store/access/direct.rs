@@ -175,6 +175,9 @@ impl DirectKey<'_> {
             keyspace.mark(keyspace.lock_of(key), self.shard.dirty(), key.hash, entry);
         }
         let sum = atomic_counter.add(by)?;
+        if keyspace.recording.has_history(key.name) {
+            keyspace.note_increment(self.shard, key, by, self.context.access.now_ms);
+        }
         keyspace.notify_change(self.shard, key, self.context.access.client);
         Ok(sum)
     }

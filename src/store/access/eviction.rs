@@ -7,7 +7,7 @@ use crate::locks::WaitPolicy;
 use crate::scope::{Keys, Mode};
 use crate::table::{Candidate, Garbage, Keyspace, Pool, RemovalCounts, Shard};
 use headcount_base::Replica;
-use headcount_config::{Config, EventClasses, MaxmemoryPolicy};
+use headcount_config::{Config, EventClasses, MaxmemoryPolicy, RecordingRules};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::sync::atomic::Ordering;
@@ -107,8 +107,13 @@ impl Keyspace {
         if policy == MaxmemoryPolicy::NoEviction {
             return false;
         }
-        let criteria =
-            EvictionCriteria { policy, me: self.me(), now_ms, now: self.access_clock.time(now_ms) };
+        let criteria = EvictionCriteria {
+            policy,
+            recording: self.recording.rules(),
+            me: self.me(),
+            now_ms,
+            now: self.access_clock.time(now_ms),
+        };
         let candidate = {
             let mut pool = self.eviction.pool.lock();
             pool.begin(policy);
@@ -195,6 +200,8 @@ impl Keys<'_> {
 /// The policy and the time by which a key is chosen for eviction.
 struct EvictionCriteria {
     policy: MaxmemoryPolicy,
+    /// Says which keys hold events and history, and so are never evicted.
+    recording: Option<&'static RecordingRules>,
     me: Replica,
     now_ms: u64,
     now: AccessTime,
@@ -213,6 +220,7 @@ impl EvictionCriteria {
     fn is_evictable(&self, entry: &Entry) -> bool {
         (!only_volatile(self.policy) || entry.expires_at_ms() != NEVER_EXPIRES)
             && entry.seen(self.me, self.now_ms).is_some_and(|kind| kind.rules().is_evictable)
+            && !self.recording.is_some_and(|rules| rules.writes(&entry.name))
     }
 
     fn rank(&self, entry: &Entry) -> u64 {

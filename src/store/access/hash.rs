@@ -80,7 +80,7 @@ impl HashEdit<'_> {
             }
             EditTarget::Whole(key) => key.write_field(write, name, value, deadline),
         };
-        is_new && replaced.is_none()
+        self.note_if(is_new && replaced.is_none(), name)
     }
 
     /// HINCRBY: returns the new value. A missing field counts from 0.
@@ -91,8 +91,9 @@ impl HashEdit<'_> {
             self.changed = true;
             return Ok(sum);
         }
-        let value = self.view().get(name).map_or(Ok(0), |value| value.integer())?;
-        let sum = value.checked_add(by).ok_or(AccessError::Overflow)?;
+        let value = self.view().get(name).map(|value| value.integer()).transpose()?;
+        self.note_if(value.is_none(), name);
+        let sum = value.unwrap_or(0).checked_add(by).ok_or(AccessError::Overflow)?;
         self.changed = true;
         let (write, by) = (&self.write, i128::from(by));
         match &mut self.target {
@@ -110,6 +111,7 @@ impl HashEdit<'_> {
     /// HINCRBYFLOAT: changes the visible number to `to`, which is formatted as Redis prints it.
     pub fn move_to(&mut self, name: &[u8], to: &str) -> Result<(), AccessError> {
         let number = Decimal::parse(to.as_bytes()).ok_or(AccessError::NotFloat)?;
+        self.note_if(!self.view().contains(name), name);
         self.changed = true;
         let write = &self.write;
         let moved = match &mut self.target {

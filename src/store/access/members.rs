@@ -3,6 +3,7 @@
 use crate::forms::{AccessError, Entry, State, StoredType};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
+use crate::table::Recording;
 use either::{Either, Left, Right, for_both as either};
 use headcount_base::Replica;
 use headcount_crdt::{
@@ -33,6 +34,8 @@ pub struct MembersEdit<'e, V: Value> {
     pub write: Write,
     pub(crate) changed: bool,
     removals: &'e mut LoggedRemovals,
+    /// The key, if the edit tells the recorder which members appear and disappear.
+    recorded: Option<(&'e Recording, &'e KeyRef<'e>)>,
 }
 
 pub(crate) enum EditTarget<'e, T> {
@@ -59,11 +62,21 @@ impl Keys<'_> {
         missing: Missing,
         edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<Option<R>, AccessError> {
-        self.edit_or_create(key, V::KIND, missing, V::of_mut, |target, write, removals| {
-            let mut members = MembersEdit { target, write: *write, changed: false, removals };
-            let result = edit(&mut members);
-            Edited { result, changed: members.changed }
-        })
+        // In `hc:seen` the values matter too.
+        let names_members = matches!(V::KIND, Kind::Set | Kind::Hash | Kind::SortedSet)
+            && !matches!((V::KIND, key.name), (Kind::Hash, [b'h', b'c', b':', ..]))
+            && !self.skips_recorder;
+        let recorded = if names_members { Some((&self.keyspace.recording, &key)) } else { None };
+        self.skips_recorder |= names_members;
+        let result =
+            self.edit_or_create(key, V::KIND, missing, V::of_mut, |target, write, removals| {
+                let mut members =
+                    MembersEdit { target, write: *write, changed: false, removals, recorded };
+                let result = edit(&mut members);
+                Edited { result, changed: members.changed }
+            });
+        self.skips_recorder &= !names_members;
+        result
     }
 
     /// Replaces the key by a collection of the members that `fill` adds.
@@ -268,6 +281,24 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
 }
 
 impl<V: Value> MembersEdit<'_, V> {
+    /// Tells the recorder of a member if it `has_moved` in or out, and returns that flag.
+    #[inline(always)]
+    pub(super) fn note_if(&self, has_moved: bool, member: &[u8]) -> bool {
+        if has_moved
+            && let Some((recording, key)) = self.recorded
+            && let Some(noted) = recording.noted(key)
+        {
+            noted.note_member(member);
+            // The last member may have hidden a value of another type.
+            if let EditTarget::Whole(key) = &self.target
+                && key.kind(self.write.now_ms).is_some_and(|kind| kind != V::KIND)
+            {
+                noted.note_whole();
+            }
+        }
+        has_moved
+    }
+
     /// Removes a member that has increments, before a write replaces its value. The collection then
     /// needs no tombstone for those increments, and stays packed. Returns the deadline with which
     /// to add the member again. Returns `None`, and changes nothing, if the member has no
@@ -296,7 +327,7 @@ impl<V: Value> MembersEdit<'_, V> {
             EditTarget::Whole(key) => key.remove_member::<V>(&self.write, member),
         };
         self.changed |= was_in;
-        was_in
+        self.note_if(was_in, member)
     }
 
     /// Adds a member, or changes its value; returns whether it is new.
@@ -307,10 +338,11 @@ impl<V: Value> MembersEdit<'_, V> {
         edit: impl Fn(&mut V),
     ) -> bool {
         self.changed = true;
-        match &mut self.target {
+        let is_new = match &mut self.target {
             EditTarget::Members(members) => members.change(&self.write, name, deadline, edit),
             EditTarget::Whole(key) => key.change_member(&self.write, name, deadline, edit),
-        }
+        };
+        self.note_if(is_new, name)
     }
 
     /// Sets or removes a member's deadline; returns false if there is no such member. A deadline

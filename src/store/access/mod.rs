@@ -2,8 +2,10 @@
 //! implements the trait of `data_type`, and all collections share `members`. `databases` works on
 //! all keys of a database, `eviction` frees memory, `external` merges the changes of a followed
 //! Redis, and `direct` serves the short commands of a pipeline without opening a scope.
+//! `recorded`, `event_streams` and `buckets` read and write events and history.
 
 mod age;
+mod buckets;
 mod cells;
 mod claims;
 mod count_note;
@@ -11,6 +13,7 @@ mod data_type;
 mod databases;
 mod digest;
 mod direct;
+mod event_streams;
 mod eviction;
 mod external;
 mod external_lists;
@@ -22,10 +25,12 @@ mod list_view;
 mod member_deadlines;
 mod members;
 pub mod once_tokens;
+mod recorded;
 mod registers;
 mod reload;
 mod reply_drops;
 mod retries;
+mod roster;
 mod set;
 mod sorted_set;
 mod stream;
@@ -36,6 +41,7 @@ mod trial;
 mod value_elements;
 mod value_snapshot;
 
+pub use buckets::Aggregation;
 pub use claims::Claimant;
 pub use count_note::Increment;
 pub use databases::SCAN_CURSOR_BITS;
@@ -49,6 +55,7 @@ pub use list::ListEdit;
 pub use list_view::ListView;
 pub use member_deadlines::{MemberDeadlines, MemberExpiry};
 pub use members::{MembersView, Missing};
+pub use recorded::{ComparisonCursor, Difference, RecordedKeys, SurveyFinding};
 pub use retries::Retries;
 pub use set::{SetEdit, SetView};
 pub use sorted_set::{AnySet, SortedEdit, SortedView};

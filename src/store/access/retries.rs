@@ -115,7 +115,7 @@ fn record_repeats(keyspace: &Keyspace, hash: &[u8], now_ms: u64) -> Option<bool>
     };
     let repeated = notes.iter().filter(|note| notes.iter().any(|it| note.is_repeated_by(it)));
     let mut has_added = false;
-    for repeat in repeated.filter_map(|note| note.to_repeat(keyspace.me())) {
+    for repeat in repeated.flat_map(|note| note.to_repeats(keyspace.me())) {
         let (set, member) = (once_tokens::repeats(), repeat.to_member(hash));
         let mut keys = keyspace.open_nowait(set, Mode::Exclusive, now_ms)?;
         if !matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(&member)) {

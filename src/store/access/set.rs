@@ -57,7 +57,7 @@ impl SetEdit<'_> {
             EditTarget::Whole(key) => key.insert(&self.write, member, deadline),
         };
         self.changed |= is_new || matches!(deadline, MemberDeadline::Set(_));
-        is_new
+        self.note_if(is_new, member)
     }
 }
 

@@ -151,7 +151,9 @@ impl SortedEdit<'_> {
     }
 
     pub(super) fn write_until(&mut self, member: &[u8], score: f64, deadline: MemberDeadline) {
-        self.changed |= self.score(member) != Some(score);
+        let known = self.score(member);
+        self.note_if(known.is_none(), member);
+        self.changed |= known != Some(score);
         let deadline = self.drop_counts(member, deadline).unwrap_or(deadline);
         let write = &self.write;
         match &mut self.target {
@@ -165,7 +167,9 @@ impl SortedEdit<'_> {
     /// ZINCRBY: moves the score to `to` by an increment, which merges with concurrent ones. An
     /// existing member keeps its deadline.
     pub fn count_to(&mut self, member: &[u8], to: f64) {
-        self.changed |= self.score(member) != Some(to);
+        let known = self.score(member);
+        self.note_if(known.is_none(), member);
+        self.changed |= known != Some(to);
         let write = &self.write;
         match &mut self.target {
             EditTarget::Members(set) => {

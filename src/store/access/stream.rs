@@ -154,6 +154,14 @@ impl StreamEdit<'_> {
         self.remove(&part.to_name())
     }
 
+    /// Removes an entry from the entries that consumers have not acknowledged.
+    pub fn drop_references(&mut self, id: EntryId) {
+        let groups: Vec<_> = self.view().all().groups_with_pending(id).cloned().collect();
+        for group in groups {
+            self.drop_part(PartName::Pending { group: &group, id });
+        }
+    }
+
     /// Adds an entry. If the stream can have other writers, or has had them, this node also counts
     /// the entry in its ledger.
     pub fn add_entry(&mut self, id: EntryId, body: &[u8], ids: EntryIds) {

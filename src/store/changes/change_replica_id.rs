@@ -31,6 +31,10 @@ impl Keyspace {
     ) {
         let no_multi_key = self.locks.block_multi_key();
         let (mut scope, none_created) = self.hold_all(now_ms);
+        for lock in scope.guards.locks().collect::<Vec<_>>() {
+            scope.write_sums(lock);
+        }
+        self.recording.note_all();
         let kept = keep(&mut scope);
         scope.drop_all();
         self.set_me(me);

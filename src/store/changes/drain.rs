@@ -12,7 +12,7 @@ use super::merge::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED};
 use crate::locks::sync::leave_to_others;
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag, is_planted};
 use headcount_crdt::{DeadlineRegister, Delta, LocalContribution};
 use serde::{Deserialize, Serialize};
 
@@ -137,8 +137,9 @@ impl Drain<'_> {
             for shard in database.dirty.iter() {
                 let lock = lock_number(db, shard as u32);
                 if skipped.binary_search(&lock).is_err()
-                    && let Some(mut locked) = keyspace.shard(lock).try_write()
+                    && let Some(locked) = keyspace.shard(lock).try_write()
                 {
+                    let mut locked = keyspace.write_sums_of(lock, locked);
                     database.dirty.lower(shard);
                     self.locked_shard(db, &mut locked, usize::MAX);
                 }
@@ -153,7 +154,8 @@ impl Drain<'_> {
         // Keys that the script adds to the list from now on stay for the next drain.
         let written = std::mem::take(&mut *keyspace.grouped.lock());
         let locks = sorted_locks(&written);
-        let held = locks.iter().map(|lock| keyspace.shard(*lock).try_write());
+        let hold = |lock| Some(keyspace.write_sums_of(lock, keyspace.shard(lock).try_write()?));
+        let held = locks.iter().copied().map(hold);
         let Some(mut held) = held.collect::<Option<Vec<_>>>() else {
             keyspace.grouped.lock().extend(written);
             return locks;
@@ -175,6 +177,13 @@ impl Drain<'_> {
         }
         for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_PER_GROWTH) {
             let mut shard = self.keyspace.shard(lock).write();
+            if shard.sums.get_mut().is_some() {
+                if is_planted!(SumsInNextBatch) {
+                    self.locked_shard(db_of(lock), &mut shard, max);
+                    return drop(self.keyspace.write_sums_of(lock, shard));
+                }
+                shard = self.keyspace.write_sums_of(lock, shard);
+            }
             if self.locked_shard(db_of(lock), &mut shard, max) {
                 break;
             }

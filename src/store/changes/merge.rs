@@ -133,7 +133,7 @@ impl Keyspace {
             MergeContext { me, now_ms, tombstones, has_peers, is_new: position.is_none() };
         let unused_deadline = if before.visible { Stamp::NEVER } else { entry.deadline_stamp() };
         let Merged { is_contiguous, has_changed, needs_forwarding } =
-            entry.merge_in_place(theirs, &context)?;
+            self.merge_and_note(entry, &key, theirs, &context)?;
         self.account(key.db, entry, &before, now_ms);
         let after = EntrySummary::of(entry);
         let revived = unused_deadline != Stamp::NEVER
@@ -150,6 +150,29 @@ impl Keyspace {
             self.mark_merged(shard, key);
         }
         Some(MergeOutcome { whole: is_contiguous, has_changed, revived, ..MergeOutcome::USUAL })
+    }
+
+    /// Merges a state into a compact form, and tells the recorder which members have changed.
+    #[inline]
+    fn merge_and_note(
+        &self,
+        entry: &mut Entry,
+        key: &KeyRef<'_>,
+        theirs: &DecodedState<'_>,
+        context: &MergeContext,
+    ) -> Option<Merged> {
+        if let DecodedState::Members(_, delta) = theirs
+            && let Some(noted) = self.recording.noted(key)
+        {
+            let before =
+                noted.before_merge(entry, |visit| delta.for_each_name(visit), context.now_ms);
+            let merged = entry.merge_in_place(theirs, context)?;
+            if merged.has_changed {
+                before.note_changes(entry, context.now_ms);
+            }
+            return Some(merged);
+        }
+        entry.merge_in_place(theirs, context)
     }
 
     /// Merges a state as a whole key, which is possible for every state and every form.
@@ -207,7 +230,15 @@ impl Keyspace {
         let fingerprint = shard.fingerprints.get(position);
         let Some(entry) = shard.at_mut(position) else { return MergeOutcome::USUAL };
         let before = EntrySummary::of(entry);
+        let noted = self.recording.noted(&key);
+        let members = noted
+            .map(|it| it.before_merge(entry, |visit| theirs.for_each_member_name(visit), now_ms));
         let (mut merged, after_merge) = self.merge_entry(entry, theirs, &stable, readers, now_ms);
+        match noted.zip(members) {
+            Some((noted, _)) if merged.revived || merged.has_ended => noted.note_whole(),
+            Some((_, members)) if after_merge != fingerprint => members.note_changes(entry, now_ms),
+            _ => {}
+        }
         self.account(db, entry, &before, now_ms);
         let (after, gone) = (EntrySummary::of(entry), self.is_gone(entry, now_ms));
         let expired =

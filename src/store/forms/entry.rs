@@ -110,6 +110,11 @@ impl Entry {
         }
     }
 
+    /// Whether the visible value is a collection.
+    pub(crate) fn has_members(&self, now_ms: u64) -> bool {
+        self.kind(now_ms).is_some_and(|kind| kind != Kind::String)
+    }
+
     /// The visible type of an entry that may still hold expired data.
     pub(crate) fn seen(&self, me: Replica, now_ms: u64) -> Option<Kind> {
         if self.first_expiry_ms() > now_ms {
@@ -187,6 +192,13 @@ impl Entry {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
+    /// Whether the key, or one of its incarnations, has expired since the entry was last purged.
+    pub(crate) fn has_just_expired(&self, now_ms: u64) -> bool {
+        let Some(key) = self.key() else { return self.is_past(now_ms) };
+        let mut deadlines = key.incarnations().iter().filter_map(|it| it.deadline().at_ms());
+        deadlines.any(|at_ms| (self.first_expiry_ms()..=now_ms).contains(&at_ms))
+    }
+
     /// Whether all members have expired and left no tombstones, so that neither peers nor the log
     /// need the entry.
     pub(crate) fn is_fully_expired(&self) -> bool {
@@ -202,22 +214,23 @@ impl Entry {
     }
 
     /// Purges expired members and returns their number: at most `max` of a compact collection, and
-    /// all of a whole key.
+    /// all of a whole key. `visit` gets their names.
     pub(crate) fn purge_members(
         &mut self,
         me: Replica,
         now_ms: u64,
         tombstones: Tombstones,
         max: usize,
+        visit: &mut dyn FnMut(&[u8]),
     ) -> usize {
         if let Some(members) = self.state.members_mut() {
-            return members.purge_some_expired(now_ms, tombstones, max);
+            return members.purge_some_expired(now_ms, tombstones, max, visit);
         }
         if self.is_compact() {
             return 0;
         }
         let mut key = self.take_key(me);
-        let expired = key.purge_expired(now_ms, tombstones);
+        let expired = key.purge_expired_with(now_ms, tombstones, visit);
         if tombstones == Tombstones::Drop {
             key.collect_all(now_ms);
         }

@@ -1,9 +1,11 @@
-//! Keyspace events that commands cause, including `keymiss`.
+//! Keyspace events that commands cause, including `keymiss`, and what the recorder hears of them.
 
 use super::keys::Keys;
+use crate::forms::Entry;
 use crate::key::KeyRef;
 use headcount_base::Name;
 use headcount_config::EventClasses;
+use headcount_crdt::Kind;
 
 impl Keys<'_> {
     /// Publishes an event of a key that the scope holds, if `notify-keyspace-events` includes its
@@ -17,6 +19,17 @@ impl Keys<'_> {
     pub fn notify_all_changed(&self) {
         self.has_changed.set(true);
         self.keyspace.observed.all_changed();
+    }
+
+    /// Tells the recorder of an entry that is inserted or removed as a whole.
+    #[inline(always)]
+    pub(crate) fn note_for_recorder(&self, key: &KeyRef<'_>, entry: &Entry) {
+        if !self.skips_recorder
+            && let Some(noted) = self.keyspace.recording.noted(key)
+            && entry.kind(self.now_ms) != Some(Kind::String)
+        {
+            noted.note_whole();
+        }
     }
 
     /// Whether any events are reported. Callers check this before they compute what an event needs.

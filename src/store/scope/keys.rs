@@ -48,6 +48,9 @@ pub struct Keys<'k> {
     pub(crate) replaces: bool,
     /// Whether to hide changes from clients that watch or cache the keys.
     pub(crate) is_quiet: bool,
+    /// Whether a change does not make the recorder compare all members of its key, because the
+    /// caller knows better.
+    pub(crate) skips_recorder: bool,
     /// The replica of the external writer to which overlay cells are attributed at present, if any.
     pub(crate) cell_writer: Option<Replica>,
     pub(crate) guards: Guards<'k>,
@@ -82,6 +85,7 @@ impl<'k> Keys<'k> {
             missed: RefCell::default(),
             replaces: false,
             is_quiet: false,
+            skips_recorder: false,
             cell_writer: None,
             guards,
             multi_key: None,
@@ -152,6 +156,7 @@ impl<'k> Keys<'k> {
     /// false if the key does not exist, or if its type takes no deadline.
     pub fn set_deadline(&mut self, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
         let me = self.keyspace.me();
+        self.skips_recorder = at_ms.is_none_or(|at_ms| at_ms > self.now_ms);
         let visible = self.change(key, |entry, write| {
             let kind = entry.kind(write.now_ms);
             let visible = kind.is_some_and(|kind| kind.rules().takes_deadline);
@@ -165,6 +170,7 @@ impl<'k> Keys<'k> {
             }
             visible
         });
+        self.skips_recorder = false;
         visible.unwrap_or(false)
     }
 
@@ -180,6 +186,10 @@ impl<'k> Keys<'k> {
 
     /// DEL: returns whether the key existed.
     pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
+        if let [b'h', b'c', b':', ..] = key.name {
+            // Earlier increments must not bring a deleted history back.
+            self.write_sums(self.keyspace.lock_of(key));
+        }
         self.delete_before(key, Afterwards::StaysDeleted)
     }
 
@@ -301,6 +311,7 @@ impl<'k> Keys<'k> {
     ) -> Option<R> {
         let (keyspace, now_ms, no_touch) = (self.keyspace, self.now_ms, self.no_touch);
         let (by, is_quiet) = (self.by, self.is_quiet);
+        let noted = if self.skips_recorder { None } else { keyspace.recording.noted(&key) };
         let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
         let shard = self.shard_by_lock(lock);
         let (mut entry, mut dirty) = shard.find_to_change(key.hash, key.name)?;
@@ -321,7 +332,14 @@ impl<'k> Keys<'k> {
             entry.make_changeable(keyspace.me(), now_ms);
         }
         let before = EntrySummary::of(entry);
+        let had_members = noted.is_some() && entry.has_members(now_ms);
         let result = change(entry, &keyspace.write(now_ms));
+        if let Some(noted) = noted
+            && result.has_changed()
+            && (had_members || entry.has_members(now_ms))
+        {
+            noted.note_whole();
+        }
         if !no_touch {
             entry.usage.note(keyspace.access_clock.time(now_ms));
         }
@@ -369,6 +387,7 @@ impl<'k> Keys<'k> {
     }
 
     pub(crate) fn insert(&mut self, key: KeyRef<'_>, mut entry: Entry) {
+        self.note_for_recorder(&key, &entry);
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
         let shard = self.shard_by_lock(lock);

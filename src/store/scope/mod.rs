@@ -9,7 +9,7 @@ mod outcome;
 mod removal;
 mod watching;
 
-pub(crate) use guards::Guards;
+pub(crate) use guards::{Guard, Guards};
 pub use keys::{Keys, Mode};
 pub use open::Scope;
 pub(crate) use outcome::{ChangeOutcome, Edited};

@@ -166,7 +166,7 @@ impl Keyspace {
         Some(scope)
     }
 
-    fn open_keys(
+    pub(crate) fn open_keys(
         &self,
         keys: &[KeyRef<'_>],
         mode: Mode,

@@ -60,6 +60,7 @@ impl<'k> Keys<'k> {
         if keyspace.history.tracks_changes() {
             keyspace.note_removal(lock, shard, Removal { key: entry.name.clone(), member: None });
         }
+        self.note_for_recorder(&key, &entry);
         Some(entry)
     }
 

@@ -180,9 +180,7 @@ impl Keyspace {
             if at_ms <= now_ms && done < max {
                 let (name, len) = (entry.name.clone(), shard.len());
                 let key = KeyRef::new(db, &name);
-                let expired = self.purge_with(shard, key, now_ms, |entry| {
-                    entry.purge_members(self.me(), now_ms, self.tombstones(), max - done)
-                });
+                let expired = self.purge_at_most(shard, key, now_ms, max - done);
                 done += 1 + expired.unwrap_or(0);
                 // If the entry was removed, another one may have its position now.
                 let Some(entry) = shard.at(leaf.start).filter(|_| shard.len() == len) else {
@@ -205,17 +203,13 @@ impl Keyspace {
 
     /// Purges the expired data of an entry, and removes the entry if nothing has to be kept of it.
     pub(crate) fn purge_expired(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
-        self.purge_with(shard, key, now_ms, |entry| {
-            entry.purge_members(self.me(), now_ms, self.tombstones(), usize::MAX)
-        });
+        self.purge_at_most(shard, key, now_ms, usize::MAX);
     }
 
     /// Purges the expired data of a key, but at most [`PURGE_STEP`] members. Returns whether more
     /// have expired.
     pub(crate) fn purge_step(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) -> bool {
-        let purged = self.purge_with(shard, key, now_ms, |entry| {
-            entry.purge_members(self.me(), now_ms, self.tombstones(), PURGE_STEP)
-        });
+        let purged = self.purge_at_most(shard, key, now_ms, PURGE_STEP);
         purged.is_some()
             && shard.find(key.hash, key.name).is_some_and(|entry| entry.has_expired_members(now_ms))
     }
@@ -233,16 +227,16 @@ impl Keyspace {
         shard.find(key.hash, key.name).is_some_and(|entry| entry.has_expired_members(now_ms))
     }
 
-    /// Purges the expired data of an entry, calling `purge_members` for its members. Returns the
+    /// Purges the expired data of an entry, but about `max` members at most. Returns the
     /// number of purged members, or `None` if nothing had expired.
     ///
     /// Expiry is not replicated, because each peer expires the data by its own clock.
-    pub(crate) fn purge_with(
+    pub(crate) fn purge_at_most(
         &self,
         shard: &mut Shard,
         key: KeyRef<'_>,
         now_ms: u64,
-        purge_members: impl FnOnce(&mut Entry) -> usize,
+        max: usize,
     ) -> Option<usize> {
         let position = shard.position(key.hash, key.name)?;
         let entry = shard.at_mut(position)?;
@@ -255,7 +249,7 @@ impl Keyspace {
         }
         let before = EntrySummary::of(entry);
         let kind = self.observed.reports_events().then(|| entry.kind(now_ms)).flatten();
-        let expired = if is_past { 0 } else { purge_members(entry) };
+        let expired = self.purge_members(entry, key, now_ms, max);
         let gone = entry.kind(now_ms).is_none();
         if gone {
             entry.state.shrink_emptied(expired);
@@ -283,6 +277,19 @@ impl Keyspace {
         }
         self.notify_expired(key, kind.filter(|_| expired > 0), key_expired);
         Some(expired)
+    }
+
+    /// Purges expired members unless the whole key has expired, and tells the recorder of both.
+    fn purge_members(&self, entry: &mut Entry, key: KeyRef<'_>, now_ms: u64, max: usize) -> usize {
+        let noted = self.recording.noted(&key);
+        if let Some(noted) = noted.filter(|it| it.has_events && entry.has_just_expired(now_ms)) {
+            noted.note_whole();
+        }
+        let note = &mut |member: &[u8]| noted.into_iter().for_each(|it| it.note_member(member));
+        match entry.is_past(now_ms) {
+            true => 0,
+            false => entry.purge_members(self.me(), now_ms, self.tombstones(), max, note),
+        }
     }
 
     /// Publishes the keyspace events of an expiry. `members` is the key's type if members have

@@ -7,6 +7,7 @@ use super::expiry::ExpirySweep;
 use super::history::{ChangeHistory, HistoryPolicy};
 use super::large_replies::LargeReplies;
 use super::mark::DirtyShards;
+use super::recording::Recording;
 use super::removals::Removals;
 use super::retried::Retried;
 use super::shard::Shard;
@@ -20,6 +21,7 @@ use crate::locks::sync::{self, RwLock};
 use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
+use headcount_base::hash::{SHARD_BITS, SHARD_SHIFT};
 use headcount_base::{Name, Replica, Stamp};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -34,9 +36,7 @@ pub(crate) const SHARDS: usize = match () {
     () if cfg!(debug_assertions) => 128,
     () => 1024,
 };
-/// Position of the hash bits that choose the shard. The table uses the lowest bits for buckets and
-/// the highest seven for tags.
-const SHARD_SHIFT: u32 = 44;
+const _: () = assert!(SHARDS as u64 - 1 <= SHARD_BITS >> SHARD_SHIFT);
 
 type Shards = Box<[CachePadded<RwLock<Shard>>]>;
 
@@ -94,6 +94,8 @@ pub struct Keyspace {
     /// The observer of changes. Every change reads it, so it shares no cache line with fields that
     /// are written often.
     pub observed: CachePadded<Observed>,
+    /// The state of events and history.
+    pub recording: Recording,
     /// How far expiry has come, and whether it is paused.
     pub sweep: ExpirySweep,
     /// Large removed values that a background thread frees.
@@ -136,6 +138,7 @@ impl Keyspace {
             grouped: sync::Mutex::default(),
             counts: RemovalCounts::default(),
             observed: CachePadded::default(),
+            recording: Recording::default(),
             sweep: ExpirySweep::default(),
             deferred_frees: DeferredFrees::default(),
             eviction: EvictionState::default(),

@@ -4,6 +4,7 @@ use super::expiry::ExpirySweep;
 use super::expiry_tree::ExpiryTree;
 use super::fingerprints::Fingerprints;
 use super::mark::{Dirty, DirtyList};
+use super::pending_sums::PendingSums;
 use super::prefetch::{AT_ONCE, OF_EACH, load_entries};
 use super::removals::Removal;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
@@ -30,6 +31,7 @@ pub(crate) struct Shard {
     with_deadline: usize,
     key_tombstones: usize,
     dirty: DirtyList,
+    pub(crate) sums: PendingSums,
     /// Fingerprints of the live states as peers know them: as of the last drain, merge or expiry,
     /// unless they are stale.
     pub(crate) fingerprints: Fingerprints,

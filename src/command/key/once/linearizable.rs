@@ -17,7 +17,7 @@ pub(crate) fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableComm
     let args = request.args.from(2);
     let entry = resolved(args)?;
     let resolved = ResolvedRequest::new(entry, args);
-    if let Err(denied) = permission::check(account, &resolved) {
+    if let Err(denied) = permission::check_rules(account, &resolved) {
         let text = permission::text(denied, &account.name, &resolved, false);
         return Err(CommandError::text(format!("NOPERM {text}")));
     }

@@ -33,7 +33,9 @@ fn dryrun(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     let denial = |(entry, args)| {
         let request = ResolvedRequest::new(entry, args);
-        check(&account, &request).err().map(|denied| text(denied, &account.name, &request, true))
+        check(call.node, &account, &request)
+            .err()
+            .map(|denied| text(denied, &account.name, &request, true))
     };
     // ONCE needs the permissions of the command that it runs, too.
     let nested = nested_command(entry.command, request).zip(nested_request(entry.command, request));

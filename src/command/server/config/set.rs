@@ -87,6 +87,7 @@ fn put_into_effect(
     if pairs.iter().any(|(name, _)| name.eq_ignore_ascii_case(b"notify-keyspace-events")) {
         node.announce_event_setting(new.notify_keyspace_events);
     }
+    node.keyspace.recording.configure(new);
     node.keyspace.access_clock.configure(new);
     node.tracking.limit_keys(new.tracking_table_max_keys, None);
     node.stats.track_latencies(new.latency.tracking);

@@ -35,6 +35,16 @@ pub(crate) fn stats(node: &Node, report: &mut InfoReport) {
     let totals = node.stats.totals();
     report.field("headcount_limits_allowed", totals.limits_allowed);
     report.field("headcount_limits_refused", totals.limits_refused);
+    recording(node, report);
+}
+
+fn recording(node: &Node, report: &mut InfoReport) {
+    let recording = &node.keyspace.recording;
+    let status = recording.status.lock().clone();
+    report.field("events_recorder", u64::from(status.is_recorder));
+    report.field("events_recorded", status.events);
+    report.field("events_wait_seconds", status.wait.map_or(0, |(waited_ms, _)| waited_ms / 1000));
+    report.field("recording_memory", recording.rules().map_or(0, |_| recording.used_bytes()));
 }
 
 fn traffic(node: &Node, report: &mut InfoReport) {

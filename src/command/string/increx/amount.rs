@@ -1,10 +1,11 @@
 //! The number types of INCREX: 64-bit integers and floating-point numbers.
 
-use crate::CommandError;
+use crate::string::counter::{record_float, record_integer};
+use crate::{Call, CommandError};
 use headcount_base::long_double::LongDouble;
 use headcount_paxos::bounded::Amount;
 use headcount_resp::ReplyWriter;
-use headcount_store::{AccessError, KeyRef, Keys};
+use headcount_store::{AccessError, KeyRef};
 
 /// A number type in which INCREX counts.
 pub(super) trait Counted: Amount {
@@ -16,7 +17,12 @@ pub(super) trait Counted: Amount {
     const EVENT: &'static str;
 
     /// Sets the key to `value` by adding `applied` to it.
-    fn store(keys: &mut Keys, key: KeyRef, value: Self, applied: Self) -> Result<(), AccessError>;
+    fn store(
+        call: &mut Call<'_, '_>,
+        key: KeyRef,
+        value: Self,
+        applied: Self,
+    ) -> Result<(), AccessError>;
 
     fn reply(self, reply: &mut ReplyWriter<'_>);
 }
@@ -37,8 +43,15 @@ impl Counted for i64 {
     const EXPECTED: &'static str = "an integer or out of range";
     const APPLIED_OVERFLOW: CommandError = CommandError::APPLIED_OVERFLOW;
 
-    fn store(keys: &mut Keys, key: KeyRef, _: i64, applied: i64) -> Result<(), AccessError> {
-        keys.add(key, applied).map(|_| ())
+    fn store(
+        call: &mut Call<'_, '_>,
+        key: KeyRef,
+        _: i64,
+        applied: i64,
+    ) -> Result<(), AccessError> {
+        call.keys.add(key, applied)?;
+        record_integer(call, key, applied);
+        Ok(())
     }
 
     fn reply(self, reply: &mut ReplyWriter<'_>) {
@@ -52,12 +65,14 @@ impl Counted for LongDouble {
     const APPLIED_OVERFLOW: CommandError = CommandError::APPLIED_INFINITE;
 
     fn store(
-        keys: &mut Keys,
+        call: &mut Call<'_, '_>,
         key: KeyRef,
         value: LongDouble,
-        _: LongDouble,
+        applied: LongDouble,
     ) -> Result<(), AccessError> {
-        keys.move_number_to(key, &value.to_redis_string())
+        call.keys.move_number_to(key, &value.to_redis_string())?;
+        record_float(call, key, applied);
+        Ok(())
     }
 
     fn reply(self, reply: &mut ReplyWriter<'_>) {

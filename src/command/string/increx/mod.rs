@@ -33,7 +33,7 @@ fn run<A: Counted>(
     let step = add_within(current, by, bounds, options.saturate).ok_or(A::APPLIED_OVERFLOW)?;
     match step {
         BoundedSum::To { value, applied } => {
-            A::store(call.keys, call.key(1), value, applied)?;
+            A::store(call, call.key(1), value, applied)?;
             call.keys.notify(EventClasses::STRING, A::EVENT, call.key(1));
             apply_deadline(call, deadline, options.only_without_deadline)?;
             reply(call, value, applied);

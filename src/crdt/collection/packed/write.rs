@@ -98,11 +98,17 @@ impl<V: Value> Packed<V> {
     }
 
     /// Removes up to `max` expired members, and leaves no tombstones. Returns their number.
-    pub(crate) fn drop_expired(&mut self, now_ms: u64, max: usize) -> usize {
+    pub(crate) fn drop_expired(
+        &mut self,
+        now_ms: u64,
+        max: usize,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         let (mut at, mut expired) = (self.records_at(), 0);
         while expired < max && at < self.block.len() {
             let (record, end) = PackedRecord::at(&self.block, at);
             if self.deadline_of(record).is_some_and(|at_ms| at_ms <= now_ms) {
+                visit(record.name());
                 // The removal moves the last member to this offset, so the search continues here.
                 self.remove_record(at..end);
                 expired += 1;

@@ -1,0 +1,68 @@
+//! Events and history wait, have no room, or are removed before a worker has read them.
+
+use super::board::Check;
+use super::facts::Facts;
+use super::rises::Rises;
+use super::text::size;
+use super::{Problem, Severity};
+use headcount_store::Allowance;
+
+pub(crate) const CHECKS: &[Check] = &[full, waiting, unread];
+
+/// Time for which events may wait without being a problem.
+const WAIT_MS: u64 = 10_000;
+/// Time for which the removal of unread events is reported.
+const RECENT_MS: u64 = 600_000;
+const DOCS: &str = "monitoring.md#events-and-history";
+
+fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let limit_bytes = facts.config.recording_limit_bytes();
+    let (severity, title, effect) = match Allowance::of(facts.recording_bytes, limit_bytes) {
+        Allowance::NewKeys => return None,
+        Allowance::KnownKeys => (
+            Severity::Warning,
+            "Events and history have no room for further keys",
+            "Keys that have no events or no history yet get none.",
+        ),
+        Allowance::Nothing => (
+            Severity::Critical,
+            "Events and history have reached their memory limit",
+            "Joins wait, and increments and peaks are left out of the history.",
+        ),
+    };
+    let (used, limit) = (size(facts.recording_bytes), size(limit_bytes));
+    let problem = Problem::new(severity, "recording-full", title)
+        .effect(format!("{effect} They take {used} of {limit}."))
+        .advice(
+            "Narrow events-prefix and history-prefix, shorten their retention, or raise \
+             recording-max-memory, which is at most half of maxmemory.",
+        );
+    facts.config.recording.is_on().then(|| problem.docs(DOCS))
+}
+
+fn waiting(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let (waited_ms, reason) = facts.recording.wait.as_ref().filter(|(ms, _)| *ms > WAIT_MS)?;
+    Some(
+        Problem::new(Severity::Warning, "events-wait", format!("Events wait: {reason}"))
+            .effect("Joins and leaves are late, short visits get none, and peaks may have a gap.")
+            .advice("Remove the cause. The events then catch up by themselves.")
+            .docs(DOCS)
+            .since(facts.now_ms.saturating_sub(*waited_ms)),
+    )
+}
+
+fn unread(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let (prefix, at_ms) = facts.recording.unread.as_ref()?;
+    // Those who read problems may have no permission for the key, so only its prefix is shown.
+    let problem = Problem::new(Severity::Warning, "events-unread", "Events were removed unread")
+        .effect(format!(
+            "A consumer group or a feed has not taken some events of keys '{}*' within \
+             events-retention and events-max-entries. It will never get them.",
+            prefix.escape_ascii()
+        ))
+        .advice(
+            "Find the consumer group by XINFO GROUPS. Start its worker, and have it read the members \
+             again, or remove the group by XGROUP DESTROY.",
+        );
+    (facts.now_ms.saturating_sub(*at_ms) <= RECENT_MS).then(|| problem.docs(DOCS))
+}

@@ -1,0 +1,132 @@
+//! Connects the recorder of events (`recorder`) with the other parts of the engine.
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::peers::{PeerState, QueuedKind};
+use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
+use crate::wire::{RecorderMessage, RoundAnswer, Service, VersionVector};
+use headcount_store::{Keyspace, Kind};
+
+/// Clocks are not measured more exactly than this, whatever `cluster-clock-warning` says.
+const CLOCK_SLACK_MS_MIN: u64 = 100;
+
+impl ReplicationEngine {
+    /// Advances the recorder, and carries out its effects. No script may run.
+    pub(super) fn advance_recorder(&mut self, keyspace: &Keyspace, now: Now) {
+        if !keyspace.has_peers() || self.recorder.is_idle(keyspace) {
+            return;
+        }
+        let effects = self.with_recorder(now, |recorder, facts| recorder.advance(keyspace, facts));
+        if effects
+            .iter()
+            .any(|it| matches!(it, RecorderEffect::Send(_, RecorderMessage::Question(_))))
+        {
+            self.drain(keyspace, now);
+        }
+        for effect in effects {
+            match effect {
+                RecorderEffect::Send(node, message) => {
+                    self.send_to_recorder(keyspace, node, message, now)
+                }
+                RecorderEffect::Post(group, parcel) => {
+                    let members = self.view.members().map(|entry| entry.node);
+                    let nodes = members.filter(|node| self.slot_map().group_of(*node) == group);
+                    for node in nodes.collect::<Vec<_>>() {
+                        let parcel = RecorderMessage::Parcel(parcel.clone());
+                        self.send_to_recorder(keyspace, node, parcel, now);
+                    }
+                }
+                RecorderEffect::Fetch(node) => self.peers.compare_after(node, now),
+            }
+        }
+    }
+
+    pub(super) fn receive_for_recorder(
+        &mut self,
+        keyspace: &Keyspace,
+        node: u32,
+        message: RecorderMessage,
+        now: Now,
+    ) {
+        match message {
+            RecorderMessage::Question(round) => {
+                return self.answer_round(keyspace, node, round, now);
+            }
+            RecorderMessage::Answer(_) | RecorderMessage::Parcel(_) => self.ticks.wake_now(now),
+            RecorderMessage::Fitness(_) | RecorderMessage::Receipt(_) => {}
+        }
+        self.with_recorder(now, |recorder, facts| recorder.receive(keyspace, node, message, facts));
+    }
+
+    /// Answers the question of a round, after all writes so far (E4).
+    fn answer_round(&mut self, keyspace: &Keyspace, node: u32, round: u64, now: Now) {
+        if self.is_under_back_pressure() {
+            return;
+        }
+        let is_yes = self.with_recorder(now, |recorder, facts| recorder.vote(node, facts));
+        self.drain(keyspace, now);
+        let of_group = |vector: &VersionVector| {
+            let mut vector = vector.clone();
+            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node));
+            vector
+        };
+        let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
+        let answer = RoundAnswer { round, is_yes, wall_ms: now.wall_ms, holds, may };
+        self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
+    }
+
+    fn send_to_recorder(
+        &mut self,
+        keyspace: &Keyspace,
+        node: u32,
+        message: RecorderMessage,
+        now: Now,
+    ) {
+        // A feed may have moved to this group while events waited for it.
+        if node == self.settings().node {
+            return self.receive_for_recorder(keyspace, node, message, now);
+        }
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        match message {
+            RecorderMessage::Question(_) | RecorderMessage::Answer(_) => {
+                peer.send_after(self.outbound.batch_log().last(), message.to_frame());
+            }
+            RecorderMessage::Parcel(_) => peer.send_latest(QueuedKind::Parcel, message.to_frame()),
+            _ => peer.send_if_room(message.to_frame()),
+        }
+    }
+
+    fn with_recorder<R>(
+        &mut self,
+        now: Now,
+        call: impl FnOnce(&mut EventRecorder, &RecorderFacts<'_>) -> R,
+    ) -> R {
+        let facts_of = |(node, peer): (u32, &PeerState)| GroupPeer {
+            node,
+            is_up: peer.is_up(),
+            service: peer.service(),
+            replica: peer.replica(),
+            wall_ms: peer.clock.offset.peer_ms(now),
+            compared_ms: peer.sync.compared_ms(),
+        };
+        let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
+        let hold = match self.known_types().lacking(Kind::Stream) {
+            Some(node) => Some(format!("node {node:08x} runs a release without streams")),
+            None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
+        };
+        let settings = self.identity.settings();
+        let facts = RecorderFacts {
+            node: settings.node,
+            service: self.departure.map_or(self.notices.latest().service, |_| Service::Ending),
+            group: &settings.group,
+            peers: members.map(facts_of).collect(),
+            slot_map: self.view.slot_map(),
+            holds: self.versions.holds(),
+            hold,
+            clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),
+            silent_ms: self.silent_ms(),
+            now,
+        };
+        call(&mut self.recorder, &facts)
+    }
+}

@@ -1,0 +1,77 @@
+//! Chooses the recorder of a group: of the fit nodes that this one reaches, the one that has served
+//! clients for longest. Nodes may choose differently, so each round asks for a majority (E3).
+
+use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
+use crate::wire::{Fitness, RecorderMessage, Service};
+use headcount_base::is_planted;
+use std::collections::BTreeMap;
+
+/// Interval after which a fit node tells its peers so again, at its next tick.
+const REPEAT_MS: u64 = 150;
+
+#[derive(Debug, Default)]
+pub(super) struct Election {
+    own: Fitness,
+    /// When the peers were last told (monotonic ms).
+    told_ms: u64,
+    /// What each peer has said, and when (monotonic ms).
+    heard: BTreeMap<u32, (Fitness, u64)>,
+}
+
+impl Election {
+    pub(super) fn is_candidate(&self) -> bool {
+        self.own != Fitness::Unfit
+    }
+
+    pub(super) fn note_fitness(&mut self, node: u32, fitness: Fitness, now_ms: u64) {
+        self.heard.insert(node, (fitness, now_ms));
+    }
+
+    /// Sets this node's fitness, and tells the peers.
+    pub(super) fn stand(
+        &mut self,
+        own: Fitness,
+        facts: &RecorderFacts<'_>,
+        effects: &mut Vec<RecorderEffect>,
+    ) {
+        let now_ms = facts.now.mono_ms;
+        if own != self.own || self.is_candidate() && now_ms >= self.told_ms + REPEAT_MS {
+            (self.own, self.told_ms) = (own, now_ms);
+            let tell =
+                |it: &GroupPeer| RecorderEffect::Send(it.node, RecorderMessage::Fitness(own));
+            effects.extend(facts.connected().map(tell));
+        }
+    }
+
+    /// The node that this one takes for the recorder; `None` if it reaches no fit one.
+    pub(super) fn choice(&self, facts: &RecorderFacts<'_>) -> Option<u32> {
+        let peers = facts.connected().filter_map(|peer| {
+            let (fitness, heard_ms) = *self.heard.get(&peer.node)?;
+            (facts.now.mono_ms <= heard_ms + facts.silent_ms).then_some((
+                fitness,
+                peer.service,
+                peer.node,
+            ))
+        });
+        let ranks =
+            peers.chain([(self.own, facts.service, facts.node)]).filter_map(|it| match it {
+                (Fitness::Unfit, ..) | (_, Service::Loading | Service::Ending, _) => None,
+                (fitness, Service::Since(since_ms), node) => Some((fitness, since_ms, node)),
+            });
+        ranks.min().map(|(.., node)| node)
+    }
+}
+
+/// Whether this node is connected to a majority whose clocks agree with its own. It has removed
+/// what expires until `purged_until_ms`.
+pub(super) fn fitness(facts: &RecorderFacts<'_>, purged_until_ms: u64) -> Fitness {
+    let wall_ms = facts.now.wall_ms;
+    let agrees =
+        |it: &GroupPeer| it.is_up && it.wall_ms.is_some_and(|ms| facts.agrees(ms, wall_ms));
+    let was_ahead = purged_until_ms > wall_ms.saturating_add(facts.clock_slack_ms);
+    match facts.is_majority(agrees) {
+        false => Fitness::Unfit,
+        true if was_ahead && !is_planted!(RecordsAfterWrongClock) => Fitness::WasAhead,
+        true => Fitness::Fit,
+    }
+}

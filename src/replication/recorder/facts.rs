@@ -1,0 +1,84 @@
+//! What the recorder is told about its cluster, and what it asks its caller to do.
+
+use crate::caller::Now;
+use crate::groups::{SlotMap, SlotPhase};
+use crate::wire::{Parcel, RecorderMessage, Service, VersionVector};
+use headcount_base::{Replica, is_planted, key_slot};
+
+/// The state of this node and its group.
+pub(crate) struct RecorderFacts<'a> {
+    pub(crate) node: u32,
+    pub(crate) service: Service,
+    pub(crate) group: &'a str,
+    /// The other members of the group.
+    pub(crate) peers: Vec<GroupPeer>,
+    pub(crate) slot_map: &'a SlotMap,
+    pub(crate) holds: &'a VersionVector,
+    /// Why replication lets this node write nothing.
+    pub(crate) hold: Option<String>,
+    /// The difference up to which two clocks agree.
+    pub(crate) clock_slack_ms: u64,
+    /// The time after which a silent peer counts as gone.
+    pub(crate) silent_ms: u64,
+    pub(crate) now: Now,
+}
+
+/// Another member of this node's group.
+pub(crate) struct GroupPeer {
+    pub(crate) node: u32,
+    pub(crate) is_up: bool,
+    pub(crate) service: Service,
+    pub(crate) replica: Option<Replica>,
+    /// The peer's wall clock now, if it is known.
+    pub(crate) wall_ms: Option<u64>,
+    /// When the last completed anti-entropy round with the peer began (monotonic ms).
+    pub(crate) compared_ms: Option<u64>,
+}
+
+/// What the caller has to do for the recorder.
+pub(crate) enum RecorderEffect {
+    /// Send a message to a node. A question has to follow all writes so far.
+    Send(u32, RecorderMessage),
+    /// Send a parcel to all nodes of a group, of which the recorder takes it.
+    Post(String, Parcel),
+    /// Begin an anti-entropy round with a node.
+    Fetch(u32),
+}
+
+impl RecorderFacts<'_> {
+    pub(super) fn connected(&self) -> impl Iterator<Item = &GroupPeer> {
+        self.peers.iter().filter(|peer| peer.is_up)
+    }
+
+    /// Whether this node and the peers that count are more than half of the group, or the half with
+    /// the lowest id.
+    pub(super) fn is_majority(&self, counts: impl Fn(&GroupPeer) -> bool) -> bool {
+        let (here, all) =
+            (1 + self.peers.iter().filter(|it| counts(it)).count(), 1 + self.peers.len());
+        let lowest = self.peers.iter().filter(|it| it.node < self.node).min_by_key(|it| it.node);
+        2 * here > all
+            || 2 * here == all && lowest.is_none_or(counts)
+            || is_planted!(RecordsInMinority)
+    }
+
+    /// Whether a peer's clock agrees with this node's. It was read after this one showed `from_ms`.
+    pub(super) fn agrees(&self, peer_ms: u64, from_ms: u64) -> bool {
+        let latest_ms = self.now.wall_ms.saturating_add(self.clock_slack_ms);
+        (from_ms.saturating_sub(self.clock_slack_ms)..=latest_ms).contains(&peer_ms)
+            || is_planted!(RecordsWithWrongClock)
+    }
+
+    /// The group whose recorder may write a key; `None` while its slot is handed over.
+    pub(super) fn group_of(&self, name: &[u8]) -> Option<&str> {
+        let assignment = self.slot_map.assignment(key_slot(name));
+        if is_planted!(RecordsMovingSlots) && assignment.is_kept_by(self.group) {
+            return Some(self.group);
+        }
+        (assignment.phase() != SlotPhase::HandingOver).then(|| assignment.owner())
+    }
+
+    /// Whether the recorder of this group may write a key.
+    pub(super) fn owns(&self, name: &[u8]) -> bool {
+        self.group_of(name) == Some(self.group)
+    }
+}

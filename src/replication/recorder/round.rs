@@ -1,0 +1,139 @@
+//! A round: the recorder asks its group, and may write once it has all that the others had.
+
+use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
+use crate::caller::Now;
+use crate::wire::{RecorderMessage, RoundAnswer, VersionVector, vector};
+use headcount_base::is_planted;
+use std::collections::BTreeMap;
+
+/// The time after which a round is void (E6).
+const ROUND_MAX_MS: u64 = 1_000;
+/// The shortest time between two anti-entropy rounds for the recorder, which fetch whole keys.
+const FETCH_MS: u64 = 300;
+
+#[derive(Debug)]
+pub(super) struct Round {
+    number: u64,
+    begun: Now,
+    /// The peers that were asked, with their answers.
+    answers: BTreeMap<u32, Option<RoundAnswer>>,
+}
+
+/// Why a round has not succeeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// A connected node has not answered.
+    Silent(u32),
+    /// A node has writes that the recorder lacks.
+    Ahead(u32),
+    NoMajority,
+}
+
+impl Round {
+    pub(super) fn new(number: u64, begun: Now) -> Round {
+        Round { number, begun, answers: BTreeMap::new() }
+    }
+
+    pub(super) fn is_void(&self, now: Now) -> bool {
+        now.mono_ms > self.begun.mono_ms + ROUND_MAX_MS && !is_planted!(RoundNeverVoid)
+    }
+
+    pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {
+        if answer.round == self.number {
+            self.answers.insert(node, Some(answer));
+        }
+    }
+
+    /// Asks the connected peers that were not asked yet, and checks the rules E3 and E4.
+    pub(super) fn advance(
+        &mut self,
+        facts: &RecorderFacts<'_>,
+        fetches: &mut Fetches,
+        effects: &mut Vec<RecorderEffect>,
+    ) -> Result<(), Obstacle> {
+        for peer in facts.connected() {
+            self.answers.entry(peer.node).or_insert_with(|| {
+                effects
+                    .push(RecorderEffect::Send(peer.node, RecorderMessage::Question(self.number)));
+                None
+            });
+        }
+        let answer_of = |peer: &GroupPeer| self.answers.get(&peer.node)?.as_ref();
+        let is_yes = |it: &RoundAnswer| it.is_yes && facts.agrees(it.wall_ms, self.begun.wall_ms);
+        let has_majority = facts.is_majority(|peer| answer_of(peer).is_some_and(is_yes));
+        if let Some(silent) = facts.connected().find(|peer| answer_of(peer).is_none())
+            && !(has_majority && is_planted!(RoundEndsAtMajority))
+        {
+            return Err(Obstacle::Silent(silent.node));
+        }
+        if !has_majority {
+            return Err(Obstacle::NoMajority);
+        }
+        let mut answers = facts.peers.iter().filter_map(|peer| Some((peer, answer_of(peer)?)));
+        let ahead = answers.find(|(peer, answer)| {
+            let fetch = fetches.entry(peer.node).or_default();
+            !is_planted!(RoundEndsWithoutFetch) && !fetch.catch_up(peer, answer, facts, effects)
+        });
+        ahead.map_or(Ok(()), |(peer, _)| Err(Obstacle::Ahead(peer.node)))
+    }
+}
+
+/// What the recorder has fetched from each peer.
+pub(super) type Fetches = BTreeMap<u32, Fetch>;
+
+/// An upper bound may name batches that no node holds whole. It counts as reached once the recorder
+/// has compared itself with the peer.
+#[derive(Debug, Default)]
+pub(super) struct Fetch {
+    reached: VersionVector,
+    /// The bound for which a comparison is awaited, and since when (monotonic ms).
+    awaited: Option<(VersionVector, u64)>,
+    /// The earliest time of the next request (monotonic ms).
+    next_ms: u64,
+}
+
+impl Fetch {
+    /// Whether this node has all that an answer names. Fetches what will not arrive by itself.
+    fn catch_up(
+        &mut self,
+        peer: &GroupPeer,
+        answer: &RoundAnswer,
+        facts: &RecorderFacts<'_>,
+        effects: &mut Vec<RecorderEffect>,
+    ) -> bool {
+        if let Some((may, _)) = self.awaited.take_if(|(_, ms)| peer.compared_ms > Some(*ms)) {
+            self.reached = may;
+        }
+        let mut needed = vector::beyond(&answer.may, &self.reached);
+        vector::join(&mut needed, &answer.holds);
+        needed.retain(|batch_log, seq| *seq > facts.holds.get(batch_log).copied().unwrap_or(0));
+        let arrives =
+            |batch_log| facts.connected().any(|it| it.replica.as_ref() == Some(batch_log));
+        let now_ms = facts.now.mono_ms;
+        if now_ms >= self.next_ms && !needed.keys().all(arrives) {
+            self.awaited.get_or_insert_with(|| (answer.may.clone(), now_ms));
+            self.next_ms = now_ms + FETCH_MS;
+            effects.push(RecorderEffect::Fetch(peer.node));
+        }
+        needed.is_empty()
+    }
+}
+
+impl Obstacle {
+    /// Describes the obstacle for `/problems`.
+    pub(super) fn describe(self) -> String {
+        match self {
+            Obstacle::Silent(node) => {
+                format!(
+                    "node {node:08x} does not answer within a second, or runs an earlier release"
+                )
+            }
+            Obstacle::Ahead(node) => {
+                format!("the writes that node {node:08x} has do not arrive within a second")
+            }
+            Obstacle::NoMajority => {
+                "this node reaches no majority of its group with clocks that agree".to_owned()
+            }
+        }
+    }
+}

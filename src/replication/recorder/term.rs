@@ -1,0 +1,179 @@
+//! A term is the time for which a node is the recorder, under one set of rules and one slot map.
+//! All of its state can be rebuilt from the store, so the next term begins without any.
+
+use super::backlog::{Backlog, Noted};
+use super::facts::{RecorderEffect, RecorderFacts};
+use super::relay::Relay;
+use super::round::{Fetches, Obstacle, Round};
+use crate::wire::RoundAnswer;
+use crate::wire::batch::DbKey;
+use headcount_config::RecordingRules;
+use headcount_store::{KeyRef, RecordedKeys, SurveyFinding};
+
+/// Interval at which the recorder looks for changes, and begins a round if there are any.
+const ROUND_EVERY_MS: u64 = 50;
+
+#[derive(Debug)]
+pub(super) struct Term {
+    rules: RecordingRules,
+    slot_map_hash: u64,
+    backlog: Backlog,
+    pub(super) relay: Relay,
+    /// The round in progress, with the members that it may announce.
+    round: Option<(Round, Noted)>,
+    fetches: Fetches,
+    /// When the next round may begin (monotonic ms).
+    next_round_ms: u64,
+    /// Whether the round in progress only waits for batches, whose arrival causes no tick.
+    awaits_batches: bool,
+    /// Since when no round could succeed (monotonic ms), and why.
+    stuck: Option<(u64, String)>,
+    /// Whether changes or findings were dropped, so that everything has to be compared again.
+    pub(super) has_missed_keys: bool,
+}
+
+impl Term {
+    pub(super) fn new(keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) -> Term {
+        Term {
+            rules: keys.rules.clone(),
+            slot_map_hash: facts.slot_map.hash(),
+            backlog: Backlog::default(),
+            relay: Relay::default(),
+            round: None,
+            fetches: Fetches::new(),
+            next_round_ms: 0,
+            awaits_batches: false,
+            stuck: None,
+            has_missed_keys: false,
+        }
+    }
+
+    /// Whether the rules and the slot map are still those with which the term began.
+    pub(super) fn is_current(&self, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) -> bool {
+        self.rules == *keys.rules && self.slot_map_hash == facts.slot_map.hash()
+    }
+
+    pub(super) fn is_stuck(&self) -> bool {
+        self.stuck.is_some()
+    }
+
+    /// Since when events have waited (monotonic ms), and why.
+    pub(super) fn wait(&self) -> Option<(u64, String)> {
+        let describe = |(ms, group)| (ms, format!("group {group} takes no events for its feed"));
+        self.stuck.clone().or_else(|| self.relay.oldest().map(describe))
+    }
+
+    pub(super) fn has_room_for_survey(&self) -> bool {
+        self.backlog.has_room_for_survey()
+    }
+
+    pub(super) fn take_finding(
+        &mut self,
+        key: DbKey,
+        finding: SurveyFinding,
+        keys: &RecordedKeys<'_>,
+    ) {
+        match finding {
+            SurveyFinding::Members => self.backlog.compare_all(key),
+            SurveyFinding::Size => _ = self.backlog.peaks.push(key),
+            SurveyFinding::Overdue => _ = self.backlog.overdue_streams.push(key),
+            SurveyFinding::Outbox => self.relay.note_outbox(key, keys),
+        }
+    }
+
+    pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {
+        if let Some((round, _)) = &mut self.round {
+            round.note_answer(node, answer);
+        }
+    }
+
+    /// Ends the round in progress without writing.
+    pub(super) fn give_up_round(&mut self) {
+        if let Some((_, noted)) = self.round.take() {
+            self.backlog.put_back(noted);
+        }
+    }
+
+    /// Gives up the round in progress, and pauses before the next one.
+    pub(super) fn fail(&mut self, reason: String, now_ms: u64) {
+        self.give_up_round();
+        self.next_round_ms = now_ms + ROUND_EVERY_MS;
+        self.stuck = Some((self.stuck.take().map_or(now_ms, |(since_ms, _)| since_ms), reason));
+    }
+
+    /// When the next step is due, unless a message arrives (monotonic ms).
+    pub(super) fn due_ms(&self, now_ms: u64) -> u64 {
+        match self.round {
+            _ if self.backlog.can_compare() && !self.is_stuck() => now_ms,
+            Some(_) if self.awaits_batches => now_ms,
+            Some(_) => now_ms + ROUND_EVERY_MS,
+            None => self.round_due_ms(),
+        }
+    }
+
+    fn round_due_ms(&self) -> u64 {
+        let is_urgent = self.backlog.fills_round() || self.relay.is_awaited();
+        if is_urgent && !self.is_stuck() { 0 } else { self.next_round_ms }
+    }
+
+    /// Takes a step. A round that begins in it gets this `number`, which no other has had.
+    pub(super) fn advance(
+        &mut self,
+        number: u64,
+        keys: &RecordedKeys<'_>,
+        facts: &RecorderFacts<'_>,
+        effects: &mut Vec<RecorderEffect>,
+    ) {
+        let now = facts.now;
+        if self.round.is_none() && now.mono_ms >= self.round_due_ms() {
+            self.begin_round(number, keys, facts);
+        }
+        if let Some((round, _)) = &mut self.round {
+            let outcome = round.advance(facts, &mut self.fetches, effects);
+            self.awaits_batches = matches!(outcome, Err(Obstacle::Ahead(_)));
+            match (outcome, round.is_void(now)) {
+                (Ok(()), false) => self.write(keys, facts, effects),
+                (Ok(()), true) => self.fail("this node is too slow".to_owned(), now.mono_ms),
+                (Err(obstacle @ Obstacle::NoMajority), _) | (Err(obstacle), true) => {
+                    self.fail(obstacle.describe(), now.mono_ms);
+                }
+                (Err(_), false) => {}
+            }
+        }
+        self.backlog.advance_comparisons(keys);
+    }
+
+    fn begin_round(&mut self, number: u64, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) {
+        let now = facts.now;
+        self.next_round_ms = now.mono_ms + ROUND_EVERY_MS;
+        self.has_missed_keys |= self.backlog.take_changes(keys, facts);
+        let noted = self.backlog.note_differences(keys);
+        self.relay.pack(number, keys, facts);
+        if !noted.is_empty() || self.backlog.needs_round() || self.relay.needs_round(now.mono_ms) {
+            self.round = Some((Round::new(number, now), noted));
+        } else {
+            self.stuck = None;
+        }
+    }
+
+    /// Writes what a successful round allows.
+    fn write(
+        &mut self,
+        keys: &RecordedKeys<'_>,
+        facts: &RecorderFacts<'_>,
+        effects: &mut Vec<RecorderEffect>,
+    ) {
+        self.stuck = None;
+        for (key, differences) in self.round.take().into_iter().flat_map(|(_, noted)| noted) {
+            let feed = keys.rules.feed_of(&key.1).filter(|feed| facts.owns(feed));
+            if keys.announce(KeyRef::new(key.0, &key.1), &differences, feed.as_deref()) {
+                self.relay.note_outbox(key, keys);
+            }
+        }
+        self.backlog.write_peaks_and_trim(keys);
+        self.relay.advance(keys, facts, effects);
+        if self.backlog.needs_round() {
+            self.next_round_ms = 0;
+        }
+    }
+}
