@@ -1,4 +1,4 @@
-//! Server-sent events with the current counts of a few keys.
+//! Server-sent events with the current counts of a few keys, or with the [`members`] of one.
 //!
 //! All pages that show the same keys share one *watch*, which asks for the counts twice a second.
 //! So a thousand viewers cost no more than one.
@@ -6,6 +6,7 @@
 use super::access::Credentials;
 use super::counts::{self, CountReader, Reading};
 use super::error::Failure;
+use super::members;
 use super::parameters::Query;
 use super::permits::ViewerPermit;
 use super::routes::{App, Commands, client_address};
@@ -15,6 +16,7 @@ use axum::http::{StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
+use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::{HashMap, VecDeque};
@@ -30,7 +32,7 @@ const KEYS_MAX: usize = 20;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Time after which a browser tries again if the counts cannot be read at present.
 const RETRY: Duration = Duration::from_secs(2);
-/// Time after which a browser that was refused for too many viewers tries again.
+/// Time after which a browser that was refused for too many viewers or members tries again.
 const RETRY_WHEN_FULL: Duration = Duration::from_secs(10);
 /// Time in which a browser's stream has to begin. It is shorter than the limit for all requests,
 /// whose status 408 would make the browser give up.
@@ -45,7 +47,8 @@ type Subject = (Credentials, Vec<String>);
 #[derive(Default)]
 pub(crate) struct Watches(Mutex<HashMap<Subject, watch::Sender<Vec<Reading>>>>);
 
-/// Sends the count of each key `key=…`, and again whenever it changes.
+/// Sends the count of each key `key=…`, and again whenever it changes; or the members of the key
+/// `members=…`, and their joins and leaves.
 ///
 /// A browser's `EventSource` gives up for good after any status but 200. So if a failure is
 /// temporary, it gets an empty stream with the time after which it tries again.
@@ -54,28 +57,43 @@ pub(crate) async fn stream(
     Query(pairs): Query<Vec<(String, String)>>,
     mut request: Parts,
 ) -> Result<Response, Failure> {
-    let keys = pairs.into_iter().map(|(_, key)| key).collect();
     let accepts = request.headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
     if !accepts.is_some_and(|accepted| accepted.contains("text/event-stream")) {
-        return start(app, keys, &mut request).await;
+        return start(app, pairs, &mut request).await;
     }
-    match timeout(START_MAX, start(app, keys, &mut request)).await {
+    match timeout(START_MAX, start(app, pairs, &mut request)).await {
         Ok(Err(failure)) if failure.reason == TOO_MANY => Ok(retry(RETRY_WHEN_FULL, TOO_MANY)),
+        Ok(Err(Failure { status: StatusCode::INSUFFICIENT_STORAGE, reason })) => {
+            Ok(retry(RETRY_WHEN_FULL, &reason))
+        }
         Ok(Err(failure)) if failure.is_temporary() => Ok(retry(RETRY, &failure.reason)),
         Ok(response) => response,
         Err(_) => Ok(retry(RETRY, TOO_SLOW)),
     }
 }
 
-async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<Response, Failure> {
+async fn start(
+    app: Arc<App>,
+    pairs: Vec<(String, String)>,
+    request: &mut Parts,
+) -> Result<Response, Failure> {
     let Commands { link, credentials, permit } =
         Commands::from_request_parts(request, &app).await?;
+    let wants_members = pairs.iter().any(|(name, _)| name == "members");
+    let mut keys: Vec<String> = pairs.into_iter().map(|(_, key)| key).collect();
+    if wants_members && keys.len() > 1 {
+        return Err(Failure::bad_request("`members` cannot be repeated or combined with `key`"));
+    }
     if !(1..=KEYS_MAX).contains(&keys.len()) {
-        let reason = format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b");
+        let reason =
+            format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b, or one as in ?members=a");
         return Err(Failure::bad_request(reason));
     }
     let permit = app.permits.admit_viewer(permit);
     let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
+    if wants_members {
+        return Ok(respond(members::view(app, link, (credentials, keys.remove(0)), permit).await?));
+    }
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
     let query = counts::CountsQuery { app: app.clone(), addr, credentials, keys: keys.clone() };
@@ -84,12 +102,15 @@ async fn start(app: Arc<App>, keys: Vec<String>, request: &mut Parts) -> Result<
     let readings = reader.read().await?;
     let readings = watch(&app, subject, reader, readings);
     let events = unfold(Viewer::new(keys, readings, permit), |mut viewer| async {
-        let event = viewer.next().await?;
-        Some((Ok::<_, Infallible>(event), viewer))
+        Some((viewer.next().await?, viewer))
     });
-    let events = Sse::new(events).keep_alive(KeepAlive::default());
+    Ok(respond(events))
+}
+
+fn respond(events: impl Stream<Item = Event> + Send + 'static) -> Response {
+    let events = Sse::new(events.map(Ok::<_, Infallible>)).keep_alive(KeepAlive::default());
     // nginx would collect the events until its buffer is full.
-    Ok(([("X-Accel-Buffering", "no")], events).into_response())
+    ([("X-Accel-Buffering", "no")], events).into_response()
 }
 
 /// Creates a stream that only tells the browser when to connect again, and why.

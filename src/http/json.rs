@@ -4,9 +4,10 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use headcount_client::Reply;
 use serde_json::{Map, Value};
+use std::fmt::Display;
 
-/// Creates a response. It must not be cached, because counts change all the time.
-pub(crate) fn encode(status: StatusCode, value: &Value) -> Response {
+/// Creates a response of JSON. It must not be cached, because counts change all the time.
+pub(crate) fn encode(status: StatusCode, value: &impl Display) -> Response {
     let mut response = (status, format!("{value}\n")).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -14,7 +15,7 @@ pub(crate) fn encode(status: StatusCode, value: &Value) -> Response {
     response
 }
 
-pub(crate) fn ok(value: &Value) -> Response {
+pub(crate) fn ok(value: &impl Display) -> Response {
     encode(StatusCode::OK, value)
 }
 

@@ -2,19 +2,25 @@
 
 use super::error::Failure;
 use super::json::{of_reply, ok, text};
+use super::link::Link;
 use super::parameters::Path;
-use super::routes::Commands;
+use super::recorded::{self, MemberEvent};
+use super::routes::{App, Commands};
+use axum::extract::State;
 use axum::response::Response;
 use headcount_client::Reply;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Number of keys that are drawn. One key may be drawn several times.
 const DRAWN: usize = 200;
 const SHOWN: usize = 10;
 /// About how many members of a set are returned.
 const MEMBERS: &[u8] = b"20";
+/// Number of joins and leaves that are returned.
+const EVENTS: usize = 7;
 
 pub(crate) async fn largest(mut commands: Commands) -> Result<Response, Failure> {
     let link = &mut commands.link;
@@ -42,8 +48,9 @@ pub(crate) async fn largest(mut commands: Commands) -> Result<Response, Failure>
 }
 
 /// Returns the type of a key, its size and deadline, and what is in it: how much each node has
-/// counted or taken, or some members.
+/// counted or taken, or some members and the latest joins and leaves.
 pub(crate) async fn describe(
+    State(app): State<Arc<App>>,
     Path(key): Path<String>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
@@ -65,8 +72,21 @@ pub(crate) async fn describe(
         }
         _ => {}
     }
+    let has_events = app.node.config().recording.has_events(name);
+    let events = if has_events { latest_events(link, &key).await } else { Value::Null };
     Ok(ok(&json!({
         "key": key, "type": kind, "bytes": bytes, "ttl_ms": ttl_ms,
-        "counter": counter, "members": members,
+        "counter": counter, "members": members, "events": events,
+        "has_history": app.node.config().recording.has_history(name),
     })))
+}
+
+/// Returns the latest joins and leaves of a key, or why they cannot be read.
+async fn latest_events(link: &mut Link, key: &str) -> Value {
+    let to_json =
+        |it: MemberEvent| json!({ "member": text(&it.member), "event": it.name(), "at": it.at_ms });
+    match recorded::latest(link, key, EVENTS).await {
+        Ok(entries) => entries.into_iter().filter_map(|entry| entry.event).map(to_json).collect(),
+        Err(failure) => json!({ "error": failure.reason }),
+    }
 }

@@ -6,12 +6,13 @@ use super::events::Watches;
 use super::history::LoadHistory;
 use super::link::Link;
 use super::listener::shown;
+use super::members::MemberLists;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
 use super::permits::{ConnectionActivity, Permits, RequestPermit};
 use super::{
-    accepted, counters, events, health, history, hot_keys, keys, limits, metrics, nodes, online,
-    overview, pages, problems, slow_log,
+    accepted, counters, events, health, history, hot_keys, key_history, keys, limits, metrics,
+    nodes, online, overview, pages, problems, slow_log,
 };
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
@@ -36,6 +37,7 @@ pub(crate) struct App {
     pub(crate) node: Arc<Node>,
     pub(crate) connector: InternalConnector,
     pub(crate) watches: Watches,
+    pub(crate) member_lists: MemberLists,
     pub(crate) history: LoadHistory,
     pub(crate) last_scrape: LastScrape,
     pub(crate) monitoring: Monitoring,
@@ -50,6 +52,7 @@ impl App {
             node,
             connector,
             watches: Watches::default(),
+            member_lists: MemberLists::default(),
             history: LoadHistory::default(),
             last_scrape: LastScrape::default(),
         }
@@ -112,7 +115,9 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/counters/{key}/nodes", get(counters::nodes))
         .route("/limits/{key}", get(limits::ask).post(limits::take).delete(limits::give_back))
         .route("/online/{key}", get(online::list))
+        .route("/online/{key}/{member}", get(online::status))
         .route("/online/{key}/{member}", put(online::heartbeat).delete(online::leave))
+        .route("/history/{key}", get(key_history::range))
         .route("/events", get(events::stream))
         .route("/nodes", get(nodes::list))
         .route("/problems", get(problems::list))

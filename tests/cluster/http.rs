@@ -1,5 +1,8 @@
 //! HTTP clients of a cluster, also while another node is down or does not answer.
 
+#[path = "../server/http/member_page.rs"]
+mod member_page;
+
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -8,6 +11,7 @@ use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{eventually, free_port, patience};
+use member_page::MemberPage;
 
 /// A page with a key of the second group, and one of the first.
 const BOTH: &str = "GET /events?key=far{a}&key=own{b}";
@@ -137,4 +141,63 @@ fn a_retry_on_the_other_side_of_a_partition_counts_once() {
         });
         assert_eq!(body(port, "GET /limits/b?max=3&seconds=900", "")["left"], 2);
     }
+}
+
+#[test]
+fn members_and_history_follow_their_key_to_another_group() {
+    let (cluster, port) = start("2000");
+    for node in 0..2 {
+        tell(&mut cluster.connect(node), &["CONFIG SET events-prefix a history-prefix far"]);
+    }
+    let mut client = cluster.connect(0);
+    tell(&mut client, &["SADD a ann", "INCRBY far{a} 9007199254740993"]);
+    let body = |line| Response::to(port, line, "").json();
+    assert_eq!(body("GET /history/far{a}")["points"][0][1], 9_007_199_254_740_993_u64);
+    eventually("ann has joined", || body("GET /online/a/ann")["since"].is_u64());
+    let mut page = MemberPage::open(port, "a", BROWSER);
+    page.await_list(&["ann"]);
+    tell(&mut client, &["SADD a bob"]);
+    page.await_list(&["ann", "bob"]);
+    give(&cluster, (8_192, 16_383), 0);
+    tell(&mut client, &["SREM a ann"]);
+    page.await_list(&["bob"]);
+}
+
+#[test]
+fn a_list_of_members_ends_while_its_group_is_down() {
+    let (mut cluster, port) = start("2000");
+    tell(&mut cluster.connect(0), &["CONFIG SET events-prefix a"]);
+    let mut page = MemberPage::open(port, "a", BROWSER);
+    page.await_list(&[]);
+    cluster.kill(1);
+    assert_eq!(page.receive(), None);
+    Response::to(port, "GET /events?members=a", BROWSER).line_with("retry:");
+}
+
+#[test]
+fn lists_of_members_outlast_a_partition_and_a_killed_node() {
+    let mut cluster = Cluster::planned(&["--events-prefix", "room"]);
+    let (first, ports) = (cluster.network.address(0).to_string(), [(); 3].map(|()| free_port()));
+    for (node, port) in ports.iter().enumerate() {
+        cluster.run_with(node, &["--cluster-peer", &first, "--http-port", &port.to_string()]);
+    }
+    cluster.wait_for_links();
+    tell(&mut cluster.connect(0), &["SADD room ann"]);
+    let mut page = MemberPage::open(ports[0], "room", BROWSER);
+    page.await_list(&["ann"]);
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    // After this entry, those of the majority arrive with lower ids.
+    tell(&mut cluster.connect(0), &["XADD hc:events:{room} 99999999999999-0 a b", "SREM room ann"]);
+    tell(&mut cluster.connect(1), &["SADD room bob"]);
+    page.await_list(&[]);
+    eventually("bob has joined", || {
+        Response::to(ports[1], "GET /online/room/bob", "").json()["since"].is_u64()
+    });
+    cluster.heal().converge();
+    page.await_list(&["bob"]);
+    cluster.kill(0);
+    let mut page = MemberPage::open(ports[1], "room", BROWSER);
+    page.await_list(&["bob"]);
+    tell(&mut cluster.connect(2), &["SADD room eve"]);
+    page.await_list(&["bob", "eve"]);
 }

@@ -2,8 +2,11 @@
 
 mod connections;
 mod expiry;
+mod history;
 mod inputs;
 mod limits;
+mod member_page;
+mod members;
 mod names;
 mod readiness;
 
@@ -61,6 +64,21 @@ pub fn request(port: u16, line: &str, headers: &[&str], body: &str) -> (u16, Str
 
 fn get(port: u16, path: &str) -> (u16, String, String) {
     request(port, &format!("GET {path}"), &[], "")
+}
+
+#[track_caller]
+fn json_of(port: u16, path: &str) -> serde_json::Value {
+    let (status, _, text) = get(port, path);
+    assert_eq!(status, 200, "{path}: {text}");
+    serde_json::from_str(&text).expect("JSON")
+}
+
+/// Runs a command that has to succeed, and returns its reply as redis-cli shows it.
+#[track_caller]
+fn run(server: &Server, command: &str) -> String {
+    let reply = show(&server.connect().call(&command.split(' ').collect::<Vec<_>>()));
+    assert!(!reply.starts_with("(error)"), "{command}: {reply}");
+    reply
 }
 
 fn status(port: u16, line: &str, headers: &[&str]) -> u16 {

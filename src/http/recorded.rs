@@ -1,0 +1,123 @@
+//! Reads the joins and leaves that the server has recorded (docs/events.md).
+//!
+//! Clients can write these keys too, so whatever is not an event is skipped.
+
+use super::error::Failure;
+use super::json::text;
+use super::link::{Link, unexpected};
+use axum::http::StatusCode;
+use headcount_base::derived_key::Derived;
+use headcount_client::Reply;
+
+/// The id of a stream entry.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct EntryId {
+    time_ms: u64,
+    sequence: u64,
+}
+
+impl EntryId {
+    const MAX: EntryId = EntryId { time_ms: u64::MAX, sequence: u64::MAX };
+
+    fn parse(id: &str) -> Option<EntryId> {
+        let (time_ms, sequence) = id.split_once('-')?;
+        Some(EntryId { time_ms: time_ms.parse().ok()?, sequence: sequence.parse().ok()? })
+    }
+}
+
+/// A join or a leave.
+pub(crate) struct MemberEvent {
+    pub(crate) member: Vec<u8>,
+    pub(crate) is_join: bool,
+    pub(crate) at_ms: u64,
+}
+
+impl MemberEvent {
+    fn new(member: &[u8], name: &[u8], id: EntryId) -> Option<MemberEvent> {
+        let event =
+            MemberEvent { member: member.to_vec(), is_join: name == b"join", at_ms: id.time_ms };
+        (event.name().as_bytes() == name).then_some(event)
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        if self.is_join { "join" } else { "leave" }
+    }
+}
+
+/// An entry of a key's stream of events.
+pub(crate) struct Entry {
+    pub(crate) id: EntryId,
+    pub(crate) event: Option<MemberEvent>,
+}
+
+impl Entry {
+    fn parse(reply: &Reply) -> Option<Entry> {
+        let Reply::Array(parts) = reply else { return None };
+        let [Reply::Bulk(id), Reply::Array(fields)] = &parts[..] else { return None };
+        let id = EntryId::parse(&text(id))?;
+        let field = |wanted: &[u8]| {
+            fields.chunks(2).find_map(|pair| match pair {
+                [Reply::Bulk(name), Reply::Bulk(value)] if name == wanted => Some(value),
+                _ => None,
+            })
+        };
+        let event = || MemberEvent::new(field(b"member")?, field(b"event")?, id);
+        Some(Entry { id, event: event() })
+    }
+}
+
+/// Returns the last `count` entries for a key, the newest first.
+pub(crate) async fn latest(
+    link: &mut Link,
+    key: &str,
+    count: usize,
+) -> Result<Vec<Entry>, Failure> {
+    let (stream, count) = (Derived::Events.name(key.as_bytes()), count.to_string());
+    entries(link, &[b"XREVRANGE", &stream, b"+", b"-", b"COUNT", count.as_bytes()]).await
+}
+
+/// Returns the first `count` entries for a key whose ids are higher than `id`.
+pub(crate) async fn after(
+    link: &mut Link,
+    key: &str,
+    id: EntryId,
+    count: usize,
+) -> Result<Vec<Entry>, Failure> {
+    // XRANGE refuses to begin after the highest id.
+    if id == EntryId::MAX {
+        return Ok(Vec::new());
+    }
+    let (stream, count) = (Derived::Events.name(key.as_bytes()), count.to_string());
+    let start = format!("({}-{}", id.time_ms, id.sequence);
+    entries(link, &[b"XRANGE", &stream, start.as_bytes(), b"+", b"COUNT", count.as_bytes()]).await
+}
+
+async fn entries(link: &mut Link, words: &[&[u8]]) -> Result<Vec<Entry>, Failure> {
+    match read(link, words).await? {
+        Reply::Array(entries) => Ok(entries.iter().filter_map(Entry::parse).collect()),
+        Reply::Null => Ok(Vec::new()),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// Returns the last event of a member, if one is stored.
+pub(crate) async fn last_event(
+    link: &mut Link,
+    key: &str,
+    member: &[u8],
+) -> Result<Option<MemberEvent>, Failure> {
+    let seen = Derived::Seen.name(key.as_bytes());
+    let Reply::Bulk(value) = read(link, &[b"HGET", &seen, member]).await? else { return Ok(None) };
+    let value = text(&value);
+    let parse = |(name, id)| MemberEvent::new(member, str::as_bytes(name), EntryId::parse(id)?);
+    Ok(value.split_once(' ').and_then(parse))
+}
+
+/// Runs a command on a derived key. The reply is null if a client has stored another type there,
+/// which the recorder replaces with the next event.
+async fn read(link: &mut Link, words: &[&[u8]]) -> Result<Reply, Failure> {
+    match link.call(words).await {
+        Err(failure) if failure.status == StatusCode::CONFLICT => Ok(Reply::Null),
+        reply => reply,
+    }
+}
