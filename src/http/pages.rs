@@ -23,6 +23,7 @@ const DASHBOARD_FILES: &[(&str, &str, &str)] = &[
     ("nodes.js", SCRIPT, include_str!("dashboard/nodes.js")),
     ("tables.js", SCRIPT, include_str!("dashboard/tables.js")),
     ("live.js", SCRIPT, include_str!("dashboard/live.js")),
+    ("recorded.js", SCRIPT, include_str!("dashboard/recorded.js")),
 ];
 const OPENAPI: &str = include_str!("openapi.json");
 /// The page loads nothing from elsewhere, and no other page may contain it.
@@ -64,8 +65,9 @@ pub(crate) async fn without_dialog(request: Request, next: Next) -> Response {
 pub(crate) fn is_polling(request: &Parts) -> bool {
     let first = request.uri.path().split('/').nth(1).unwrap_or_default();
     let is_dashboard = request.headers.get("x-requested-with").is_some_and(|it| it == "dashboard");
-    let paths = ["overview", "problems", "nodes", "history", "slowlog", "keys"];
-    request.method == Method::GET && (is_dashboard || paths.contains(&first))
+    let paths = ["overview", "problems", "nodes", "slowlog", "keys"];
+    let is_load = request.uri.path() == "/history";
+    request.method == Method::GET && (is_dashboard || is_load || paths.contains(&first))
 }
 
 pub(crate) async fn openapi() -> Response {

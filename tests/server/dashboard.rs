@@ -35,7 +35,7 @@ fn the_page_loads_nothing_from_elsewhere() {
             }
         }
     }
-    assert!(files.len() > 5 && bytes < 60_000, "{bytes} bytes in {files:?}");
+    assert!(files.len() > 5 && bytes < 70_000, "{bytes} bytes in {files:?}");
     assert_eq!(get(port, "/dashboard/other.js").0, 404);
 }
 

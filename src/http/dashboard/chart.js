@@ -4,15 +4,22 @@ import { make, svg } from './elements.js';
 import { clock, now } from './format.js';
 
 const HEIGHT = 118, LEFT = 52, RIGHT = 8, TOP = 8, BOTTOM = 20;
-const MINUTE = 60000;
+const MINUTE = 60000, DAY = 1440 * MINUTE;
 
-const charts = new Set();
-let cursor = null;
+/** The charts that share a cursor, so that they can be compared. The cursor is `null` for the present. */
+const linked = { charts: [], cursor: null };
 
-/** Marks a moment in all charts, so that they can be compared; `null` for the present. */
-function point(ms) {
-  cursor = ms;
-  charts.forEach(chart => chart.drawCursor());
+/** At most about `most` round local times between two moments, each with its label. */
+function ticks(from, to, most) {
+  const fitting = (steps, unit) => steps.find(step => (to - from) / unit / step <= most);
+  const minutes = fitting([1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720], MINUTE), days = fitting([1, 2, 4, 7, 14, 28], DAY);
+  const months = fitting([1, 2, 3, 4], 31 * DAY) ?? 6, start = new Date(from), found = [];
+  const [year, month, day] = [start.getFullYear(), start.getMonth(), start.getDate()];
+  for (let n = 0; ; n++) {
+    const at = minutes ? new Date(year, month, day, 0, n * minutes) : days ? new Date(year, month, day + n * days) : new Date(year, n * months);
+    if (at > to) return found;
+    if (at >= from) found.push([+at, minutes ? clock(+at).slice(-5) : at.toLocaleDateString('en', { month: 'short', day: days && 'numeric' })]);
+  }
 }
 
 /** The next round number: one digit, or 25, and zeros. Sizes are round in their own unit. */
@@ -26,9 +33,11 @@ export class Chart {
   /**
    * `lines` have a `name` and a function `of` a sample. `format` writes values, `limit` is a value to
    * compare them with, `base` the factor between units, and `spanMs` how much time is shown. A `floating` scale need not begin at 0.
+   * `moment` writes the time at the cursor, and a line's `exact` its value. A chart that is `alone` has its own cursor.
    */
-  constructor(title, { lines, format, base = 1000, spanMs = 60 * MINUTE, gapMs = 45000, floating = false }) {
-    Object.assign(this, { title, lines, format, base, spanMs, gapMs, floating, samples: [], limit: 0 });
+  constructor(title, { lines, format, base = 1000, spanMs = 60 * MINUTE, gapMs = 45000, floating = false, alone = false,
+    moment = ms => `at ${clock(ms, true)}` }) {
+    Object.assign(this, { title, lines, format, base, spanMs, gapMs, floating, moment, samples: [], limit: 0 });
     this.values = make('p', 'values');
     this.plot = make('div', 'plot');
     this.picture = svg('svg', { 'aria-hidden': 'true' });
@@ -37,7 +46,13 @@ export class Chart {
     this.element = make('article', 'chart', title && make('h3', '', title), this.values, this.note, this.plot);
     this.listen();
     new ResizeObserver(() => this.draw()).observe(this.plot);
-    charts.add(this);
+    this.group = alone ? { charts: [], cursor: null } : linked;
+    this.group.charts.push(this);
+  }
+
+  point(ms) {
+    this.group.cursor = ms;
+    this.group.charts.forEach(chart => chart.drawCursor());
   }
 
   listen() {
@@ -45,17 +60,17 @@ export class Chart {
     const nearest = event => {
       const x = event.clientX - this.plot.getBoundingClientRect().left;
       const at = this.from + (x - this.left) / (this.width - this.left - RIGHT) * (this.to - this.from);
-      point(this.sampleAt(at)?.time_ms ?? null);
+      this.point(this.sampleAt(at)?.time_ms ?? null);
     };
     this.plot.onpointermove = this.plot.onpointerdown = nearest;
-    this.plot.onpointerleave = this.plot.onblur = () => point(null);
+    this.plot.onpointerleave = this.plot.onblur = () => this.point(null);
     this.plot.onkeydown = event => {
       const steps = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1, PageDown: -30, PageUp: 30, Home: -1e9, End: 1e9 };
-      if (event.key === 'Escape') return point(null);
+      if (event.key === 'Escape') return this.point(null);
       if (!(event.key in steps) || !this.samples.length) return;
       event.preventDefault();
-      const last = this.samples.length - 1, at = cursor === null ? last : this.samples.indexOf(this.sampleAt(cursor));
-      point(this.samples[Math.min(last, Math.max(0, at + steps[event.key]))].time_ms);
+      const last = this.samples.length - 1, at = this.group.cursor === null ? last : this.samples.indexOf(this.sampleAt(this.group.cursor));
+      this.point(this.samples[Math.min(last, Math.max(0, at + steps[event.key]))].time_ms);
     };
   }
 
@@ -78,17 +93,19 @@ export class Chart {
     this.from = Math.max(this.to - this.spanMs, Math.min(first, this.to - this.spanMs / 30));
     const shown = this.samples.filter(sample => sample.time_ms >= this.from);
     const values = shown.flatMap(sample => this.lines.map(line => line.of(sample)));
-    const highest = Math.max(...values, this.floating ? -Infinity : 0), lowest = Math.min(...values);
-    const range = this.floating && highest > lowest ? highest - lowest : Math.abs(highest) || 2;
+    const highest = Math.max(...values, this.floating ? -Infinity : 0), lowest = Math.min(...values, this.floating ? Infinity : 0);
+    const range = highest > lowest ? highest - lowest : Math.abs(highest) || 2;
     // A smaller step would vanish beside a large number.
     const step = nice(Math.max(range, Math.abs(highest) / 1e12) / 2, this.base);
-    this.least = this.floating && Number.isFinite(lowest) ? Math.floor(lowest / step) * step : 0;
+    this.least = Number.isFinite(lowest) ? Math.floor(lowest / step) * step : 0;
     this.most = Math.max(Math.ceil((Number.isFinite(highest) ? highest : 0) / step) * step, this.least + step);
     const marks = Array.from({ length: Math.round((this.most - this.least) / step) + 1 }, (_, at) => this.least + at * step);
     this.left = Math.max(LEFT, 12 + 6.3 * Math.max(...marks.map(value => this.format(value).length)));
     this.picture.setAttribute('viewBox', `0 0 ${this.width} ${HEIGHT}`);
     this.marker = svg('g', { class: 'marker' });
-    this.picture.replaceChildren(...this.scale(marks), ...this.times(), ...this.curves(shown), this.marker);
+    const dots = shown.filter(sample => sample.isMarked)
+      .map(sample => svg('circle', { cx: this.x(sample.time_ms), cy: this.y(this.lines[0].of(sample)), r: 4, class: 'dot1' }));
+    this.picture.replaceChildren(...this.scale(marks), ...this.times(), ...this.curves(shown), ...dots, this.marker);
     this.drawCursor();
   }
 
@@ -108,12 +125,11 @@ export class Chart {
 
   times() {
     const most = Math.max(2, Math.floor((this.width - this.left) / 70));
-    const step = [1, 2, 5, 10, 15, 30].find(step => (this.to - this.from) / MINUTE / step <= most) * MINUTE;
     const elements = [];
-    for (let at = Math.ceil(this.from / step) * step; at <= this.to; at += step) {
+    for (const [at, label] of ticks(this.from, this.to, most)) {
       const x = this.x(at);
       if (x < this.left + 10 || x > this.width - 18) continue;
-      elements.push(svg('text', { x, y: HEIGHT - 4, 'text-anchor': 'middle' }, clock(at).slice(-5)));
+      elements.push(svg('text', { x, y: HEIGHT - 4, 'text-anchor': 'middle' }, label));
     }
     return elements;
   }
@@ -127,7 +143,7 @@ export class Chart {
     return this.lines.flatMap((line, number) => runs.flatMap(run => {
       const points = run.map(sample => `${this.x(sample.time_ms).toFixed(1)} ${this.y(line.of(sample)).toFixed(1)}`);
       if (points.length === 1) points.push(points[0]);
-      const path = 'M' + points.join('L'), ends = [run.at(-1), run[0]].map(sample => `${this.x(sample.time_ms)} ${this.y(this.least)}`);
+      const path = 'M' + points.join('L'), ends = [run.at(-1), run[0]].map(sample => `${this.x(sample.time_ms)} ${this.y(this.floating ? this.least : 0)}`);
       return [
         number === 0 && svg('path', { d: `${path}L${ends.join('L')}Z`, class: 'area' }),
         svg('path', { d: path, class: `line line${number}` }),
@@ -137,14 +153,14 @@ export class Chart {
 
   drawCursor() {
     if (!this.marker) return;
-    const sample = cursor === null ? this.samples.at(-1) : this.sampleAt(cursor);
-    const isShown = sample && cursor !== null && sample.time_ms >= this.from;
+    const sample = this.group.cursor === null ? this.samples.at(-1) : this.sampleAt(this.group.cursor);
+    const isShown = sample && this.group.cursor !== null && sample.time_ms >= this.from;
     this.marker.replaceChildren(...isShown ? [
       svg('line', { x1: this.x(sample.time_ms), x2: this.x(sample.time_ms), y1: TOP, y2: HEIGHT - BOTTOM }),
       ...this.lines.map((line, number) => svg('circle', { cx: this.x(sample.time_ms), cy: this.y(line.of(sample)), r: 3.5, class: `dot${number}` })),
     ] : []);
-    const values = sample ? this.lines.map((line, number) => make('span', `value value${number}`, line.name && make('i', '', line.name), this.format(line.of(sample)))) : ['–'];
-    this.values.replaceChildren(...values, isShown ? make('small', '', `at ${clock(sample.time_ms, true)}`) : '');
+    const values = sample ? this.lines.map((line, number) => make('span', `value value${number}`, line.name && make('i', '', line.name), line.exact?.(sample) ?? this.format(line.of(sample)))) : ['–'];
+    this.values.replaceChildren(...values, isShown ? make('small', '', this.moment(sample.time_ms)) : '');
     this.plot.ariaValueText = this.values.textContent;
     this.plot.ariaValueNow = sample ? this.samples.indexOf(sample) : 0;
     this.plot.ariaValueMax = Math.max(0, this.samples.length - 1);

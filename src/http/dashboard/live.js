@@ -4,6 +4,7 @@ import { Chart } from './chart.js';
 import { $, command, fill, make, nodeName, shortened, table } from './elements.js';
 import { bytes, now, span, whole } from './format.js';
 import { knownNodes, nodeById } from './nodes.js';
+import { clearRecorded, showRecorded } from './recorded.js';
 import { explain, load, loadAtOnce, open, parse } from './server.js';
 
 const SPAN_MS = 5 * 60000, RETRY_MS = 3000, CONTENT_MS = 2000, HOLDERS = 20;
@@ -59,7 +60,8 @@ async function showContent(key) {
   const shown = await load(`keys/${encodeURIComponent(key)}`).catch(() => null);
   if (shown && key === followed) {
     // The names of the nodes may arrive after the key.
-    fill($('parts'), { ...shown, all: samples.at(-1)?.value ?? 0, nodes: knownNodes() }, content);
+    fill($('parts'), { ...shown, events: null, all: samples.at(-1)?.value ?? 0, nodes: knownNodes() }, content);
+    showRecorded(shown);
   }
 }
 
@@ -102,6 +104,7 @@ function follow(key) {
   $('count').textContent = '…';
   $('count-chart').hidden = true;
   fill($('parts'), null, () => []);
+  clearRecorded();
   resume();
 }
 
@@ -117,7 +120,8 @@ export function resume() {
   keepListening(followed, stop.signal);
 }
 
-setInterval(() => samples.length && !document.hidden && showAgain(), 1000);
+// A counter with a fraction has no live count, but its history goes on.
+setInterval(() => !document.hidden && (samples.length ? showAgain() : stop && !$('history').hidden && showContent(followed)), 1000);
 /** Moves the chart on while the count stays the same. */
 function showAgain() {
   const last = samples.at(-1);

@@ -29,8 +29,10 @@ const groupRow = it => [
 function nodeRow(it) {
   const isSilent = ['down', 'stopped', 'silent'].includes(it.state) && it.last_contact_ms !== null;
   const memory = used => bytes(used) + (it.memory_max_bytes ? ` (${percent(Math.round(100 * used / it.memory_max_bytes) / 100)})` : '');
+  const name = nodeName(known.get(it.id));
+  if (it.is_recorder) name.append(Object.assign(make('span', 'role', 'recorder'), { title: 'Records the events and peaks of its group' }));
   return [
-    nodeName(known.get(it.id)), state(it.state, it.is_self ? 'this node' : isSilent && `for ${span(it.last_contact_ms)}`),
+    name, state(it.state, it.is_self ? 'this node' : isSilent && `for ${span(it.last_contact_ms)}`),
     shown(it.keys, whole), shown(it.memory_bytes, memory), shown(it.commands_per_second, rate), shown(it.clients, whole),
     shown(it.lag_ms, ms => ms ? span(ms) : '0 ms'), it.is_self ? '' : shown(it.clock_offset_ms, offset),
     shown(it.version, String), shown(it.last_backup_ms, backup),
