@@ -1,8 +1,32 @@
 // Counts visits and sessions with node-redis, in both protocols; any surprise is an exception.
 import { deepStrictEqual as expect, rejects } from "node:assert";
+import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "redis";
 
 const port = Number(process.argv[2]);
+const PATIENCE_MS = 20_000 * Number(process.env.HEADCOUNT_TESTS_SLOWNESS ?? 1);
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+
+// The calls of docs/history.md. Each key is written once, so a minute may end at any point.
+async function readHistory(client) {
+  await client.configSet("history-prefix", "recorded:");
+  const begun = Date.now();
+  await client.incrByFloat("recorded:views", 2.5);
+  await client.sAdd("recorded:online", ["ann", "bob"]);
+  const check = (points, value, bucket, align = 0) => {
+    expect(points.map((point) => [point.timestamp % bucket, point.value]), [[align, value]]);
+    expect(begun - bucket < points[0].timestamp && points[0].timestamp <= Date.now(), true);
+  };
+  const sum = (timeBucket) => ({ AGGREGATION: { type: "SUM", timeBucket } });
+  check(await client.ts.range("recorded:views", "-", "+", sum(MINUTE)), 2.5, MINUTE);
+  check(await client.ts.revRange("recorded:views", "-", "+", { COUNT: 7, ALIGN: 23 * HOUR, ...sum(DAY) }), 2.5, DAY, 23 * HOUR);
+  expect(await client.ts.range("recorded:views", 0, new Date(begun - MINUTE), sum(MINUTE)), []);
+
+  const peaks = () => client.ts.range("recorded:online", "-", "+", { AGGREGATION: { type: "MAX", timeBucket: 60_000 } });
+  while ((await peaks()).length === 0 && Date.now() < begun + PATIENCE_MS) await sleep(20);
+  check((await peaks()).slice(0, 1), 2, MINUTE);
+  await client.configSet("history-prefix", "");
+}
 
 for (const RESP of [2, 3]) {
   const client = createClient({ socket: { port }, RESP, database: 5, name: "counter" });
@@ -45,6 +69,7 @@ for (const RESP of [2, 3]) {
     expect(await client.sendCommand(["SADDEX", "live", "30", "ann", "bob"]), 2);
     expect(await client.sendCommand(["EXPIREMEMBER", "live", "bob", "0"]), 1);
     expect(await client.sMembers("live"), ["ann"]);
+    await readHistory(client);
   }
   await client.flushDb();
   await client.close();

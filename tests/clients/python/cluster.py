@@ -17,6 +17,8 @@ import time
 import redis
 from redis.cluster import RedisCluster
 
+import history
+
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 PAGES, ROUNDS, KILLED_IN, BACK_IN = 90, 6, 2, 4
 PATIENCE_S = 20 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
@@ -55,7 +57,7 @@ class Node:
         self.command = [PROGRAM, "--port", str(port), "--cluster-port", str(own), "--cluster-peer", *peers]
         self.command += ["--dir", f"{folder}/{number}", "--appendfsync", "always"]
         self.command += ["--cluster-node-timeout", "1000", "--logfile", f"{folder}/{number}.log", "--cluster-group", group]
-        self.command += ["--cluster-enabled", "no" if number == 0 else "yes"]
+        self.command += ["--cluster-enabled", "no" if number == 0 else "yes", "--history-prefix", "recorded:"]
         self.start()
 
     def start(self):
@@ -135,6 +137,16 @@ def count_through_a_move(nodes):
     add_up(cluster, 2)
 
 
+def time_series(nodes, protocol):
+    """Reads the history of keys in each of the two groups."""
+    with RedisCluster(host="127.0.0.1", port=nodes[0].port, protocol=protocol) as cluster:
+        prefixes = [f"recorded:{protocol}:{{{tag}}}:" for tag in range(50)]
+        by_primary = {cluster.get_node_from_key(prefix).port: prefix for prefix in prefixes}
+        expect(len(by_primary), 2)
+        for prefix in by_primary.values():
+            history.check(cluster, prefix)
+
+
 def everything(nodes):
     keys = set(nodes[0].client().keys()) | set(nodes[-1].client().keys())
     return len(keys)
@@ -193,6 +205,9 @@ with tempfile.TemporaryDirectory() as folder:
         eventually("the new node answers", lambda: len(nodes[0].client().execute_command("CLUSTER SHARDS")) == 2)
         count_through_a_move(nodes)
         print("  RedisCluster, while keys move: passed")
+        for protocol in (2, 3):
+            time_series(nodes, protocol)
+        print("  RedisCluster, history: passed")
     finally:
         for node in nodes:
             node.kill()

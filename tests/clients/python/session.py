@@ -10,6 +10,8 @@ import redis
 import redis.asyncio
 from redis.cache import CacheConfig
 
+import history
+
 PORT = int(sys.argv[1])
 THREADS, VISITS = 4, 250
 
@@ -118,6 +120,15 @@ def heartbeats(client):
     expect(client.smembers("online"), {"ann"})
 
 
+def time_series(client):
+    if not client.config_get("history-prefix"):
+        print("  no history here")
+        return
+    client.config_set("history-prefix", "recorded:")
+    history.check(client, "recorded:")
+    client.config_set("history-prefix", "")
+
+
 async def asynchronously(protocol):
     options = {"port": PORT, "db": 3, "protocol": protocol, "decode_responses": True}
     pool = redis.asyncio.BlockingConnectionPool(max_connections=20, **options)
@@ -153,6 +164,7 @@ for protocol in (2, 3):
     come_and_go(client)
     pipelines_and_scans(client)
     heartbeats(client)
+    time_series(client)
     client.close()
     asyncio.run(asynchronously(protocol))
     print(f"  redis-py {redis.__version__}, RESP{protocol}: passed")
