@@ -4,13 +4,14 @@
 mod cluster;
 mod session;
 
-use crate::support::{Server, print, words};
+use crate::support::{Server, patience, print, words};
 use headcount_client::Client;
 use headcount_needs::needs;
 use session::Session;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 /// The documents whose sessions are run, relative to the package's root.
 const WITH_SESSIONS: &[&str] = &[
@@ -24,9 +25,7 @@ const WITH_SESSIONS: &[&str] = &[
 
 #[test]
 fn sessions_run_as_printed() {
-    let server = Server::headcount(&["--appendonly", "yes"]);
-    let mut client = server.connect();
-    for_each_session(&mut client, |client, command| {
+    for_each_session(|_, client, command| {
         print::redis_cli(&client.call(&words::split(command)).expect("a reply"))
     });
 }
@@ -34,8 +33,7 @@ fn sessions_run_as_printed() {
 #[needs("redis-cli")]
 #[test]
 fn sessions_run_in_redis_cli_as_printed() {
-    let server = Server::headcount(&["--appendonly", "yes"]);
-    for_each_session(&mut server.connect(), |_, command| {
+    for_each_session(|server, _, command| {
         let output = Command::new("redis-cli")
             .args(["-p", &server.port.to_string()])
             .args(
@@ -49,10 +47,15 @@ fn sessions_run_in_redis_cli_as_printed() {
     });
 }
 
-/// Passes the commands of all sessions to `run`. Each session starts with empty databases.
-fn for_each_session(client: &mut Client, mut run: impl FnMut(&mut Client, &str) -> String) {
+/// Passes the commands of all sessions to `run`. Each session starts with empty databases, on a
+/// server that records what its document says.
+fn for_each_session(mut run: impl FnMut(&Server, &mut Client, &str) -> String) {
     for document in WITH_SESSIONS {
-        let mut sessions = session::sessions(&read(document));
+        let text = read(document);
+        let flags = [vec!["--appendonly", "yes"], session::recording_flags(&text)].concat();
+        let server = Server::headcount(&flags);
+        let mut client = server.connect();
+        let mut sessions = session::sessions(&text);
         sessions.retain(|session| session.steps.iter().all(|step| step.port == session::PORT));
         assert!(!sessions.is_empty(), "{document} has no session");
         for Session { line, continues_after, steps } in sessions {
@@ -61,9 +64,14 @@ fn for_each_session(client: &mut Client, mut run: impl FnMut(&mut Client, &str) 
                 None => drop(client.call(&["FLUSHALL"]).expect("a reply")),
             }
             for step in steps {
-                let printed = run(client, &step.command);
-                let command = step.command;
-                assert_eq!(printed, step.expected, "{document}, line {line}: {command}");
+                let (command, expected) = (&step.command, step.comparable(&step.expected));
+                let mut ask = || step.comparable(&run(&server, &mut client, command));
+                let (begun, mut printed) = (Instant::now(), ask());
+                while printed != expected && step.uses_recording() && begun.elapsed() < patience() {
+                    std::thread::sleep(Duration::from_millis(20));
+                    printed = ask();
+                }
+                assert_eq!(printed, expected, "{document}, line {line}: {command}");
             }
         }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 /// The default port of a server.
 pub const PORT: u16 = 6379;
+const UNIX_MS_DIGITS: usize = 13;
 
 pub struct Session {
     /// The line at which the block starts.
@@ -22,6 +23,26 @@ pub struct Step {
     pub port: u16,
     pub command: String,
     pub expected: String,
+}
+
+impl Step {
+    /// Whether the command uses events or history, which appear a moment after their cause.
+    pub fn uses_recording(&self) -> bool {
+        self.command.starts_with("TS.") || self.command.contains(" hc:")
+    }
+
+    /// Replaces the times and ids of events and history in a reply, which differ in each run.
+    pub fn comparable(&self, reply: &str) -> String {
+        if !self.uses_recording() {
+            return reply.to_owned();
+        }
+        let numbers = reply.split(|it: char| !it.is_ascii_digit() && it != '-');
+        numbers.fold(reply.to_owned(), |reply, number| match number.split_once('-') {
+            Some((time, _)) if time.len() == UNIX_MS_DIGITS => reply.replacen(number, "<id>", 1),
+            None if number.len() == UNIX_MS_DIGITS => reply.replacen(number, "<time>", 1),
+            _ => reply,
+        })
+    }
 }
 
 pub fn sessions(text: &str) -> Vec<Session> {
@@ -78,6 +99,12 @@ pub fn nodes(text: &str) -> Vec<Vec<String>> {
     nodes.filter(|flags| flags.iter().any(|flag| flag == "--cluster-port")).collect()
 }
 
+/// Returns the flags of the document's `headcount --events-prefix …`, if it has that command.
+pub fn recording_flags(text: &str) -> Vec<&str> {
+    let command = text.lines().find(|line| line.starts_with("headcount --events-prefix "));
+    command.unwrap_or_default().split_whitespace().skip(1).take_while(|word| *word != "#").collect()
+}
+
 fn pause(line: &str) -> Option<Duration> {
     let ms = line.strip_prefix("<!-- after ")?.strip_suffix(" ms -->")?;
     Some(Duration::from_millis(ms.parse().expect("a number of milliseconds")))
@@ -92,6 +119,15 @@ fn blocks_with_a_prompt_are_sessions() {
     assert_eq!((first.steps[0].port, first.steps[0].command.as_str()), (PORT, "GET a"));
     assert_eq!(first.steps[1].expected, "1) \"b\"\n2) \"c\"");
     assert_eq!((second.line, second.continues_after), (13, Some(Duration::from_millis(20))));
+}
+
+#[test]
+fn only_recorded_times_may_differ() {
+    let step =
+        |command: &str| Step { port: PORT, command: command.into(), expected: String::new() };
+    let reply = "1) 1798200000000 2) -12 3) join 1798200000112-10";
+    assert_eq!(step("HVALS hc:seen:{a}").comparable(reply), "1) <time> 2) -12 3) join <id>");
+    assert_eq!(step("HVALS a").comparable(reply), reply);
 }
 
 #[test]
