@@ -5,7 +5,7 @@ export default [
   js.configs.recommended,
   // Scripts that have no suffix are checked, too.
   { files: ['**/!(*.*)'] },
-  // Everything in src runs in a browser. Browser tests have code for both sides.
-  { files: ['src/**', 'tests/clients/browser/**'], languageOptions: { globals: globals.browser } },
-  { ignores: ['src/**'], languageOptions: { globals: globals.node } },
+  // Everything in src and in the example runs in a browser. Browser tests have code for both sides.
+  { files: ['src/**', 'docs/recipes/online/**', 'tests/clients/browser/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['src/**', 'docs/recipes/online/**'], languageOptions: { globals: globals.node } },
 ];
