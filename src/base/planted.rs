@@ -100,8 +100,6 @@ pub enum Bug {
     RoundEndsWithoutFetch,
     /// An event is written although its member no longer differs (E5).
     EventNotCheckedAgain,
-    /// A round has no time limit (E6).
-    RoundNeverVoid,
     /// A group records keys that it is only fetching or delivering.
     RecordsMovingSlots,
     /// Events leave their outbox when they are sent, not when the feed has them.

@@ -28,6 +28,8 @@ pub struct RecordingRules {
     pub history: Prefixes,
     /// How many minutes, hours and days are kept.
     pub history_retention: [u32; 3],
+    /// See [`Config::recording_limit_bytes`].
+    pub max_bytes: u64,
 }
 
 impl Default for RecordingRules {
@@ -38,6 +40,7 @@ impl Default for RecordingRules {
             events_max_entries: 1_000_000,
             history: Prefixes::default(),
             history_retention: [1_500, 840, 400],
+            max_bytes: 1 << 30,
         }
     }
 }
@@ -84,7 +87,7 @@ impl RecordingRules {
 }
 
 impl Config {
-    /// The names and values of the directives that determine the [`RecordingRules`].
+    /// The names and values of the directives of recording on which all nodes have to agree.
     pub fn recording_directives(&self) -> [(&'static str, String); 5] {
         let rules = &self.recording;
         [
@@ -99,7 +102,7 @@ impl Config {
     /// The memory that events and history may take. They are never evicted, so they get half of
     /// `maxmemory` at most.
     pub fn recording_limit_bytes(&self) -> u64 {
-        let limits = [self.recording_max_bytes, self.maxmemory_bytes.div_ceil(2)];
+        let limits = [self.recording.max_bytes, self.maxmemory_bytes.div_ceil(2)];
         limits.into_iter().filter(|bytes| *bytes != 0).min().unwrap_or(u64::MAX)
     }
 }

@@ -72,8 +72,6 @@ pub struct Config {
     pub eviction: Eviction,
     pub once: Once,
     pub recording: RecordingRules,
-    /// See [`Config::recording_limit_bytes`].
-    pub recording_max_bytes: u64,
     pub linearizable: Linearizable,
     pub one_address: OneAddress,
 
@@ -90,8 +88,7 @@ pub struct Config {
     pub cluster_secret: String,
     pub cluster_window_bytes: u64,
     pub cluster_sync_interval_s: u32,
-    pub cluster_max_stamp_ahead_ms: u32,
-    pub cluster_clock_warning_ms: u32,
+    pub cluster_clocks: ClockLimits,
     pub cluster_node_timeout_ms: u32,
     pub node_forget_after_s: u32,
 
@@ -362,7 +359,6 @@ impl Default for Config {
             eviction: Eviction::default(),
             once: Once::default(),
             recording: RecordingRules::default(),
-            recording_max_bytes: 1 << 30,
             linearizable: Linearizable::default(),
             one_address: OneAddress::default(),
             background: BackgroundSettings::default(),
@@ -373,8 +369,7 @@ impl Default for Config {
             cluster_secret: String::new(),
             cluster_window_bytes: 64 * MB,
             cluster_sync_interval_s: 10,
-            cluster_max_stamp_ahead_ms: 60_000,
-            cluster_clock_warning_ms: 500,
+            cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,
             node_forget_after_s: 7 * 24 * 3600,
             appendfsync: AppendFsync::EverySec,
@@ -393,6 +388,13 @@ impl Default for Config {
             inert: Inert::default(),
         }
     }
+}
+
+/// How far the clocks of nodes may differ.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClockLimits {
+    pub max_stamp_ahead_ms: u32,
+    pub warning_ms: u32,
 }
 
 /// Settings for data files of Redis in `dir`.

@@ -115,10 +115,10 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         sync_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000,
         scrub_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000 * SCRUB_INTERVALS,
         forget_after_ms: u64::from(config.node_forget_after_s) * 1000,
-        max_stamp_ahead_ms: config.cluster_max_stamp_ahead_ms.into(),
+        max_stamp_ahead_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
         // Clocks cannot differ by more: writes with stamps further ahead are refused.
-        grace_ms: config.cluster_max_stamp_ahead_ms.into(),
-        clock_warning_ms: config.cluster_clock_warning_ms.into(),
+        grace_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
+        clock_warning_ms: config.cluster_clocks.warning_ms.into(),
         node_timeout_ms: config.cluster_node_timeout_ms.into(),
         databases: u16::try_from(config.databases).unwrap_or(u16::MAX),
         survives,

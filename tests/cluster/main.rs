@@ -44,6 +44,7 @@ mod overview;
 mod peer_nodes;
 mod peer_port;
 mod rebalance;
+mod recording;
 mod recovery;
 mod removals;
 mod secret;

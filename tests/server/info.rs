@@ -35,6 +35,10 @@ const ADDED: &[&str] = &[
     "headcount_limits_refused",
     "headcount_once_replies_bytes",
     "headcount_version",
+    "events_recorder",
+    "events_recorded",
+    "events_wait_seconds",
+    "recording_memory",
     "# Linearizable",
     "linearizable_enabled",
 ];

@@ -35,6 +35,7 @@ mod process;
 mod pubsub;
 mod rdb;
 mod readme;
+mod recording;
 mod rename;
 mod renamed_commands;
 mod script_isolation;

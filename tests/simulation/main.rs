@@ -33,6 +33,7 @@ mod many_groups;
 mod members;
 mod moves;
 mod oracle_itself;
+mod recording;
 mod repeated_starts;
 mod replay;
 mod restarts;

@@ -115,7 +115,10 @@ enable-debug-assert: inert
 enable-debug-command: switch
 enable-module-command: inert
 enable-protected-configs: switch
+events-max-entries: number
 events-per-io-thread: inert
+events-prefix: string
+events-retention: number
 export-redis-data: switch
 extended-redis-compatibility: inert
 gopher-enabled: inert
@@ -130,6 +133,8 @@ hash-rdb-load-min-template-entries: inert
 hash-rdb-load-template-disassembly-threshold: inert
 hash-seed: inert
 hide-user-data-from-log: inert
+history-prefix: string
+history-retention: string
 hll-sparse-max-bytes: number
 http-allow-origin: string
 http-bind: string
@@ -233,6 +238,7 @@ rdma-bind: inert
 rdma-completion-vector: inert
 rdma-port: inert
 rdma-rx-size: inert
+recording-max-memory: number
 rename-command: lines
 repl-backlog-size: inert
 repl-backlog-ttl: inert

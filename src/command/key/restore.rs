@@ -222,7 +222,7 @@ fn merge_payload(
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
     let has_lost = engine.collected.has_lost(&payload, loss);
     let Payload { origin, state, .. } = payload;
-    let limit_ms = call.node.config().cluster_max_stamp_ahead_ms;
+    let limit_ms = call.node.config().cluster_clocks.max_stamp_ahead_ms;
     let here_ms = call.now_ms().max(call.node.keyspace.last_stamp().ms());
     let ahead_ms = state.max_stamp().ms().saturating_sub(here_ms);
     if ahead_ms > limit_ms.into() {

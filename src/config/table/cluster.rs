@@ -51,7 +51,7 @@ cluster-announce-tls-port, unless that is set.",
         Directive::new(
             "cluster-clock-warning",
             AtRunTime,
-            number!(cluster_clock_warning_ms, Plain, 1..=INT_MAX),
+            number!(cluster_clocks.warning_ms, Plain, 1..=INT_MAX),
             "Difference between a peer's clock and this node's, in milliseconds, above which INFO and the log warn.",
         ),
         Directive::new(
@@ -73,7 +73,7 @@ one. A node stays in its group for as long as its `dir` lives.",
         Directive::new(
             "cluster-max-stamp-ahead",
             AtRunTime,
-            number!(cluster_max_stamp_ahead_ms, Plain, 1..=INT_MAX),
+            number!(cluster_clocks.max_stamp_ahead_ms, Plain, 1..=INT_MAX),
             "Maximum time in milliseconds by which a peer's writes may be timestamped ahead of this node's clock.
 Writes beyond that are refused, and wait at the peer until the clocks agree better. Otherwise a node
 whose clock is far ahead would win every conflict between SETs.",

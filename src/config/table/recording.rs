@@ -47,7 +47,7 @@ A change applies to those that begin afterwards.",
         Directive::new(
             "recording-max-memory",
             AtRunTime,
-            number!(recording_max_bytes, Memory, 0..=ULONG_MAX),
+            number!(recording.max_bytes, Memory, 0..=ULONG_MAX),
             "Memory that events and history may take on a node, and at most half of maxmemory; 0: no limit of its own.
 From half of it on, no further keys are recorded. At the limit, joins wait and history has gaps.",
         ),

@@ -130,7 +130,7 @@ fn lagging(facts: &Facts, _: &Rises) -> Option<Problem> {
 
 fn clocks(facts: &Facts, _: &Rises) -> Option<Problem> {
     let peers = peers(facts);
-    let limit_ms = u64::from(facts.config.cluster_clock_warning_ms);
+    let limit_ms = u64::from(facts.config.cluster_clocks.warning_ms);
     // The connection is closed and made again as long as writes are refused.
     let is_refused = |peer: &PeerStatus| {
         peer.stamps_refused && peer.last_contact_ms.is_some_and(|silent_ms| silent_ms < RECENT_MS)

@@ -27,6 +27,22 @@ impl Election {
         self.heard.insert(node, (fitness, now_ms));
     }
 
+    /// Whether this node is connected to a majority whose clocks agree with its own. It has removed
+    /// what expires until `purged_until_ms`.
+    pub(super) fn fitness(&self, facts: &RecorderFacts<'_>, purged_until_ms: u64) -> Fitness {
+        let wall_ms = facts.now.wall_ms;
+        let agrees =
+            |it: &GroupPeer| it.is_up && it.wall_ms.is_some_and(|ms| facts.agrees(ms, wall_ms));
+        // Other threads read the clock a little later, which must not end a term.
+        let slack_ms = if self.own == Fitness::Fit { facts.clock_slack_ms } else { 0 };
+        let was_ahead = purged_until_ms > wall_ms.saturating_add(slack_ms);
+        match facts.is_majority(agrees) {
+            false => Fitness::Unfit,
+            true if was_ahead && !is_planted!(RecordsAfterWrongClock) => Fitness::WasAhead,
+            true => Fitness::Fit,
+        }
+    }
+
     /// Sets this node's fitness, and tells the peers.
     pub(super) fn stand(
         &mut self,
@@ -59,19 +75,5 @@ impl Election {
                 (fitness, Service::Since(since_ms), node) => Some((fitness, since_ms, node)),
             });
         ranks.min().map(|(.., node)| node)
-    }
-}
-
-/// Whether this node is connected to a majority whose clocks agree with its own. It has removed
-/// what expires until `purged_until_ms`.
-pub(super) fn fitness(facts: &RecorderFacts<'_>, purged_until_ms: u64) -> Fitness {
-    let wall_ms = facts.now.wall_ms;
-    let agrees =
-        |it: &GroupPeer| it.is_up && it.wall_ms.is_some_and(|ms| facts.agrees(ms, wall_ms));
-    let was_ahead = purged_until_ms > wall_ms.saturating_add(facts.clock_slack_ms);
-    match facts.is_majority(agrees) {
-        false => Fitness::Unfit,
-        true if was_ahead && !is_planted!(RecordsAfterWrongClock) => Fitness::WasAhead,
-        true => Fitness::Fit,
     }
 }

@@ -16,13 +16,15 @@ mod relay;
 mod round;
 mod survey;
 mod term;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use facts::{GroupPeer, RecorderEffect, RecorderFacts};
 
 use crate::caller::Now;
 use crate::groups::SlotMap;
 use crate::wire::{Fitness, RecorderMessage, Service, VersionVector};
-use election::{Election, fitness};
+use election::Election;
 use headcount_base::{FIRST_GROUP, is_planted};
 use headcount_store::{Allowance, Keyspace, RecordedKeys};
 use round::Obstacle;
@@ -83,7 +85,8 @@ impl EventRecorder {
     ) -> Vec<RecorderEffect> {
         let (mut effects, now_ms) = (Vec::new(), facts.now.mono_ms);
         let keys = recorded_keys(keyspace, facts);
-        let own = keys.map_or(Fitness::Unfit, |keys| fitness(facts, keys.purged_until_ms()));
+        let own = keys
+            .map_or(Fitness::Unfit, |keys| self.election.fitness(facts, keys.purged_until_ms()));
         self.election.stand(own, facts, &mut effects);
         let choice = self.election.choice(facts);
         let is_vacant = keys.is_some() && choice.is_none();
@@ -128,6 +131,7 @@ impl EventRecorder {
         let (recording, now) = (&keys.keyspace.recording, facts.now);
         // Joins that had no room are not listed anywhere.
         let least = self.allowance.min(recording.allowance());
+        self.term.iter_mut().for_each(|term| term.advance_comparisons(keys));
         self.survey.advance(keys, facts, self.term.as_mut());
         let has_more_room = recording.allowance() > least;
         if let Some(term) = &mut self.term {

@@ -35,7 +35,7 @@ impl Round {
     }
 
     pub(super) fn is_void(&self, now: Now) -> bool {
-        now.mono_ms > self.begun.mono_ms + ROUND_MAX_MS && !is_planted!(RoundNeverVoid)
+        now.mono_ms > self.begun.mono_ms + ROUND_MAX_MS
     }
 
     pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {

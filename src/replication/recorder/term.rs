@@ -140,6 +140,11 @@ impl Term {
                 (Err(_), false) => {}
             }
         }
+    }
+
+    /// Compares some members. This has to come first in a step, before changes are taken: another
+    /// thread may have seen a key expire that is still there by this step's clock.
+    pub(super) fn advance_comparisons(&mut self, keys: &RecordedKeys<'_>) {
         self.backlog.advance_comparisons(keys);
     }
 

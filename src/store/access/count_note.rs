@@ -3,8 +3,8 @@
 //! Each replica that runs an increment writes a *note* into the token's hash, in a field named `0,
 //! node id, epoch, user`. So both notes survive a merge if two nodes have run the command.
 //!
-//! If the key has a history, the note ends with the minute and the positions of the increment in its
-//! three buckets, where it is cancelled too. Earlier releases do not read that far.
+//! If the key has a history, the note ends with the minute and the positions of the increment in
+//! its three buckets, where it is cancelled too. Earlier releases do not read that far.
 
 use super::buckets::sum_fields;
 use super::members::Missing;

@@ -3,7 +3,7 @@
 use super::keyspace::Keyspace;
 use super::shard::EntrySummary;
 use crate::forms::{EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
-use crate::key::TOKENS;
+use crate::key::{KeyRef, TOKENS};
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
 use std::sync::atomic::Ordering;
@@ -38,6 +38,13 @@ impl Keyspace {
             return;
         }
         let (visible, past) = (entry.kind(now_ms).is_some(), entry.is_past(now_ms));
+        // A key that had expired returns for a command that has read the clock a little earlier.
+        if entry.flags.has(EXPIRED)
+            && entry.has_members(now_ms)
+            && let Some(noted) = self.recording.noted(&KeyRef::new(db, &entry.name))
+        {
+            noted.note_whole();
+        }
         entry.flags.put(VISIBLE, visible);
         entry.flags.put(EXPIRED, past);
         entry.mark_tombstones(now_ms);

@@ -100,3 +100,24 @@ fn old_and_new_groups_confirm_each_others_deletions() {
         assert!(!cluster.log(node).contains("invalid data"));
     }
 }
+
+#[test]
+#[ignore = "needs the first release with groups"]
+fn events_wait_for_the_last_upgrade_in_their_group() {
+    let mut cluster = Cluster::planned(&[]);
+    (0..3).for_each(|node| run(&mut cluster, node, "main", node == 2));
+    let record = |cluster: &Cluster, node| {
+        call(&mut cluster.server(node).connect(), "CONFIG SET events-prefix k history-prefix k")
+    };
+    assert_eq!([record(&cluster, 0), record(&cluster, 1)], ["OK", "OK"]);
+    let client = &mut cluster.server(0).connect();
+    pipeline(client, &["SADD k ann", "ONCE t INCRBY k:views 7"]);
+    cluster.converge();
+    eventually("the wait is reported", || call(client, "INFO health").contains("Events wait"));
+    cluster.stop(2);
+    run(&mut cluster, 2, "main", false);
+    record(&cluster, 2);
+    let client = &mut cluster.server(2).connect();
+    eventually("ann has joined", || call(client, "XLEN hc:events:{k}") == "(integer) 1");
+    assert!(call(client, "TS.RANGE k:views - + AGGREGATION sum 60000").ends_with("2) 7"));
+}

@@ -71,6 +71,12 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
                     words([vec![class], numbers.to_vec()].concat())
                 })
                 .boxed(),
+            "history-retention" => {
+                proptest::collection::vec("[1-9][0-9]{0,4}", 3).prop_map(words).boxed()
+            }
+            "events-prefix" | "history-prefix" => {
+                proptest::collection::vec("[a-z]{3,9}:", 1..4).prop_map(words).boxed()
+            }
             "linearizable-prefix" | "primary-prefix" => {
                 proptest::collection::vec("[a-z]{1,9}:", 1..4).prop_map(words).boxed()
             }

@@ -42,7 +42,7 @@ fn sample(directive: &Directive) -> Vec<String> {
         (_, "bind" | "http-bind") => "10.0.0.1 ::1",
         (_, "cluster-peer" | "linearizable-voters") => "a:1 b:2",
         (_, "http-allow-origin") => "https://a.org http://b.org:81",
-        (_, "linearizable-prefix" | "primary-prefix") => "a: b:",
+        (_, name) if name.ends_with("-prefix") => "a: b:",
         (_, "loadmodule") => "a.so b",
         (_, "rename-command") => "get fetch",
         (_, "save") => "60 1 5 9",

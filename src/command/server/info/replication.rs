@@ -28,7 +28,7 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
     );
     if let Some(cluster) = &node.cluster {
         let status = cluster.status(&node.keyspace);
-        write(&status, node.config().cluster_clock_warning_ms.into(), report);
+        write(&status, node.config().cluster_clocks.warning_ms.into(), report);
         let claims = &node.keyspace.claims;
         report.field("pop_conflicts", claims.conflicts(ClaimKind::Pop));
         report.field("set_nx_conflicts", claims.conflicts(ClaimKind::SetNx));

@@ -1,0 +1,215 @@
+//! The promises of docs/events.md and docs/history.md.
+
+use super::clients::{COUNTER, CROWD, Clients, FEED, ROOMS, key, open, room_of, servers};
+use super::episodes::Trouble;
+use crate::simulator::plan::NodeIndex;
+use crate::simulator::world::World;
+use headcount_base::EntryId;
+use headcount_base::derived_key::Derived;
+use headcount_store::{Aggregation, MINUTE_MS};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A leave may describe a gap in the heartbeats that has ended this long ago, when its round began.
+const ROUND_MS: u64 = 1_020;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Event {
+    id: EntryId,
+    user: usize,
+    is_join: bool,
+}
+
+#[derive(Default)]
+pub struct Checks {
+    has_faults: bool,
+    has_moves: bool,
+    loses_writes: bool,
+    /// All events that any node has had.
+    known: BTreeSet<Event>,
+    /// How many events each process had written at the last look.
+    written: BTreeMap<usize, u64>,
+    /// The highest peak of each minute that any recorder has noted.
+    peaks: BTreeMap<u64, i64>,
+}
+
+macro_rules! require {
+    ($holds:expr, $($why:tt)*) => {
+        if !$holds {
+            return Err(format!($($why)*));
+        }
+    };
+}
+
+impl Checks {
+    pub fn new(troubles: &[Trouble]) -> Checks {
+        use Trouble::*;
+        Checks {
+            has_faults: troubles.iter().any(|it| !matches!(it, Nothing | Move)),
+            has_moves: troubles.contains(&Move),
+            // The simulator's disks may fail at a shutdown, too.
+            loses_writes: troubles.iter().any(|it| matches!(it, Kill | Wipe | IsolateAndRestart)),
+            ..Checks::default()
+        }
+    }
+
+    pub fn has_seen_leaves(&self) -> bool {
+        self.known.iter().any(|event| !event.is_join)
+    }
+
+    pub fn highest_peak(&self) -> u64 {
+        self.peaks.values().max().map_or(0, |peak| *peak as u64)
+    }
+
+    /// Judges the events that were just written.
+    pub fn after_step(&mut self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
+        for node in (0..world.nodes.len()).filter(|node| !world.is_paused(*node)) {
+            let Some(process) = &world.nodes[node].process else { continue };
+            let status = process.keyspace.recording.status.lock().clone();
+            if !self.has_faults && !self.has_moves && !process.keyspace.has_dirty() {
+                counter_has_its_sums(world, node)?;
+            }
+            if status.is_recorder {
+                raise(&mut self.peaks, history(world, node, CROWD, Aggregation::Max, MINUTE_MS));
+            }
+            if self.written.insert(process.number, status.events) == Some(status.events) {
+                continue;
+            }
+            let all = ROOMS.map(|room| events(world, node, &Derived::Events.name(room.as_bytes())));
+            for event in all.into_iter().flatten().filter(|event| self.known.insert(*event)) {
+                let (since_ms, until_ms) = clients.users[event.user].covered_ms;
+                let is_covered =
+                    event.user % 2 == 0 && (since_ms + ROUND_MS..until_ms).contains(&world.now_ms);
+                require!(
+                    event.is_join || !is_covered,
+                    "node {node} wrote a false leave: {event:?}"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks what has to hold some time after a fault.
+    pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
+        for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {
+            require!(process.engine.readiness().is_ready(), "a node is loading");
+            require!(!process.engine.slot_map().is_moving(), "slots are moving");
+        }
+        for (user, state) in clients.users.iter().enumerate() {
+            self.check_user(world, user, state.is_on)?;
+        }
+        for node in servers(world, COUNTER) {
+            counter_has_its_sums(world, node)?;
+            let mut sums = history(world, node, COUNTER, Aggregation::Sum, MINUTE_MS);
+            sums.retain(|(_, sum)| *sum != 0);
+            let expected: Vec<_> =
+                clients.sums.clone().into_iter().filter(|it| it.1 != 0).collect();
+            require!(self.loses_writes || sums == expected, "sums {sums:?}, not {expected:?}");
+        }
+        for node in servers(world, CROWD) {
+            let mut peaks = BTreeMap::new();
+            raise(&mut peaks, history(world, node, CROWD, Aggregation::Max, MINUTE_MS));
+            require!(
+                self.loses_writes || peaks == self.peaks,
+                "peaks {peaks:?}, not {:?}",
+                self.peaks
+            );
+            let size = open(world, node, key(CROWD))
+                .set(key(CROWD))
+                .expect("a set")
+                .map(|it| it.len() as i64);
+            let peak = peaks.get(&(world.now(node).wall_ms / MINUTE_MS * MINUTE_MS)).copied();
+            require!(peak >= size, "the peak is {peak:?}, and the size {size:?}");
+        }
+        Ok(())
+    }
+
+    fn check_user(&self, world: &World<'_>, user: usize, is_on: bool) -> Result<(), String> {
+        let room = room_of(user);
+        let of_user = |node, stream: &[u8]| -> Vec<Event> {
+            events(world, node, stream).into_iter().filter(|event| event.user == user).collect()
+        };
+        let [stream, seen, outbox] =
+            [Derived::Events, Derived::Seen, Derived::Outbox].map(|it| it.name(room.as_bytes()));
+        let feeds: Vec<_> =
+            servers(world, FEED).into_iter().map(|node| of_user(node, FEED.as_bytes())).collect();
+        for node in servers(world, room) {
+            let own = of_user(node, &stream);
+            let last = own.last();
+            require!(
+                last.is_some_and(|it| it.is_join) == is_on,
+                "user {user} on node {node} ends with {last:?}"
+            );
+            let alternates = own.iter().enumerate().all(|(at, it)| it.is_join == (at % 2 == 0));
+            require!(self.has_faults || alternates, "an event of user {user} is repeated");
+            require!(of_user(node, &outbox).is_empty(), "the outbox of {room} is not empty");
+            let keys = open(world, node, key(&seen));
+            let hash = keys.hash(key(&seen)).expect("a hash");
+            let field = hash.and_then(|it| Some(text(&it.get(user.to_string().as_bytes())?)));
+            let expected =
+                last.map(|it| format!("{} {}", if is_on { "join" } else { "leave" }, it.id));
+            require!(field == expected, "user {user} has {field:?} in the hash, not {expected:?}");
+            for feed in &feeds {
+                let lacking = own.iter().find(|event| !feed.contains(event));
+                require!(lacking.is_none(), "the feed lacks {lacking:?}");
+                let last = feed.last();
+                require!(last.is_some_and(|it| it.is_join) == is_on, "the feed ends with {last:?}");
+            }
+        }
+        Ok(())
+    }
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn events(world: &World<'_>, node: NodeIndex, stream: &[u8]) -> BTreeSet<Event> {
+    let keys = open(world, node, key(stream));
+    let Some(stream) = keys.stream(key(stream)).expect("a stream") else { return BTreeSet::new() };
+    let entries = stream.all().entries_in(EntryId::MIN..=EntryId::MAX).map(|entry| {
+        let strings: Vec<&[u8]> = entry.strings().collect();
+        let id = strings.get(9).map_or(entry.id(), |id| EntryId::parse(id, 0).expect("an id"));
+        Event {
+            id,
+            user: text(strings[3]).parse().expect("a user"),
+            is_join: strings[5] == b"join",
+        }
+    });
+    entries.collect()
+}
+
+fn history(
+    world: &World<'_>,
+    node: NodeIndex,
+    name: &str,
+    of: Aggregation,
+    bucket_ms: u64,
+) -> Vec<(u64, i64)> {
+    let mut buckets =
+        open(world, node, key(name)).history(key(name), of, &[bucket_ms]).expect("it is held");
+    buckets.sort();
+    buckets
+        .into_iter()
+        .map(|(ms, value)| (ms, value.to_string().parse().expect("an integer")))
+        .collect()
+}
+
+fn raise(peaks: &mut BTreeMap<u64, i64>, noted: Vec<(u64, i64)>) {
+    for (minute_ms, peak) in noted {
+        peaks.entry(minute_ms).and_modify(|known| *known = peak.max(*known)).or_insert(peak);
+    }
+}
+
+/// An increment and its buckets arrive, and are lost, together.
+fn counter_has_its_sums(world: &World<'_>, node: NodeIndex) -> Result<(), String> {
+    let total = open(world, node, key(COUNTER))
+        .string(key(COUNTER))
+        .expect("a string")
+        .map_or("0".to_owned(), |it| text(&it));
+    for minutes in [1, 60, 1_440] {
+        let buckets = history(world, node, COUNTER, Aggregation::Sum, minutes * MINUTE_MS);
+        let sum: i64 = buckets.iter().map(|(_, sum)| sum).sum();
+        require!(sum.to_string() == total, "node {node} has counted {total}, and recorded {sum}");
+    }
+    Ok(())
+}
