@@ -104,7 +104,7 @@ fn has(reader: &mut Client, value: i64) -> io::Result<bool> {
 }
 
 /// Returns the median, the 99th percentile and the maximum.
-fn percentiles(mut lags_ms: Vec<f64>) -> [String; 3] {
+pub fn percentiles(mut lags_ms: Vec<f64>) -> [String; 3] {
     lags_ms.sort_by(f64::total_cmp);
     let at = |part: f64| lags_ms[((lags_ms.len() - 1) as f64 * part) as usize];
     [0.5, 0.99, 1.0].map(|part| format!("{:.1}", at(part)))

@@ -1,6 +1,6 @@
 //! Measures a cluster of three nodes that all accept writes: its cost, its replication lag, its
 //! memory and its recovery from partitions. It also measures nodes that divide the keys among them,
-//! what forwarding between these costs, and how keys move.
+//! what forwarding between these costs, how keys move, and events and history.
 //!
 //! `cargo bench --bench cluster` takes about a quarter of an hour and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
@@ -19,6 +19,7 @@ mod memory;
 mod moves;
 mod poll;
 mod proxy;
+mod recording;
 #[path = "../support/mod.rs"]
 mod tools;
 
@@ -62,7 +63,7 @@ const QUICK: Extent = Extent {
     dead_s: 10,
 };
 
-const PARTS: [Part<Extent>; 8] = [
+const PARTS: [Part<Extent>; 9] = [
     ("cost", cost::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
@@ -71,6 +72,7 @@ const PARTS: [Part<Extent>; 8] = [
     ("groups", divided::compare),
     ("forwarding", forwarding::compare),
     ("moves", moves::compare),
+    ("recording", recording::measure),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -1,0 +1,72 @@
+//! Measures events and history: what they add to the cost of a write, and how they keep up with a
+//! large set.
+
+mod crowd;
+
+use super::Extent;
+use super::group::Group;
+use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
+use super::tools::{median, spread, table};
+use std::io;
+
+const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
+const PIPELINE: usize = 16;
+/// The name of a write, its command, and the number of its keys or members.
+const WRITES: [(&str, &[&str], usize); 6] = [
+    ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000),
+    ("INCR, 10 keys", &["INCR", "views:#"], 10),
+    ("INCR, 1k keys", &["INCR", "views:#"], 1_000),
+    ("INCR, 10k keys", &["INCR", "views:#"], 10_000),
+    ("heartbeat outside the prefixes", &["SADDEX", "guests", "3600", "user:#"], 100_000),
+    ("INCR outside the prefixes", &["INCR", "key:#"], 1_000),
+];
+
+/// Returns the tables of results.
+///
+/// # Errors
+/// Fails if a server ends or returns an error.
+pub fn measure(extent: &Extent) -> io::Result<String> {
+    let mut rows = Vec::new();
+    for (name, words, items) in WRITES {
+        let (request, mut row) = (Request::new(words), vec![name.to_owned()]);
+        for nodes in [1, 3] {
+            row.extend(compare(nodes, &request, items.min(extent.keys), extent)?);
+        }
+        println!("{}", row.join("  "));
+        rows.push(row);
+    }
+    Ok(format!(
+        "## Events and history\n\nCPU time of all nodes in µs per write without `events-prefix` and `history-prefix`, and \
+         the ratio with them. {CONNECTIONS} clients send pipelines of {PIPELINE}, and the nodes write no log. The sides took \
+         turns {} times; a ratio is the median (least–most) of the turns.\n\n{}\n{}",
+        extent.turns,
+        table(&["write", "one node", "with / without", "three nodes", "with / without"], &rows),
+        crowd::measure(extent)?
+    ))
+}
+
+/// Returns the cost of a write without the directives, and the ratio with them.
+fn compare(
+    nodes: usize,
+    request: &Request,
+    items: usize,
+    extent: &Extent,
+) -> io::Result<[String; 2]> {
+    let start =
+        |flags| if nodes == 1 { Group::alone(false, flags) } else { Group::nodes(nodes, flags) };
+    let (sides, mut costs) = ([start(&[])?, start(&RECORDED)?], [Vec::new(), Vec::new()]);
+    let numbers = Numbers::Below { bound: items, seed: 0 };
+    let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 400 };
+    for side in &sides {
+        side.take(&Load { numbers: Numbers::RISING, requests: items, ..load })?;
+        side.take(&load)?;
+    }
+    // The order alternates, so that no side benefits from it.
+    for side in (0..extent.turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
+        let before_ns = sides[side].cpu_ns()?;
+        sides[side].take(&load)?;
+        costs[side].push((sides[side].cpu_ns()? - before_ns) as f64 / 1e3 / load.requests as f64);
+    }
+    let ratios: Vec<f64> = costs[1].iter().zip(&costs[0]).map(|(on, off)| on / off).collect();
+    Ok([format!("{:.2}", median(&costs[0])), spread(&ratios)])
+}
