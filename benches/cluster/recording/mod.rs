@@ -11,6 +11,8 @@ use std::io;
 
 const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
 const PIPELINE: usize = 16;
+/// There are so many times the usual turns, and shorter ones, because the differences are small.
+const TURNS: usize = 5;
 /// The name of a write, its command, and the number of its keys or members.
 const WRITES: [(&str, &[&str], usize); 6] = [
     ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000),
@@ -39,7 +41,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
         "## Events and history\n\nCPU time of all nodes in µs per write without `events-prefix` and `history-prefix`, and \
          the ratio with them. {CONNECTIONS} clients send pipelines of {PIPELINE}, and the nodes write no log. The sides took \
          turns {} times; a ratio is the median (least–most) of the turns.\n\n{}\n{}",
-        extent.turns,
+        TURNS * extent.turns,
         table(&["write", "one node", "with / without", "three nodes", "with / without"], &rows),
         crowd::measure(extent)?
     ))
@@ -56,13 +58,13 @@ fn compare(
         |flags| if nodes == 1 { Group::alone(false, flags) } else { Group::nodes(nodes, flags) };
     let (sides, mut costs) = ([start(&[])?, start(&RECORDED)?], [Vec::new(), Vec::new()]);
     let numbers = Numbers::Below { bound: items, seed: 0 };
-    let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 400 };
+    let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 100 };
     for side in &sides {
         side.take(&Load { numbers: Numbers::RISING, requests: items, ..load })?;
         side.take(&load)?;
     }
     // The order alternates, so that no side benefits from it.
-    for side in (0..extent.turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
+    for side in (0..TURNS * extent.turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
         let before_ns = sides[side].cpu_ns()?;
         sides[side].take(&load)?;
         costs[side].push((sides[side].cpu_ns()? - before_ns) as f64 / 1e3 / load.requests as f64);

@@ -24,6 +24,8 @@ const RESOLUTIONS: [(u8, u64); 3] =
     [(b'm', MINUTE_MS), (b'h', 60 * MINUTE_MS), (b'd', 24 * 60 * MINUTE_MS)];
 /// The estimated memory of a field.
 const FIELD_BYTES: usize = 50;
+/// A table of pending sums with room for no more than so many is kept for the next batch.
+const KEPT_SUMS_MAX: usize = 16;
 
 /// The two series in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,10 +93,13 @@ impl Keys<'_> {
 
     /// Writes the pending sums of a shard that the scope holds exclusively.
     pub(crate) fn write_sums(&mut self, lock: u32) {
-        let Some(sums) = self.shard_by_lock(lock).sums.get_mut().take() else { return };
-        for pending in sums.iter().filter(|pending| pending.sum != 0) {
+        let Some(mut sums) = self.shard_by_lock(lock).sums.get_mut().take() else { return };
+        for pending in sums.drain().filter(|pending| pending.sum != 0) {
             let key = KeyRef::new(db_of(lock), &pending.name);
             self.add_to_buckets(key, pending.sum, pending.at_ms);
+        }
+        if sums.capacity() <= KEPT_SUMS_MAX {
+            *self.shard_by_lock(lock).sums.get_mut() = Some(sums);
         }
     }
 
@@ -199,7 +204,7 @@ impl Keyspace {
         mut shard: RwLockWriteGuard<'k, Shard>,
     ) -> RwLockWriteGuard<'k, Shard> {
         let Some(sums) = shard.sums.get_mut() else { return shard };
-        let now_ms = sums.iter().map(|pending| pending.at_ms).max().unwrap_or_default();
+        let Some(now_ms) = sums.iter().map(|pending| pending.at_ms).max() else { return shard };
         let mut keys = Keys::new(self, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
         keys.write_sums(lock);
         match std::mem::replace(&mut keys.guards, Guards::none()) {
