@@ -179,3 +179,21 @@ fn nodes_with_other_prefixes_are_named() {
         health.contains("settings-differ") && health.contains("history-prefix")
     });
 }
+
+#[test]
+fn events_wait_while_another_node_restores_keys() {
+    let cluster = Cluster::with(3, RECORDED);
+    let [recorder, other, _] = roles(&cluster);
+    let (client, mut rooms) = (&mut cluster.connect(other), 0);
+    tell(client, &["SADD source ann"]);
+    let payload: Vec<u8> = ask(client, "DUMP source");
+    eventually("events wait", || {
+        rooms += 1;
+        redis::cmd("RESTORE")
+            .arg((format!("room:{rooms}"), 0, &payload))
+            .exec(client)
+            .expect("a new key");
+        cluster.server(recorder).info("events_wait_seconds").as_deref() != Some("0")
+    });
+    eventually("they catch up", || ask::<usize>(client, "XLEN hc:feed:room:") >= rooms);
+}

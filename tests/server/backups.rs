@@ -374,3 +374,32 @@ fn a_server_that_already_has_data_backs_it_up_at_once() {
     let folder = place.path().join("backups");
     eventually("there is a backup", || backups(&folder).0.len() == 1);
 }
+
+#[test]
+fn a_key_whose_members_have_all_expired_is_no_failure() {
+    let (server, folder) = (start_with_log(), TempDir::new().expect("a folder"));
+    let client = &mut server.connect();
+    ask(client, "SADDEX online 2 ann");
+    dump(&server, &backup(&folder));
+    eventually("ann has expired", || {
+        client.call(&["EXISTS", "online"]).ok() == Some(Reply::Integer(0))
+    });
+    for flags in [&[][..], &["--new"]] {
+        restored(&start_with_log(), &backup(&folder), flags);
+    }
+}
+
+#[test]
+fn events_are_not_imported_into_a_server_that_records() {
+    let (server, folder) =
+        (Server::headcount(&["--events-prefix", "k"]), TempDir::new().expect("a folder"));
+    let client = &mut server.connect();
+    ask(client, "XADD hc:feed:k * a b");
+    let export = headcount(&server, &["export"]).output().expect("an export");
+    fs::write(backup(&folder), export.stdout).expect("a file");
+    let import =
+        || headcount(&server, &["import"]).arg(backup(&folder)).output().expect("an import");
+    assert!(output_text(&import()).contains("unset events-prefix"));
+    client.call(&["CONFIG", "SET", "events-prefix", ""]).expect("a reply");
+    assert!(import().status.success());
+}

@@ -6,6 +6,7 @@ use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::Replica;
 use headcount_base::number::parse_i64;
+use headcount_node::clock::unix_ms;
 use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
 use headcount_store::{EventClasses, KeyRef, Kind, NotMerged, Value};
@@ -111,6 +112,18 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::Heavy);
     }
     let options = RestoreKeyOptions::parse(call.args.from(4))?;
+    // The time is noted again afterwards, because a large key can take longer than the pause
+    // that ends a restore.
+    let (recording, name) = (&call.node.keyspace.recording, call.key(1).name);
+    let holds_events = recording.begins_restore(name) || recording.is_restoring(call.now_ms());
+    let note = || holds_events.then(|| recording.note_restore(unix_ms()));
+    note();
+    let result = restore_key(call, options);
+    note();
+    result
+}
+
+fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<(), CommandError> {
     if options.merge {
         return merge(call, options.loss);
     }

@@ -11,13 +11,19 @@ pub(crate) const CHECKS: &[Check] = &[full, waiting, unread];
 
 /// Time for which events may wait without being a problem.
 const WAIT_MS: u64 = 10_000;
-/// Time for which the removal of unread events is reported.
+/// Time for which lost events and increments are reported.
 const RECENT_MS: u64 = 600_000;
 const DOCS: &str = "monitoring.md#events-and-history";
 
 fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     let limit_bytes = facts.config.recording_limit_bytes();
+    let is_recent = |at_ms| facts.now_ms.saturating_sub(at_ms) <= RECENT_MS;
     let (severity, title, effect) = match Allowance::of(facts.recording_bytes, limit_bytes) {
+        Allowance::NewKeys if facts.recording.left_out_ms.is_some_and(is_recent) => (
+            Severity::Warning,
+            "Events and history had no room a short time ago",
+            "Some increments or peaks of the last ten minutes were left out of the history.",
+        ),
         Allowance::NewKeys => return None,
         Allowance::KnownKeys => (
             Severity::Warning,
@@ -32,7 +38,7 @@ fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     };
     let (used, limit) = (size(facts.recording_bytes), size(limit_bytes));
     let problem = Problem::new(severity, "recording-full", title)
-        .effect(format!("{effect} They take {used} of {limit}."))
+        .effect(format!("{effect} Events and history take {used} of {limit}."))
         .advice(
             "Narrow events-prefix and history-prefix, shorten their retention, or raise \
              recording-max-memory, which is at most half of maxmemory.",

@@ -71,7 +71,8 @@ impl ReplicationEngine {
             vector
         };
         let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
-        let answer = RoundAnswer { round, is_yes, wall_ms: now.wall_ms, holds, may };
+        let is_restoring = keyspace.recording.is_restoring(now.wall_ms);
+        let answer = RoundAnswer { round, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
         self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
     }
 

@@ -15,6 +15,8 @@ const ROUND_PEAKS: usize = 1_024;
 /// Number of members that one step compares, and as how many a key counts.
 const STEP_MEMBERS: usize = 8_192;
 const KEY_COST: usize = 8;
+/// Reading so many fields of a history takes as long as removing one.
+const READS_PER_REMOVAL: usize = 16;
 /// Number of waiting keys from which no further changes are taken. The survey stops at a tenth.
 const KEYS_MAX: usize = 100_000;
 
@@ -30,6 +32,8 @@ pub(super) struct Backlog {
     comparisons: KeyQueue<Comparison>,
     pub(super) peaks: KeyQueue,
     pub(super) overdue_streams: KeyQueue,
+    /// The histories that have to be trimmed.
+    pub(super) histories: KeyQueue,
 }
 
 #[derive(Debug, Default)]
@@ -42,7 +46,8 @@ struct Comparison {
 impl Backlog {
     /// Whether anything waits for a round.
     pub(super) fn needs_round(&self) -> bool {
-        self.suspect_count + self.peaks.len() + self.overdue_streams.len() > 0
+        self.suspect_count + self.peaks.len() + self.overdue_streams.len() + self.histories.len()
+            > 0
     }
 
     /// Whether [`Backlog::advance_comparisons`] has something to do.
@@ -59,7 +64,10 @@ impl Backlog {
     }
 
     fn keys(&self) -> usize {
-        self.comparisons.len() + self.peaks.len() + self.overdue_streams.len()
+        self.comparisons.len()
+            + self.peaks.len()
+            + self.overdue_streams.len()
+            + self.histories.len()
     }
 
     pub(super) fn compare_all(&mut self, key: DbKey) {
@@ -138,7 +146,7 @@ impl Backlog {
         }
     }
 
-    /// Notes some peaks and trims some streams, after a round has succeeded.
+    /// Notes some peaks and trims some keys, after a round has succeeded.
     pub(super) fn write_peaks_and_trim(&mut self, keys: &RecordedKeys<'_>) {
         for ((db, name), ()) in std::iter::from_fn(|| self.peaks.pop()).take(ROUND_PEAKS) {
             keys.record_peak(KeyRef::new(db, &name));
@@ -151,6 +159,15 @@ impl Backlog {
             trimmed += KEY_COST + removed;
             if removed > 0 {
                 self.overdue_streams.push(key);
+            }
+        }
+        while trimmed < ROUND_MEMBERS
+            && let Some((key, ())) = self.histories.pop()
+        {
+            let (fields, removed) = keys.trim_history(KeyRef::new(key.0, &key.1));
+            trimmed += 1 + fields / READS_PER_REMOVAL + removed;
+            if removed > 0 {
+                self.histories.push(key);
             }
         }
     }

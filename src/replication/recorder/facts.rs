@@ -51,13 +51,15 @@ impl RecorderFacts<'_> {
     }
 
     /// Whether this node and the peers that count are more than half of the group, or the half with
-    /// the lowest id.
+    /// the lowest id. If clocks differ, that half may be the wrong one, and is not enough.
     pub(super) fn is_majority(&self, counts: impl Fn(&GroupPeer) -> bool) -> bool {
         let (here, all) =
             (1 + self.peers.iter().filter(|it| counts(it)).count(), 1 + self.peers.len());
         let lowest = self.peers.iter().filter(|it| it.node < self.node).min_by_key(|it| it.node);
+        let is_on_time =
+            |it: &GroupPeer| it.wall_ms.is_none_or(|ms| self.agrees(ms, self.now.wall_ms));
         2 * here > all
-            || 2 * here == all && lowest.is_none_or(counts)
+            || 2 * here == all && lowest.is_none_or(counts) && self.connected().all(is_on_time)
             || is_planted!(RecordsInMinority)
     }
 

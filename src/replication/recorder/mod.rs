@@ -3,7 +3,7 @@
 //! Events come from comparing a key with the hash of its members' last events. The recorder notes
 //! the members that differ, and asks its group in a *round*. Once a majority has agreed, and it has
 //! all writes that its peers had, it announces those that still differ. docs/design/recording.md
-//! has the rules E1 to E6.
+//! has the rules E1 to E7.
 //!
 //! This is a state machine without I/O or clocks. The replication engine runs it on a node that may
 //! have peers, and a timer of the server on any other.
@@ -137,7 +137,9 @@ impl EventRecorder {
         if let Some(term) = &mut self.term {
             self.step = (self.step + 1).max(now.wall_ms << 10);
             let hold = recording.status.lock().hold.map(str::to_owned);
-            match hold.or_else(|| facts.hold.clone()) {
+            let restore =
+                || recording.is_restoring(now.wall_ms).then(|| Obstacle::Restore.describe());
+            match hold.or_else(restore).or_else(|| facts.hold.clone()) {
                 Some(reason) => term.fail(reason, now.mono_ms),
                 None => term.advance(self.step, keys, facts, effects),
             }

@@ -27,6 +27,7 @@ pub(super) enum Obstacle {
     /// A node has writes that the recorder lacks.
     Ahead(u32),
     NoMajority,
+    Restore,
 }
 
 impl Round {
@@ -44,7 +45,7 @@ impl Round {
         }
     }
 
-    /// Asks the connected peers that were not asked yet, and checks the rules E3 and E4.
+    /// Asks the connected peers that were not asked yet, and checks the rules E3, E4, E7.
     pub(super) fn advance(
         &mut self,
         facts: &RecorderFacts<'_>,
@@ -68,6 +69,9 @@ impl Round {
         }
         if !has_majority {
             return Err(Obstacle::NoMajority);
+        }
+        if self.answers.values().flatten().any(|answer| answer.is_restoring) {
+            return Err(Obstacle::Restore);
         }
         let mut answers = facts.peers.iter().filter_map(|peer| Some((peer, answer_of(peer)?)));
         let ahead = answers.find(|(peer, answer)| {
@@ -131,6 +135,7 @@ impl Obstacle {
             Obstacle::Ahead(node) => {
                 format!("the writes that node {node:08x} has do not arrive within a second")
             }
+            Obstacle::Restore => "keys are being restored".to_owned(),
             Obstacle::NoMajority => {
                 "this node reaches no majority of its group with clocks that agree".to_owned()
             }

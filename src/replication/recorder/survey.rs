@@ -8,6 +8,8 @@ use headcount_store::{MINUTE_MS, RecordedKeys, SurveyFinding};
 
 /// A pass begins at each multiple of this time on the wall clock, and so with each minute.
 const EVERY_MS: u64 = 10_000;
+/// Histories are trimmed less often, because that reads all their fields.
+const TRIM_EVERY_MS: u64 = 10 * MINUTE_MS;
 /// Number of keys that one step looks at, and as how many a shard or a finding counts.
 const STEP_KEYS: usize = 16_384;
 const ITEM_COST: usize = 8;
@@ -26,6 +28,7 @@ struct Pass {
     position: u32,
     compares: bool,
     notes_peaks: bool,
+    trims_histories: bool,
     /// The estimate of the memory when the pass began, and what it has measured so far.
     estimated_bytes: u64,
     measured_bytes: u64,
@@ -67,6 +70,7 @@ impl Survey {
                 let is_wanted = match finding {
                     SurveyFinding::Members => pass.compares,
                     SurveyFinding::Size => pass.notes_peaks,
+                    SurveyFinding::History => pass.trims_histories,
                     SurveyFinding::Outbox | SurveyFinding::Overdue => true,
                 };
                 if let Some(term) = &mut term
@@ -90,8 +94,15 @@ impl Survey {
             // Keys that had expired are back if the clock was set back.
             let compares = self.compares_next || keys.now_ms < self.begun_ms;
             let notes_peaks = compares || is_new(MINUTE_MS);
+            let trims_histories = compares || is_new(TRIM_EVERY_MS);
             let estimated_bytes = keys.keyspace.recording.used_bytes();
-            self.pass = Some(Pass { compares, notes_peaks, estimated_bytes, ..Pass::default() });
+            self.pass = Some(Pass {
+                compares,
+                notes_peaks,
+                trims_histories,
+                estimated_bytes,
+                ..Pass::default()
+            });
             (self.begun_ms, self.compares_next) = (keys.now_ms, false);
         }
     }

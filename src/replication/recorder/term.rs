@@ -77,6 +77,7 @@ impl Term {
             SurveyFinding::Members => self.backlog.compare_all(key),
             SurveyFinding::Size => _ = self.backlog.peaks.push(key),
             SurveyFinding::Overdue => _ = self.backlog.overdue_streams.push(key),
+            SurveyFinding::History => _ = self.backlog.histories.push(key),
             SurveyFinding::Outbox => self.relay.note_outbox(key, keys),
         }
     }
@@ -134,7 +135,8 @@ impl Term {
             match (outcome, round.is_void(now)) {
                 (Ok(()), false) => self.write(keys, facts, effects),
                 (Ok(()), true) => self.fail("this node is too slow".to_owned(), now.mono_ms),
-                (Err(obstacle @ Obstacle::NoMajority), _) | (Err(obstacle), true) => {
+                (Err(obstacle @ (Obstacle::NoMajority | Obstacle::Restore)), _)
+                | (Err(obstacle), true) => {
                     self.fail(obstacle.describe(), now.mono_ms);
                 }
                 (Err(_), false) => {}

@@ -5,13 +5,15 @@ use super::*;
 use crate::wire::RoundAnswer;
 use headcount_base::Replica;
 use headcount_config::Config;
-use headcount_store::{ChangeHistory, KeyRef, Keys, Mode};
+use headcount_store::{Aggregation, ChangeHistory, KeyRef, Keys, MINUTE_MS, Mode};
 
 /// Node 1 of a group, with a member in the set `k`.
 struct Recorder {
     recorder: EventRecorder,
     keyspace: Keyspace,
     peers: u32,
+    /// By how much the clock is ahead of those of the peers.
+    ahead_ms: u64,
 }
 
 fn key() -> KeyRef<'static> {
@@ -24,9 +26,10 @@ impl Recorder {
             Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, 0);
         let mut config = Config::default();
         config.apply("events-prefix", &["k"]).expect("a prefix");
+        config.apply("history-prefix", &["views"]).expect("a prefix");
         keyspace.recording.configure(&config);
-        let node = Recorder { recorder: EventRecorder::default(), keyspace, peers };
-        node.open(1).replace_set(key(), [&b"ann"[..]].into_iter());
+        let node = Recorder { recorder: EventRecorder::default(), keyspace, peers, ahead_ms: 0 };
+        node.open(1).replace_set(key(), [&b"ann"[..]]);
         node
     }
 
@@ -58,7 +61,7 @@ impl Recorder {
             hold: None,
             clock_slack_ms: 500,
             silent_ms: 1_000,
-            now: Now { wall_ms: ms, mono_ms: ms },
+            now: Now { wall_ms: ms + self.ahead_ms, mono_ms: ms },
         };
         call(&mut self.recorder, &self.keyspace, &facts)
     }
@@ -92,8 +95,13 @@ fn a_key_expires_and_returns_by_the_clocks_of_other_threads() {
 }
 
 #[test]
-fn a_round_is_void_after_a_second_and_after_a_vote() {
-    for (wall_ms, votes, events) in [(500, false, 1), (1_500, false, 0), (500, true, 0)] {
+fn a_round_is_void_after_a_second_a_vote_or_a_restore() {
+    for (wall_ms, votes, is_restoring, events) in [
+        (500, false, false, 1),
+        (1_500, false, false, 0),
+        (500, true, false, 0),
+        (500, false, true, 0),
+    ] {
         let mut node = Recorder::new(1);
         let round = node.run_from(1).expect("a question");
         node.at(wall_ms, |recorder, keyspace, facts| {
@@ -101,10 +109,47 @@ fn a_round_is_void_after_a_second_and_after_a_vote() {
                 assert!(!recorder.vote(2, facts));
             }
             let (holds, may) = Default::default();
-            let answer = RoundAnswer { round, is_yes: true, wall_ms, holds, may };
+            let answer = RoundAnswer { round, is_yes: true, is_restoring, wall_ms, holds, may };
             recorder.receive(keyspace, 2, RecorderMessage::Answer(answer), facts);
         });
         node.run_from(wall_ms);
         assert_eq!(node.events(), events);
+    }
+}
+
+#[test]
+fn events_wait_for_the_end_of_a_restore() {
+    let mut node = Recorder::new(0);
+    node.keyspace.recording.note_restore(1);
+    for (ms, events) in [(1, 0), (1_500, 0), (2_100, 1)] {
+        node.run_from(ms);
+        assert_eq!(node.events(), events);
+    }
+}
+
+#[test]
+fn neither_of_two_nodes_records_while_their_clocks_differ() {
+    let mut node = Recorder { ahead_ms: 5_000, ..Recorder::new(1) };
+    assert_eq!(node.run_from(1), None);
+}
+
+#[test]
+fn only_a_recorder_removes_old_buckets() {
+    const DAY_MS: u64 = 1_440 * MINUTE_MS;
+    for (peers, ahead_ms, kept) in [
+        (0, DAY_MS, [1, 1]),
+        (0, 2 * DAY_MS, [0, 1]),
+        (0, 401 * DAY_MS, [0, 0]),
+        (2, 401 * DAY_MS, [1, 1]),
+    ] {
+        let (mut node, views) =
+            (Recorder { ahead_ms, ..Recorder::new(peers) }, KeyRef::new(0, b"views"));
+        node.keyspace.open(views, Mode::Exclusive, 1).record_increment(views, 1);
+        node.keyspace.write_all_sums();
+        node.keyspace.expire(ahead_ms, usize::MAX);
+        node.run_from(1);
+        let mut keys = node.keyspace.open(views, Mode::Exclusive, 1);
+        let buckets = |ms| keys.history(views, Aggregation::Sum, &[ms]).expect("it is held").len();
+        assert_eq!([MINUTE_MS, DAY_MS].map(buckets), kept);
     }
 }

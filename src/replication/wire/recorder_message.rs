@@ -37,6 +37,8 @@ pub(crate) struct RoundAnswer {
     pub(crate) round: u64,
     /// Whether the sender has chosen the receiver as the recorder.
     pub(crate) is_yes: bool,
+    /// Whether a client is restoring keys on the sender.
+    pub(crate) is_restoring: bool,
     pub(crate) wall_ms: u64,
     /// The lower and the upper bound of what the sender has of its group's batch logs.
     pub(crate) holds: VersionVector,

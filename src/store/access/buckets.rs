@@ -6,6 +6,7 @@
 
 use super::hash::HashEdit;
 use super::members::{EditTarget, Missing};
+use super::recorded::RecordedKeys;
 use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockWriteGuard;
@@ -14,8 +15,9 @@ use crate::table::{Keyspace, MINUTE_MS, Shard, db_of};
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::is_planted;
+use headcount_base::number::parse_u64;
 use headcount_config::RecordingRules;
-use headcount_crdt::{Kind, MemberDeadline};
+use headcount_crdt::{Kind, MemberDeadline::Keep};
 use smallvec::SmallVec;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -26,6 +28,8 @@ const RESOLUTIONS: [(u8, u64); 3] =
 const FIELD_BYTES: usize = 50;
 /// A table of pending sums with room for no more than so many is kept for the next batch.
 const KEPT_SUMS_MAX: usize = 16;
+/// Number of fields that are removed under one lock.
+const TRIMMED_AT_ONCE: usize = 512;
 
 /// The two series in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +49,50 @@ pub(super) fn sum_fields(at_ms: u64) -> [FieldName; 3] {
     })
 }
 
+/// What the name of a field says.
+struct Bucket {
+    /// The position in [`RESOLUTIONS`].
+    resolution: usize,
+    start_ms: u64,
+    aggregation: Aggregation,
+}
+
+impl Bucket {
+    /// Returns `None` for other fields, which clients may have added.
+    fn parse(field: &[u8]) -> Option<Bucket> {
+        let (letter, rest) = field.split_first()?;
+        let resolution = RESOLUTIONS.iter().position(|(known, _)| known == letter)?;
+        let number = rest.split(|byte| *byte == b':').next()?;
+        let start_ms = parse_u64(number)?.checked_mul(RESOLUTIONS[resolution].1)?;
+        let aggregation = if number == rest { Aggregation::Sum } else { Aggregation::Max };
+        Some(Bucket { resolution, start_ms, aggregation })
+    }
+
+    fn is_kept(&self, rules: &RecordingRules, now_ms: u64) -> bool {
+        let age = now_ms.saturating_sub(self.start_ms) / RESOLUTIONS[self.resolution].1;
+        age <= rules.history_retention[self.resolution].into()
+    }
+}
+
+impl RecordedKeys<'_> {
+    /// Removes some buckets that are older than their retention (H3). Returns the numbers of the
+    /// fields that the history had, and of those that were removed.
+    pub fn trim_history(&self, history: KeyRef<'_>) -> (usize, usize) {
+        let mut keys = self.open(&[history]);
+        let Ok(Some(hash)) = keys.hash(history) else { return (0, 0) };
+        let is_old = |field: &&[u8]| {
+            Bucket::parse(field).is_some_and(|it| !it.is_kept(self.rules, self.now_ms))
+        };
+        let old: Vec<_> =
+            hash.iter().filter(is_old).take(TRIMMED_AT_ONCE).map(FieldName::from_slice).collect();
+        let fields = hash.len();
+        for field in &old {
+            _ = keys.edit_hash(history, Missing::Skip, |hash| hash.remove(field));
+        }
+        (fields, old.len())
+    }
+}
+
 impl Keys<'_> {
     /// Adds an increment that was just applied to the key's history, if it has one.
     #[inline(always)]
@@ -58,9 +106,9 @@ impl Keys<'_> {
 
     /// Adds a decimal increment to the history of a key that has one, and is held exclusively.
     pub fn record_decimal(&mut self, key: KeyRef<'_>, by: &Decimal) {
-        self.edit_buckets(key, self.now_ms, b"", |history, field, deadline| {
+        self.edit_buckets(key, self.now_ms, b"", |history, field| {
             let tag = history.write.tag;
-            !by.is_zero() && history.change(field, deadline, |sum| sum.add_decimal(tag, by))
+            !by.is_zero() && history.change(field, Keep, |sum| sum.add_decimal(tag, by))
         });
     }
 
@@ -72,9 +120,9 @@ impl Keys<'_> {
             true => ":".to_owned(),
             false => format!(":{:x}.{:x}", me.node, me.epoch),
         };
-        self.edit_buckets(key, self.now_ms, writer.as_bytes(), |history, field, deadline| {
+        self.edit_buckets(key, self.now_ms, writer.as_bytes(), |history, field| {
             let known = history.view().get(field).and_then(|peak| peak.integer().ok());
-            known < Some(size) && history.set(field, size.to_string().as_bytes(), deadline)
+            known < Some(size) && history.set(field, size.to_string().as_bytes(), Keep)
         });
     }
 
@@ -116,7 +164,7 @@ impl Keys<'_> {
     }
 
     fn add_to_buckets(&mut self, key: KeyRef<'_>, by: i128, at_ms: u64) -> bool {
-        self.edit_buckets(key, at_ms, b"", |history, field, deadline| {
+        self.edit_buckets(key, at_ms, b"", |history, field| {
             let write = history.write;
             if let (EditTarget::Members(hash), Ok(by)) = (&mut history.target, by.try_into())
                 && hash.count(&write, field, by).is_some()
@@ -124,7 +172,7 @@ impl Keys<'_> {
                 history.changed = true;
                 return false;
             }
-            history.change(field, deadline, |sum| sum.add(write.tag, by))
+            history.change(field, Keep, |sum| sum.add(write.tag, by))
         })
     }
 
@@ -135,23 +183,18 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         at_ms: u64,
         suffix: &[u8],
-        edit: impl Fn(&mut HashEdit<'_>, &[u8], MemberDeadline) -> bool,
+        edit: impl Fn(&mut HashEdit<'_>, &[u8]) -> bool,
     ) -> bool {
         let (recording, name) = (&self.keyspace.recording, Derived::History.name(key.name));
-        // Sums may still be pending when the last prefix is removed.
-        let usual = || RecordingRules::default().history_retention;
-        let retention = recording.rules().map_or_else(usual, |rules| rules.history_retention);
         let (history, mut fields) = (KeyRef::new(key.db, &name), sum_fields(at_ms));
         fields.iter_mut().for_each(|field| field.extend_from_slice(suffix));
         let edit_all = |history: &mut HashEdit<'_>| {
-            let (view, mut added) = (history.view(), 0);
+            let view = history.view();
             if !recording.allowance().admits(!view.is_empty()) && !view.contains(&fields[0]) {
+                recording.status.lock().left_out_ms = Some(at_ms);
                 return false;
             }
-            for ((field, (_, length_ms)), kept) in fields.iter().zip(RESOLUTIONS).zip(retention) {
-                let expires_at_ms = (at_ms / length_ms + 1 + u64::from(kept)) * length_ms;
-                added += usize::from(edit(history, field, MemberDeadline::IfNew(expires_at_ms)));
-            }
+            let added = fields.iter().filter(|field| edit(history, field)).count();
             recording.note_growth(added * FIELD_BYTES);
             true
         };
@@ -182,15 +225,18 @@ impl Keys<'_> {
         self.purge_opened(history);
         let divides =
             |(_, length_ms): &(u8, u64)| multiples_ms.iter().all(|ms| ms % length_ms == 0);
-        let (letter, length_ms) = RESOLUTIONS.into_iter().rfind(divides).unwrap_or(RESOLUTIONS[0]);
-        let Ok(Some(history)) = self.hash(history) else { return Ok(Vec::new()) };
+        let resolution = RESOLUTIONS.iter().rposition(divides).unwrap_or(0);
+        let (Ok(Some(history)), Some(rules)) =
+            (self.hash(history), self.keyspace.recording.rules())
+        else {
+            return Ok(Vec::new());
+        };
+        let is_wanted = |it: &Bucket| {
+            (it.resolution, it.aggregation) == (resolution, aggregation)
+                && it.is_kept(rules, self.now_ms)
+        };
         let buckets = history.fields().filter_map(|(field, value)| {
-            let field = str::from_utf8(field.strip_prefix(&[letter])?).ok()?;
-            let number = match aggregation {
-                Aggregation::Sum => field,
-                Aggregation::Max => field.split_once(':')?.0,
-            };
-            Some((number.parse::<u64>().ok()?.checked_mul(length_ms)?, Decimal::parse(&value)?))
+            Some((Bucket::parse(field).filter(is_wanted)?.start_ms, Decimal::parse(&value)?))
         });
         Ok(buckets.collect())
     }

@@ -61,6 +61,8 @@ pub enum SurveyFinding {
     Outbox,
     /// The key is itself a stream of events, and has to be trimmed or deleted.
     Overdue,
+    /// The key is itself a history, which may have to be trimmed.
+    History,
 }
 
 /// The result of the survey of a shard.
@@ -166,7 +168,7 @@ impl<'k> RecordedKeys<'k> {
         }
         match rules.derivation(name) {
             Some((Derived::Seen, source)) => found(source, SurveyFinding::Members),
-            Some((Derived::History, _)) => {}
+            Some((Derived::History, _)) => found(name, SurveyFinding::History),
             other => {
                 if let Some((Derived::Outbox, source)) = other {
                     found(source, SurveyFinding::Outbox);

@@ -15,6 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 /// Beyond this size of the noted changes, only the keys are noted, and beyond twice the size only
 /// that there are changes.
 const NOTED_BYTES_MAX: usize = 8 << 20;
+/// A restore counts as over when no key has come for this long.
+const RESTORE_GAP_MS: u64 = 2_000;
 
 /// Every set of rules that this process has used. They are never freed, so that commands read them
 /// without a lock.
@@ -30,6 +32,8 @@ pub struct Recording {
     notes_changes: AtomicBool,
     /// Whether any shard may have increments that are not in a history yet.
     pub(crate) has_sums: AtomicBool,
+    /// When the restore for which events wait counts as over (Unix ms).
+    restoring_until_ms: AtomicU64,
     limit_bytes: AtomicU64,
     used_bytes: CachePadded<AtomicU64>,
     changes: CachePadded<Mutex<NotedChanges>>,
@@ -48,6 +52,8 @@ pub struct RecordingStatus {
     pub wait: Option<(u64, String)>,
     /// The prefix of the keys whose events were last removed while needed, and when (Unix ms).
     pub unread: Option<(Name, u64)>,
+    /// When a history last had no room for an increment or a peak (Unix ms).
+    pub left_out_ms: Option<u64>,
 }
 
 /// What the memory limit still allows, the most last.
@@ -123,6 +129,22 @@ impl Recording {
     #[inline(always)]
     pub fn has_history(&self, name: &[u8]) -> bool {
         self.has_history.load(Relaxed) && self.rules().is_some_and(|it| it.has_history(name))
+    }
+
+    /// Whether events wait once this key is restored, until the restore is over. A backup has a key
+    /// and its events in any order (E7).
+    pub fn begins_restore(&self, name: &[u8]) -> bool {
+        self.rules().is_some_and(|rules| rules.has_events(name) || rules.writes(name))
+    }
+
+    pub fn note_restore(&self, now_ms: u64) {
+        self.restoring_until_ms.store(now_ms + RESTORE_GAP_MS, Relaxed);
+    }
+
+    pub fn is_restoring(&self, now_ms: u64) -> bool {
+        let left_ms = self.restoring_until_ms.load(Relaxed).saturating_sub(now_ms);
+        // Much more is left only if the clock was set back.
+        (1..2 * RESTORE_GAP_MS).contains(&left_ms)
     }
 
     /// The estimated memory of all derived keys.

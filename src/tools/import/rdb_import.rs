@@ -7,13 +7,16 @@ use super::files::FileSource;
 use super::key_writer::KeyWriter;
 use super::summary::ImportSummary;
 use crate::cli::KeyMap;
-use crate::remote::{Link, ProgressMeter, longest_argument};
+use crate::remote::{Link, ProgressMeter, config_value, longest_argument};
 use crate::transfer::stream_commands;
+use headcount_base::derived_key::{Derived, FEED};
 use headcount_node::clock::unix_ms;
 use headcount_rdb::{Element, Entry, Key, Kind, Reader};
 use std::path::Path;
 
 const TOO_LONG: &str = "a part of it is longer than the server's proto-max-bulk-len";
+const RECORDS_EVENTS: &str =
+    "the server writes such keys itself. To import events, unset events-prefix meanwhile";
 
 /// Where the keys of an RDB file go.
 pub(crate) enum RdbDestination<'a> {
@@ -33,8 +36,10 @@ pub(crate) fn import_rdb(
     destination: RdbDestination<'_>,
     progress: &mut ProgressMeter,
 ) -> (ImportSummary, Result<(), ImportError>) {
-    let capabilities = supported_kinds(link).and_then(|it| Ok((it, longest_argument(link)?)));
-    let (kinds, argument_bytes_max) = match capabilities {
+    let capabilities = supported_kinds(link).and_then(|kinds| {
+        Ok((kinds, longest_argument(link)?, config_value(link, "events-prefix")?))
+    });
+    let (kinds, argument_bytes_max, events_prefix) = match capabilities {
         Ok(capabilities) => capabilities,
         Err(error) => return (ImportSummary::default(), Err(error.into())),
     };
@@ -51,6 +56,7 @@ pub(crate) fn import_rdb(
         progress,
         kinds,
         argument_bytes_max,
+        records_events: events_prefix.is_some_and(|prefixes| !prefixes.is_empty()),
         keeps_expired,
         selection,
     };
@@ -69,6 +75,7 @@ struct RdbImport<'a, 'l> {
     /// The types that the server supports.
     kinds: Vec<Kind>,
     argument_bytes_max: usize,
+    records_events: bool,
     keeps_expired: bool,
     selection: &'a KeyMap,
 }
@@ -115,6 +122,8 @@ impl RdbImport<'_, '_> {
             self.summary().refuse(&key.name, "the server has no such database");
         } else if key.name.len() > self.argument_bytes_max {
             self.summary().refuse(&key.name, TOO_LONG);
+        } else if self.records_events && holds_events(&self.writer.map.name(&key.name)) {
+            self.summary().refuse(&key.name, RECORDS_EVENTS);
         } else {
             return self.write(key);
         }
@@ -156,6 +165,10 @@ impl RdbImport<'_, '_> {
         let keys = self.writer.summary().keys();
         self.progress.show(self.reader.offset(), keys);
     }
+}
+
+fn holds_events(name: &[u8]) -> bool {
+    name.starts_with(FEED) || Derived::parse(name).is_some_and(|(kind, _)| kind != Derived::History)
 }
 
 /// Returns the length of the longest command argument that an element needs.

@@ -14,6 +14,7 @@ use crate::remote::{
 };
 use headcount_base::key_slot;
 use headcount_client::{Client, Reply};
+use headcount_crdt::Tombstones;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
@@ -264,8 +265,11 @@ impl Restore {
     }
 }
 
+/// Whether the key, or each of its members, has expired since the backup.
 fn has_expired(payload: &[u8]) -> bool {
-    let payload = Payload::decode(payload).ok();
-    let expires_at_ms = payload.and_then(|payload| payload.state.deadline_ms(payload.read_ms));
-    expires_at_ms.is_some_and(|at_ms| at_ms <= unix_ms())
+    Payload::decode(payload).is_ok_and(|Payload { mut state, .. }| {
+        let now_ms = unix_ms();
+        state.purge_expired(now_ms, Tombstones::KEEP);
+        state.kind(now_ms).is_none()
+    })
 }

@@ -60,3 +60,12 @@ fn eviction_is_a_leave_and_spares_the_events() {
     node.run(&["CONFIG SET maxmemory 0"]);
     node.await_events("hc:events:{k}", &["k ann join", "k ann leave"]);
 }
+
+#[test]
+fn an_increment_that_was_left_out_is_reported_when_there_is_room_again() {
+    let mut node = Recorded::start(&["--recording-max-memory", "1"]);
+    node.run(&["INCR k"]);
+    assert_eq!(node.total("k", "sum"), "");
+    node.run(&["CONFIG SET recording-max-memory 1gb"]);
+    node.await_reply("INFO health", "were left out of the history");
+}
