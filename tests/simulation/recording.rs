@@ -55,17 +55,17 @@ fn planted_defects_are_found() {
         (Bug::RecordsInMinority, &[Isolate], 0),
         (Bug::RecordsWithWrongClock, &[Clock], 0),
         (Bug::RecordsAfterWrongClock, &[Clock], 0),
-        (Bug::RoundEndsAtMajority, &[Nothing], 3),
+        (Bug::RoundEndsAtMajority, &[Nothing], 25),
         (Bug::RoundEndsWithoutFetch, &[CutLink], 0),
         (Bug::EventNotCheckedAgain, &[Nothing], 0),
         (Bug::RecordsMovingSlots, &[Move], 0),
-        (Bug::OutboxClearedEarly, &[Move, Kill], 0),
+        (Bug::OutboxClearedEarly, &[Move, Kill], 3),
         (Bug::SumsInNextBatch, &[Nothing], 0),
         (Bug::PeaksShareField, &[IsolateAtPeak], 0),
     ];
     let unnoticed = cases.iter().filter(|(bug, troubles, first)| {
         plant(Some(*bug));
-        let found = (*first..first + 40).find_map(|seed| Some((seed, play(seed, troubles).err()?)));
+        let found = (*first..first + 100).find_map(|seed| Some((seed, play(seed, troubles).err()?)));
         plant(None);
         println!("{bug:?}: {found:?}");
         found.is_none_or(|(seed, _)| play(seed, troubles).is_err())

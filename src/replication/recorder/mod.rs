@@ -3,7 +3,7 @@
 //! Events come from comparing a key with the hash of its members' last events. The recorder notes
 //! the members that differ, and asks its group in a *round*. Once a majority has agreed, and it has
 //! all writes that its peers had, it announces those that still differ. docs/design/recording.md
-//! has the rules E1 to E7.
+//! has the rules E1 to E8.
 //!
 //! This is a state machine without I/O or clocks. The replication engine runs it on a node that may
 //! have peers, and a timer of the server on any other.

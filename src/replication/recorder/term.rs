@@ -12,6 +12,8 @@ use headcount_store::{KeyRef, RecordedKeys, SurveyFinding};
 
 /// Interval at which the recorder looks for changes, and begins a round if there are any.
 const ROUND_EVERY_MS: u64 = 50;
+/// A round announces only if it begins within this time after another one has succeeded (E8).
+const FOLLOWS_MS: u64 = 2 * ROUND_EVERY_MS;
 
 #[derive(Debug)]
 pub(super) struct Term {
@@ -21,6 +23,10 @@ pub(super) struct Term {
     pub(super) relay: Relay,
     /// The round in progress, with the members that it may announce.
     round: Option<(Round, Noted)>,
+    /// Whether that round only catches up, for another one that follows at once.
+    is_preliminary: bool,
+    /// When the last round succeeded (monotonic ms).
+    succeeded_ms: Option<u64>,
     fetches: Fetches,
     /// When the next round may begin (monotonic ms).
     next_round_ms: u64,
@@ -40,6 +46,8 @@ impl Term {
             backlog: Backlog::default(),
             relay: Relay::default(),
             round: None,
+            is_preliminary: false,
+            succeeded_ms: None,
             fetches: Fetches::new(),
             next_round_ms: 0,
             awaits_batches: false,
@@ -133,6 +141,11 @@ impl Term {
             let outcome = round.advance(facts, &mut self.fetches, effects);
             self.awaits_batches = matches!(outcome, Err(Obstacle::Ahead(_)));
             match (outcome, round.is_void(now)) {
+                (Ok(()), false) if self.is_preliminary => {
+                    self.give_up_round();
+                    (self.succeeded_ms, self.next_round_ms) = (Some(now.mono_ms), 0);
+                    self.advance(number, keys, facts, effects);
+                }
                 (Ok(()), false) => self.write(keys, facts, effects),
                 (Ok(()), true) => self.fail("this node is too slow".to_owned(), now.mono_ms),
                 (Err(obstacle @ (Obstacle::NoMajority | Obstacle::Restore)), _)
@@ -155,6 +168,8 @@ impl Term {
         self.next_round_ms = now.mono_ms + ROUND_EVERY_MS;
         self.has_missed_keys |= self.backlog.take_changes(keys, facts);
         let noted = self.backlog.note_differences(keys);
+        let follows = self.succeeded_ms.is_some_and(|ms| now.mono_ms <= ms + FOLLOWS_MS);
+        self.is_preliminary = !follows && !noted.is_empty() && facts.connected().next().is_some();
         self.relay.pack(number, keys, facts);
         if !noted.is_empty() || self.backlog.needs_round() || self.relay.needs_round(now.mono_ms) {
             self.round = Some((Round::new(number, now), noted));
@@ -170,7 +185,7 @@ impl Term {
         facts: &RecorderFacts<'_>,
         effects: &mut Vec<RecorderEffect>,
     ) {
-        self.stuck = None;
+        (self.stuck, self.succeeded_ms) = (None, Some(facts.now.mono_ms));
         for (key, differences) in self.round.take().into_iter().flat_map(|(_, noted)| noted) {
             let feed = keys.rules.feed_of(&key.1).filter(|feed| facts.owns(feed));
             if keys.announce(KeyRef::new(key.0, &key.1), &differences, feed.as_deref()) {

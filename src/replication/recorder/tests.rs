@@ -76,6 +76,15 @@ impl Recorder {
         rounds.max()
     }
 
+    /// Lets node 2 say yes.
+    fn answer(&mut self, round: u64, wall_ms: u64, is_restoring: bool) {
+        let (holds, may) = Default::default();
+        let answer = RoundAnswer { round, is_yes: true, is_restoring, wall_ms, holds, may };
+        self.at(wall_ms, |recorder, keyspace, facts| {
+            recorder.receive(keyspace, 2, RecorderMessage::Answer(answer), facts)
+        });
+    }
+
     fn events(&self) -> u64 {
         self.keyspace.recording.status.lock().events
     }
@@ -95,23 +104,21 @@ fn a_key_expires_and_returns_by_the_clocks_of_other_threads() {
 }
 
 #[test]
-fn a_round_is_void_after_a_second_a_vote_or_a_restore() {
+fn only_a_second_round_writes_unless_it_is_late_or_disturbed() {
     for (wall_ms, votes, is_restoring, events) in [
-        (500, false, false, 1),
+        (700, false, false, 1),
         (1_500, false, false, 0),
-        (500, true, false, 0),
-        (500, false, true, 0),
+        (700, true, false, 0),
+        (700, false, true, 0),
     ] {
         let mut node = Recorder::new(1);
         let round = node.run_from(1).expect("a question");
-        node.at(wall_ms, |recorder, keyspace, facts| {
-            if votes {
-                assert!(!recorder.vote(2, facts));
-            }
-            let (holds, may) = Default::default();
-            let answer = RoundAnswer { round, is_yes: true, is_restoring, wall_ms, holds, may };
-            recorder.receive(keyspace, 2, RecorderMessage::Answer(answer), facts);
-        });
+        node.answer(round, 300, false);
+        let round = node.run_from(300).expect("a second question");
+        if votes {
+            assert!(!node.at(wall_ms, |recorder, _, facts| recorder.vote(2, facts)));
+        }
+        node.answer(round, wall_ms, is_restoring);
         node.run_from(wall_ms);
         assert_eq!(node.events(), events);
     }
