@@ -65,7 +65,8 @@ fn planted_defects_are_found() {
     ];
     let unnoticed = cases.iter().filter(|(bug, troubles, first)| {
         plant(Some(*bug));
-        let found = (*first..first + 100).find_map(|seed| Some((seed, play(seed, troubles).err()?)));
+        let found =
+            (*first..first + 100).find_map(|seed| Some((seed, play(seed, troubles).err()?)));
         plant(None);
         println!("{bug:?}: {found:?}");
         found.is_none_or(|(seed, _)| play(seed, troubles).is_err())

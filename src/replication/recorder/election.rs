@@ -8,10 +8,14 @@ use std::collections::BTreeMap;
 
 /// Interval after which a fit node tells its peers so again, at its next tick.
 const REPEAT_MS: u64 = 150;
+/// For so long a node whose clock was ahead leaves it to its peers to become fit.
+const DEFER_MS: u64 = 3_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Election {
     own: Fitness,
+    /// When that last changed (monotonic ms).
+    changed_ms: u64,
     /// When the peers were last told (monotonic ms).
     told_ms: u64,
     /// What each peer has said, and when (monotonic ms).
@@ -51,6 +55,9 @@ impl Election {
         effects: &mut Vec<RecorderEffect>,
     ) {
         let now_ms = facts.now.mono_ms;
+        if own != self.own {
+            self.changed_ms = now_ms;
+        }
         if own != self.own || self.is_candidate() && now_ms >= self.told_ms + REPEAT_MS {
             (self.own, self.told_ms) = (own, now_ms);
             let tell =
@@ -74,6 +81,11 @@ impl Election {
                 (Fitness::Unfit, ..) | (_, Service::Loading | Service::Ending, _) => None,
                 (fitness, Service::Since(since_ms), node) => Some((fitness, since_ms, node)),
             });
-        ranks.min().map(|(.., node)| node)
+        let defers =
+            facts.connected().next().is_some() && facts.now.mono_ms < self.changed_ms + DEFER_MS;
+        ranks
+            .min()
+            .filter(|(fitness, ..)| *fitness == Fitness::Fit || !defers)
+            .map(|(.., node)| node)
     }
 }

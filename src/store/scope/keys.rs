@@ -186,15 +186,15 @@ impl<'k> Keys<'k> {
 
     /// DEL: returns whether the key existed.
     pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
-        if let [b'h', b'c', b':', ..] = key.name {
-            // Earlier increments must not bring a deleted history back.
-            self.write_sums(self.keyspace.lock_of(key));
-        }
         self.delete_before(key, Afterwards::StaysDeleted)
     }
 
     /// Deletes a key; returns whether it existed.
     pub(super) fn delete_before(&mut self, key: KeyRef<'_>, afterwards: Afterwards) -> bool {
+        if let [b'h', b'c', b':', ..] = key.name {
+            // Earlier increments must not outlast a history that is deleted or replaced.
+            self.write_sums(self.keyspace.lock_of(key));
+        }
         if self.needs_no_tombstones() {
             return self.remove(key);
         }

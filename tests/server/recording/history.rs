@@ -27,8 +27,10 @@ fn sums_have_all_increments_and_no_other_writes() {
         assert_eq!(node.total("k", "sum"), sum, "after {line}");
     }
     assert_eq!(node.total("k2", "sum"), "");
-    node.run(&["INCR k", "FLUSHDB"]);
-    assert_eq!(node.total("k", "sum"), "");
+    for removal in ["DEL hc:history:{k}", "COPY other hc:history:{k} REPLACE", "FLUSHDB"] {
+        node.run(&["HSET other a 1", "INCR k", removal]);
+        assert_eq!(node.total("k", "sum"), "", "after {removal}");
+    }
 }
 
 #[test]

@@ -33,6 +33,8 @@ pub struct Clients {
     pub is_healed: bool,
     /// Whether anything but heartbeats is written.
     pub are_changing: bool,
+    /// How much earlier than at the last moment these users renew.
+    pub lead_ms: u64,
     pub crowd_min: u64,
     /// The acknowledged increments, by the start of their minute.
     pub sums: BTreeMap<u64, i64>,
@@ -72,6 +74,7 @@ impl Clients {
             avoided: None,
             is_healed: true,
             are_changing: false,
+            lead_ms: 0,
             crowd_min: 0,
             sums: BTreeMap::new(),
         }
@@ -121,7 +124,8 @@ impl Clients {
             let (since_ms, until_ms) = user.covered_ms;
             user.covered_ms = (if now_ms < until_ms { since_ms } else { now_ms }, now_ms + TTL_MS);
             let is_late = is_steady && self.are_changing && self.random.chance(700);
-            user.next_ms = now_ms + if is_late { TTL_MS - STEP_MS } else { TTL_MS * 2 / 3 };
+            user.next_ms =
+                now_ms + if is_late { TTL_MS - STEP_MS - self.lead_ms } else { TTL_MS * 2 / 3 };
         } else if !is_steady && self.random.chance(700) {
             keys.edit_set(key(room), Missing::Skip, |set| set.remove(&member)).expect("a set");
         }

@@ -77,6 +77,9 @@ pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
 
 impl Run<'_> {
     fn episode(&mut self, trouble: Trouble, has_groups: bool) -> Result<(), String> {
+        // A heartbeat on a node that the recorder cannot ask has to reach the others in time.
+        let Setting { tick_ms, delay_ms, .. } = self.world.plan.setting;
+        self.clients.lead_ms = if trouble == Trouble::CutLink { tick_ms + delay_ms.1 } else { 0 };
         self.clients.are_changing = true;
         self.pass(1_500)?;
         let nodes = self.world.plan.setting.nodes;
