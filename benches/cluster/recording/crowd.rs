@@ -45,7 +45,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     }
     rows.push(row("three nodes: a new recorder has caught up".to_owned(), takeovers_ms));
     Ok(format!(
-        "A set has {} members, and in each second 5k others join and 5k expire, for {} s. An event's time is from the \
+        "On nodes without a log, a set has {} members, and in each second 5k others join and 5k expire, for {} s. An event's time is from the \
          SADDEX or the deadline to the reply of XREAD, on three nodes at one that does not record. For the last row, \
          {MISSED} members are removed, the recorder is killed at once, and their leaves are awaited; {} times.\n\n{}",
         short(extent.keys),

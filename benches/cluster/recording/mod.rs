@@ -10,6 +10,7 @@ use super::tools::{median, spread, table};
 use std::io;
 
 const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
+const LOGGED: [&str; 4] = ["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"];
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
@@ -39,7 +40,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     }
     Ok(format!(
         "## Events and history\n\nCPU time of all nodes in µs per write without `events-prefix` and `history-prefix`, and \
-         the ratio with them. {CONNECTIONS} clients send pipelines of {PIPELINE}, and the nodes write no log. The sides took \
+         the ratio with them. {CONNECTIONS} clients send pipelines of {PIPELINE}, and the nodes write a log. The sides took \
          turns {} times; a ratio is the median (least–most) of the turns.\n\n{}\n{}",
         TURNS * extent.turns,
         table(&["write", "one node", "with / without", "three nodes", "with / without"], &rows),
@@ -54,9 +55,10 @@ fn compare(
     items: usize,
     extent: &Extent,
 ) -> io::Result<[String; 2]> {
+    let recorded = [&LOGGED[..], &RECORDED].concat();
     let start =
         |flags| if nodes == 1 { Group::alone(false, flags) } else { Group::nodes(nodes, flags) };
-    let (sides, mut costs) = ([start(&[])?, start(&RECORDED)?], [Vec::new(), Vec::new()]);
+    let (sides, mut costs) = ([start(&LOGGED)?, start(&recorded)?], [Vec::new(), Vec::new()]);
     let numbers = Numbers::Below { bound: items, seed: 0 };
     let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 100 };
     for side in &sides {
