@@ -42,7 +42,7 @@ those of primary-prefix.",
             AtRunTime,
             ValueKind::Words(HISTORY_RETENTION),
             "How many minutes, hours and days of history are kept.
-A change applies to those that begin afterwards.",
+Lowering a number deletes the older ones at once.",
         ),
         Directive::new(
             "recording-max-memory",

@@ -44,9 +44,9 @@ fn announced(node: &mut Recorded, key: &str) -> BTreeSet<String> {
     let mut members = BTreeSet::new();
     for event in node.events(&format!("hc:events:{{{key}}}")) {
         let member = event.split(' ').nth(1).expect("a member").to_owned();
-        let is_news =
+        let changes =
             if event.ends_with("join") { members.insert(member) } else { members.remove(&member) };
-        assert!(is_news, "{event} is repeated");
+        assert!(changes, "{event} is repeated");
     }
     members
 }
