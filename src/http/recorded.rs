@@ -6,24 +6,9 @@ use super::error::Failure;
 use super::json::text;
 use super::link::{Link, unexpected};
 use axum::http::StatusCode;
+use headcount_base::EntryId;
 use headcount_base::derived_key::Derived;
 use headcount_client::Reply;
-
-/// The id of a stream entry.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct EntryId {
-    time_ms: u64,
-    sequence: u64,
-}
-
-impl EntryId {
-    const MAX: EntryId = EntryId { time_ms: u64::MAX, sequence: u64::MAX };
-
-    fn parse(id: &str) -> Option<EntryId> {
-        let (time_ms, sequence) = id.split_once('-')?;
-        Some(EntryId { time_ms: time_ms.parse().ok()?, sequence: sequence.parse().ok()? })
-    }
-}
 
 /// A join or a leave.
 pub(crate) struct MemberEvent {
@@ -34,8 +19,7 @@ pub(crate) struct MemberEvent {
 
 impl MemberEvent {
     fn new(member: &[u8], name: &[u8], id: EntryId) -> Option<MemberEvent> {
-        let event =
-            MemberEvent { member: member.to_vec(), is_join: name == b"join", at_ms: id.time_ms };
+        let event = MemberEvent { member: member.to_vec(), is_join: name == b"join", at_ms: id.ms };
         (event.name().as_bytes() == name).then_some(event)
     }
 
@@ -54,7 +38,7 @@ impl Entry {
     fn parse(reply: &Reply) -> Option<Entry> {
         let Reply::Array(parts) = reply else { return None };
         let [Reply::Bulk(id), Reply::Array(fields)] = &parts[..] else { return None };
-        let id = EntryId::parse(&text(id))?;
+        let id = EntryId::parse(id, 0)?;
         let field = |wanted: &[u8]| {
             fields.chunks(2).find_map(|pair| match pair {
                 [Reply::Bulk(name), Reply::Bulk(value)] if name == wanted => Some(value),
@@ -88,7 +72,7 @@ pub(crate) async fn after(
         return Ok(Vec::new());
     }
     let (stream, count) = (Derived::Events.name(key.as_bytes()), count.to_string());
-    let start = format!("({}-{}", id.time_ms, id.sequence);
+    let start = format!("({id}");
     entries(link, &[b"XRANGE", &stream, start.as_bytes(), b"+", b"COUNT", count.as_bytes()]).await
 }
 
@@ -109,7 +93,9 @@ pub(crate) async fn last_event(
     let seen = Derived::Seen.name(key.as_bytes());
     let Reply::Bulk(value) = read(link, &[b"HGET", &seen, member]).await? else { return Ok(None) };
     let value = text(&value);
-    let parse = |(name, id)| MemberEvent::new(member, str::as_bytes(name), EntryId::parse(id)?);
+    let parse = |(name, id)| {
+        MemberEvent::new(member, str::as_bytes(name), EntryId::parse(str::as_bytes(id), 0)?)
+    };
     Ok(value.split_once(' ').and_then(parse))
 }
 
