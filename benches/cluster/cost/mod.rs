@@ -18,7 +18,7 @@ use writes::{PACED_PER_S, PIPELINE, Sending};
 
 /// All servers write a log. They do not rewrite it, because Redis does that in a child process,
 /// whose time would not be counted.
-const LOG: [&str; 6] =
+pub const LOG: [&str; 6] =
     ["--appendonly", "yes", "--appendfsync", "everysec", "--auto-aof-rewrite-percentage", "0"];
 
 /// Names of the rows without a workload, for `--only`.

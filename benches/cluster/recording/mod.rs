@@ -4,13 +4,13 @@
 mod crowd;
 
 use super::Extent;
+use super::cost::LOG;
 use super::group::Group;
 use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
 use super::tools::{median, spread, table};
 use std::io;
 
 const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
-const LOGGED: [&str; 4] = ["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"];
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
@@ -55,10 +55,10 @@ fn compare(
     items: usize,
     extent: &Extent,
 ) -> io::Result<[String; 2]> {
-    let recorded = [&LOGGED[..], &RECORDED].concat();
+    let recorded = [&LOG[..], &RECORDED].concat();
     let start =
         |flags| if nodes == 1 { Group::alone(false, flags) } else { Group::nodes(nodes, flags) };
-    let (sides, mut costs) = ([start(&LOGGED)?, start(&recorded)?], [Vec::new(), Vec::new()]);
+    let (sides, mut costs) = ([start(&LOG)?, start(&recorded)?], [Vec::new(), Vec::new()]);
     let numbers = Numbers::Below { bound: items, seed: 0 };
     let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 100 };
     for side in &sides {
