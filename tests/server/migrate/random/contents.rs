@@ -3,7 +3,7 @@
 use super::commands::DATABASES;
 use crate::differential::Command;
 use crate::migrate::ask;
-use crate::support::{print, show};
+use crate::support::{against_both, print, show};
 use headcount_client::{Client, Reply};
 use headcount_crdt::hll;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,17 +21,16 @@ pub fn contents(client: &mut Client) -> Contents {
             let kind = show(&client.call(&["TYPE", &name]));
             let is_lacking = ["array", "vectorset"].contains(&kind.as_str());
             if !name.starts_with("headcount:follow:") && !is_lacking {
-                contents.insert((db, name.clone()), content(client, &name));
+                contents.insert((db, name.clone()), content(client, &name, &kind));
             }
         }
     }
     contents
 }
 
-fn content(client: &mut Client, name: &str) -> String {
+fn content(client: &mut Client, name: &str, kind: &str) -> String {
     let mut said = |words: &[&str]| client.call(words).expect("a reply");
-    let kind = show(&Ok(said(&["TYPE", name])));
-    let value = match kind.as_str() {
+    let value = match kind {
         "string" => said(&["GET", name]),
         "list" => said(&["LRANGE", name, "0", "-1"]),
         "set" => said(&["SMEMBERS", name]),
@@ -49,7 +48,7 @@ fn content(client: &mut Client, name: &str) -> String {
     if kind == "set" || kind == "hash" {
         parts.sort();
     }
-    if let (Reply::Array(items), "hash") = (&value, kind.as_str()) {
+    if let (Reply::Array(items), "hash") = (&value, kind) {
         let fields: Vec<String> = items.chunks(2).map(|pair| print::text(&pair[0])).collect();
         let count = fields.len().to_string();
         let mut ask = vec!["HPEXPIRETIME", name, "FIELDS", &count];
@@ -74,7 +73,12 @@ fn content(client: &mut Client, name: &str) -> String {
 fn stream(client: &mut Client, name: &str) -> String {
     let mut said = |words: &[&str]| client.call(words).expect("a reply");
     let mut parts = vec![print::redis_cli(&said(&["XRANGE", name, "-", "+"]))];
-    let Reply::Array(groups) = said(&["XINFO", "GROUPS", name]) else { panic!("no groups") };
+    let groups = match said(&["XINFO", "GROUPS", name]) {
+        Reply::Array(groups) => groups,
+        // The stream has expired since its type was read. Keys of other types read as empty then.
+        Reply::Error(text) if text[..] == *b"ERR no such key" => return "no stream".to_owned(),
+        other => panic!("no groups in {name}: {other:?}"),
+    };
     for group in groups {
         let Reply::Array(fields) = group else { panic!("no group") };
         // The name, the numbers of consumers and of pending entries, and the last one delivered.
@@ -126,4 +130,21 @@ pub fn written_out(commands: &[Command]) -> String {
         words.join(" ") + "\n"
     };
     commands.iter().map(line).collect()
+}
+
+/// A key can expire between the commands that read it.
+#[test]
+fn a_key_that_disappears_after_its_type_was_read_differs_from_what_it_was() {
+    against_both(&[], |server| {
+        let mut client = server.connect();
+        for write in
+            ["SET k v", "RPUSH k v", "SADD k v", "HSET k f v", "ZADD k 1 v", "XADD k 1-1 f v"]
+        {
+            ask(&mut client, write);
+            let kind = ask(&mut client, "TYPE k");
+            let before = content(&mut client, "k", &kind);
+            ask(&mut client, "DEL k");
+            assert_ne!(content(&mut client, "k", &kind), before);
+        }
+    });
 }
