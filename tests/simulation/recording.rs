@@ -9,12 +9,17 @@
 mod checks;
 mod clients;
 mod episodes;
+mod retried_sums;
 
 use crate::seeds::seeds;
 use episodes::{Trouble, Trouble::*, play};
 
 fn explore(troubles: &[Trouble]) {
-    let failure = |seed| Some(format!("HEADCOUNT_SEED={seed}: {}", play(seed, troubles).err()?));
+    for_all_seeds(|seed| play(seed, troubles));
+}
+
+fn for_all_seeds(play: impl Fn(u64) -> Result<(), String>) {
+    let failure = |seed| Some(format!("HEADCOUNT_SEED={seed}: {}", play(seed).err()?));
     let failures: Vec<String> = seeds(12).filter_map(failure).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
@@ -42,6 +47,11 @@ fn crashes_lost_disks_and_removed_nodes_leave_no_ghost() {
 #[test]
 fn the_feed_gets_the_events_of_other_groups() {
     explore(&[Move, Isolate, Pause, Kill, IsolateAndRestart]);
+}
+
+#[test]
+fn moving_counters_agree_with_their_sums_after_retries() {
+    for_all_seeds(retried_sums::play);
 }
 
 #[cfg(debug_assertions)]

@@ -66,7 +66,7 @@ impl Checks {
             let Some(process) = &world.nodes[node].process else { continue };
             let status = process.keyspace.recording.status.lock().clone();
             if !self.has_faults && !self.has_moves && !process.keyspace.has_dirty() {
-                counter_has_its_sums(world, node)?;
+                counter_has_its_sums(world, node, COUNTER)?;
             }
             if status.is_recorder {
                 raise(&mut self.peaks, history(world, node, CROWD, Aggregation::Max, MINUTE_MS));
@@ -98,7 +98,7 @@ impl Checks {
             self.check_user(world, user, state.is_on)?;
         }
         for node in servers(world, COUNTER) {
-            counter_has_its_sums(world, node)?;
+            counter_has_its_sums(world, node, COUNTER)?;
             let mut sums = history(world, node, COUNTER, Aggregation::Sum, MINUTE_MS);
             sums.retain(|(_, sum)| *sum != 0);
             let expected: Vec<_> =
@@ -200,16 +200,16 @@ fn raise(peaks: &mut BTreeMap<u64, i64>, noted: Vec<(u64, i64)>) {
     }
 }
 
-/// An increment and its buckets arrive, and are lost, together.
-fn counter_has_its_sums(world: &World<'_>, node: NodeIndex) -> Result<(), String> {
-    let total = open(world, node, key(COUNTER))
-        .string(key(COUNTER))
+/// An increment and its buckets arrive, and are lost, together. Returns the counter's value.
+pub fn counter_has_its_sums(world: &World<'_>, node: NodeIndex, name: &str) -> Result<i64, String> {
+    let total = open(world, node, key(name))
+        .string(key(name))
         .expect("a string")
-        .map_or("0".to_owned(), |it| text(&it));
+        .map_or(0, |it| text(&it).parse().expect("an integer"));
     for minutes in [1, 60, 1_440] {
-        let buckets = history(world, node, COUNTER, Aggregation::Sum, minutes * MINUTE_MS);
+        let buckets = history(world, node, name, Aggregation::Sum, minutes * MINUTE_MS);
         let sum: i64 = buckets.iter().map(|(_, sum)| sum).sum();
-        require!(sum.to_string() == total, "node {node} has counted {total}, and recorded {sum}");
+        require!(sum == total, "node {node} has counted {total} in {name}, and recorded {sum}");
     }
-    Ok(())
+    Ok(total)
 }

@@ -14,7 +14,7 @@ use headcount_config::Config;
 pub const STEP_MS: u64 = 10;
 const EPISODES: usize = 3;
 /// The longest time after a fault until everything is right.
-const SETTLE_MS: u64 = 30_000;
+pub const SETTLE_MS: u64 = 30_000;
 
 /// What happens to one node, which is mostly a recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,19 +48,7 @@ struct Run<'p> {
 pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
     fix_hash_seed();
     let (mut random, has_groups) = (Random::new(seed, 48), troubles.contains(&Trouble::Move));
-    let setting = Setting {
-        nodes: if has_groups { 5 } else { random.pick(&[3, 3, 4, 5]) },
-        groups: (0..5).map(|node| usize::from(has_groups && node >= 3)).collect(),
-        skew_ms: vec![0; 5],
-        delay_ms: (1, random.pick(&[5, 20, 60])),
-        tick_ms: 20,
-        buffer_bytes: 100_000,
-        window_bytes: random.pick(&[5_000, 1_000_000]),
-        durable: true,
-        snapshots_only: false,
-        syncs_before_sending: false,
-        ..Profile::ALL.plan(seed).setting
-    };
+    let setting = setting(seed, &mut random, has_groups);
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("events-prefix", &["room:"]).expect("a prefix");
     config.apply("history-prefix", &[COUNTER, CROWD]).expect("prefixes");
@@ -73,6 +61,38 @@ pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
         outcome.map_err(|why| format!("{trouble:?}, {} ms: {why}", run.world.now_ms))
     })?;
     run.checks.has_seen_leaves().then_some(()).ok_or_else(|| "nobody has left".to_owned())
+}
+
+/// The nodes and the network of a seed.
+pub fn setting(seed: u64, random: &mut Random, has_groups: bool) -> Setting {
+    Setting {
+        nodes: if has_groups { 5 } else { random.pick(&[3, 3, 4, 5]) },
+        groups: (0..5).map(|node| usize::from(has_groups && node >= 3)).collect(),
+        skew_ms: vec![0; 5],
+        delay_ms: (1, random.pick(&[5, 20, 60])),
+        tick_ms: 20,
+        buffer_bytes: 100_000,
+        window_bytes: random.pick(&[5_000, 1_000_000]),
+        durable: true,
+        snapshots_only: false,
+        syncs_before_sending: false,
+        ..Profile::ALL.plan(seed).setting
+    }
+}
+
+/// Does what the server does beside the engine: applies the directives, expires keys and syncs.
+pub fn run_timers(world: &mut World<'_>, config: &Config) {
+    for node in 0..world.plan.setting.nodes {
+        let process = world.nodes[node].process.as_ref().filter(|_| !world.is_paused(node));
+        let Some(keyspace) = process.map(|it| &it.keyspace) else { continue };
+        if keyspace.recording.rules().is_none() {
+            keyspace.recording.configure(config);
+        }
+        keyspace.expire(world.now(node).wall_ms, usize::MAX);
+        if world.now_ms % 1_000 == 200 * node as u64 {
+            world.persist(node);
+        }
+    }
 }
 
 impl Run<'_> {
@@ -174,17 +194,7 @@ impl Run<'_> {
     fn pass(&mut self, ms: u64) -> Result<(), String> {
         for _ in 0..ms.div_ceil(STEP_MS) {
             let world = &mut self.world;
-            for node in 0..world.plan.setting.nodes {
-                let process = world.nodes[node].process.as_ref().filter(|_| !world.is_paused(node));
-                let Some(keyspace) = process.map(|it| &it.keyspace) else { continue };
-                if keyspace.recording.rules().is_none() {
-                    keyspace.recording.configure(&self.config);
-                }
-                keyspace.expire(world.now(node).wall_ms, usize::MAX);
-                if world.now_ms % 1_000 == 200 * node as u64 {
-                    world.persist(node);
-                }
-            }
+            run_timers(world, &self.config);
             self.clients.act(world);
             world.run_until(world.now_ms + STEP_MS)?;
             self.checks.after_step(world, &self.clients)?;
