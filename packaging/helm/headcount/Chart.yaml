@@ -3,4 +3,4 @@ name: headcount
 description: A Redis-compatible server for counting, as a cluster in which every node accepts writes
 type: application
 version: 0.2.0
-appVersion: 0.1.0
+appVersion: 0.5.0

@@ -1,5 +1,5 @@
 # docs/kubernetes.md is the manual of this chart.
-image: headcount:0.1.0
+image: headcount:0.5.0
 imagePullPolicy: IfNotPresent
 # Number of nodes in the group `main`. The nodes of a group hold the same keys.
 replicas: 3
