@@ -21,10 +21,9 @@ mod plot;
 mod sides;
 mod speed;
 mod stalls;
-#[path = "../support/mod.rs"]
-mod tools;
 mod transactions;
 
+use headcount_bench_support as tools;
 use sides::Sides;
 use speed::Effort;
 use std::error::Error;

@@ -1,11 +1,12 @@
 //! Groups of servers that replicate the same data.
 
 use super::poll::{PATIENCE, until};
-use super::proxy::Proxy;
 use super::tools::load::Load;
 use super::tools::process;
-use super::tools::server::{Server, free_port};
+use super::tools::server::Server;
 use headcount_client::{Client, Reply};
+use headcount_testkit::free_port;
+use headcount_testkit::proxy::Proxy;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -60,7 +61,7 @@ impl Group {
     /// # Errors
     /// Fails if the node does not start.
     pub fn alone(with_cluster_port: bool, flags: &[&str]) -> io::Result<Group> {
-        let port = free_port()?.to_string();
+        let port = free_port().to_string();
         let port_flags = if with_cluster_port { vec!["--cluster-port", &port] } else { vec![] };
         let servers = vec![Server::headcount_with(&[&port_flags, flags].concat())?];
         Ok(Group { kind: Kind::Nodes, servers, proxies: Vec::new() })
@@ -82,7 +83,7 @@ impl Group {
         let mut group = Group { kind: Kind::Nodes, servers: Vec::new(), proxies: Vec::new() };
         let mut first = None;
         for flags in each {
-            let port = free_port()?;
+            let port = free_port();
             let seed = *first.get_or_insert(port);
             let seeds = if seed == port { vec![] } else { vec![seed] };
             group.servers.push(start_node(port, port, &seeds, flags)?);
@@ -111,7 +112,7 @@ impl Group {
     /// # Errors
     /// Fails if the node does not start.
     pub fn join_behind_proxy(&mut self, flags: &[&str]) -> io::Result<()> {
-        let port = free_port()?;
+        let port = free_port();
         let proxy = Proxy::start(port)?;
         let seeds: Vec<u16> = self.proxies.iter().take(1).map(Proxy::port).collect();
         self.servers.push(start_node(port, proxy.port(), &seeds, flags)?);

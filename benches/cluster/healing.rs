@@ -4,10 +4,10 @@
 use super::Extent;
 use super::group::Group;
 use super::poll::{PATIENCE, until};
-use super::proxy::Proxy;
 use super::tools::load::{Load, Numbers, Request};
 use super::tools::{short, spread, table};
 use headcount_client::{Client, Reply};
+use headcount_testkit::proxy::{Proxy, Way};
 use std::io;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -93,7 +93,7 @@ struct Values {
 /// Partitions all nodes, writes to the keys so that their merged values become `values`, and
 /// measures the recovery.
 fn heal(group: &Group, request: &Request, keys: usize, values: &Values) -> io::Result<Heal> {
-    group.proxies.iter().for_each(Proxy::cut);
+    group.proxies.iter().for_each(|proxy| proxy.set(Way::Reset));
     write(group, request, ONE_IN, keys)?;
     for _ in 0..REWRITES {
         sleep(REWRITE);
@@ -103,7 +103,7 @@ fn heal(group: &Group, request: &Request, keys: usize, values: &Values) -> io::R
     let (bytes, pulled) = (bytes(group), group.sum_of("keys_pulled")?);
     let mut clients = group.clients()?;
     let start = Instant::now();
-    group.proxies.iter().for_each(Proxy::heal);
+    group.proxies.iter().for_each(|proxy| proxy.set(Way::Open));
     group.wait_for_links()?;
     let linked_s = start.elapsed().as_secs_f64();
     for client in &mut clients {
@@ -149,8 +149,9 @@ fn leave(group: &mut Group) -> io::Result<()> {
     let Some(last) = group.servers.pop() else { return Ok(()) };
     // The result is ignored, because the server closes the connection instead of replying.
     let _ = last.call(&["SHUTDOWN"]);
+    group.wait_for_links()?;
     group.proxies.pop();
-    group.wait_for_links()
+    Ok(())
 }
 
 /// Returns whether all differing keys have their expected values on this node.

@@ -18,11 +18,9 @@ mod lag;
 mod memory;
 mod moves;
 mod poll;
-mod proxy;
 mod recording;
-#[path = "../support/mod.rs"]
-mod tools;
 
+use headcount_bench_support as tools;
 use std::error::Error;
 use tools::parts::Part;
 

@@ -5,10 +5,11 @@ use super::Extent;
 use super::group::Group;
 use super::poll::{PATIENCE, until};
 use super::tools::load::{Load, Numbers, Request};
-use super::tools::server::{Server, free_port};
+use super::tools::server::Server;
 use super::tools::{median, short, table};
 use headcount_base::KEY_SLOTS;
 use headcount_client::{Client, Reply};
+use headcount_testkit::free_port;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -124,7 +125,7 @@ impl Pair {
     /// Returns `None` if no program to compare with has CLUSTER MIGRATESLOTS.
     fn valkey() -> io::Result<Option<Pair>> {
         let start = || -> io::Result<Option<(Server, String)>> {
-            let bus = free_port()?.to_string();
+            let bus = free_port().to_string();
             let server =
                 Server::valkey_with(&["--cluster-enabled", "yes", "--cluster-port", &bus])?;
             Ok(server.map(|server| (server, bus)))

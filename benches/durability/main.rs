@@ -10,9 +10,8 @@
 mod cost;
 mod loading;
 mod pause;
-#[path = "../support/mod.rs"]
-mod tools;
 
+use headcount_bench_support as tools;
 use std::error::Error;
 use tools::parts::Part;
 

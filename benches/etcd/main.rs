@@ -8,8 +8,6 @@
 
 mod grpc;
 mod messages;
-#[path = "../linearizable/tally.rs"]
-mod tally;
 
 use grpc::Channel;
 use messages::{Known, Swapped};
@@ -19,7 +17,7 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
-use tally::LatencyStats;
+use headcount_testkit::tally::LatencyStats;
 use tokio::task::{JoinSet, LocalSet};
 use tokio::time::timeout;
 

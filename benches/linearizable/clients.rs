@@ -3,8 +3,8 @@
 //! the servers for CPU time.
 
 use super::compare::Load;
-use super::tally::{LatencyStats, Sum};
 use super::tools::load::Request;
+use headcount_testkit::tally::{LatencyStats, Sum};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
 use rand::rngs::SmallRng;

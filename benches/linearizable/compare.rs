@@ -2,9 +2,9 @@
 
 use super::Extent;
 use super::etcd::Etcd;
-use super::tally::Sum;
 use super::tools::{median, spread, table};
 use super::voters::Voters;
+use headcount_testkit::tally::Sum;
 use std::fmt::Write;
 use std::io;
 use std::time::Duration;

@@ -2,9 +2,9 @@
 //! (`benches/etcd`), so that building Headcount does not require an HTTP/2 client.
 
 use super::compare::{Load, Side};
-use super::tally::Sum;
 use super::tools::process;
-use super::tools::server::free_port;
+use headcount_testkit::tally::Sum;
+use headcount_testkit::{Running, free_port};
 use std::io;
 use std::net::TcpStream;
 use std::path::Path;
@@ -15,7 +15,7 @@ use tempfile::TempDir;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub struct Etcd {
-    nodes: Vec<Child>,
+    nodes: Vec<Running>,
     addresses: Vec<String>,
     _directory: TempDir,
 }
@@ -30,8 +30,8 @@ impl Etcd {
         let mut addresses = Vec::new();
         let mut peers = Vec::new();
         for _ in 0..3 {
-            addresses.push(format!("127.0.0.1:{}", free_port()?));
-            peers.push(format!("http://127.0.0.1:{}", free_port()?));
+            addresses.push(format!("127.0.0.1:{}", free_port()));
+            peers.push(format!("http://127.0.0.1:{}", free_port()));
         }
         let named = peers.iter().enumerate().map(|(node, peer)| format!("node{node}={peer}"));
         let cluster = named.collect::<Vec<_>>().join(",");
@@ -40,7 +40,7 @@ impl Etcd {
             let started = etcd.start_node(&format!("node{node}"), peer, &cluster, node);
             match started {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-                started => etcd.nodes.push(started?),
+                started => etcd.nodes.push(Running(started?)),
             }
         }
         build_clients()?;
@@ -104,16 +104,6 @@ impl Side for Etcd {
     }
 
     fn cpu_ns(&self) -> io::Result<u64> {
-        self.nodes.iter().map(|node| process::cpu_ns(node.id())).sum()
-    }
-}
-
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        for node in &mut self.nodes {
-            // Both calls fail only if the process has already ended.
-            let _ = node.kill();
-            let _ = node.wait();
-        }
+        self.nodes.iter().map(|node| process::cpu_ns(node.0.id())).sum()
     }
 }

@@ -14,11 +14,9 @@
 mod clients;
 mod compare;
 mod etcd;
-mod tally;
-#[path = "../support/mod.rs"]
-mod tools;
 mod voters;
 
+use headcount_bench_support as tools;
 use std::error::Error;
 use std::str::FromStr;
 use std::time::Duration;

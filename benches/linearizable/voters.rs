@@ -2,9 +2,10 @@
 
 use super::clients;
 use super::compare::{Load, Side};
-use super::tally::Sum;
-use super::tools::server::{Server, free_port};
+use super::tools::server::Server;
 use headcount_client::Reply;
+use headcount_testkit::free_port;
+use headcount_testkit::tally::Sum;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ impl Voters {
     /// # Errors
     /// Fails if a voter does not start or the voters do not connect.
     pub fn start() -> io::Result<Voters> {
-        let ports = [free_port()?, free_port()?, free_port()?].map(|port| port.to_string());
+        let ports = [free_port(), free_port(), free_port()].map(|port| port.to_string());
         let addresses = ports.each_ref().map(|port| format!("127.0.0.1:{port}")).join(" ");
         let start = |port: &String| {
             let durable = ["--appendonly", "yes", "--linearizable-prefix", "exact:"];

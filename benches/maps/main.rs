@@ -4,10 +4,9 @@
 //! it only checks that the benchmark works.
 
 mod protocol;
-#[path = "../support/mod.rs"]
-mod support;
 mod tables;
 
+use headcount_bench_support as support;
 use headcount_store::allocator::{Counting, used_bytes};
 use mimalloc::MiMalloc;
 use protocol::Protocol;

@@ -35,7 +35,7 @@ pub fn put_file(name: &str, text: &str) -> io::Result<()> {
 }
 
 fn folder() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs").join("benchmarks")
+    headcount_testkit::repository().join("docs").join("benchmarks")
 }
 
 /// Replaces the part `name` of a document by `text`, or appends it if there is no such part.

@@ -15,7 +15,8 @@ pub fn measured_profile() -> Option<String> {
 
 /// Returns the Cargo profile of the benchmark, and of the program that was built with it.
 pub fn own_profile() -> String {
-    let folder = Path::new(env!("CARGO_BIN_EXE_headcount")).parent().and_then(Path::file_name);
+    let program = headcount_testkit::built_program();
+    let folder = program.parent().and_then(Path::file_name);
     match &*folder.unwrap_or_default().to_string_lossy() {
         "debug" => "dev".to_owned(),
         // The profiles `release` and `bench` share this folder, and Cargo does not tell a program

@@ -3,28 +3,19 @@
 
 use super::process;
 use headcount_client::{Client, Reply};
+use headcount_testkit::{Kind, Launch, built_program, wait_until};
 use std::env;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-use tempfile::TempDir;
 
 /// Maximum time for a server to start and load its data.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Flags that disable persistence in both servers.
 const NO_PERSISTENCE: [&str; 4] = ["--save", "", "--appendonly", "no"];
-
-/// Returns a TCP port that is free at the moment.
-///
-/// # Errors
-/// Fails if the system has no free port.
-pub fn free_port() -> io::Result<u16> {
-    Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
-}
 
 /// The server programs that are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +25,12 @@ pub enum Program {
 }
 
 impl Program {
-    fn path(self) -> OsString {
+    /// Prepares to start the build of this program that is measured.
+    pub fn launch(self) -> Launch {
         match self {
-            Program::Redis => redis_programs().swap_remove(0),
+            Program::Redis => Launch::new(Kind::Redis, &redis_programs()[0]),
             Program::Headcount => {
-                other_headcount().unwrap_or(env!("CARGO_BIN_EXE_headcount").into())
+                Launch::new(Kind::Headcount, other_headcount().unwrap_or(built_program().into()))
             }
         }
     }
@@ -60,11 +52,8 @@ fn redis_programs() -> Vec<OsString> {
 
 /// A server process on a port of its own. It is killed when the value is dropped.
 pub struct Server {
-    port: u16,
-    child: Child,
-    /// Temporary working directory, which is removed when the value is dropped. `None` if the
-    /// caller has chosen the directory.
-    _directory: Option<TempDir>,
+    /// The process, which can be signalled and started again.
+    pub process: headcount_testkit::Server,
 }
 
 impl Server {
@@ -81,7 +70,7 @@ impl Server {
     /// # Errors
     /// Fails in the same cases as [`Server::headcount`].
     pub fn headcount_with(flags: &[&str]) -> io::Result<Server> {
-        Server::start(&Program::Headcount.path(), &[&NO_PERSISTENCE[..], flags].concat())
+        Server::start(Program::Headcount.launch().flags(NO_PERSISTENCE).flags(flags))
     }
 
     /// Starts redis-server.
@@ -98,7 +87,7 @@ impl Server {
     /// # Errors
     /// Fails in the same cases as [`Server::redis`].
     pub fn redis_with(flags: &[&str]) -> io::Result<Server> {
-        Server::start(&Program::Redis.path(), &[&NO_PERSISTENCE[..], flags].concat())
+        Server::start(Program::Redis.launch().flags(NO_PERSISTENCE).flags(flags))
     }
 
     /// Starts each of the programs that `REDIS_SERVER` names, with additional flags.
@@ -106,8 +95,8 @@ impl Server {
     /// # Errors
     /// Fails in the same cases as [`Server::redis`].
     pub fn peers_with(flags: &[&str]) -> io::Result<Vec<Server>> {
-        let flags = [&NO_PERSISTENCE[..], flags].concat();
-        redis_programs().iter().map(|path| Server::start(path, &flags)).collect()
+        let launch = |path| Launch::new(Kind::Redis, path).flags(NO_PERSISTENCE).flags(flags);
+        redis_programs().into_iter().map(launch).map(Server::start).collect()
     }
 
     /// Starts each of the programs that `REDIS_SERVER` names, and Headcount as the last one. All
@@ -116,8 +105,8 @@ impl Server {
     /// # Errors
     /// Fails in the same cases as [`Server::redis`].
     pub fn all_with_defaults() -> io::Result<Vec<Server>> {
-        let programs = redis_programs().into_iter().chain([Program::Headcount.path()]);
-        programs.map(|path| Server::start(&path, &[])).collect()
+        let others = redis_programs().into_iter().map(|path| Launch::new(Kind::Redis, path));
+        others.chain([Program::Headcount.launch()]).map(Server::start).collect()
     }
 
     /// Starts the first program of `REDIS_SERVER` that is Valkey 9 or later, if there is one.
@@ -126,10 +115,11 @@ impl Server {
     /// Fails in the same cases as [`Server::redis`].
     pub fn valkey_with(flags: &[&str]) -> io::Result<Option<Server>> {
         for path in redis_programs() {
-            let version = Server::start(&path, &NO_PERSISTENCE)?.info("valkey_version");
+            let launch = || Launch::new(Kind::Redis, &path).flags(NO_PERSISTENCE);
+            let version = Server::start(launch())?.info("valkey_version");
             let major = version.ok().and_then(|it| it.split('.').next()?.parse::<u32>().ok());
             if major >= Some(9) {
-                return Server::start(&path, &[&NO_PERSISTENCE[..], flags].concat()).map(Some);
+                return Server::start(launch().flags(flags)).map(Some);
             }
         }
         Ok(None)
@@ -141,36 +131,19 @@ impl Server {
     /// # Errors
     /// Fails in the same cases as [`Server::redis`].
     pub fn in_directory(program: Program, directory: &Path, flags: &[&str]) -> io::Result<Server> {
-        Server::start_in(&program.path(), directory, flags)
+        Server::start(program.launch().directory(directory).flags(flags))
     }
 
-    fn start_in(path: &OsStr, directory: &Path, flags: &[&str]) -> io::Result<Server> {
-        let port = free_port()?;
-        let child = Command::new(path)
-            .args(["--port", &port.to_string()])
-            .args(flags)
-            .current_dir(directory)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .spawn()?;
-        let mut server = Server { port, child, _directory: None };
-        server.wait_until_up()?;
-        Ok(server)
-    }
-
-    fn start(path: &OsStr, flags: &[&str]) -> io::Result<Server> {
-        let directory = TempDir::new()?;
-        let mut server = Server::start_in(path, directory.path(), flags)?;
-        server._directory = Some(directory);
-        Ok(server)
-    }
-
-    fn wait_until_up(&mut self) -> io::Result<()> {
-        let start = Instant::now();
-        // The process id is compared because another process might have taken the port.
-        let mine = self.pid().to_string();
-        while self.info("process_id").ok().as_deref() != Some(&mine) || !self.is_loaded() {
-            if let Some(status) = self.child.try_wait()? {
+    /// Starts a server and waits until it has loaded its data. The polls stay frequent, because
+    /// benchmarks measure this time.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Server::redis`].
+    pub fn start(launch: Launch) -> io::Result<Server> {
+        let (start, server) = (Instant::now(), Server { process: launch.spawn()? });
+        while !server.is_loaded() || !server.process.answers() {
+            if server.process.has_ended() {
+                let status = server.process.end();
                 return Err(io::Error::other(format!("the server ended with {status}")));
             }
             if start.elapsed() > START_TIMEOUT {
@@ -178,7 +151,7 @@ impl Server {
             }
             std::thread::sleep(Duration::from_millis(5));
         }
-        Ok(())
+        Ok(server)
     }
 
     fn is_loaded(&self) -> bool {
@@ -188,19 +161,19 @@ impl Server {
     /// Stops the server without saving its data.
     ///
     /// # Errors
-    /// Fails if the process cannot be waited for.
-    pub fn stop(mut self) -> io::Result<()> {
+    /// Fails if the process does not end.
+    pub fn stop(self) -> io::Result<()> {
         // The server replies only if it cannot shut down. Otherwise it closes the connection.
         let _ = self.call(&["SHUTDOWN", "NOSAVE"]);
-        self.child.wait().map(drop)
+        wait_until("the server ends", || self.process.has_ended()).map_err(io::Error::other)
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.pid()
     }
 
     pub fn address(&self) -> SocketAddr {
-        SocketAddr::from((Ipv4Addr::LOCALHOST, self.port))
+        self.process.address()
     }
 
     /// Runs a command over a new connection.
@@ -269,13 +242,5 @@ impl Server {
     /// Fails in the same cases as [`process::resident_bytes`].
     pub fn resident_bytes(&self) -> io::Result<u64> {
         process::resident_bytes(self.pid())
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // Both calls fail only if the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

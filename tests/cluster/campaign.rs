@@ -19,16 +19,10 @@ mod session;
 mod timeline;
 mod verdict;
 
-#[path = "../support/random.rs"]
-mod random;
-// Only property tests use `effort`.
-#[allow(dead_code)]
-#[path = "../support/seeds.rs"]
-mod seeds;
-
 use std::time::{Duration, Instant};
 
 use clients::Load;
+use headcount_testkit::{random, seeds};
 use machines::Machines;
 use profile::Profile;
 use schedule::Schedule;

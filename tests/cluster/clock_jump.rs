@@ -1,59 +1,37 @@
 //! Real nodes whose wall clocks are wrong for a while.
 
-use crate::support::{self, Server, eventually, free_port, patience, show};
+use crate::support::{self, Kind, Launch, Server, eventually, faketime, free_port, patience, show};
 use headcount_client::Client;
 use headcount_needs::needs;
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 /// A node with its own wall clock. It is killed when this value is dropped.
-struct Machine {
-    child: Child,
-    port: u16,
-}
+struct Machine(Server);
 
 impl Machine {
     /// Starts a node. The file `clock` says by how much its wall clock is off.
     fn start(library: &Path, clock: &Path, cluster_port: u16, flags: &[&str]) -> Machine {
-        let port = free_port();
-        let child = Command::new(support::program())
-            .args(["--port", &port.to_string(), "--cluster-port", &cluster_port.to_string()])
-            .args(["--appendonly", "yes", "--appendfsync", "always"])
-            .args(flags)
-            .current_dir(clock.parent().expect("a folder"))
-            .env("LD_PRELOAD", library)
-            .env("FAKETIME_TIMESTAMP_FILE", clock)
-            .envs([("FAKETIME_NO_CACHE", "1"), ("DONT_FAKE_MONOTONIC", "1")])
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("a node");
-        Machine { child, port }
+        let mut command = Command::new(support::program());
+        command.env("LD_PRELOAD", library).env("FAKETIME_TIMESTAMP_FILE", clock);
+        command.envs([("FAKETIME_NO_CACHE", "1"), ("DONT_FAKE_MONOTONIC", "1")]);
+        let launch = Launch::with_command(Kind::Headcount, command)
+            .flags(["--cluster-port", &cluster_port.to_string()])
+            .flags(["--appendonly", "yes", "--appendfsync", "always"])
+            .flags(flags)
+            .directory(clock.parent().expect("a folder"));
+        Machine(launch.spawn().expect("a node"))
     }
 
     fn call(&self, words: &[&str]) -> String {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.port));
-        let client = Client::connect(address).and_then(|mut client| {
+        let client = Client::connect(self.0.address()).and_then(|mut client| {
             client.set_timeout(Some(patience()))?;
             client.call(words)
         });
         show(&client)
     }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-fn faketime() -> Option<PathBuf> {
-    let folders = fs::read_dir("/usr/lib").ok()?.filter_map(|entry| Some(entry.ok()?.path()));
-    let mut paths = folders.map(|folder| folder.join("faketime/libfaketimeMT.so.1"));
-    paths.find(|path| path.exists())
 }
 
 #[needs("libfaketime")]

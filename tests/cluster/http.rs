@@ -1,8 +1,5 @@
 //! HTTP clients of a cluster, also while another node is down or does not answer.
 
-#[path = "../server/http/member_page.rs"]
-mod member_page;
-
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -10,8 +7,8 @@ use crate::clients::tell;
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
+use crate::support::member_page::MemberPage;
 use crate::support::{eventually, free_port, patience};
-use member_page::MemberPage;
 
 /// A page with a key of the second group, and one of the first.
 const BOTH: &str = "GET /events?key=far{a}&key=own{b}";

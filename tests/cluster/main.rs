@@ -1,20 +1,19 @@
 //! Clusters of real processes: what users can rely on while nodes are connected, while they are
 //! not, and once they are again. The clients are those of the `redis` crate.
 //!
-//! - `proxy` stands between every two nodes and cuts, blocks or delays their connections; `nodes`
-//!   starts and ends the nodes; `clients` queries them; `agreement` compares them.
+//! - `nodes` starts and ends the nodes, with a proxy between every two that cuts, blocks or delays
+//!   their connections; `clients` queries them; `agreement` compares them.
 //! - Each other file tests one property; `load` tests all at once, in a short run and in a long
 //!   one.
 //! - `campaign` inflicts random faults for ten minutes, on request.
 //! - `namespaces` takes down real network links, where the machine allows this.
 
-#[path = "../support/mod.rs"]
-mod support;
+use headcount_testkit as support;
+use headcount_testkit::proxy;
 
 mod agreement;
 mod clients;
 mod nodes;
-mod proxy;
 
 mod backups;
 mod campaign;

@@ -15,16 +15,13 @@ const MEASURED: Duration = Duration::from_secs(20);
 /// Starts a node with a log. It dials the cluster port `seed`, and its own is returned.
 fn start(node: usize, seed: Option<u16>) -> (u16, Server) {
     let group = if node < 3 { "main".to_owned() } else { format!("g{}", node / 3) };
-    let attempt = || {
-        let port = free_port();
-        let (text, own) = (port.to_string(), format!("127.0.0.1:{port}"));
-        let seed = seed.map(|port| format!("127.0.0.1:{port}"));
-        let mut flags = vec!["--cluster-port", &text, "--cluster-announce", &own];
-        flags.extend(["--cluster-group", &group, "--appendonly", "yes", "--logfile", "log"]);
-        flags.extend(seed.iter().flat_map(|seed| ["--cluster-peer", seed]));
-        Some((port, Server::try_headcount(&program(), &flags)?))
-    };
-    (0..5).find_map(|_| attempt()).expect("a node that starts")
+    let port = free_port();
+    let (text, own) = (port.to_string(), format!("127.0.0.1:{port}"));
+    let seed = seed.map(|port| format!("127.0.0.1:{port}"));
+    let mut flags = vec!["--cluster-port", &text, "--cluster-announce", &own];
+    flags.extend(["--cluster-group", &group, "--appendonly", "yes", "--logfile", "log"]);
+    flags.extend(seed.iter().flat_map(|seed| ["--cluster-peer", seed]));
+    (port, Server::headcount_from(&program(), &flags))
 }
 
 /// Gives each group an equal share of the slots.

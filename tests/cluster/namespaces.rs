@@ -4,65 +4,37 @@
 pub mod lan;
 
 use headcount_needs::needs;
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use redis::Connection;
-use tempfile::TempDir;
 
 use crate::agreement::agree;
 use crate::clients::{ask, connect_to, tell};
-use crate::support::{eventually, program};
+use crate::support::{Kind, Launch, Server, eventually, program};
 use lan::{Lan, address};
 
 const NODES: usize = 3;
 const CLUSTER_PORT: u16 = 7000;
 
 /// A node in its network namespace. Clients use a Unix socket, which works across namespaces.
-struct Node {
-    child: Child,
-    folder: TempDir,
-}
+struct Node(Server);
 
 impl Node {
     fn start(lan: &Lan, node: usize) -> Node {
-        let folder = TempDir::new().expect("a folder");
         let (bind, port) = (address(node), CLUSTER_PORT.to_string());
         let (first, id) = (format!("{}:{port}", address(0)), format!("{:x}", node + 1));
-        let child = lan
-            .command(node, &program())
-            .args([
-                "--dir",
-                ".",
-                "--port",
-                "0",
-                "--unixsocket",
-                "socket",
-                "--enable-debug-command",
-                "yes",
-            ])
-            .args(["--bind", &bind, "--cluster-port", &port, "--cluster-peer", &first])
-            .args(["--cluster-node-id", &id, "--cluster-secret", "secret", "--logfile", "log"])
-            .current_dir(folder.path())
-            .stdin(Stdio::null())
-            .spawn()
-            .expect("a node");
-        let node = Node { child, folder };
-        let socket = node.folder.path().join("socket");
+        let launch = Launch::with_command(Kind::Headcount, lan.command(node, &program()))
+            .flags(["--dir", ".", "--unixsocket", "socket", "--enable-debug-command", "yes"])
+            .flags(["--bind", &bind, "--cluster-port", &port, "--cluster-peer", &first])
+            .flags(["--cluster-node-id", &id, "--cluster-secret", "secret", "--logfile", "log"]);
+        let node = Node(launch.port(0).spawn().expect("a node"));
+        let socket = node.0.path("socket");
         eventually("it listens", || std::os::unix::net::UnixStream::connect(&socket).is_ok());
         node
     }
 
     fn connect(&self) -> Connection {
-        connect_to(&format!("redis+unix://{}/socket", self.folder.path().display()))
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // Both calls can fail only if the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        connect_to(&format!("redis+unix://{}", self.0.path("socket").display()))
     }
 }
 

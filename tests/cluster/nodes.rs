@@ -7,13 +7,14 @@ use rustix::process::Signal;
 
 use crate::agreement::agree;
 use crate::clients::{ask, connect};
-use crate::proxy::{NODES, Network, Way, source};
+use crate::proxy::{Network, Way, source};
 use crate::support::{Server, eventually, free_port};
+
+/// Maximum number of nodes.
+const NODES: usize = 5;
 
 /// Nodes by their numbers. Each may be running or not.
 pub struct Cluster {
-    /// The nodes have to end before the proxy's ports are free for another test, whose nodes they
-    /// would otherwise dial. So this field comes first.
     nodes: [Option<Server>; NODES],
     pub network: Network,
     /// The program that the next nodes run.
@@ -39,7 +40,7 @@ impl Cluster {
     pub fn planned(flags: &[&str]) -> Cluster {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         Cluster {
-            network: Network::new(),
+            network: Network::new(NODES),
             program: crate::support::program(),
             flags,
             nodes: [const { None }; NODES],
@@ -60,13 +61,10 @@ impl Cluster {
         flags.extend(["--bind-source-addr", &source, "--logfile", "log"]);
         flags.extend(self.flags.iter().map(String::as_str));
         flags.extend(more);
-        let start = || {
-            let port = free_port();
-            let text = port.to_string();
-            let all = [&["--cluster-port", &text], &flags[..]].concat();
-            Some((port, Server::try_headcount(&self.program, &all)?))
-        };
-        let (port, server) = (0..5).find_map(|_| start()).expect("a node that starts");
+        let port = free_port();
+        let text = port.to_string();
+        let all = [&["--cluster-port", &text], &flags[..]].concat();
+        let server = Server::headcount_from(&self.program, &all);
         self.network.lead_to(node, port);
         self.nodes[node] = Some(server);
     }

@@ -1,7 +1,6 @@
 //! The log on a disk that fails, tears and reorders writes.
 
-#[path = "../properties/log_files.rs"]
-mod properties;
+use headcount_testkit::properties::log_files as properties;
 
 mod any_bytes;
 mod crashes;

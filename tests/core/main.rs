@@ -1,20 +1,8 @@
 //! Tests of the core within one process: CRDTs, the store, replication, the log and the protocol.
 
-#[allow(dead_code)]
-#[path = "../support/linearizability/mod.rs"]
-mod checker;
+use headcount_testkit::{engines, faulty_storage, linearizability as checker, random, seeds};
+
 mod cpu_time;
-#[path = "../engines/mod.rs"]
-mod engines;
-#[allow(dead_code)]
-#[path = "../support/faulty_storage.rs"]
-mod faulty_storage;
-#[path = "../support/random.rs"]
-mod random;
-#[path = "../support/seeds.rs"]
-mod seeds;
-#[path = "../support/slowness.rs"]
-mod slowness;
 
 mod cells;
 mod clocks;

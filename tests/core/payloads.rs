@@ -1,13 +1,10 @@
 //! Payloads with arbitrary bytes are refused or accepted, and never cause a panic.
 
-#[path = "../properties/payload.rs"]
-mod properties;
-
 use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
 use headcount_replication::{Payload, PayloadError, PayloadOrigin};
 use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, Missing, Mode};
-use properties::{forged, is_usable_or_refused};
+use headcount_testkit::properties::payload::{forged, is_usable_or_refused};
 use proptest::prelude::*;
 
 /// Returns the bodies of real payloads, for tests to damage.

@@ -1,12 +1,9 @@
 //! Frames of a peer connection either arrive as they were sent, or end the connection.
 
-#[path = "../properties/peer_frame.rs"]
-mod properties;
-
 use headcount_replication::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
-use properties::{
+use headcount_testkit::properties::peer_frame::{
     LIMIT_BYTES, forged, payloads_are_read_or_refused, pieces_make_no_difference, read_in_pieces,
 };
 

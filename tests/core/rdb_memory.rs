@@ -1,13 +1,9 @@
 //! The RDB reader allocates no more than the largest string of a file takes, whatever lengths the
 //! file announces. This test has a process of its own, because it counts all allocations.
 
-#[allow(dead_code)]
-#[path = "../properties/rdb_file.rs"]
-mod properties;
-
 use headcount_rdb::{ByteSource, Reader};
 use headcount_store::allocator::{Counting, peak_bytes, used_bytes};
-use properties::{forged, length, text};
+use headcount_testkit::properties::rdb_file::{forged, length, text};
 use std::alloc::System;
 use std::convert::Infallible;
 

@@ -1,9 +1,6 @@
 //! Arbitrary journal records, of any kind and with any bytes: a start accepts them or ends with an
 //! error.
 
-#[path = "../properties/records.rs"]
-mod properties;
-
 use crate::faulty_storage::FaultyStorage;
 
 use headcount_base::{Replica, Stamp};
@@ -15,8 +12,8 @@ use headcount_log::{
 use headcount_replication::batch::{AnswerKind, Deltas, StatesHead};
 use headcount_replication::{JournalReplay, Now, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode};
-use properties::{
-    NOW_MS, Record, are_taken_or_refused, empty, is_a_state, states_are_taken_or_refused,
+use headcount_testkit::properties::records::{
+    DATABASES, NOW_MS, Record, are_taken_or_refused, empty, is_a_state, states_are_taken_or_refused,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -46,7 +43,7 @@ fn settings() -> ReplicationSettings {
         address: String::new(),
         tick_ms: 1_000,
         grace_ms: 0,
-        databases: properties::DATABASES,
+        databases: DATABASES,
         survives: true,
         ..alone
     }
@@ -218,7 +215,7 @@ fn what_was_written_is_of_all_kinds_and_is_taken() {
 #[test]
 fn lives_in_a_database_that_is_not_there_are_refused() {
     let tag = (Stamp::at_ms(NOW_MS), Replica { node: 1, epoch: 1 });
-    for (db, is_taken) in [(properties::DATABASES - 1, true), (properties::DATABASES, false)] {
+    for (db, is_taken) in [(DATABASES - 1, true), (DATABASES, false)] {
         let incarnations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
         let payload = postcard::to_stdvec(&incarnations).expect("plain");
         for kind in [STABLE, DROPPED] {

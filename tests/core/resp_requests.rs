@@ -1,8 +1,5 @@
 //! The request parser, tested against its own contract and against another encoder.
 
-#[path = "../properties/request.rs"]
-mod properties;
-
 use headcount_resp::Limits;
 use proptest::{collection::vec, prelude::*};
 use redis_protocol::resp2::{
@@ -10,7 +7,7 @@ use redis_protocol::resp2::{
     types::{OwnedFrame, Resp2Frame},
 };
 
-use properties::{Parsed, parse_in_pieces, pieces_make_no_difference};
+use headcount_testkit::properties::request::{Parsed, parse_in_pieces, pieces_make_no_difference};
 
 type Args = Vec<Vec<u8>>;
 

@@ -300,7 +300,7 @@ fn commands_of_every_reach_get_through() {
         }
         finished.send(()).expect("the test is waiting");
     });
-    let limit = Duration::from_secs(120) * crate::slowness::slowness();
+    let limit = Duration::from_secs(120) * headcount_testkit::slowness();
     assert_eq!(waiting.recv_timeout(limit), Ok(()), "a deadlock, or a thread that panicked");
 }
 

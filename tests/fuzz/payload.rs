@@ -3,10 +3,8 @@
 
 #![no_main]
 
-#[allow(dead_code)]
-#[path = "../properties/payload.rs"]
-mod properties;
 
+use headcount_testkit::properties::payload as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

@@ -3,9 +3,8 @@
 
 #![no_main]
 
-#[path = "../properties/peer_frame.rs"]
-mod properties;
 
+use headcount_testkit::properties::peer_frame as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: (Vec<u8>, Vec<u8>, [u8; 4], u32)| {

@@ -2,10 +2,8 @@
 
 #![no_main]
 
-#[allow(dead_code)]
-#[path = "../properties/rdb_file.rs"]
-mod properties;
 
+use headcount_testkit::properties::rdb_file as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: (Vec<u8>, Vec<(u8, Vec<u8>)>)| {

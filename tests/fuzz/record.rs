@@ -2,10 +2,8 @@
 
 #![no_main]
 
-#[allow(dead_code)]
-#[path = "../properties/records.rs"]
-mod properties;
 
+use headcount_testkit::properties::records as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: (Vec<(u8, Vec<u8>)>, Vec<u8>, u32)| {

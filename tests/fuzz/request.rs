@@ -2,9 +2,8 @@
 
 #![no_main]
 
-#[path = "../properties/request.rs"]
-mod properties;
 
+use headcount_testkit::properties::request as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: (Vec<u8>, Vec<u8>)| {

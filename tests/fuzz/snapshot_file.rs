@@ -3,16 +3,8 @@
 
 #![no_main]
 
-#[allow(dead_code)]
-#[path = "../support/faulty_storage.rs"]
-mod faulty_storage;
-#[allow(dead_code)]
-#[path = "../properties/log_files.rs"]
-mod properties;
-#[allow(dead_code)]
-#[path = "../support/random.rs"]
-mod random;
 
+use headcount_testkit::properties::log_files as properties;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: (Vec<u8>, Vec<(u8, u8, u32, Vec<u8>)>)| {

@@ -102,6 +102,17 @@ fn files_are_short() {
     }
 }
 
+/// A file that several crates include is compiled for each, and hides its dead code from all.
+#[test]
+fn shared_code_is_in_a_crate_and_not_included_by_its_path() {
+    for folder in ["src", "tests", "benches"] {
+        for File { path, text } in files(folder) {
+            let includes = text.lines().any(|line| line.trim_start().starts_with("#[path"));
+            assert!(!includes, "{folder}/{path}: move the module to a crate such as tests/testkit");
+        }
+    }
+}
+
 #[test]
 fn functions_are_short() {
     holds(&rules::long_functions(FUNCTION_LINES_MAX, &files("src")));

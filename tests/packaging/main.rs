@@ -4,9 +4,6 @@
 //! - `kubernetes` runs what was rendered, with real nodes, and `scaling` changes such clusters.
 //! - `alerts` inflicts faults on the metrics of a cluster.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod helm;
 mod kubernetes;
 mod network;
@@ -15,6 +12,7 @@ mod alerts;
 mod scaling;
 mod values;
 
+use headcount_testkit as support;
 use std::process::Command;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");

@@ -5,7 +5,6 @@ mod expiry;
 mod history;
 mod inputs;
 mod limits;
-mod member_page;
 mod members;
 mod names;
 mod readiness;

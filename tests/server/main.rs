@@ -1,12 +1,7 @@
 //! One server as a real process, as clients and operators see it.
 
-#[allow(dead_code)]
-#[path = "../support/seeds.rs"]
-mod seeds;
-#[path = "../support/shrinking.rs"]
-mod shrinking;
-#[path = "../support/mod.rs"]
-mod support;
+use headcount_testkit as support;
+use headcount_testkit::{seeds, shrinking};
 
 mod acl;
 mod backups;

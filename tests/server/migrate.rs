@@ -55,12 +55,7 @@ fn stop(mut following: Running) {
 
 /// Waits until the process ends by itself.
 fn end(mut following: Running) -> ExitStatus {
-    let mut status = None;
-    eventually("it ends", || {
-        status = following.0.try_wait().expect("a process");
-        status.is_some()
-    });
-    status.expect("its end")
+    following.end()
 }
 
 fn messages(headcount: &Server) -> String {

@@ -1,20 +1,15 @@
 //! The server as a process: signals, log file, limit of open files, sockets and health check.
 
-use crate::support::{self, Server, eventually, program, show};
+use crate::support::{self, Kind, Launch, Server, eventually, program, show};
 use headcount_client::{Client, Reply};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixListener;
-use std::process::{Command, ExitStatus, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
-
-fn send(server: &Server, signal: Signal) {
-    let pid = i32::try_from(server.pid()).ok().and_then(Pid::from_raw).expect("a process id");
-    kill_process(pid, signal).expect("a process to signal");
-}
 
 /// Runs the program until it ends.
 fn run(arguments: &[&str]) -> Output {
@@ -34,7 +29,7 @@ fn signals_that_are_no_request_to_end_leave_it_running() {
     for signal in [Signal::HUP, Signal::USR1, Signal::USR2, Signal::ALARM, Signal::XFSZ, Signal::IO]
     {
         assert_eq!(show(&client.call(&["INCR", "a"])).chars().next(), Some('('));
-        send(&server, signal);
+        server.send_signal(signal);
     }
     let noted = ["SIGHUP", "SIGUSR1", "SIGUSR2"].map(|name| format!("notice Received {name}\n"));
     let log = server.path("log");
@@ -66,7 +61,7 @@ fn a_log_file_that_was_moved_appears_again() {
     let log = server.path("log");
     fs::rename(&log, server.path("log.1")).expect("the log");
     // A logrotate recipe sends SIGHUP after it has renamed the log.
-    send(&server, Signal::HUP);
+    server.send_signal(Signal::HUP);
     eventually("there is a new log", || {
         fs::read_to_string(&log).is_ok_and(|text| text.contains("SIGHUP"))
     });
@@ -92,45 +87,17 @@ fn text_of_clients_stays_on_its_line() {
     assert!(unknown.starts_with("(error) ERR unknown command 'no  +OK'"), "{unknown}");
 }
 
-/// A server with a low limit of open files, and its port.
-struct Limited {
-    child: std::process::Child,
-    port: u16,
-    folder: tempfile::TempDir,
-}
-
-impl Limited {
-    fn start(limit: u32) -> Limited {
-        let (folder, port) = (tempfile::TempDir::new().expect("a folder"), support::free_port());
-        let child = Command::new("sh")
-            .args(["-c", &format!("ulimit -n {limit} && exec \"$0\" \"$@\""), &program()])
-            .args(["--port", &port.to_string(), "--logfile", "log", "--dir", "."])
-            .args(["--io-threads", "4"])
-            .current_dir(folder.path())
-            .spawn()
-            .expect("a shell");
-        Limited { child, port, folder }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
-    }
-
-    fn end(mut self) -> ExitStatus {
-        self.child.wait().expect("an exit status")
-    }
-}
-
-impl Drop for Limited {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// Starts a server with a low limit of open files.
+fn with_open_files(limit: u32) -> Server {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("ulimit -n {limit} && exec \"$0\" \"$@\""), &program()]);
+    let flags = ["--logfile", "log", "--dir", ".", "--io-threads", "4"];
+    Launch::with_command(Kind::Headcount, shell).flags(flags).spawn().expect("a shell")
 }
 
 #[test]
 fn idle_clients_leave_descriptors_for_the_disk() {
-    let server = Limited::start(200);
+    let server = with_open_files(200);
     eventually("it is ready", || server.log().contains("Ready to accept"));
     let lowered = "maxclients is 136 instead of 10000, because the limit of open files is 200";
     assert!(server.log().contains(lowered), "{}", server.log());
@@ -150,7 +117,7 @@ fn idle_clients_leave_descriptors_for_the_disk() {
 
 #[test]
 fn too_few_descriptors_for_any_client_are_refused() {
-    let server = Limited::start(60);
+    let server = with_open_files(60);
     assert!(!server.end().success());
 }
 

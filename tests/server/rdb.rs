@@ -1,7 +1,6 @@
 //! Redis's RDB files: reading every encoding, and importing the data.
 
-#[path = "../properties/rdb_file.rs"]
-mod properties;
+use headcount_testkit::properties::rdb_file as properties;
 
 mod any_bytes;
 mod damage;

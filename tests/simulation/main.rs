@@ -1,21 +1,8 @@
 //! Whole clusters in virtual time: the code that ships, random commands, every fault of networks
 //! and machines, and an oracle that knows the right results.
 
-#[path = "../engines/mod.rs"]
-mod engines;
-#[allow(dead_code)]
-#[path = "../support/faulty_storage.rs"]
-mod faulty_storage;
-#[allow(dead_code)]
-#[path = "../support/linearizability/mod.rs"]
-mod linearizability;
-#[path = "../support/random.rs"]
-mod random;
-#[allow(dead_code)]
-#[path = "../support/seeds.rs"]
-mod seeds;
-#[path = "../support/shrinking.rs"]
-mod shrinking;
+use headcount_testkit::{engines, faulty_storage, linearizability, random, seeds, shrinking};
+
 mod simulator;
 
 mod add_wins;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::machines::{Machines, cluster_address};
 use super::schedule::{End, Fault, Step};
 use super::session::Answer;
+use crate::support::wait_until;
 
 /// Maximum time for a change of the voters.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -141,7 +142,7 @@ impl Machines {
         let mut session = self.session((node + 1) % self.count(), CHANGE_TIMEOUT);
         let command = format!("CLUSTER VOTER {change} {}", cluster_address(node));
         let mut last = Answer::Unknown;
-        let changed = self.wait_for("the voters have changed", || {
+        let changed = wait_until("the voters have changed", || {
             last = session.tell(&command);
             match &last {
                 Answer::Reply(_) => true,

@@ -3,11 +3,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use headcount_client::Reply;
-use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use super::profile::Profile;
@@ -15,36 +14,22 @@ use super::schedule::{Abilities, End};
 use super::session::{Answer, Session, Writer};
 use super::timeline::Timeline;
 use crate::namespaces::lan::{Lan, address};
-use crate::support::{patience, program};
+use crate::support::{Kind, Launch, Server, faketime, patience, program, wait_until};
 
 const CLUSTER_PORT: u16 = 7000;
 
 /// A node that may be running, and what outlives its process.
 struct Machine {
+    server: Option<Server>,
     folder: TempDir,
-    child: Option<Child>,
 }
 
 impl Machine {
     fn signal(&self, signal: Signal) {
-        let Some(child) = &self.child else { return };
-        // This can fail only if the process has already ended.
-        let _ = kill_process(pid(child), signal);
-    }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // Both calls can fail only if the process has already ended.
-            let _ = child.kill();
-            let _ = child.wait();
+        if let Some(server) = &self.server {
+            server.send_signal(signal);
         }
     }
-}
-
-fn pid(child: &Child) -> Pid {
-    Pid::from_child(child)
 }
 
 /// All nodes of a round. They are dropped before their network.
@@ -78,7 +63,7 @@ impl Machines {
             println!("  no clocks jump: there is no libfaketime");
         }
         let addresses: Vec<String> = (0..profile.nodes).map(cluster_address).collect();
-        let machine = |_| Machine { folder: TempDir::new().expect("a folder"), child: None };
+        let machine = |_| Machine { folder: TempDir::new().expect("a folder"), server: None };
         let mut machines = Machines {
             machines: (0..profile.nodes).map(machine).collect(),
             lan,
@@ -102,12 +87,12 @@ impl Machines {
             self.serves(node).expect("a node that starts");
             let mut session = self.session(node, patience());
             let links = self.count() - 1;
-            self.wait_for("the nodes hear each other", || {
+            wait_until("the nodes hear each other", || {
                 info(&mut session, "replication").matches(",link=up,").count() == links
             })
             .expect("a cluster");
             if self.is_linearizable {
-                self.wait_for("the voters have met", || {
+                wait_until("the voters have met", || {
                     session.tell("GET exact:none") == Answer::Reply(Reply::Null)
                 })
                 .expect("voters");
@@ -130,17 +115,14 @@ impl Machines {
         let peers = (0..self.count()).filter(|peer| *peer != node).map(cluster_address);
         let mut command = self.lan.command(node, &program());
         command
-            .args(["--port", "0", "--dir", "data"])
+            .args(["--dir", "data"])
             // Relative paths would be inside `data`.
             .args([Path::new("--unixsocket"), &folder.join("socket")])
             .args([Path::new("--logfile"), &folder.join("log")])
             .args(["--bind", &bind, "--cluster-port", &port, "--cluster-secret", "secret"])
             .args(["--enable-debug-command", "yes"])
             .args(["--cluster-peer", &peers.collect::<Vec<_>>().join(" ")])
-            .args(&self.flags)
-            .current_dir(folder)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null());
+            .args(&self.flags);
         if let Some(library) = &self.faketime {
             command
                 .env("LD_PRELOAD", library)
@@ -148,7 +130,8 @@ impl Machines {
                 // The library reads the clock file once a second.
                 .envs([("FAKETIME_CACHE_DURATION", "1"), ("DONT_FAKE_MONOTONIC", "1")]);
         }
-        self.machines[node].child = Some(command.spawn().expect("a node"));
+        let launch = Launch::with_command(Kind::Headcount, command).port(0).directory(folder);
+        self.machines[node].server = Some(launch.spawn().expect("a node"));
     }
 
     /// Ends the process of a node.
@@ -159,12 +142,9 @@ impl Machines {
     pub fn end(&mut self, node: usize, by: End) -> Result<(), String> {
         let signal = if by == End::Killed { Signal::KILL } else { Signal::TERM };
         self.machines[node].signal(signal);
-        let mut child = self.machines[node].child.take().expect("a node that runs");
-        let ended = self.wait_for("it ends", || child.try_wait().is_ok_and(|it| it.is_some()));
-        if ended.is_err() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        let server = self.machines[node].server.take().expect("a node that runs");
+        let ended = wait_until("it ends", || server.has_ended());
+        drop(server);
         if by == End::Killed && self.crashes_lose {
             self.timeline.crashed(node);
         }
@@ -172,9 +152,8 @@ impl Machines {
     }
 
     /// Whether a node that should be running is running.
-    pub fn runs(&mut self, node: usize) -> bool {
-        let child = self.machines[node].child.as_mut();
-        child.is_some_and(|child| child.try_wait().is_ok_and(|status| status.is_none()))
+    pub fn runs(&self, node: usize) -> bool {
+        self.machines[node].server.as_ref().is_some_and(|server| !server.has_ended())
     }
 
     pub fn pause(&self, node: usize) {
@@ -187,9 +166,7 @@ impl Machines {
 
     /// Makes every write to a file fail until the process ends.
     pub fn fail_disk(&self, node: usize) {
-        let child = self.machines[node].child.as_ref().expect("a node that runs");
-        let limit = Rlimit { current: Some(0), maximum: Some(0) };
-        prlimit(Some(pid(child)), Resource::Fsize, limit).expect("a limit");
+        self.machines[node].server.as_ref().expect("a node that runs").limit_files(Some(0));
     }
 
     /// Removes everything that a stopped node has on disk.
@@ -208,24 +185,8 @@ impl Machines {
     /// Waits until a node answers clients.
     pub fn serves(&self, node: usize) -> Result<(), String> {
         let mut session = self.session(node, Duration::from_secs(2));
-        self.wait_for("it answers clients", || matches!(session.tell("PING"), Answer::Reply(_)))
+        wait_until("it answers clients", || matches!(session.tell("PING"), Answer::Reply(_)))
             .map_err(|why| format!("node {node}: {why}\n{}", self.log(node)))
-    }
-
-    /// Calls `is_true` until it returns true.
-    ///
-    /// # Errors
-    ///
-    /// Says that this never happened.
-    pub fn wait_for(&self, what: &str, mut is_true: impl FnMut() -> bool) -> Result<(), String> {
-        let begun = Instant::now();
-        while !is_true() {
-            if begun.elapsed() > patience() {
-                return Err(format!("in {:?} it never came true that {what}", patience()));
-            }
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        Ok(())
     }
 
     pub fn session(&self, node: usize, timeout: Duration) -> Session {
@@ -257,10 +218,4 @@ pub fn cluster_address(node: usize) -> String {
 
 pub fn info(session: &mut Session, section: &str) -> String {
     session.tell(&format!("INFO {section}")).text().flatten().unwrap_or_default()
-}
-
-fn faketime() -> Option<PathBuf> {
-    let folders = fs::read_dir("/usr/lib").ok()?.filter_map(|entry| Some(entry.ok()?.path()));
-    let mut paths = folders.map(|folder| folder.join("faketime/libfaketimeMT.so.1"));
-    paths.find(|path| path.exists())
 }

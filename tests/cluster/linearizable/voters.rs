@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use redis::Connection;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::clients::{ask, try_ask};
@@ -112,9 +112,8 @@ impl Voters {
 
     /// Stops the process of a node for a time, like a long pause of its machine.
     pub fn pause(&self, node: usize, duration: Duration) {
-        let pid = Pid::from_raw(self.cluster.server(node).pid().cast_signed()).expect("a process");
-        kill_process(pid, Signal::STOP).expect("it stops");
+        self.cluster.server(node).send_signal(Signal::STOP);
         std::thread::sleep(duration);
-        kill_process(pid, Signal::CONT).expect("it goes on");
+        self.cluster.server(node).send_signal(Signal::CONT);
     }
 }

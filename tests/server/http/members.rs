@@ -1,7 +1,7 @@
 //! The status of a member, and the live list of members.
 
-use super::member_page::MemberPage;
 use super::{get, json_of, request, run, server, status};
+use crate::support::member_page::MemberPage;
 use crate::support::{Server, eventually};
 use serde_json::{Value, json};
 

@@ -12,7 +12,7 @@ use crate::support::{Server, free_port, patience, print, words};
 
 /// Starts the nodes and returns them by the ports that the document names. They really listen on
 /// free ports.
-fn start(nodes: &[Vec<String>]) -> Option<BTreeMap<u16, Server>> {
+fn start(nodes: &[Vec<String>]) -> BTreeMap<u16, Server> {
     let mut ports: BTreeMap<String, String> = BTreeMap::new();
     let mut servers = BTreeMap::new();
     for flags in nodes {
@@ -28,9 +28,9 @@ fn start(nodes: &[Vec<String>]) -> Option<BTreeMap<u16, Server>> {
         }
         let mut flags: Vec<&str> = flags.split(' ').collect();
         flags.extend(["--appendonly", "yes"]);
-        servers.insert(shown, Server::try_headcount(&crate::support::program(), &flags)?);
+        servers.insert(shown, Server::headcount_from(&crate::support::program(), &flags));
     }
-    Some(servers)
+    servers
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn sessions_of_several_nodes_run_as_printed() {
     sessions.retain(|session| session.steps.iter().any(|step| step.port != PORT));
     assert!(!sessions.is_empty());
     let nodes = session::nodes(&text);
-    let servers = (0..5).find_map(|_| start(&nodes)).expect("nodes that start");
+    let servers = start(&nodes);
     let mut clients: BTreeMap<u16, Client> =
         servers.iter().map(|(port, server)| (*port, server.connect())).collect();
     for Session { line, continues_after, steps } in sessions {

@@ -1,8 +1,5 @@
 //! Replication engines whose frames a test delivers one by one.
 
-// Not every test binary uses all of this module.
-#![allow(dead_code)]
-
 pub mod mesh;
 
 use headcount_base::Replica;

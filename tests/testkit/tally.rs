@@ -1,5 +1,5 @@
-//! Latency statistics of a run. They are shared with the etcd clients, which are a separate
-//! program.
+//! Latency statistics of a run, for `benches/linearizable` and its etcd clients, which are a
+//! separate program.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,6 +1,6 @@
 //! A client of `/events?members=…` that keeps its list as a web page would.
 
-use crate::support::patience;
+use crate::patience;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};

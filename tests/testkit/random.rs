@@ -12,6 +12,7 @@ impl Random {
         Random(random.next() ^ stream.wrapping_mul(0xD134_2543_DE82_EF95))
     }
 
+    #[expect(clippy::should_implement_trait, reason = "the numbers never end")]
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

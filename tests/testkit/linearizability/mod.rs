@@ -8,8 +8,6 @@
 mod key;
 mod search;
 
-// Not every test binary uses all of these.
-#[allow(unused_imports)]
 pub use key::{ExactKey, Operation, Reply, When};
 pub use search::{Judgement, judge};
 
@@ -81,6 +79,7 @@ impl<M: Model> History<M> {
     }
 
     /// The number of operations.
+    #[expect(clippy::len_without_is_empty, reason = "tests only count the operations")]
     pub fn len(&self) -> usize {
         self.keys.values().map(Vec::len).sum()
     }

@@ -1,12 +1,26 @@
 //! Replies as redis-cli prints them on a terminal.
 
 use std::fmt::Write;
+use std::io;
 
 use headcount_client::Reply;
 
 /// Formats a reply as redis-cli prints it, without the final newline.
 pub fn redis_cli(reply: &Reply) -> String {
     nested(reply, "")
+}
+
+/// Formats a reply, or the end of the connection, as redis-cli would show it.
+pub fn show(reply: &io::Result<Reply>) -> String {
+    match reply {
+        Ok(reply) => redis_cli(reply),
+        Err(error) => match error.kind() {
+            io::ErrorKind::UnexpectedEof
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::BrokenPipe => "(closed)".to_owned(),
+            _ => format!("({error})"),
+        },
+    }
 }
 
 /// The text of a string-like reply, without quotes.

@@ -14,6 +14,7 @@ pub struct Authority {
 
 impl Authority {
     /// Creates an authority, and the certificate `server` for 127.0.0.1 and localhost.
+    #[expect(clippy::new_without_default, reason = "each authority has a key of its own")]
     pub fn new() -> Authority {
         let folder = TempDir::new().expect("a temporary directory");
         let mut params = CertificateParams::new([]).expect("no names");

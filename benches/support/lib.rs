@@ -1,9 +1,6 @@
 //! Shared parts of the benchmarks: statistics, tables, servers, the load generator and the
 //! documents with the results.
 
-// Each benchmark uses only some of these functions.
-#![allow(dead_code)]
-
 pub mod document;
 pub mod limiter;
 pub mod load;
