@@ -22,6 +22,8 @@ mod identity;
 mod incoming;
 mod links;
 mod moves;
+#[cfg(test)]
+mod packet_bytes;
 mod primary;
 mod recording;
 mod reports;
