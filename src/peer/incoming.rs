@@ -9,7 +9,7 @@ use super::{consensus, forwarding, keepalives, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS};
-use headcount_replication::{Affected, InputFault, PeerFrame, PeerRefusal, ViewPacket};
+use headcount_replication::{Affected, InputFault, Packet, PeerFrame, PeerRefusal};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -164,7 +164,7 @@ async fn receive_some(
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
-            _ => match ViewPacket::read(&frame) {
+            _ => match Packet::view_in(&frame) {
                 Some(packet) => posts::receive_packet(link, &packet)?,
                 None => deferred_frames.take_in(link, frame)?,
             },

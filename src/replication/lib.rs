@@ -10,6 +10,8 @@
 
 mod anti_entropy;
 mod caller;
+mod capabilities;
+mod compat;
 mod engine;
 mod garbage;
 mod groups;
@@ -24,11 +26,13 @@ mod recorder;
 mod rejoin;
 mod service;
 mod settings;
+mod slot_map;
 mod status;
 mod versions;
 mod wire;
 
 pub use caller::{Affected, Dial, InputFault, LinkId, Now};
+pub use capabilities::{Capabilities, Capability};
 pub use engine::ReplicationEngine;
 pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{
@@ -37,7 +41,7 @@ pub use groups::{
 pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
-pub use peers::{ClockOffset, KnownTypes};
+pub use peers::{ClockOffset, MemberCapabilities};
 pub use progress::DrainProgress;
 pub use recorder::EventRecorder;
 pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
@@ -49,5 +53,5 @@ pub use wire::{
     PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, Service,
     WorstProblem,
 };
+pub use wire::{Packet, ViewMessage, ViewPacket, batch, handshake, message};
 pub use wire::{SharedSettings, UserDigest, UserDigests};
-pub use wire::{ViewMessage, ViewPacket, batch, handshake, message};

@@ -309,11 +309,12 @@ fn a_node_that_kept_its_state_does_not_wait_long() {
 fn handles_of_an_engine_outlive_its_resumption() {
     let b = newcomer(&["node-1:7000"], MET_MS);
     let mut node = Node::with(b.engine.settings().clone(), 2_100);
-    let before = (node.engine.progress(), node.engine.collected(), node.engine.known_types());
+    let before =
+        (node.engine.progress(), node.engine.collected(), node.engine.member_capabilities());
     let readiness = node.engine.readiness();
     node.engine.resume(&node.keyspace, b.engine.replica_state(), at(2_100)).expect("its state");
     assert!(Arc::ptr_eq(&before.0, &node.engine.progress()));
     assert!(Arc::ptr_eq(&before.1, &node.engine.collected()));
-    assert!(Arc::ptr_eq(&before.2, &node.engine.known_types()));
+    assert!(Arc::ptr_eq(&before.2, &node.engine.member_capabilities()));
     assert!(Arc::ptr_eq(&readiness, &node.engine.readiness()));
 }

@@ -29,6 +29,8 @@ const INSIDES: &[Inside] = &[
         folder: "replication",
         layers: &[
             &["caller", "progress", "settings"],
+            &["capabilities", "slot_map"],
+            &["compat"],
             &["wire"],
             &["groups"],
             &["recorder", "service", "status"],

@@ -8,7 +8,7 @@ use headcount_store::Kind;
 /// type: it would close the connection.
 pub(crate) fn check_type(node: &Node, kind: Kind) -> Result<(), CommandError> {
     let cluster = node.cluster.as_ref();
-    match cluster.and_then(|cluster| cluster.known_types.lacking(kind)) {
+    match cluster.and_then(|cluster| cluster.capabilities.lacking(kind)) {
         None => Ok(()),
         Some(node) => Err(CommandError::text(format!(
             "ERR node {node:08x} runs a release without {}s. Upgrade all nodes first",

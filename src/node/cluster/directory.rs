@@ -1,7 +1,7 @@
 //! Which nodes requests can be forwarded to. The peers' thread derives this from the failure
 //! detector, and serving threads read it, or wait for its changes, without the engine's lock.
 
-use headcount_replication::{Health, Now, PeerStatus, ReplicationEngine, Service};
+use headcount_replication::{Capability, Health, Now, PeerStatus, ReplicationEngine, Service};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::sync::watch;
@@ -36,8 +36,8 @@ pub struct Listing {
     /// The address of the member's `cluster-port`.
     pub address: String,
     pub presence: Presence,
-    /// Whether the member's release executes forwarded requests.
-    pub(crate) knows_groups: bool,
+    /// Whether the member executes forwarded requests.
+    pub(crate) knows_forwarding: bool,
 }
 
 /// Whether requests are forwarded to a node.
@@ -75,7 +75,7 @@ impl Listings {
     /// just moved then, and the client's next request, which the origin executes, must see it.
     pub fn target(&self, group: &str, origin: Option<u32>) -> Option<&Listing> {
         let online = self.of_group(group).filter_map(|member| match member.presence {
-            Presence::Online { since_ms } if member.knows_groups => Some((since_ms, member)),
+            Presence::Online { since_ms } if member.knows_forwarding => Some((since_ms, member)),
             _ => None,
         });
         let rank = |(since_ms, member): &(u64, &Listing)| {
@@ -138,7 +138,7 @@ impl PeerDirectory {
         self.listings.send_if_modified(|listings| {
             let listing = |peer: PeerStatus| Listing {
                 presence: presence(&peer, listings.presence_of(peer.node), now.mono_ms, engine),
-                knows_groups: engine.knows_groups(peer.node),
+                knows_forwarding: engine.peer_knows(peer.node, Capability::Forwarding),
                 node: peer.node,
                 group: peer.group,
                 address: peer.address,

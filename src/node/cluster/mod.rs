@@ -12,8 +12,8 @@ use crate::clock::unix_ms;
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
-    DrainProgress, GcRecord, HandingOver, HealthReport, KnownTypes, Now, PrimaryRole, Readiness,
-    ReplicationEngine, SlotTable, Stalls, Status,
+    DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
+    Readiness, ReplicationEngine, SlotTable, Stalls, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -56,8 +56,8 @@ pub struct Cluster {
     pub functions_drain: AtomicU64,
     /// Counts the commands that need keys of several slots.
     pub cross_slot: CrossSlotCommands,
-    /// Which data types all members know. Commands read it without the engine's lock.
-    pub known_types: Arc<KnownTypes>,
+    /// What all members know. Commands read it without the engine's lock.
+    pub capabilities: Arc<MemberCapabilities>,
     /// Tells which tombstones were garbage-collected. DUMP and RESTORE read it while they hold a
     /// key, when they must not take the engine's lock.
     pub collected: Arc<GcRecord>,
@@ -82,14 +82,14 @@ pub struct Cluster {
 impl Cluster {
     pub fn new(engine: ReplicationEngine) -> Cluster {
         let (progress, readiness) = (engine.progress(), engine.readiness());
-        let (collected, known_types) = (engine.collected(), engine.known_types());
+        let (collected, capabilities) = (engine.collected(), engine.member_capabilities());
         let (slot_table, primary) = (engine.slot_table(), engine.primary_role().clone());
         Cluster {
             stalls: engine.stalls(),
             engine: Mutex::new(engine),
             progress,
             readiness,
-            known_types,
+            capabilities,
             collected,
             slot_table,
             primary,

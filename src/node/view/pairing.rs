@@ -5,7 +5,7 @@ use super::member::{Member, Pairing, Tokens};
 use super::{Receipts, View};
 use crate::Node;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{EncodedFrame, LinkId, ViewMessage, ViewPacket};
+use headcount_replication::{EncodedFrame, LinkId, Packet, ViewMessage, ViewPacket};
 use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,11 +23,12 @@ impl View {
         drop(state);
         let mut frames = Vec::new();
         if !tokens.are_complete() && !posts.is_empty() {
-            // The peer may run a release that ignores the packets.
+            // A peer that has not answered yet may not know view packets, and would drop them.
             frames.push(EncodedFrame::new(KIND_POSTS, take(&mut posts)));
         }
         let (from, to, messages, posts) = (tokens.own, tokens.peer, &messages[..], &posts[..]);
-        frames.push(ViewPacket { from, to, sequence, acknowledged, messages, posts }.to_frame());
+        let packet = ViewPacket { from, to, sequence, acknowledged, messages, posts };
+        frames.push(Packet::View(packet).to_frame());
         frames
     }
 

@@ -8,8 +8,8 @@
 //! receiver merges an answer atomically.
 //!
 //! `Marks` ahead of the answer name these keys, and the receiver forwards only them together (see
-//! `atomic_writes`). A node that may have lost track of a command sends no marks, as earlier
-//! releases do. The receiver then has to take the whole answer for one command.
+//! `atomic_writes`). A node that may have lost track of a command sends no marks. The receiver
+//! then has to take the whole answer for one command.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{VersionVector, vector};

@@ -1,7 +1,7 @@
 //! Remembers which of the states that peers send were written by multi-key commands.
 
 use super::ReplicationEngine;
-use crate::peers::PeerState;
+use crate::capabilities::Capability;
 use crate::wire::batch::ReceivedState;
 use crate::wire::{MARKED_MAX, Marks, VersionVector};
 use headcount_base::Replica;
@@ -16,7 +16,7 @@ impl ReplicationEngine {
         bytes: usize,
     ) {
         let within = || VersionVector::from([(sender, seq)]);
-        let is_marking = self.peers.get(&sender.node).is_some_and(PeerState::marks_batches);
+        let is_marking = self.peer_knows(sender.node, Capability::BatchMarks);
         if let Some(marks) = marks {
             self.note_atomic_write(&within(), &marks, deltas, bytes);
         } else if !is_marking || deltas.len() > MARKED_MAX {

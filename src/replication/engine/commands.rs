@@ -9,7 +9,7 @@ use crate::settings::ReplicationSettings;
 use crate::status::{CounterReport, Health, PeerStatus, Status};
 use crate::wire::message::ControlMessage;
 use crate::wire::{
-    ClientAddress, HealthReport, KnownBatchLog, MemberState, Payload, PayloadOrigin, claims, vector,
+    ClientAddress, HealthReport, KnownBatchLog, MemberState, Packet, Payload, PayloadOrigin, vector,
 };
 use headcount_base::Name;
 use headcount_base::clock::MedianClock;
@@ -103,18 +103,18 @@ impl ReplicationEngine {
 
     /// Sends this node's health report to all connected peers.
     pub fn send_health_report(&mut self, health_report: &HealthReport) {
-        self.peers.send_to_all(&health_report.to_frame());
+        self.peers.send_to_all(&Packet::HealthReport(Box::new(health_report.clone())).to_frame());
     }
 
     /// Sends the fingerprints of this node's new claims to the connected nodes of its group, and
     /// those of all its claims on each new connection.
     pub fn send_claims(&mut self, keyspace: &Keyspace) {
-        let unsent = claims::frame(&keyspace.claims.take_unsent());
+        let frame =
+            |claims: Vec<u64>| (!claims.is_empty()).then(|| Packet::Claims(claims).to_frame());
+        let unsent = frame(keyspace.claims.take_unsent());
         for entry in self.view.others().filter(|entry| self.view.is_in_my_group(entry.node)) {
             if let Some(peer) = self.peers.get_mut(&entry.node) {
-                peer.send_claims(unsent.as_ref(), || {
-                    claims::frame(&keyspace.claims.fingerprints())
-                });
+                peer.send_claims(unsent.as_ref(), || frame(keyspace.claims.fingerprints()));
             }
         }
     }

@@ -293,7 +293,7 @@ impl ReplicationEngine {
         );
         self.identity.continue_count(&before.identity);
         (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
-        self.peers.publish_types_to(before.peers.known_types());
+        self.peers.publish_capabilities_to(before.peers.capabilities());
         self.collector.replace(before.collector);
         self.gate.close(stale_since_ms.is_none(), now);
         self.gate.restart_wait(now);

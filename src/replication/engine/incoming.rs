@@ -4,7 +4,6 @@
 use super::ReplicationEngine;
 use crate::anti_entropy::{AnswerContext, PreparedAnswer, SecondRound};
 use crate::caller::{Affected, InputFault, LinkId, Now};
-use crate::groups::SlotMap;
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
@@ -14,8 +13,8 @@ use crate::wire::message::{
     SyncRequest, SyncResponse, VersionReport,
 };
 use crate::wire::{
-    HealthReport, Marks, MemberState, Notice, OF_ANSWER, PeerFrame, RecorderMessage, Service,
-    Standing, VersionVector, ViewEntry, ack_request, batch, claims, vector,
+    Marks, MemberState, OF_ANSWER, Packet, PeerFrame, Service, VersionVector, ViewEntry, batch,
+    vector,
 };
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
@@ -78,15 +77,21 @@ impl ReplicationEngine {
     ) -> Result<bool, InputFault> {
         let message =
             (frame.kind == KIND_CONTROL).then(|| ControlMessage::read(&frame.payload)).flatten();
-        let message = match message {
-            // A new slot map may make this node drop keys, and the recorder reads and writes them.
-            Some(ControlMessage::Gossip(packet)) if SlotMap::is_in(&packet) => return Ok(false),
-            Some(ControlMessage::Gossip(it)) if RecorderMessage::is_in(&it) => return Ok(false),
-            Some(message @ (ControlMessage::Ack(_) | ControlMessage::Gossip(_))) => message,
+        match message {
+            Some(ack @ ControlMessage::Ack(_)) => {
+                let (node, _) = self.note_heard(link, now)?;
+                self.receive_message(keyspace, node, ack, now);
+            }
+            Some(ControlMessage::Gossip(bytes)) => {
+                let packet = Packet::read(&bytes);
+                if packet.needs_keys() {
+                    return Ok(false);
+                }
+                let (node, _) = self.note_heard(link, now)?;
+                self.receive_packet(keyspace, node, packet, now);
+            }
             _ => return Ok(false),
-        };
-        let (node, _) = self.note_heard(link, now)?;
-        self.receive_message(keyspace, node, message, now);
+        }
         Ok(true)
     }
 
@@ -306,8 +311,8 @@ impl ReplicationEngine {
                 return Affected::Sender;
             }
             ControlMessage::View(entries) => self.receive_view(node, &entries, now),
-            ControlMessage::Gossip(packet) => {
-                return self.receive_packet(keyspace, node, &packet, now);
+            ControlMessage::Gossip(bytes) => {
+                return self.receive_packet(keyspace, node, Packet::read(&bytes), now);
             }
             ControlMessage::Ask(ask) => self.answer(keyspace, node, &ask, now),
             ControlMessage::Answer(answer) => {
@@ -356,14 +361,13 @@ impl ReplicationEngine {
             if !has_all {
                 peer.sync.note_gap();
             }
-            let knew_types = peer.types.is_some();
             if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
                 // From now on the member collects only with this node's consent, so later reports
                 // add nothing.
                 self.collector.record().learn(&collected);
             }
-            if !knew_types {
-                self.peers.publish_types();
+            if !peer.has_sent_notice() {
+                self.peers.publish_capabilities();
             }
         }
         if !self.view.is_quorum() && self.reports().agreed() {
@@ -372,56 +376,6 @@ impl ReplicationEngine {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
         self.report_progress_of(node);
-    }
-
-    /// Handles a gossip packet: a slot map, notice, standing, marks, health report, claims or
-    /// request for an acknowledgement, or a packet of the recorder or the failure detector.
-    fn receive_packet(
-        &mut self,
-        keyspace: &Keyspace,
-        node: u32,
-        packet: &[u8],
-        now: Now,
-    ) -> Affected {
-        if let Some(slot_map) = SlotMap::of_packet(packet) {
-            self.ticks.wake_soon();
-            self.learn_slot_map(keyspace, &slot_map);
-            return Affected::AllPeers;
-        }
-        let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
-        if let Some(notice) = Notice::read(packet) {
-            peer.noticed(notice, packet);
-            self.second_round = SecondRound::AfterFirstRounds;
-            self.peers.publish_types();
-            self.ticks.wake_soon();
-        } else if ack_request::is_in(packet) {
-            if let Some(replica) = peer.replica() {
-                peer.owed.note_requested(self.versions.delivered(replica));
-            }
-            // Another group needs more than an acknowledgement only for a step of a move.
-            match peer.is_remote(self.view.is_in_my_group(node)) && !self.moves.is_in_step() {
-                true => peer.heartbeat_soon(),
-                false => peer.report_soon(),
-            }
-            self.ticks.wake_now(now);
-        } else if let Some(standing) = Standing::read(packet) {
-            self.receive_standing(node, standing, now);
-        } else if let Some(message) = RecorderMessage::read(packet) {
-            self.receive_for_recorder(keyspace, node, message, now);
-            return Affected::AllPeers;
-        } else if let Some(marks) = Marks::read(packet) {
-            peer.marked(marks);
-        } else if let Some(health_report) = HealthReport::read(packet) {
-            peer.set_health_report(health_report, now);
-        } else if let Some(fingerprints) = claims::read(packet) {
-            keyspace.claims.compare(fingerprints, now.wall_ms);
-        } else {
-            self.detector.receive(packet, now);
-            self.follow_detector(now);
-            self.ticks.wake_by(self.detector.deadline_ms());
-            return Affected::AllPeers;
-        }
-        Affected::Sender
     }
 
     fn answer(&mut self, keyspace: &Keyspace, node: u32, ask: &SyncRequest, now: Now) {

@@ -8,7 +8,8 @@ use crate::peers::{PeerState, QueuedKind};
 use crate::rejoin;
 use crate::wire::message::ControlMessage;
 use crate::wire::{
-    Awaiting, EncodedFrame, Greeting, MemberState, PeerRefusal, RemovalNotice, Resume, ViewEntry,
+    Awaiting, EncodedFrame, Greeting, MemberState, Packet, PeerRefusal, RemovalNotice, Resume,
+    ViewEntry,
 };
 use headcount_store::Keyspace;
 
@@ -76,11 +77,11 @@ impl ReplicationEngine {
         self.meet_peer(&peer, now);
         self.journal.iter_mut().for_each(Journal::note_admitted);
         let delivered = resume.delivered.min(self.outbound.batch_log().last());
-        // The notice goes first, because the peer takes a node that begins with any other frame for
-        // an older release.
-        let slot_map = self.moves.division().is_some().then(|| self.view.slot_map().to_frame());
+        // The notice goes first (see `compat::WITHOUT_NOTICE`).
+        let slot_map =
+            self.moves.division().map(|_| Packet::SlotMap(self.slot_map().clone()).to_frame());
         let first = [
-            self.notices.latest().to_frame(),
+            Packet::Notice(self.notices.latest().clone()).to_frame(),
             ControlMessage::View(self.view.entries()).to_frame(),
         ];
         let first = first.into_iter().chain(slot_map);
@@ -267,7 +268,7 @@ impl ReplicationEngine {
         let (packets, came) = self.detector.take();
         for (node, packet) in packets {
             if let Some(peer) = self.peers.get_mut(&node) {
-                peer.send_if_room(ControlMessage::Gossip(packet).to_frame());
+                peer.send_if_room(Packet::Detector(&packet).to_frame());
             }
         }
         for id in came {

@@ -22,8 +22,7 @@ mod identity;
 mod incoming;
 mod links;
 mod moves;
-#[cfg(test)]
-mod packet_bytes;
+mod packets;
 mod primary;
 mod recording;
 mod reports;
@@ -32,6 +31,7 @@ mod ticks;
 
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
+use super::capabilities::Capabilities;
 use super::garbage::{Collector, GcRecord};
 use super::groups::{Moves, SlotTable};
 use super::identity::ReplicaIdentity;
@@ -39,7 +39,7 @@ use super::journal::Journal;
 use super::members::{FailureDetector, MembershipView};
 use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
-use super::peers::{KnownTypes, PeerTable};
+use super::peers::{MemberCapabilities, PeerTable};
 use super::progress::DrainProgress;
 use super::recorder::EventRecorder;
 use super::rejoin::Rejoining;
@@ -165,9 +165,14 @@ impl ReplicationEngine {
         self.collector.record().clone()
     }
 
-    /// Returns a handle by which commands learn which data types all peers know.
-    pub fn known_types(&self) -> Arc<KnownTypes> {
-        self.peers.known_types()
+    /// Returns a handle by which commands learn what all members know.
+    pub fn member_capabilities(&self) -> Arc<MemberCapabilities> {
+        self.peers.capabilities()
+    }
+
+    /// Whether a peer has a capability, or knows a data type.
+    pub fn peer_knows(&self, node: u32, needed: impl Into<Capabilities>) -> bool {
+        self.peers.get(&node).is_some_and(|peer| peer.knows(needed))
     }
 
     /// Returns a handle by which commands learn which slots this node serves.

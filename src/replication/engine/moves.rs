@@ -8,9 +8,9 @@ use crate::peers::{PeerState, QueuedKind};
 use crate::rejoin::Rejoining;
 use crate::settings::ReplicationSettings;
 use crate::versions::VersionReports;
-use crate::wire::VersionVector;
 use crate::wire::message::MoveProgress;
-use headcount_store::{Keyspace, Kind, SlotSet};
+use crate::wire::{Packet, VersionVector};
+use headcount_store::{Keyspace, SlotSet};
 
 impl ReplicationEngine {
     /// The slot map, which assigns key slots to groups.
@@ -44,20 +44,14 @@ impl ReplicationEngine {
             // This node's next request to move a slot must get a later stamp.
             keyspace.observe(self.view.slot_map().latest());
             self.restart_move_step();
-            self.peers.send_latest_to_all(QueuedKind::SlotMap, &self.view.slot_map().to_frame());
+            let frame = Packet::SlotMap(self.view.slot_map().clone()).to_frame();
+            self.peers.send_latest_to_all(QueuedKind::SlotMap, &frame);
             self.peers.report_to_all();
         }
     }
 
     pub(super) fn restart_move_step(&mut self) {
         self.moves.restart_step(self.view.slot_map(), &self.identity.settings().group);
-    }
-
-    /// Whether a peer's release executes requests that other groups forward. Forwarding came with
-    /// the same release as the data type of limits.
-    pub fn knows_groups(&self, node: u32) -> bool {
-        let types = self.peers.get(&node).and_then(|peer| peer.types);
-        types.is_none_or(|types| types > Kind::Limit as u8)
     }
 
     pub(super) fn move_facts(&self) -> impl MoveFacts {

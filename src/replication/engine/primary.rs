@@ -2,6 +2,7 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
+use crate::capabilities::Capability;
 use crate::peers::PeerState;
 use crate::service::{GroupFacts, PeerFacts, PrimaryRole, Stalls};
 use crate::wire::{Standing, VersionVector, vector};
@@ -92,9 +93,9 @@ impl ReplicationEngine {
             node,
             service: peer.service(),
             is_connected: peer.is_connected(),
-            is_reached: peer.is_up() && self.knows_groups(node),
+            is_reached: peer.is_up() && peer.knows(Capability::Forwarding),
             is_busy: peer.has_sent_keepalive(self.silent_ms(), now),
-            is_older_release: peer.never_consents(),
+            never_consents: peer.never_consents(),
             was_heard: peer.heard_ms().is_some(),
             silence_ms: self.ticks.silence_ms(peer.away_ms(now), now),
             standing: peer.standing().cloned().unwrap_or_default(),

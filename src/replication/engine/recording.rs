@@ -4,7 +4,7 @@ use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{RecorderMessage, RoundAnswer, Service, VersionVector};
+use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector};
 use headcount_store::{Keyspace, Kind};
 
 /// Clocks are not measured more exactly than this, whatever `cluster-clock-warning` says.
@@ -88,12 +88,13 @@ impl ReplicationEngine {
             return self.receive_for_recorder(keyspace, node, message, now);
         }
         let Some(peer) = self.peers.get_mut(&node) else { return };
+        let frame = |message| Packet::Recorder(message).to_frame();
         match message {
             RecorderMessage::Question(_) | RecorderMessage::Answer(_) => {
-                peer.send_after(self.outbound.batch_log().last(), message.to_frame());
+                peer.send_after(self.outbound.batch_log().last(), frame(message));
             }
-            RecorderMessage::Parcel(_) => peer.send_latest(QueuedKind::Parcel, message.to_frame()),
-            _ => peer.send_if_room(message.to_frame()),
+            RecorderMessage::Parcel(_) => peer.send_latest(QueuedKind::Parcel, frame(message)),
+            _ => peer.send_if_room(frame(message)),
         }
     }
 
@@ -111,7 +112,7 @@ impl ReplicationEngine {
             compared_ms: peer.sync.compared_ms(),
         };
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let hold = match self.known_types().lacking(Kind::Stream) {
+        let hold = match self.member_capabilities().lacking(Kind::Stream) {
             Some(node) => Some(format!("node {node:08x} runs a release without streams")),
             None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
         };

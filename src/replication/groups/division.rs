@@ -1,7 +1,7 @@
 //! What the slot map means for the data of one node: which keys it keeps, and which ones other
 //! groups need.
 
-use super::slot_map::{SlotAssignment, SlotMap, SlotPhase};
+use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use headcount_base::key_slot;
 use headcount_store::{SlotSet, is_hidden};
 

@@ -4,13 +4,12 @@
 mod division;
 mod moves;
 mod owners;
-mod slot_map;
 mod slot_table;
 mod step;
 
+pub(crate) use crate::slot_map::GroupNodes;
+pub use crate::slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase};
 pub(crate) use division::Division;
 pub(crate) use moves::{MoveEffect, MoveFacts, Moves};
 pub use owners::{Owner, Owners, Sender};
-pub(crate) use slot_map::GroupNodes;
-pub use slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase};
 pub use slot_table::SlotTable;

@@ -16,11 +16,11 @@
 //! [`SlotPhase`]: super::SlotPhase
 
 use super::division::Division;
-use super::slot_map::{SlotAssignment, SlotMap};
 use super::slot_table::SlotTable;
 use super::step::{MoveStep, SlotExchange};
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
+use crate::slot_map::{SlotAssignment, SlotMap};
 use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
 use headcount_base::is_planted;

@@ -1,7 +1,7 @@
 //! A snapshot of which group serves each key slot, as one node sees it.
 
-use super::slot_map::SlotMap;
 use super::step::MoveStep;
+use crate::slot_map::SlotMap;
 use headcount_base::FIRST_GROUP;
 
 /// Who has sent a request to this node.

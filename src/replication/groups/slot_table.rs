@@ -2,8 +2,8 @@
 //! without the engine's lock.
 
 use super::owners::{Owners, Sender};
-use super::slot_map::SlotMap;
 use super::step::MoveStep;
+use crate::slot_map::SlotMap;
 use headcount_base::KEY_SLOTS;
 use headcount_store::SlotSet;
 use parking_lot::RwLock;

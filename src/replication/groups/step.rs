@@ -2,7 +2,7 @@
 //! in each state.
 
 use super::owners::Sender;
-use super::slot_map::{SlotAssignment, SlotPhase};
+use crate::slot_map::{SlotAssignment, SlotPhase};
 use crate::wire::message::MoveProgress;
 
 /// What this node knows of the current step of all moves.

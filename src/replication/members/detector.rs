@@ -204,35 +204,22 @@ mod tests {
     use super::*;
     use crate::identity::ReplicaIdentity;
     use crate::wire::message::ControlMessage;
-    use crate::wire::{ClientAddress, Notice, Service};
+    use crate::wire::{ClientAddress, Notice, Packet};
 
     #[test]
     fn a_notice_is_no_packet_of_the_failure_detector() {
-        let clients = ClientAddress { host: "10.0.0.1".to_owned(), port: 6379, tls_port: 6390 };
-        let notice = Notice { service: Service::Since(7), clients };
-        let Some(ControlMessage::Gossip(packet)) =
-            ControlMessage::read(notice.to_frame().payload())
-        else {
-            panic!("older releases close the connection")
+        let frame = Packet::Notice(Notice::default()).to_frame();
+        let Some(ControlMessage::Gossip(packet)) = ControlMessage::read(frame.payload()) else {
+            panic!("a notice is gossip")
         };
-        assert_eq!(Notice::read(&packet), Some(notice.clone()));
-        let longer = [&packet[..], b"more"].concat();
-        assert_eq!(Notice::read(&longer), Some(notice.clone()), "later fields");
-        let shorter = [&packet[..5], &postcard::to_stdvec(&notice).expect("bytes")].concat();
-        let clients = ClientAddress { tls_port: 0, ..notice.clients.clone() };
-        assert_eq!(
-            Notice::read(&shorter),
-            Some(Notice { clients, ..notice }),
-            "the first releases"
-        );
         let now = Now { wall_ms: 1, mono_ms: 1 };
         let mut detector = FailureDetector::new(&ReplicationSettings::for_tests(u32::MAX), 1);
         let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(1), 1);
         detector.announce_to(&peer.greeting(ClientAddress::default(), Vec::new()), now);
         let (packets, _) = detector.take();
         assert!(!packets.is_empty());
-        assert!(packets.iter().all(|(_, packet)| Notice::read(packet).is_none()));
+        assert!(packets.iter().all(|(_, packet)| Packet::read(packet) == Packet::Detector(packet)));
         detector.receive(&packet, now);
-        assert_eq!(detector.take(), (Vec::new(), Vec::new()), "older releases ignore it");
+        assert_eq!(detector.take(), (Vec::new(), Vec::new()), "the detector drops it");
     }
 }

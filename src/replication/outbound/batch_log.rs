@@ -53,7 +53,7 @@ pub(crate) enum BatchAudience {
     /// any are held back, and are then announced together as `EmptyBatches`.
     OtherGroup,
     /// A node of another group that does not know `EmptyBatches`, and so gets every batch.
-    EarlierRelease,
+    EveryBatch,
 }
 
 /// A prefix of a batch log that all members have confirmed at some time.
@@ -168,7 +168,7 @@ impl BatchLog {
     pub(crate) fn last_due(&self, reader: BatchAudience) -> u64 {
         match reader {
             BatchAudience::OtherGroup => self.shared.last().max(self.awaited_remotely),
-            BatchAudience::OwnGroup | BatchAudience::EarlierRelease => self.last,
+            BatchAudience::OwnGroup | BatchAudience::EveryBatch => self.last,
         }
     }
 

@@ -8,6 +8,7 @@ use super::PeerTable;
 use super::clock_offset::ClockOffset;
 use super::peer::PeerState;
 use crate::caller::{InputFault, Now};
+use crate::capabilities::Capability;
 use headcount_base::Stamp;
 use headcount_base::clock::MedianClock;
 use headcount_store::Keyspace;
@@ -101,14 +102,14 @@ impl PeerTable {
     }
 
     /// Whether a peer's stamps may be merged however far ahead they are. First, the peer's clock
-    /// has to be right by now, so that later stamps will not be further ahead. Second, no node of
-    /// an older release may be connected: this node's own stamps follow the merged ones, and such a
-    /// node would refuse them. Older releases are recognised by sending no service notice.
+    /// has to be right by now, so that later stamps will not be further ahead. Second, all
+    /// connected nodes have to merge such stamps too, because this node's own stamps follow the
+    /// merged ones.
     fn trusts_clock_of(&self, node: u32, max_ahead_ms: u64) -> bool {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
         let mut connected = self.values().filter(|peer| peer.link_in().is_some());
         offset_ms.is_some_and(|ms| ms.unsigned_abs() <= max_ahead_ms)
-            && connected.all(PeerState::announces_service)
+            && connected.all(|peer| peer.knows(Capability::StampsAhead))
     }
 
     /// Logs once that a peer's clock is off by more than `limit_ms`, and once that it agrees again.

@@ -4,7 +4,7 @@
 use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
-use crate::wire::{EncodedFrame, Marks, PeerRefusal, ack_request};
+use crate::wire::{EncodedFrame, Marks, Packet, PeerRefusal};
 use headcount_base::Replica;
 use std::collections::VecDeque;
 
@@ -116,7 +116,7 @@ impl IncomingLink {
     /// Records that a whole frame has arrived.
     pub(crate) fn note_frame(&mut self, is_for_engine: bool) {
         // A frame that bypasses the engine may overtake the notice, without which the peer would
-        // pass for an older release that serves clients.
+        // count as serving clients (`compat::WITHOUT_NOTICE`).
         (self.is_used, self.pieces) = (self.is_used || is_for_engine, 0);
     }
 
@@ -233,7 +233,7 @@ impl OutgoingLink {
         }
         if self.requests_ack(batch_log, reader) {
             self.requested = batch_log.awaited(reader);
-            return Some(ack_request::frame());
+            return Some(Packet::AckRequest(()).to_frame());
         }
         if self.next_seq > last.min(self.last_due(batch_log, reader)) {
             let due = self.queue.iter().position(is_due)?;

@@ -68,6 +68,7 @@ impl PeerTable {
         let links = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
         self.close(links, "the peer has restarted");
         self.dials.add_member(&greeting.address, greeting.node);
+        self.publish_capabilities();
     }
 
     /// Records that a node has answered at an address that was dialled. Returns false if `link` is
@@ -145,6 +146,7 @@ impl PeerTable {
             peer.note_joined(sent);
         }
         self.dials.add_member(&after.address, node);
+        self.publish_capabilities();
     }
 }
 

@@ -9,7 +9,7 @@ mod clocks;
 mod connection;
 mod dial_scheduler;
 mod dialling;
-mod known_types;
+mod member_capabilities;
 mod peer;
 mod position;
 mod remote;
@@ -17,12 +17,12 @@ mod rounds;
 
 pub use clock_offset::ClockOffset;
 pub(crate) use connection::QueuedKind;
-pub use known_types::KnownTypes;
+pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 
 use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
-use super::wire::{EncodedFrame, HealthReport, ViewEntry};
+use super::wire::{EncodedFrame, HealthReport, Notice, ViewEntry};
 use dial_scheduler::DialScheduler;
 use headcount_base::{Name, Replica};
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub(crate) struct PeerTable {
     /// No round begins before this time (monotonic ms).
     rounds_from_ms: u64,
     counts: PeerCounts,
-    known_types: Arc<KnownTypes>,
+    capabilities: Arc<MemberCapabilities>,
 }
 
 /// Statistics for INFO.
@@ -133,22 +133,29 @@ impl PeerTable {
         self.get(&node).is_some_and(|peer| peer.link_out().is_some())
     }
 
-    /// A handle by which commands learn which data types all peers know.
-    pub(crate) fn known_types(&self) -> Arc<KnownTypes> {
-        self.known_types.clone()
+    /// A handle by which commands learn what all members know.
+    pub(crate) fn capabilities(&self) -> Arc<MemberCapabilities> {
+        self.capabilities.clone()
     }
 
-    /// Publishes to `known_types` from now on, because commands hold that handle already.
-    pub(crate) fn publish_types_to(&mut self, known_types: Arc<KnownTypes>) {
-        self.known_types = known_types;
-        self.publish_types();
+    /// Publishes to `capabilities` from now on, because commands hold that handle already.
+    pub(crate) fn publish_capabilities_to(&mut self, capabilities: Arc<MemberCapabilities>) {
+        self.capabilities = capabilities;
+        self.publish_capabilities();
     }
 
-    /// Publishes which data types all peers know.
-    pub(crate) fn publish_types(&self) {
-        // A peer that was not met yet counts as up to date.
-        let types = |(node, peer): (&u32, &PeerState)| (*node, peer.types.unwrap_or(u8::MAX));
-        self.known_types.publish(self.iter().map(types));
+    /// Publishes the capabilities of all peers. Call this after any of them may have changed.
+    pub(crate) fn publish_capabilities(&self) {
+        self.capabilities
+            .publish(self.iter().map(|(node, peer)| (*node, peer.capabilities)).collect());
+    }
+
+    /// Handles a peer's notice.
+    pub(crate) fn noticed(&mut self, node: u32, notice: Notice) {
+        if let Some(peer) = self.get_mut(&node) {
+            peer.noticed(notice);
+            self.publish_capabilities();
+        }
     }
 
     /// The peers' recent health reports, by node id.
@@ -229,7 +236,7 @@ impl PeerTable {
     pub(crate) fn remove(&mut self, node: u32, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
-        self.publish_types();
+        self.publish_capabilities();
         // The node's last batches may have reached only some of the members, so this node compares
         // itself with all of them.
         self.compare_with_all();

@@ -10,10 +10,12 @@ use super::position::PeerPosition;
 use super::remote::OwedReports;
 use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
 use crate::caller::{LinkId, Now};
+use crate::capabilities::Capabilities;
+use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    BootId, ClientAddress, FIRST_TYPES, Greeting, HealthReport, Marks, Notice, PeerRefusal,
-    Service, VersionVector, ViewEntry, vector,
+    BootId, ClientAddress, Greeting, HealthReport, Marks, Notice, PeerRefusal, Service,
+    VersionVector, ViewEntry, vector,
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
@@ -29,15 +31,9 @@ pub(crate) struct PeerState {
     address: String,
     /// Where clients reach the peer, by its latest notice.
     clients: ClientAddress,
-    /// Whether the peer serves clients; `None` until the peer has announced it, which older
-    /// releases never do.
+    /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
-    /// Number of data types that the peer knows; `None` until it has sent anything.
-    pub(crate) types: Option<u8>,
-    /// Whether the peer requests the acknowledgements that it needs at once.
-    requests_acks: bool,
-    /// Whether the peer knows the quiet protocol between groups.
-    pub(super) is_quiet: bool,
+    pub(super) capabilities: Capabilities,
     pub(crate) owed: OwedReports,
     standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
@@ -104,7 +100,12 @@ pub(crate) fn boots_digest(boots: impl IntoIterator<Item = (u32, u64)>) -> u64 {
 /// Identity and connections.
 impl PeerState {
     pub(crate) fn new(address: &str, now: Now) -> PeerState {
-        PeerState { address: address.to_owned(), known_ms: now.mono_ms, ..PeerState::default() }
+        PeerState {
+            address: address.to_owned(),
+            known_ms: now.mono_ms,
+            capabilities: Capabilities::PRESUMED,
+            ..PeerState::default()
+        }
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -152,7 +153,7 @@ impl PeerState {
     }
 
     /// Updates the peer from its entry in the membership view. The peer's own greeting takes
-    /// precedence: older releases may spread the address of an earlier boot.
+    /// precedence: other nodes may spread the address of an earlier boot.
     pub(crate) fn note_entry(&mut self, entry: &ViewEntry) {
         if self.replica.is_none() || self.boot_id != entry.boot_id {
             self.address.clone_from(&entry.address);
@@ -215,8 +216,8 @@ impl PeerState {
         }
         (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
         self.connection = 0;
-        (self.version_report, self.service, self.requests_acks) = (None, None, false);
-        (self.is_quiet, self.owed) = (false, OwedReports::default());
+        (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
+        self.capabilities = self.capabilities.intersection(Capabilities::PRESUMED);
         self.standings = Standings::default();
         self.position.note_restart();
         let links = self.hang_up();
@@ -356,8 +357,9 @@ impl PeerState {
         let is_first = !self.has_reported_collected && report.view == view;
         self.has_reported_collected |= is_first;
         self.kept = self.kept.max(report.kept);
-        // A release with notices sends one first, so a peer without one runs an early release.
-        self.types.get_or_insert(FIRST_TYPES);
+        if self.service.is_none() {
+            self.capabilities = compat::WITHOUT_NOTICE;
+        }
         let met_digest = boots_digest(report.met.iter().copied());
         let mut ahead = vector::beyond(&report.holds, holds);
         vector::join(&mut ahead, &report.may);
@@ -383,18 +385,14 @@ impl PeerState {
         self.incoming.as_mut()?.take_marks(seq)
     }
 
-    /// Whether the peer's release is known to mark the keys of multi-key commands in its batches.
-    pub(crate) fn marks_batches(&self) -> bool {
-        self.requests_acks
+    /// Whether the peer has a capability, or knows a data type.
+    pub(crate) fn knows(&self, needed: impl Into<Capabilities>) -> bool {
+        self.capabilities.contains(needed)
     }
 
-    /// Handles a notice, which was read from `packet`.
-    pub(crate) fn noticed(&mut self, notice: Notice, packet: &[u8]) {
+    pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
-        self.types = Some(Notice::types(packet));
-        self.standings.are_known = Notice::consents(packet);
-        (self.requests_acks, self.is_quiet) =
-            (Notice::requests_acks(packet), Notice::is_quiet(packet));
+        self.capabilities = notice.capabilities;
     }
 
     pub(crate) fn set_health_report(&mut self, health_report: HealthReport, now: Now) {
@@ -417,8 +415,8 @@ impl PeerState {
         self.version_report.as_ref()
     }
 
-    /// Whether the peer has sent a service notice, which older releases never do.
-    pub(crate) fn announces_service(&self) -> bool {
+    /// Whether the peer's current boot has sent a notice.
+    pub(crate) fn has_sent_notice(&self) -> bool {
         self.service.is_some()
     }
 

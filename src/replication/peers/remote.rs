@@ -6,6 +6,7 @@
 
 use super::{PeerState, PeerTable};
 use crate::caller::Now;
+use crate::capabilities::Capability;
 use crate::outbound::BatchAudience;
 use crate::wire::VersionVector;
 
@@ -31,10 +32,10 @@ impl OwedReports {
 impl PeerState {
     /// The kind of node that this peer is.
     pub(crate) fn audience(&self, is_in_my_group: bool) -> BatchAudience {
-        match (is_in_my_group, self.is_quiet) {
+        match (is_in_my_group, self.knows(Capability::QuietGroups)) {
             (true, _) => BatchAudience::OwnGroup,
             (false, true) => BatchAudience::OtherGroup,
-            (false, false) => BatchAudience::EarlierRelease,
+            (false, false) => BatchAudience::EveryBatch,
         }
     }
 

@@ -104,7 +104,7 @@ fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
     }
 }
 
-/// Describes a member that is away. Only earlier releases read more than its id.
+/// Describes a member that is away. Only 4b6f60f8 reads more than its id.
 fn describe_away(reports: VersionReports<'_>, node: u32, refused: &Greeting) -> Away {
     let boot_id = reports.peers.get(&node).map(PeerState::boot_id).unwrap_or_default();
     Away {

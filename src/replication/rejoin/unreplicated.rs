@@ -2,6 +2,7 @@
 //! were away for too long" in docs/design/replication.md.
 
 use super::saved::{self, EncodedKey};
+use crate::compat;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{DeliveredWrites, Key, MissingWrites};
 use headcount_store::{Baseline, KeyRef, Keys, once_tokens};
@@ -20,8 +21,7 @@ pub(crate) struct UnreplicatedKey {
     pub(super) batch_log: Replica,
     /// The members had all of `batch_log` up to this batch.
     pub(super) held: u64,
-    /// Equals `batch_log`, unless an earlier release has recorded the key. That release may have
-    /// repeated the writes as this replica.
+    /// Equals `batch_log`, except in the records that [`compat::has_repeated_counts`] is for.
     renamed: Replica,
     /// The batch in which the writes were sent; `None` while they wait.
     pub(super) sent_in: Option<u64>,
@@ -60,9 +60,7 @@ impl UnreplicatedKey {
 
     /// The state to merge into `theirs`, which is all that the members have of the key.
     pub(super) fn part(&self, theirs: &Key, missing: MissingWrites, now_ms: u64) -> Key {
-        // An empty key has no counts, so the test says whether `theirs` has any counts of
-        // `renamed`.
-        if self.renamed != self.batch_log && Key::default().is_behind_on(self.renamed, theirs) {
+        if compat::has_repeated_counts(self.batch_log, self.renamed, theirs) {
             return Key::default();
         }
         let state = self.state.decode().unwrap_or_default();
@@ -117,7 +115,7 @@ mod tests {
         key
     }
 
-    /// The fields are those that an earlier release has written, in their order.
+    /// The fields are those that 4b6f60f8 has written, in their order.
     #[test]
     fn what_an_earlier_release_has_repeated_is_not_merged_too() {
         let [batch_log, again] = [1, 2].map(|epoch| Replica { node: 1, epoch });

@@ -1,7 +1,7 @@
 //! Keeps the peers informed of whether this node serves clients, and where clients reach it.
 
 use crate::caller::Now;
-use crate::wire::{ClientAddress, EncodedFrame, Notice, Service};
+use crate::wire::{ClientAddress, EncodedFrame, Notice, Packet, Service};
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
@@ -52,6 +52,6 @@ impl ServiceNotices {
         };
         self.is_due |= self.notice.service != service;
         self.notice.service = service;
-        std::mem::take(&mut self.is_due).then(|| self.notice.to_frame())
+        std::mem::take(&mut self.is_due).then(|| Packet::Notice(self.notice.clone()).to_frame())
     }
 }

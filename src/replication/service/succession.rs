@@ -36,8 +36,8 @@ pub(crate) struct PeerFacts {
     pub(crate) is_reached: bool,
     /// Whether the peer sends keepalives, or has just done so.
     pub(crate) is_busy: bool,
-    /// Whether the peer runs a release that never consents.
-    pub(crate) is_older_release: bool,
+    /// Whether the peer is known to lack `Capability::Consent`.
+    pub(crate) never_consents: bool,
     /// Whether this node has heard the peer since its own start.
     pub(crate) was_heard: bool,
     /// How long the peer has been silent while this node was running.
@@ -183,7 +183,7 @@ impl Succession {
         let has_majority = 2 * (consents().count() + 1) > facts.peers.len() + 1;
         let is_awaited = |peer: &&PeerFacts| match self.consent_in(&peer.standing) {
             Some(_) => !peer.is_caught_up_with,
-            None if peer.is_connected && peer.is_older_release => peer.service == Service::Ending,
+            None if peer.is_connected && peer.never_consents => peer.service == Service::Ending,
             None if peer.is_connected || peer.is_busy => true,
             // The peer may be the primary, and about to connect again.
             None if consents().any(|consent| consent.connected.contains(&peer.node)) => {

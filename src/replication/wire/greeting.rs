@@ -46,7 +46,7 @@ pub struct ClientAddress {
     /// The port for clients without TLS; 0 if there is none or it is not known.
     pub port: u16,
     /// The port for clients with TLS; 0 if there is none or it is not known. Only notices contain
-    /// it, because older releases refuse a greeting with trailing bytes.
+    /// it, because nodes refuse a greeting with trailing bytes.
     #[serde(skip)]
     pub tls_port: u16,
 }

@@ -1,17 +1,10 @@
 //! Health reports, which nodes send each other so that any one can show the statistics and the
 //! worst problem of all.
-//!
-//! Health reports travel as packets of the failure detector, as notices do (see `notice`): releases
-//! that do not know them drop a packet that they cannot read.
 
-use super::frame::EncodedFrame;
-use super::message::ControlMessage;
+use super::packet_body::{Fields, PacketBody, append};
 use super::shared_settings::SharedSettings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// The prefix of a gossip packet with a health report. No other packet begins with these bytes.
-const MARK: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0xfe];
 
 /// The load and the worst problem of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,12 +16,10 @@ pub struct HealthReport {
     pub clients: u64,
     /// The worst problem that the other nodes cannot see themselves, if there is one.
     pub problem: Option<WorstProblem>,
-    /// Further statistics, which follow the other fields in a packet. Earlier releases neither send
-    /// nor read them.
+    /// Further statistics, which follow the other fields in a packet. It may end before them.
     #[serde(skip)]
     pub details: Option<NodeStatistics>,
-    /// The settings that nodes compare, which follow the details. Earlier releases neither send nor
-    /// read them.
+    /// The settings that nodes compare, which follow the details.
     #[serde(skip)]
     pub settings: Option<SharedSettings>,
     /// Whether the node writes the events of its group. This follows the settings.
@@ -87,74 +78,16 @@ pub struct WorstProblem {
     pub since_ms: u64,
 }
 
-impl HealthReport {
-    /// Encodes the report as a frame.
-    pub(crate) fn to_frame(&self) -> EncodedFrame {
-        // Serialising plain structures into memory cannot fail.
-        let health_report =
-            postcard::to_stdvec(&(self, &self.details, &self.settings, self.is_recorder))
-                .unwrap_or_default();
-        ControlMessage::Gossip([&MARK[..], &health_report].concat()).to_frame()
+impl PacketBody<'_> for Box<HealthReport> {
+    fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
+        append(packet, &(self, &self.details, &self.settings, self.is_recorder))
     }
 
-    /// Decodes the health report in a gossip packet; `None` if the packet has none. Later releases
-    /// may append fields.
-    pub(crate) fn read(packet: &[u8]) -> Option<HealthReport> {
-        let health_report = packet.strip_prefix(&MARK)?;
-        let (health_report, appended) = postcard::take_from_bytes(health_report).ok()?;
-        let (details, appended) = postcard::take_from_bytes(appended).unwrap_or_default();
-        let (settings, appended) = postcard::take_from_bytes(appended).unwrap_or_default();
-        let (is_recorder, _) = postcard::take_from_bytes(appended).unwrap_or_default();
-        Some(HealthReport { details, settings, is_recorder, ..health_report })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::wire::notice::Notice;
-
-    #[test]
-    fn details_are_appended_to_what_earlier_releases_send() {
-        let earlier = [&MARK[..], &[1, 2, 3, 4, 0]].concat();
-        let health_report = HealthReport::read(&earlier).expect("a report");
-        assert_eq!(
-            (health_report.commands_per_second, health_report.clients, &health_report.details),
-            (1, 4, &None)
-        );
-        let details = NodeStatistics { version: "1.2.3".to_owned(), ..NodeStatistics::default() };
-        let health_report = HealthReport { details: Some(details), ..health_report };
-        let Some(ControlMessage::Gossip(packet)) =
-            ControlMessage::read(health_report.to_frame().payload())
-        else {
-            panic!("a health report is gossip")
-        };
-        assert!(packet.starts_with(&earlier), "earlier releases read the beginning");
-        assert_eq!(HealthReport::read(&packet), Some(health_report));
-    }
-
-    #[test]
-    fn a_health_report_is_no_notice() {
-        let worst =
-            WorstProblem { is_critical: true, title: "memory is full".to_owned(), since_ms: 7 };
-        let health_report =
-            HealthReport { clients: 3, problem: Some(worst), ..HealthReport::default() };
-        let Some(ControlMessage::Gossip(packet)) =
-            ControlMessage::read(health_report.to_frame().payload())
-        else {
-            panic!("older releases close the connection")
-        };
-        assert_eq!(Notice::read(&packet), None);
-        assert_eq!(HealthReport::read(&packet), Some(health_report.clone()));
-        assert_eq!(
-            HealthReport::read(&[&packet[..], b"more"].concat()),
-            Some(health_report),
-            "later fields"
-        );
-        let notice = Notice::default().to_frame();
-        let Some(ControlMessage::Gossip(notice)) = ControlMessage::read(notice.payload()) else {
-            panic!("a notice is gossip")
-        };
-        assert_eq!(HealthReport::read(&notice), None);
+    fn read_from(mut fields: Fields<'_>) -> Option<Box<HealthReport>> {
+        let mut report: Box<HealthReport> = fields.take()?;
+        report.details = fields.take().unwrap_or_default();
+        report.settings = fields.take().unwrap_or_default();
+        report.is_recorder = fields.take().unwrap_or_default();
+        Some(report)
     }
 }

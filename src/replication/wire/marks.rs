@@ -1,28 +1,24 @@
 //! Marks name the keys of a batch or an answer that multi-key commands have changed, so that
 //! receivers can keep these changes atomic (see `atomic_writes`).
-//!
-//! Marks travel as packets of the failure detector, as notices do (see `notice`): releases that do
-//! not know marks ignore them.
 
 use super::batch::{DbKey, ReceivedState};
 use super::frame::EncodedFrame;
-use super::message::ControlMessage;
+use super::packet::Packet;
+use super::packet_body::{Fields, PacketBody, append};
 use super::vector::VersionVector;
 use headcount_crdt::Key;
 use serde::{Deserialize, Serialize};
 
-/// The prefix of a gossip packet with marks. No other packet begins with these bytes.
-const MARK: [u8; 5] = [0xfe; 5];
 /// Maximum number of keys that the marks of a batch name. Beyond it, as after FLUSHALL, the batch
 /// has none.
 pub(crate) const MARKED_MAX: usize = 10_000;
 /// The number that the marks of an answer have in place of a batch's. Batches begin with 1, so
-/// earlier releases apply these marks to nothing.
+/// these marks never apply to a batch.
 pub(crate) const OF_ANSWER: u64 = 0;
 
 /// Which keys of a batch were changed by multi-key commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Marks {
+pub struct Marks {
     /// Number of the batch, or [`OF_ANSWER`].
     seq: u64,
     /// Positions of the keys in the batch.
@@ -30,7 +26,7 @@ pub(crate) struct Marks {
     /// Upper bound of the states that the batch forwards for other nodes.
     pub(crate) may: VersionVector,
     /// For each position, how many nodes have forwarded the state, including the sender. The list
-    /// follows the other fields unless it is all zeros. Older releases never send it.
+    /// follows the other fields unless it is all zeros.
     #[serde(skip)]
     hops: Vec<u8>,
 }
@@ -54,30 +50,16 @@ impl Marks {
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
     pub(crate) fn into_frame(self, seq: u64) -> Option<EncodedFrame> {
-        (2..=MARKED_MAX).contains(&self.positions.len()).then(|| Marks { seq, ..self }.to_frame())
+        (2..=MARKED_MAX)
+            .contains(&self.positions.len())
+            .then(|| Packet::Marks(Marks { seq, ..self }).to_frame())
     }
 
     /// Returns the frame that has to precede an answer; `None` if there are too many marks. Without
     /// that frame, all states of the answer count as marked.
     pub(crate) fn into_answer_frame(self) -> Option<EncodedFrame> {
-        (self.positions.len() <= MARKED_MAX).then(|| Marks { seq: OF_ANSWER, ..self }.to_frame())
-    }
-
-    fn to_frame(&self) -> EncodedFrame {
-        // Serialising plain structures into memory cannot fail.
-        let marks = postcard::to_stdvec(self).unwrap_or_default();
-        let hops = match self.hops.iter().all(|hops| *hops == 0) {
-            true => Vec::new(),
-            false => postcard::to_stdvec(&self.hops).unwrap_or_default(),
-        };
-        ControlMessage::Gossip([&MARK[..], &marks, &hops].concat()).to_frame()
-    }
-
-    /// Reads marks; `None` if the packet has none. Later releases may append fields.
-    pub(crate) fn read(packet: &[u8]) -> Option<Marks> {
-        let (marks, rest) = postcard::take_from_bytes(packet.strip_prefix(&MARK)?).ok()?;
-        let hops = postcard::take_from_bytes(rest).map(|(hops, _)| hops).unwrap_or_default();
-        Some(Marks { hops, ..marks })
+        (self.positions.len() <= MARKED_MAX)
+            .then(|| Packet::Marks(Marks { seq: OF_ANSWER, ..self }).to_frame())
     }
 
     /// Whether these are the marks of batch `seq`.
@@ -100,5 +82,19 @@ impl Marks {
     /// Marks all of so many states.
     pub(crate) fn all(count: u32) -> Marks {
         Marks { positions: (0..count).collect(), ..Marks::default() }
+    }
+}
+
+impl PacketBody<'_> for Marks {
+    fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
+        match self.hops.iter().all(|hops| *hops == 0) {
+            true => append(packet, self),
+            false => append(packet, &(self, &self.hops)),
+        }
+    }
+
+    fn read_from(mut fields: Fields<'_>) -> Option<Marks> {
+        let marks = fields.take()?;
+        Some(Marks { hops: fields.take().unwrap_or_default(), ..marks })
     }
 }

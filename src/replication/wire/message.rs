@@ -20,7 +20,7 @@ pub const KIND_POSTS: u8 = 4;
 /// Frame kind: envelopes of the consensus protocol for linearizable keys (`paxos::router`), which
 /// the engine does not see.
 pub const KIND_ENVELOPES: u8 = 5;
-/// Frame kind: [`EmptyBatches`]. Only nodes whose notice says that they know it are sent one.
+/// Frame kind: [`EmptyBatches`]. Only nodes with `Capability::QuietGroups` are sent one.
 pub const KIND_EMPTY_BATCHES: u8 = 6;
 
 /// A control message.
@@ -29,8 +29,7 @@ pub enum ControlMessage {
     Ack(Ack),
     VersionReport(VersionReport),
     View(Vec<ViewEntry>),
-    /// A packet of the failure detector. Notices, marks, slot maps and health reports travel as
-    /// such packets too (see `notice`).
+    /// An encoded [`Packet`](super::Packet).
     Gossip(Vec<u8>),
     Ask(SyncRequest),
     Answer(SyncResponse),
@@ -174,8 +173,8 @@ pub struct Parted {
     pub(crate) connection: u64,
 }
 
-/// A field at the end of a message, which older releases do not send. They ignore what follows the
-/// fields that they know.
+/// A field at the end of a message, which has its default if the sender does not know it. Readers
+/// ignore what follows the fields that they know.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct TrailingField<T>(pub T);
 

@@ -1,8 +1,7 @@
-//! What nodes send each other: frames, the handshake, batches of states, and control messages.
+//! What nodes send each other: frames, the handshake, batches of states, control messages and
+//! packets. docs/design/messages.md lists them.
 
-pub(crate) mod ack_request;
 pub mod batch;
-pub(crate) mod claims;
 mod frame;
 mod greeting;
 pub mod handshake;
@@ -11,6 +10,8 @@ mod marks;
 mod member;
 pub mod message;
 mod notice;
+mod packet;
+mod packet_body;
 mod payload;
 mod post;
 mod recorder_message;
@@ -29,8 +30,9 @@ pub use health_report::{
 pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};
 pub use member::BootId;
 pub(crate) use member::{MemberState, ViewEntry};
+pub(crate) use notice::Notice;
 pub use notice::Service;
-pub(crate) use notice::{FIRST_TYPES, Notice};
+pub use packet::Packet;
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
 pub(crate) use recorder_message::{FeedEntries, Fitness, Parcel, RecorderMessage, RoundAnswer};

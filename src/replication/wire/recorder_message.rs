@@ -1,15 +1,12 @@
-//! The messages of the recorder. They travel as gossip packets, which older releases drop (see
-//! `notice`).
+//! The messages of the recorder.
 
-use super::frame::EncodedFrame;
-use super::message::ControlMessage;
+use super::packet_body::PlainBody;
 use super::vector::VersionVector;
 use serde::{Deserialize, Serialize};
 
-const MARK: [u8; 5] = [0xf9; 5];
-
+/// What the recorder of a group and the other nodes tell each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum RecorderMessage {
+pub enum RecorderMessage {
     /// Tells the sender's group whether it could record.
     Fitness(Fitness),
     /// Begins the round with this number. It follows the sender's batches.
@@ -23,7 +20,7 @@ pub(crate) enum RecorderMessage {
 
 /// Whether a node could be the recorder, the best first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Fitness {
+pub enum Fitness {
     Fit,
     /// The node's clock was ahead, so it may have removed members too early.
     WasAhead,
@@ -33,7 +30,7 @@ pub(crate) enum Fitness {
 
 /// A node's answer to the question of a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RoundAnswer {
+pub struct RoundAnswer {
     pub(crate) round: u64,
     /// Whether the sender has chosen the receiver as the recorder.
     pub(crate) is_yes: bool,
@@ -47,7 +44,7 @@ pub(crate) struct RoundAnswer {
 
 /// Events for the feeds of another node group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Parcel {
+pub struct Parcel {
     pub(crate) number: u64,
     pub(crate) feeds: Vec<FeedEntries>,
 }
@@ -60,19 +57,4 @@ pub(crate) struct FeedEntries {
     pub(crate) bodies: Vec<Vec<u8>>,
 }
 
-impl RecorderMessage {
-    pub(crate) fn to_frame(&self) -> EncodedFrame {
-        // Serialising plain structures into memory cannot fail.
-        let message = postcard::to_stdvec(self).unwrap_or_default();
-        ControlMessage::Gossip([&MARK[..], &message].concat()).to_frame()
-    }
-
-    pub(crate) fn is_in(packet: &[u8]) -> bool {
-        packet.starts_with(&MARK)
-    }
-
-    /// Decodes the message in a gossip packet; `None` if the packet has none.
-    pub(crate) fn read(packet: &[u8]) -> Option<RecorderMessage> {
-        postcard::take_from_bytes(packet.strip_prefix(&MARK)?).ok().map(|(message, _)| message)
-    }
-}
+impl PlainBody for RecorderMessage {}

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use std::collections::BTreeMap;
 
-/// The settings of a node that its peers compare with their own. The default stands for a release
+/// The settings of a node that its peers compare with their own. The default stands for a node
 /// that does not report them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedSettings {

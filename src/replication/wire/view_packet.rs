@@ -1,16 +1,7 @@
 //! The packets of `single-server-view` (docs/design/view.md), which the engine does not see.
-//!
-//! They travel as packets of the failure detector, as notices do (see `notice`): releases that do
-//! not know them ignore them.
 
-use super::frame::{EncodedFrame, PeerFrame};
-use super::message::{ControlMessage, KIND_CONTROL};
+use super::packet_body::PlainBody;
 use serde::{Deserialize, Serialize};
-
-/// The prefix of a gossip packet of the view. No other packet begins with these bytes.
-const MARK: [u8; 5] = [0xfa; 5];
-/// The first byte of an encoded [`ControlMessage::Gossip`].
-const GOSSIP: u8 = 3;
 
 /// What one node has queued for another since its last packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,22 +20,7 @@ pub struct ViewPacket<'p> {
     pub posts: &'p [u8],
 }
 
-impl<'p> ViewPacket<'p> {
-    /// Encodes the packet as a frame.
-    pub fn to_frame(&self) -> EncodedFrame {
-        // Serialising plain structures into memory cannot fail.
-        let packet = postcard::to_extend(self, MARK.to_vec()).unwrap_or_default();
-        ControlMessage::Gossip(packet).to_frame()
-    }
-
-    /// Decodes the packet in a frame; `None` if it has none. Later releases may append fields.
-    pub fn read(frame: &'p PeerFrame) -> Option<ViewPacket<'p>> {
-        let gossip =
-            frame.payload.strip_prefix(&[GOSSIP]).filter(|_| frame.kind == KIND_CONTROL)?;
-        let packet: &[u8] = postcard::from_bytes(gossip).ok()?;
-        postcard::from_bytes(packet.strip_prefix(&MARK)?).ok()
-    }
-}
+impl PlainBody for ViewPacket<'_> {}
 
 /// A change of the sender's state, or something for a client of the receiver. Client ids are
 /// cluster-wide.

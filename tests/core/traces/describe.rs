@@ -7,7 +7,7 @@ use headcount_replication::message::{
     ControlMessage, EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES, KIND_STATES, MoveProgress,
     SyncQuestion, SyncReply, VersionReport,
 };
-use headcount_replication::{EncodedFrame, FrameReader, LinkId, SlotMap};
+use headcount_replication::{EncodedFrame, FrameReader, LinkId, Packet, SlotMap};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -48,7 +48,10 @@ impl Describer {
                 let each = entries.iter().map(|it| format!("n{} {:?}", it.node, it.state));
                 Some(format!("view: {}", list(each)))
             }
-            ControlMessage::Gossip(packet) => SlotMap::of_packet(&packet).map(|map| slot_map(&map)),
+            ControlMessage::Gossip(bytes) => match Packet::read(&bytes) {
+                Packet::SlotMap(map) => Some(slot_map(&map)),
+                _ => None,
+            },
             ControlMessage::Ask(ask) => Some(format!("  asks for {}", question(&ask.what))),
             ControlMessage::Answer(answer) => Some(match answer.what {
                 SyncReply::Roots { roots, .. } => format!("  digests of {} databases", roots.len()),

@@ -2,6 +2,7 @@
 
 use super::PeerState;
 use crate::caller::{LinkId, Now};
+use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingLink, QueuedKind};
 use crate::wire::EncodedFrame;
@@ -100,10 +101,11 @@ impl PeerState {
     }
 
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
-    /// Earlier releases do not say when somebody waits, so they always get it at once. A version
+    /// A peer that does not say when somebody waits always gets it at once. A version
     /// report goes with it, unless the peer `is_remote`.
     pub(crate) fn ack_batch(&mut self, is_remote: bool, now: Now) -> u64 {
-        let due_ms = now.mono_ms + if self.requests_acks { ACK_DELAY_MS } else { 0 };
+        let due_ms =
+            now.mono_ms + if self.knows(Capability::AckRequests) { ACK_DELAY_MS } else { 0 };
         match &mut self.out {
             Some(out) if is_remote => out.ack_by(due_ms),
             Some(out) => out.report_by(due_ms),

@@ -2,13 +2,12 @@
 
 use super::PeerState;
 use crate::caller::{LinkId, Now};
-use crate::wire::{Standing, VersionVector, vector};
+use crate::capabilities::Capability;
+use crate::wire::{Packet, Standing, VersionVector, vector};
 
 /// The last standing in each direction. One counts only while its connection is open.
 #[derive(Debug, Default)]
 pub(super) struct Standings {
-    /// Whether the peer's notice says that its release answers bids.
-    pub(super) are_known: bool,
     sent: Standing,
     sent_on: Option<LinkId>,
     received: Standing,
@@ -30,9 +29,9 @@ impl PeerState {
         self.standings.received.bid.is_some() && self.standing().is_some()
     }
 
-    /// Whether the peer is known to run a release that does not answer bids.
+    /// Whether the peer is known not to answer bids.
     pub(crate) fn never_consents(&self) -> bool {
-        self.has_sent_frame() && !self.standings.are_known
+        self.has_sent_frame() && !self.knows(Capability::Consent)
     }
 
     /// Whether this node, which `holds` these batches, has all that the peer had when it sent its
@@ -53,13 +52,15 @@ impl PeerState {
 
     /// Whether the peer can be sent this standing, and does not have it.
     pub(crate) fn lacks_standing(&self, standing: &Standing) -> bool {
-        let Standings { are_known, sent, sent_on, .. } = &self.standings;
-        *are_known && self.out.is_some() && (*sent_on != self.link_out() || sent != standing)
+        let Standings { sent, sent_on, .. } = &self.standings;
+        self.knows(Capability::Consent)
+            && self.out.is_some()
+            && (*sent_on != self.link_out() || sent != standing)
     }
 
     /// Sends a standing after the batches up to `seq`.
     pub(crate) fn send_standing(&mut self, seq: u64, standing: Standing, may: &VersionVector) {
-        self.send_after(seq, standing.to_frame(may));
+        self.send_after(seq, Packet::Standing((standing.clone(), may.clone())).to_frame());
         (self.standings.sent, self.standings.sent_on) = (standing, self.link_out());
     }
 }

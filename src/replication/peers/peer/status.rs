@@ -2,16 +2,21 @@
 
 use super::PeerState;
 use crate::caller::Now;
+use crate::compat;
 use crate::outbound::Unconfirmed;
 use crate::peers::connection::{IncomingLink, OutgoingLink};
 use crate::status::{Health, PeerStatus};
 use crate::wire::Service;
 
 impl PeerState {
-    /// Whether the peer serves clients, as far as is known. A peer of an older release counts as
+    /// Whether the peer serves clients, as far as is known. A peer without notices counts as
     /// serving once it has sent a frame.
     pub(crate) fn service(&self) -> Service {
-        let assumed = if self.has_sent_frame() { Service::Since(0) } else { Service::Loading };
+        let assumed = if self.has_sent_frame() {
+            Service::Since(compat::UNANNOUNCED_SINCE_MS)
+        } else {
+            Service::Loading
+        };
         self.service.unwrap_or(assumed)
     }
 

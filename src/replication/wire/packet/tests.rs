@@ -1,9 +1,13 @@
-//! Pins the bytes of every kind of packet. Released nodes send and read them, so they never change.
+//! Pins the bytes of every kind of packet. Released nodes send and read them, so they only grow.
 
-use crate::groups::SlotMap;
-use crate::wire::message::{ControlMessage, KIND_CONTROL, TrailingField};
+use super::{MARKS, split_mark};
+use crate::capabilities::Capability;
+use crate::slot_map::SlotMap;
+use crate::wire::message::TrailingField;
 use crate::wire::*;
 use headcount_base::{Replica, Stamp};
+use headcount_crdt::Kind;
+use proptest::prelude::*;
 
 const WRITER: Replica = Replica { node: 7, epoch: 2 };
 
@@ -33,7 +37,11 @@ fn vector(seq: u64) -> VersionVector {
 }
 
 fn notice(service: Service, tls_port: u16) -> Notice {
-    Notice { service, clients: ClientAddress { host: "h".into(), port: 6379, tls_port } }
+    Notice {
+        service,
+        clients: ClientAddress { host: "h".into(), port: 6379, tls_port },
+        ..Notice::default()
+    }
 }
 
 fn notices() -> [(Notice, &'static str); 3] {
@@ -153,49 +161,103 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
     }
 }
 
+/// Returns packets of all kinds, each with its bytes.
+fn pinned() -> Vec<(Packet<'static>, &'static str)> {
+    let mut all = vec![
+        (Packet::Marks(marks(3)), "fefefefefe 00 0201ac02 01070209 020003"),
+        (Packet::AckRequest(()), "fcfcfcfcfc"),
+        (Packet::Claims(vec![1, 0x302]), "ffffffffc1 0100000000000000 0203000000000000"),
+    ];
+    all.extend(notices().map(|(it, hex)| (Packet::Notice(it), hex)));
+    all.extend([slot_map()].map(|(it, hex)| (Packet::SlotMap(it), hex)));
+    all.extend(standings().map(|(it, hex)| (Packet::Standing(it), hex)));
+    all.extend([view_packet()].map(|(it, hex)| (Packet::View(it), hex)));
+    all.extend(recorder_messages().map(|(it, hex)| (Packet::Recorder(it), hex)));
+    all.extend([health_report()].map(|(it, hex)| (Packet::HealthReport(it.into()), hex)));
+    all
+}
+
 #[test]
 fn every_packet_keeps_its_bytes() {
-    for (notice, hex) in notices() {
-        assert_eq!(Notice::read(&sent(&notice.to_frame(), hex)), Some(notice));
+    for (packet, hex) in pinned() {
+        let bytes = sent(&packet.to_frame(), hex);
+        assert_eq!(Packet::read(&bytes), packet);
+        assert_eq!(Packet::read(&[&bytes[..], b"more"].concat()), packet, "later fields");
     }
     for (frame, hex) in [
         (marks(0).into_frame(4), "fefefefefe 04 0201ac02 01070209"),
         (marks(3).into_frame(4), "fefefefefe 04 0201ac02 01070209 020003"),
     ] {
-        assert!(Marks::read(&sent(&frame.expect("marks"), hex)).is_some_and(|it| it.are_of(4)));
+        let bytes = sent(&frame.expect("marks"), hex);
+        assert!(matches!(Packet::read(&bytes), Packet::Marks(it) if it.are_of(4)));
     }
-    let frame = marks(3).into_answer_frame().expect("marks");
-    let packet = sent(&frame, "fefefefefe 00 0201ac02 01070209 020003");
-    assert_eq!(Marks::read(&packet), Some(marks(3)));
-    let (map, hex) = slot_map();
-    assert_eq!(SlotMap::of_packet(&sent(&map.to_frame(), hex)), Some(map));
-    assert!(ack_request::is_in(&sent(&ack_request::frame(), "fcfcfcfcfc")));
-    for ((standing, may), hex) in standings() {
-        assert_eq!(Standing::read(&sent(&standing.to_frame(&may), hex)), Some((standing, may)));
+    sent(&marks(3).into_answer_frame().expect("marks"), "fefefefefe 00 0201ac02 01070209 020003");
+}
+
+#[test]
+fn every_mark_is_unique_pinned_and_documented() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/design/messages.md");
+    let page = std::fs::read_to_string(path).expect("the page on messages");
+    for (kind, mark) in MARKS {
+        assert_eq!(split_mark(mark).map(|(kind, _)| kind), Some(*kind), "the mark is taken");
+        let node_id = postcard::from_bytes::<u32>(mark);
+        assert_eq!(node_id, Err(postcard::Error::DeserializeBadVarint), "{kind:?}");
+        assert!(pinned().iter().any(|(_, hex)| bytes(hex).starts_with(mark)), "pin {kind:?}");
+        let row = format!("| `{kind:?}` | `{}` |", mark.map(|it| format!("{it:02x}")).concat());
+        assert!(page.contains(&row), "docs/design/messages.md lacks {row}");
     }
-    for (message, hex) in recorder_messages() {
-        assert_eq!(RecorderMessage::read(&sent(&message.to_frame(), hex)), Some(message));
+    for (at, flag) in Capability::FLAGS.iter().enumerate() {
+        let row = format!("| `{flag:?}` | flag {} |", at + 1);
+        assert!(page.contains(&row), "docs/design/messages.md lacks {row}");
     }
-    let (report, hex) = health_report();
-    assert_eq!(HealthReport::read(&sent(&report.to_frame(), hex)), Some(report));
-    let frame = claims::frame(&[1, 0x302]).expect("claims");
-    let packet = sent(&frame, "ffffffffc1 0100000000000000 0203000000000000");
-    assert_eq!(claims::read(&packet), Some(vec![1, 0x302]));
-    let (view, hex) = view_packet();
-    let payload = ControlMessage::Gossip(sent(&view.to_frame(), hex)).to_frame().payload().clone();
-    assert_eq!(ViewPacket::read(&PeerFrame { kind: KIND_CONTROL, payload }), Some(view));
 }
 
 #[test]
 fn the_shorter_packets_of_earlier_releases_are_read() {
-    for (rest, tls_port, types, flag) in
-        [("", 0, 5, false), ("f631 07", 6390, 7, false), ("f631 07 01 01 01", 6390, 7, true)]
-    {
+    use Capability::*;
+    let all = [StampsAhead, Forwarding, BatchMarks, AckRequests, QuietGroups, Consent];
+    for (sender, rest, tls_port, last_type, count) in [
+        ("7d72417", "", 0, Kind::List, 1),
+        ("4b6f60f8", "f631 07", 6390, Kind::Limit, 2),
+        ("795faf89", "f631 07 01 01 01", 6390, Kind::Limit, 6),
+        ("two flags", "f631 07 01 01 00", 6390, Kind::Limit, 5),
+        ("a damaged flag", "f631 07 01 02 01", 6390, Kind::Limit, 4),
+    ] {
+        let mut expected = notice(Service::Since(300), tls_port);
+        expected.capabilities =
+            all[..count].iter().fold(last_type.into(), |known, it| known.with(*it, true));
         let packet = bytes(&format!("{SHORT_NOTICE} {rest}"));
-        assert_eq!(Notice::read(&packet), Some(notice(Service::Since(300), tls_port)));
-        assert_eq!(Notice::types(&packet), types);
-        let flags = [Notice::requests_acks, Notice::is_quiet, Notice::consents];
-        assert_eq!(flags.map(|read| read(&packet)), [flag; 3]);
+        assert_eq!(Packet::read(&packet), Packet::Notice(expected), "{sender}");
     }
-    assert_eq!(HealthReport::read(&bytes(SHORT_REPORT)), Some(short_report()));
+    assert_eq!(Packet::read(&bytes(SHORT_REPORT)), Packet::HealthReport(short_report().into()));
+}
+
+#[test]
+fn unknown_and_damaged_packets_are_left_to_the_failure_detector() {
+    for hex in ["", "ffffffff", "8080808080 01", "ffffffffff 01", "fdfdfdfdfd", "f9f9f9f9f9 7f"] {
+        assert_eq!(Packet::read(&bytes(hex)), Packet::Detector(&bytes(hex)));
+    }
+}
+
+#[test]
+fn only_view_packets_bypass_the_engine() {
+    for (packet, _) in pinned() {
+        let frame = PeerFrame { kind: 1, payload: packet.to_frame().payload().clone() };
+        let expected = matches!(packet, Packet::View(_)).then_some(packet);
+        assert_eq!(Packet::view_in(&frame).map(Packet::View), expected);
+        assert_eq!(Packet::view_in(&PeerFrame { kind: 2, ..frame.clone() }), None);
+    }
+}
+
+proptest! {
+    #[test]
+    fn what_is_read_from_a_changed_packet_can_be_sent(at: usize, byte: u8, cut in 0..4_usize) {
+        for (_, hex) in pinned() {
+            let mut changed = bytes(hex);
+            let len = changed.len();
+            changed[at % len] = byte;
+            let written = Packet::read(&changed[..len - cut]).to_bytes();
+            prop_assert_eq!(&Packet::read(&written).to_bytes(), &written);
+        }
+    }
 }

@@ -2,21 +2,15 @@
 //! to another group (see docs/design/groups.md).
 //!
 //! The nodes of a group hold the same keys. The group `main` has all slots that were never moved.
-//! Maps merge by maximum, so nodes that have heard of the same events agree. The module `moves` has
+//! Maps merge by maximum, so nodes that have heard of the same events agree. `groups::moves` has
 //! the protocol that advances a move.
 
-use crate::wire::EncodedFrame;
-use crate::wire::message::ControlMessage;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
 use headcount_store::SlotSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::xxh3_64;
-
-/// The prefix of a gossip packet with a slot map. No other packet begins with these bytes, and
-/// releases without slot maps drop a packet that they cannot read.
-const MARK: [u8; 5] = [0xfd; 5];
 
 /// The phase of a slot's latest move.
 #[derive(
@@ -313,21 +307,6 @@ impl SlotMap {
     /// The stamp of the latest request to move any slot.
     pub(crate) fn latest(&self) -> Stamp {
         self.assignments.values().map(|assignment| assignment.requested.0).max().unwrap_or_default()
-    }
-
-    /// Encodes the map as a frame for peers.
-    pub(crate) fn to_frame(&self) -> EncodedFrame {
-        ControlMessage::Gossip([&MARK[..], &self.to_bytes()].concat()).to_frame()
-    }
-
-    /// Whether a packet is a slot map.
-    pub(crate) fn is_in(packet: &[u8]) -> bool {
-        packet.starts_with(&MARK)
-    }
-
-    /// Decodes the map in a gossip packet; `None` if the packet has none.
-    pub fn of_packet(packet: &[u8]) -> Option<SlotMap> {
-        SlotMap::read(packet.strip_prefix(&MARK)?)
     }
 
     /// Encodes the map.

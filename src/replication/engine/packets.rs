@@ -1,0 +1,62 @@
+//! Hands each kind of [`Packet`] to the part of the engine that it concerns.
+
+use super::ReplicationEngine;
+use crate::anti_entropy::SecondRound;
+use crate::caller::{Affected, Now};
+use crate::wire::Packet;
+use headcount_store::Keyspace;
+
+impl ReplicationEngine {
+    pub(super) fn receive_packet(
+        &mut self,
+        keyspace: &Keyspace,
+        node: u32,
+        packet: Packet<'_>,
+        now: Now,
+    ) -> Affected {
+        let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
+        match packet {
+            Packet::Notice(notice) => {
+                self.peers.noticed(node, notice);
+                self.second_round = SecondRound::AfterFirstRounds;
+                self.ticks.wake_soon();
+            }
+            Packet::Marks(marks) => peer.marked(marks),
+            Packet::SlotMap(slot_map) => {
+                self.ticks.wake_soon();
+                self.learn_slot_map(keyspace, &slot_map);
+                return Affected::AllPeers;
+            }
+            Packet::AckRequest(()) => self.receive_ack_request(node, now),
+            Packet::Standing(standing) => self.receive_standing(node, standing, now),
+            // The owner of the sockets handles these packets itself (`Packet::view_in`).
+            Packet::View(_) => {}
+            Packet::Recorder(message) => {
+                self.receive_for_recorder(keyspace, node, message, now);
+                return Affected::AllPeers;
+            }
+            Packet::HealthReport(report) => peer.set_health_report(*report, now),
+            Packet::Claims(fingerprints) => keyspace.claims.compare(fingerprints, now.wall_ms),
+            Packet::Detector(bytes) => {
+                self.detector.receive(bytes, now);
+                self.follow_detector(now);
+                self.ticks.wake_by(self.detector.deadline_ms());
+                return Affected::AllPeers;
+            }
+        }
+        Affected::Sender
+    }
+
+    fn receive_ack_request(&mut self, node: u32, now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        if let Some(replica) = peer.replica() {
+            peer.owed.note_requested(self.versions.delivered(replica));
+        }
+        // Another group needs more than an acknowledgement only for a step of a move.
+        match peer.is_remote(self.view.is_in_my_group(node)) && !self.moves.is_in_step() {
+            true => peer.heartbeat_soon(),
+            false => peer.report_soon(),
+        }
+        self.ticks.wake_now(now);
+    }
+}

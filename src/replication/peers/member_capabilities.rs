@@ -1,0 +1,87 @@
+//! Answers whether all members know a capability or a data type.
+
+use crate::capabilities::Capabilities;
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+/// The capabilities of the other members, which commands read without the engine's lock.
+#[derive(Debug)]
+pub struct MemberCapabilities {
+    /// The capabilities by node id. No other lock is taken while this one is held.
+    of_nodes: Mutex<Vec<(u32, Capabilities)>>,
+    /// Number of data types that all members know. Commands ask for these without a lock.
+    common_types: AtomicU8,
+}
+
+impl Default for MemberCapabilities {
+    fn default() -> MemberCapabilities {
+        MemberCapabilities { of_nodes: Mutex::default(), common_types: AtomicU8::new(u8::MAX) }
+    }
+}
+
+impl MemberCapabilities {
+    /// Returns the node id of a member that lacks a capability or a data type; `None` if all know
+    /// it. Until its notice has arrived, a member has only [`Capabilities::PRESUMED`]. So the
+    /// answer can change back when a node joins or restarts.
+    pub fn lacking(&self, needed: impl Into<Capabilities>) -> Option<u32> {
+        let needed = needed.into();
+        if Capabilities::of_types(self.common_types.load(Ordering::Relaxed)).contains(needed) {
+            return None;
+        }
+        self.of_nodes.lock().iter().find(|(_, has)| !has.contains(needed)).map(|(node, _)| *node)
+    }
+
+    pub(super) fn publish(&self, of_nodes: Vec<(u32, Capabilities)>) {
+        let common_types = of_nodes.iter().map(|(_, has)| has.types()).min();
+        *self.of_nodes.lock() = of_nodes;
+        self.common_types.store(common_types.unwrap_or(u8::MAX), Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::caller::Now;
+    use crate::capabilities::Capability;
+    use crate::identity::ReplicaIdentity;
+    use crate::peers::PeerTable;
+    use crate::settings::ReplicationSettings;
+    use crate::wire::{ClientAddress, Notice};
+    use headcount_crdt::Kind;
+
+    #[test]
+    fn the_least_of_all_peers_counts() {
+        let known = MemberCapabilities::default();
+        assert_eq!(known.lacking(Kind::Stream), None);
+        known.publish(vec![(7, Kind::Stream.into()), (8, Kind::List.into())]);
+        assert_eq!(known.lacking(Kind::Stream), Some(8));
+        assert_eq!(known.lacking(Kind::List), None);
+        known.publish(vec![(7, Kind::Stream.into())]);
+        assert_eq!(known.lacking(Kind::Stream), None);
+    }
+
+    #[test]
+    fn each_boot_has_to_announce_what_is_not_presumed() {
+        let mut peers = PeerTable::default();
+        let known = peers.capabilities();
+        let lacking = || [known.lacking(Kind::Stream), known.lacking(Capability::Consent)];
+        let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(7), 1);
+        let mut greeting = identity.greeting(ClientAddress::default(), Vec::new());
+        let mut boot = |peers: &mut PeerTable| {
+            greeting.boot_id.start += 1;
+            peers.greeted(&greeting, Now { wall_ms: 1, mono_ms: 1 });
+        };
+        boot(&mut peers);
+        assert_eq!(lacking(), [None, Some(7)]);
+        peers.noticed(7, Notice { capabilities: Kind::List.into(), ..Notice::default() });
+        assert_eq!(lacking(), [Some(7); 2]);
+        boot(&mut peers);
+        assert_eq!(lacking(), [Some(7); 2], "a restart is no upgrade");
+        peers.noticed(7, Notice::default());
+        assert_eq!(lacking(), [None; 2]);
+        boot(&mut peers);
+        assert_eq!(lacking(), [None, Some(7)]);
+        peers.remove(7, "has left");
+        assert_eq!(lacking(), [None; 2]);
+    }
+}

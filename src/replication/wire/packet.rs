@@ -1,0 +1,121 @@
+//! Packets: the messages that a node may send without knowing whether its peer can read them.
+//!
+//! A node closes the connection if it receives an unknown kind of frame or control message, but its
+//! failure detector drops what it cannot read. So packets travel as [`ControlMessage::Gossip`], as
+//! those of the failure detector do, and begin with a *mark* of five bytes. The detector's own
+//! packets begin with a node id, which is a 32-bit varint. No mark is one: its first four bytes
+//! are at least 0x80, and its fifth is at least 0x10.
+//!
+//! A reader ignores what follows the fields that it knows, so new fields belong at the end.
+//! docs/design/messages.md says when each packet is sent.
+
+#[cfg(test)]
+mod tests;
+
+use super::frame::{EncodedFrame, PeerFrame};
+use super::message::{ControlMessage, KIND_CONTROL};
+use super::packet_body::{Fields, PacketBody};
+use super::{HealthReport, Marks, Notice, RecorderMessage, Standing, VersionVector, ViewPacket};
+use crate::slot_map::SlotMap;
+
+/// The first byte of an encoded [`ControlMessage::Gossip`].
+const GOSSIP: u8 = 3;
+
+/// Defines [`Packet`] and its encoding from rows with a name, a [`PacketBody`] and a mark.
+macro_rules! packets {
+    ($p:lifetime; $($(#[$doc:meta])* $name:ident($body:ty) = $mark:expr,)*) => {
+        /// The content of a [`ControlMessage::Gossip`].
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum Packet<$p> {
+            $($(#[$doc])* $name($body),)*
+            /// A packet of the failure detector (SWIM), which has no mark. Packets with an unknown
+            /// mark or a damaged body count as such, and the detector drops them.
+            Detector(&$p [u8]),
+        }
+
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        enum PacketKind {
+            $($name,)*
+        }
+
+        const MARKS: &[(PacketKind, [u8; 5])] = &[$((PacketKind::$name, $mark),)*];
+
+        impl<$p> Packet<$p> {
+            fn read_body((kind, body): (PacketKind, Fields<$p>)) -> Option<Packet<$p>> {
+                match kind {
+                    $(PacketKind::$name => PacketBody::read_from(body).map(Packet::$name),)*
+                }
+            }
+
+            fn to_bytes(&self) -> Vec<u8> {
+                match self {
+                    $(Packet::$name(body) => body.append_to(Vec::from($mark)),)*
+                    Packet::Detector(bytes) => bytes.to_vec(),
+                }
+            }
+        }
+    };
+}
+
+packets! { 'p;
+    /// Whether and where the sender serves clients, and its capabilities.
+    Notice(Notice) = [0xff; 5],
+    /// Which keys of the next batch or answer were written atomically.
+    Marks(Marks) = [0xfe; 5],
+    /// The groups of the nodes and key slots, as the sender knows them.
+    SlotMap(SlotMap) = [0xfd; 5],
+    /// Asks the receiver to acknowledge the sender's batches at once, because somebody waits.
+    AckRequest(()) = [0xfc; 5],
+    /// The sender's part in the change of primaries, and the upper bound of its state.
+    Standing((Standing, VersionVector)) = [0xfb; 5],
+    /// Subscriptions, scripts and invalidations of `single-server-view`. It bypasses the engine.
+    View(ViewPacket<'p>) = [0xfa; 5],
+    /// A message of the recorder of events.
+    Recorder(RecorderMessage) = [0xf9; 5],
+    /// The sender's statistics, worst problem and shared settings.
+    HealthReport(Box<HealthReport>) = [0xff, 0xff, 0xff, 0xff, 0xfe],
+    /// The fingerprints of the sender's claims, by which the receiver notices conflicts.
+    Claims(Vec<u64>) = [0xff, 0xff, 0xff, 0xff, 0xc1],
+}
+
+impl<'p> Packet<'p> {
+    /// Decodes the content of a [`ControlMessage::Gossip`].
+    pub fn read(bytes: &'p [u8]) -> Packet<'p> {
+        split_mark(bytes).and_then(Packet::read_body).unwrap_or(Packet::Detector(bytes))
+    }
+
+    /// Decodes a frame if it has a [`Packet::View`]. Of other packets, only the mark is read.
+    pub fn view_in(frame: &'p PeerFrame) -> Option<ViewPacket<'p>> {
+        let gossip =
+            frame.payload.strip_prefix(&[GOSSIP]).filter(|_| frame.kind == KIND_CONTROL)?;
+        match split_mark(postcard::from_bytes(gossip).ok()?)? {
+            (PacketKind::View, body) => ViewPacket::read_from(body),
+            _ => None,
+        }
+    }
+
+    /// Encodes the packet as a frame.
+    pub fn to_frame(&self) -> EncodedFrame {
+        ControlMessage::Gossip(self.to_bytes()).to_frame()
+    }
+
+    /// Whether the receiver may read or change keys, and so has to wait for a running script.
+    pub(crate) fn needs_keys(&self) -> bool {
+        match self {
+            Packet::SlotMap(_) | Packet::Recorder(_) => true,
+            Packet::Notice(_)
+            | Packet::Marks(_)
+            | Packet::AckRequest(())
+            | Packet::Standing(_)
+            | Packet::View(_)
+            | Packet::HealthReport(_)
+            | Packet::Claims(_)
+            | Packet::Detector(_) => false,
+        }
+    }
+}
+
+fn split_mark(bytes: &[u8]) -> Option<(PacketKind, Fields<'_>)> {
+    let (first, body) = bytes.split_first_chunk::<5>()?;
+    MARKS.iter().find(|(_, mark)| mark == first).map(|(kind, _)| (*kind, Fields(body)))
+}
