@@ -1,6 +1,7 @@
 //! Opens and accepts the connections on which nodes forward commands. They use the `cluster-port`,
 //! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
 
+use super::compat::open_session;
 use super::dial::{allow_stalls, connect, set_options};
 use super::secure;
 use super::shared::PeerContext;
@@ -16,8 +17,8 @@ use tokio::time::timeout;
 /// Time to reach the other node and to run both handshakes.
 const OPENING: Duration = Duration::from_secs(2);
 
-/// Opens a link to the node at this address of a `cluster-port`. Returns `None` if the node runs a
-/// release that accepts only sessions.
+/// Opens a link to the node at this address of a `cluster-port`. Returns `None` if the node accepts
+/// only sessions.
 ///
 /// # Errors
 /// The node cannot be reached, or refuses this one.
@@ -30,16 +31,6 @@ pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>>
         Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
         Err(error) => Err(io::Error::other(error)),
     }
-}
-
-/// Opens a session with the node at this address of a `cluster-port`. What is sent on the returned
-/// connection are requests of a client that may do everything.
-///
-/// # Errors
-/// The node cannot be reached, or refuses this one.
-pub async fn open_session(node: &Node, address: &str) -> io::Result<Stream> {
-    let forwarder = Forwarder { node: node.keyspace.me().node, is_link: false };
-    open(node, address, forwarder).await.map_err(io::Error::other)
 }
 
 pub(crate) async fn open(

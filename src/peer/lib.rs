@@ -8,6 +8,7 @@
 #![warn(unreachable_pub)]
 
 mod announce;
+mod compat;
 mod consensus;
 mod deferred_frames;
 mod dial;
@@ -29,6 +30,7 @@ mod thread;
 mod ticker;
 mod wire;
 
-pub use forwarding::{open_link, open_session};
+pub use compat::open_session;
+pub use forwarding::open_link;
 pub use settings::{make_cluster, make_standalone_cluster};
 pub use thread::{PeerError, PeerThread};

@@ -128,7 +128,7 @@ known_errors! {
     LoadingFromPeers = ["LOADING Headcount is loading"] " the dataset from its peers",
     LoadingFromDisk = ["LOADING Redis is loading"] " the dataset in memory",
     GroupDown = ["CLUSTERDOWN no node of group"],
-    /// Only earlier releases send this error.
+    /// Only 4b6f60f8 sends this error.
     KeysMoving = ["TRYAGAIN the keys are moving"],
     /// EXECABORT quotes this error.
     CrossSlot = "CROSSSLOT " ["Keys in request don't hash"] " to the same slot",

@@ -4,6 +4,7 @@
 pub mod backup;
 pub mod cli;
 pub mod compare;
+mod compat;
 pub mod data_directory;
 pub mod dump;
 pub mod export;

@@ -48,7 +48,7 @@ const INSIDES: &[Inside] = &[
         layers: &[
             &["cli", "data_directory"],
             &["remote"],
-            &["backup", "transfer"],
+            &["backup", "compat", "transfer"],
             &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
             &["follow", "scale"],
         ],

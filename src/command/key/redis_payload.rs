@@ -42,8 +42,8 @@ fn is_valid(value: &Value) -> bool {
     !names.is_empty() && names.windows(2).all(|pair| pair[0] != pair[1])
 }
 
-/// Reads the state that [`write()`] has put after a value, or that is the whole payload, as in
-/// earlier releases. Fails if the bytes are damaged, or contain no state that this version can
+/// Reads the state that [`write()`] has put after a value, or that is the whole payload, as it
+/// always is in f80affc. Fails if the bytes are damaged, or contain no state that this version can
 /// read.
 pub(crate) fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
     let opened = match state_in(payload) {

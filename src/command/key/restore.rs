@@ -184,7 +184,7 @@ impl Dumped {
         }
     }
 
-    /// The type, if it is one that earlier releases lack.
+    /// The type, if it is one that some members may not know.
     fn kind(&self) -> Option<Kind> {
         match self {
             Dumped::Payload(payload) => payload.state.kind(payload.read_ms),

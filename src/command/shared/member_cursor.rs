@@ -24,7 +24,7 @@ pub(crate) fn page<T>(
     if node.cluster.is_none() {
         return scan(cursor, count);
     }
-    // The mark is not 0, which the cursors of older releases may have.
+    // The mark is not 0, so that a cursor without a mark counts as that of another process.
     let mark = (hash_name(b"cursor") >> (u64::BITS - MARK_BITS)).max(1);
     let (next, members) = match cursor == 0 || cursor >> CURSOR_BITS == mark {
         true => scan(cursor % (1 << CURSOR_BITS), count),

@@ -14,8 +14,8 @@ impl<V: Value> Collection<V> {
     /// wrote to the member again, it could not tell its peers which part of the old value to reset.
     ///
     /// Members of sets have no value, but need the call in two cases. If a member was removed while
-    /// another node changed its deadline, the dot of that change is live, and older releases would
-    /// keep the member because of it. And if an earlier dot has a later deadline, it would take
+    /// another node changed its deadline, the dot of that change is live, and some peers would keep
+    /// the member (see `compat`). And if an earlier dot has a later deadline, it would take
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
     pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {

@@ -4,10 +4,6 @@
 //! as additions, or they would undo a concurrent SREM. So a node writes them in a separate dot, as
 //! another replica ([`Replica::for_deadlines`]). Such a dot decides the deadline if it is the
 //! latest one, but it does not keep the member alive.
-//!
-//! Older releases take such a dot for an addition by another node. On them it keeps a removed
-//! member alive until a newer node also sends the removal of that dot
-//! ([`Collection::reset_expired`](super::Collection::reset_expired)).
 
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;

@@ -4,7 +4,7 @@
 use super::dots::Dot;
 use super::member::Member;
 use super::tracking::DotRange;
-use super::{Collection, Value};
+use super::{Collection, Value, compat};
 use crate::GcEpoch;
 use headcount_base::{Replica, Stamp, Tag};
 use std::borrow::Cow;
@@ -51,13 +51,8 @@ impl<V: Value> Collection<V> {
         let is_external =
             |writer| sender.is_some_and(|node| node != writer && node.reports(writer));
         for member in members.filter(|member| member.is_live()) {
-            // When a node of an earlier release rejoins, it repeats a write under a new replica and
-            // includes the dead original. Such a write is not a gap.
-            let is_repeated = |dot: &Dot| {
-                member.dots().iter().any(|it| {
-                    it.stamp == dot.stamp && !it.is_live() && it.replica.node == dot.replica.node
-                })
-            };
+            // A write that is only repeated is not a gap.
+            let is_repeated = |dot: &Dot| compat::is_repeated(dot, member.dots());
             for dot in member.dots().iter().filter(|dot| dot.is_live() && !is_repeated(dot)) {
                 if dot.stamp > tracking.seen(dot.replica) && !is_external(dot.replica) {
                     tracking.gaps.note(dot.tag(), now);

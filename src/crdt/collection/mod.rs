@@ -6,6 +6,7 @@ mod bound;
 mod chunked;
 mod collect;
 mod compact;
+mod compat;
 mod decoded;
 mod delta;
 mod dots;

@@ -10,6 +10,7 @@
 
 mod away;
 mod board;
+mod compat;
 mod conflicts;
 mod disk;
 mod facts;

@@ -5,6 +5,7 @@
 //! share the time that is left, and they stall together.
 
 use super::away::{is_away, is_quiet};
+use super::compat::STALLED_UNSEEN_MS;
 use super::facts::Facts;
 use super::text::name;
 use headcount_replication::{NodeStatistics, SlotAssignment, SlotPhase, Status};
@@ -17,9 +18,6 @@ const WINDOW_MS: u64 = 20_000;
 const SAMPLE_MS: u64 = 500;
 /// Time without any progress after which the moves have stalled.
 const STALLED_MS: u64 = 60_000;
-/// Time after which the moves count as stalled if a receiving node reports no progress, as in
-/// earlier releases.
-const STALLED_UNSEEN_MS: u64 = 600_000;
 
 /// The slots that are on their way from one group to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! The whole cluster at one moment, as `INFO health` and `headcount status --json` report it.
 //!
-//! A statistic is `None` if it is unknown: its node does not answer, or runs an earlier release.
+//! A statistic is `None` if it is unknown: its node does not answer, or does not report it.
 
 use super::away::state_of;
 use super::facts::Facts;

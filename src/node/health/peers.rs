@@ -46,7 +46,7 @@ fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
     (!awaited.is_empty()).then_some(problem)
 }
 
-/// The worst problem of a peer, as it has reported it. Earlier releases send no remedy.
+/// The worst problem of a peer, as it has reported it.
 struct Reported<'f> {
     peer: &'f PeerStatus,
     worst: &'f WorstProblem,

@@ -3,12 +3,13 @@
 
 use super::away::is_away;
 use super::board::Check;
+use super::compat::{never_reports, upgrade_advice};
 use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{name, prefix_words, some_of};
 use super::{Problem, Severity};
 use headcount_config::Config;
-use headcount_replication::{PeerStatus, SharedSettings, UserDigest, UserDigests};
+use headcount_replication::{SharedSettings, UserDigest, UserDigests};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
@@ -16,10 +17,6 @@ pub(crate) const CHECKS: &[Check] = &[directives, users];
 
 /// Time that a change of all nodes has to show in their health reports.
 const AGREEMENT_MS: u64 = 3_000;
-/// Age of a connection at which a peer without a health report is taken for an earlier release.
-const UNREPORTED_MS: u64 = 20_000;
-/// Silence after which a missing health report says nothing about a peer's release.
-const SILENT_MS: u64 = 3_000;
 const DOCS: &str = "monitoring.md#nodes-that-disagree";
 
 static RECORDING_DEFAULTS: LazyLock<[(&str, String); 5]> =
@@ -43,7 +40,7 @@ fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
     [primary, ("single-server-view", view.to_owned())].into_iter().chain(recording).collect()
 }
 
-/// A node, and its settings unless it runs an earlier release.
+/// A node, and its settings if it reports them.
 struct Compared<'f> {
     name: String,
     settings: Option<&'f SharedSettings>,
@@ -64,10 +61,6 @@ fn nodes(facts: &Facts) -> Option<Vec<Compared<'_>>> {
         format!("{} ({:08x})", status.address, status.node),
         Some(facts.reports.get(&status.node)?.settings.as_ref()?),
     );
-    let never_reports = |peer: &PeerStatus| {
-        peer.out_age_ms.is_some_and(|age_ms| age_ms >= UNREPORTED_MS)
-            && peer.last_contact_ms.is_some_and(|silent_ms| silent_ms < SILENT_MS)
-    };
     let peers = status.peers.iter().filter(|peer| !is_away(peer)).filter_map(|peer| {
         let report = facts.reports.get(&peer.node);
         let settings = report.and_then(|report| report.settings.as_ref());
@@ -99,12 +92,8 @@ fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
     if names.is_empty() {
         return None;
     }
-    let earlier =
-        some_of(nodes.iter().filter(|it| it.settings.is_none()).map(|it| it.name.clone()));
-    let upgrade = match earlier.is_empty() {
-        true => String::new(),
-        false => format!("Upgrade {earlier}: earlier releases do not have these directives. "),
-    };
+    let unreported = nodes.iter().filter(|it| it.settings.is_none());
+    let upgrade = upgrade_advice(&some_of(unreported.map(|it| it.name.clone())));
     let title = format!("The nodes disagree on {}", names.join(" and "));
     Some(
         Problem::new(Severity::Warning, "settings-differ", title)

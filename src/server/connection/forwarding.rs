@@ -26,7 +26,7 @@ const ALONE_MAX_BYTES: usize = 512;
 const FLUSH_REPEATS_MAX: usize = 2;
 
 /// Errors of a target that has done nothing, and that make some libraries send a whole pipeline
-/// again. Targets send them while they load their data, or if they run an older release.
+/// again. Targets send them while they load their data, or if they run 4b6f60f8.
 const RETRIED: [KnownError; 4] = [
     KnownError::LoadingFromPeers,
     KnownError::LoadingFromDisk,

@@ -1,6 +1,6 @@
 //! The links of one serving thread: which node is the target for a group, and connecting to it.
 
-use super::legacy;
+use super::compat;
 use super::origin::{ChannelEnd, ForwardingLink};
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
@@ -234,7 +234,7 @@ async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -
     match open_link(node, &target.address).await {
         Ok(Some(stream)) => link.run(stream).await,
         Ok(None) => {
-            let executor = legacy::executor(node.clone(), target.address.clone());
+            let executor = compat::executor(node.clone(), target.address.clone());
             run_in_thread(link, &LinkTarget::new(node.clone(), None, executor)).await
         }
         Err(error) => error,
@@ -280,10 +280,7 @@ fn refusal(listings: &Listings, group: &str) -> String {
     let is_online = |member: &&Listing| matches!(member.presence, Presence::Online { .. });
     match listings.of_group(group).find(is_online) {
         None => unreachable(group),
-        Some(Listing { node, .. }) => format!(
-            "node {node:08x} of group '{group}', which has the keys, runs a release without groups \
-             and has to be upgraded"
-        ),
+        Some(listing) => compat::lacks_forwarding(listing.node, group),
     }
 }
 

@@ -11,10 +11,10 @@
 //! | `frame`, `pipe` | the frames, and the transfer of their bytes |
 //! | `links` | a thread's links: chooses the target for a group, and connects to it |
 //! | `origin`, `target` | the two ends of a link and of its channels |
-//! | `legacy` | acts as a target whose release has no links |
+//! | `compat` | acts as a target that accepts no links |
 
+mod compat;
 mod frame;
-mod legacy;
 mod links;
 mod origin;
 mod pipe;

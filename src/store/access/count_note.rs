@@ -4,9 +4,10 @@
 //! node id, epoch, user`. So both notes survive a merge if two nodes have run the command.
 //!
 //! If the key has a history, the note ends with the minute and the positions of the increment in
-//! its three buckets, where it is cancelled too. Earlier releases do not read that far.
+//! its three buckets, where it is cancelled too.
 
 use super::buckets::sum_fields;
+use super::compat::{self, CANCELLED_BY_WRITER};
 use super::members::Missing;
 use super::once_tokens;
 use crate::forms::{Entry, StoredType};
@@ -19,9 +20,6 @@ use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{Field, MemberDeadline, RepeatedCell, Score, Value};
 use smallvec::SmallVec;
 
-/// The note format of earlier releases, whose field names have no epoch. The node that wrote such a
-/// note cancels its increment itself, and removes the note.
-const CANCELLED_BY_WRITER: u8 = 1;
 /// The format of the notes that this release writes.
 const CANCELLED_BY_ALL: u8 = 2;
 /// The tags of the kinds of [`Increment`] in a note.
@@ -153,8 +151,7 @@ impl Note {
 
     /// The increments that the node `me` has to cancel for a note that has a later duplicate.
     pub(crate) fn to_repeats(&self, me: Replica) -> impl Iterator<Item = Repeat> {
-        let is_left_to_writer =
-            self.format == CANCELLED_BY_WRITER && self.tag.replica.node != me.node;
+        let is_left_to_writer = compat::is_left_to_writer(self.format, self.tag.replica, me);
         let counts = [&self.count].into_iter().chain(&self.in_history);
         counts.filter(move |count| count.opened != Stamp::NEVER && !is_left_to_writer).map(
             |count| {
@@ -181,7 +178,7 @@ impl Repeat {
             put_varint(&mut member, number);
         }
         self.count.put(&mut member);
-        // After a rejoin of an earlier release, two duplicates may differ only in their tokens.
+        // Two duplicates may differ only in their tokens (see `compat`).
         member.extend(xxhash_rust::xxh3::xxh3_64(token).to_le_bytes());
         member
     }

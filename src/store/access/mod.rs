@@ -8,6 +8,7 @@ mod age;
 mod buckets;
 mod cells;
 mod claims;
+mod compat;
 mod count_note;
 mod data_type;
 mod databases;

@@ -9,8 +9,7 @@
 //! In a cluster, the token's hash also has notes of the increments that each replica has applied
 //! under the token (`count_note.rs`). No user name can collide with their field names.
 //!
-//! Older releases know only the shared record. It is written whenever it is free, so that they
-//! recognise a command that a client retries on them.
+//! The shared record is written whenever it is free (see `compat`).
 
 use crate::key::{KeyRef, REPEATS, TOKENS};
 use headcount_base::hash::hash_name;

@@ -2,7 +2,7 @@
 //!
 //! A record is never removed before it expires, because its command could then run again. Instead
 //! its reply is replaced by an error that says so. This is an ordinary write, which reaches peers
-//! and the disk, and nodes of earlier releases send that error as they would any stored reply.
+//! and the disk.
 
 use super::members::Missing;
 use crate::key::{KeyRef, TOKENS};

@@ -60,7 +60,7 @@ pub(crate) fn write_backup<W: Write>(
             for name in names {
                 match receive(link)? {
                     Reply::Bulk(payload) => {
-                        // Earlier releases return only the state.
+                        // The state may be the whole payload, as for types that Redis lacks.
                         let payload = state_in(&payload).unwrap_or(payload);
                         writer.add(BackupKey { db, name, payload: &payload })?;
                         keys += 1;

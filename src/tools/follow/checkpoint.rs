@@ -39,8 +39,8 @@ pub(crate) struct Checkpoint {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum StoredCheckpoint {
     Nothing,
-    /// The key was written by a release that kept no copy of the source's data.
-    EarlierRelease,
+    /// The key was written by 7d72417, which kept no copy of the source's data.
+    WithoutSpool,
     Current(Checkpoint),
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, 
     call(link, &[b"SELECT", b"0"])?;
     Ok(match call(link, &[b"GET", key])? {
         Reply::Bulk(text) => Checkpoint::decode(&String::from_utf8_lossy(&text))
-            .map_or(StoredCheckpoint::EarlierRelease, StoredCheckpoint::Current),
+            .map_or(StoredCheckpoint::WithoutSpool, StoredCheckpoint::Current),
         _ => StoredCheckpoint::Nothing,
     })
 }
@@ -80,7 +80,7 @@ pub(crate) fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint,
 
 impl Checkpoint {
     /// Returns the value of the checkpoint's key. It begins with the replication offset, which is
-    /// all that earlier releases read.
+    /// all that 7d72417 reads.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Checkpoint {
             source: ReplicationOffset { id, offset: at, db }, external_id, copy, ..
@@ -124,6 +124,6 @@ mod tests {
         assert_eq!(Checkpoint::decode(&text), Some(checkpoint.clone()));
         let without_time = Checkpoint { made_after_ms: 0, ..checkpoint };
         assert_eq!(Checkpoint::decode("abc 7 3 5 6 2 99"), Some(without_time));
-        assert_eq!(Checkpoint::decode("abc 7 3"), None, "of an earlier release");
+        assert_eq!(Checkpoint::decode("abc 7 3"), None, "without a spool");
     }
 }

@@ -139,7 +139,7 @@ impl Follower<'_> {
     fn resume(&mut self) -> Result<(), FollowError> {
         self.applier = match &self.writer.stored {
             StoredCheckpoint::Nothing => None,
-            StoredCheckpoint::EarlierRelease => {
+            StoredCheckpoint::WithoutSpool => {
                 return Err(FollowError::SpoolMissing(self.spool.path().to_owned()));
             }
             // The first copy was not completed.

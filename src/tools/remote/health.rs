@@ -5,7 +5,7 @@ use headcount_client::Reply;
 use headcount_node::health::Overview;
 use headcount_resp::info_text::field;
 
-/// Returns the overview of the cluster; `None` if the server runs a release that has none. Fails if
+/// Returns the overview of the cluster; `None` if the server has no `INFO health`. Fails if
 /// the connection broke, INFO is refused, or its reply cannot be read.
 pub(crate) fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
     let reply = call(link, &[b"INFO", b"health"])?;

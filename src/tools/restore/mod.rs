@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::backup::BackupError;
 use crate::backup::{BackupInput, BackupKey, BackupReader};
 use crate::cli::RestoreOptions;
+use crate::compat;
 use crate::remote::{
     self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
 };
@@ -31,8 +32,6 @@ const MEMBER_AWAY: &str = "the server has not heard from all members. Start thos
     CLUSTER FORGET. If the keys' group has lost its data since the backup, add --lost";
 const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
     --new` overwrites the keys. If their group has lost its data since, see docs/recovery.md#a-group-is-lost";
-const EARLIER_RELEASE: &str = "the group's nodes run an earlier release, which cannot restore a lost group. Upgrade \
-    them, and restore again";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
     --new` writes the keys as new ones";
 
@@ -256,8 +255,7 @@ impl Restore {
             Some(KnownError::PayloadOfRemovedNode) => MAY_COUNT_TWICE,
             Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
             Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,
-            // The server does not know the option LOST.
-            Some(KnownError::Syntax) if self.is_lost => EARLIER_RELEASE,
+            Some(KnownError::Syntax) if self.is_lost => compat::CANNOT_RESTORE_LOST,
             _ => &text,
         };
         self.summary.refuse(name, reason);

@@ -1,15 +1,14 @@
 //! `headcount status`: the whole cluster on one screen.
 //!
 //! Only one node is asked, which knows the health of all (see `node::health`). So no other client
-//! port has to be reachable, and a node that hangs delays nothing. A node of an earlier release
-//! does not know that, so an upgraded one is asked instead.
+//! port has to be reachable, and a node that hangs delays nothing.
 
-mod earlier;
 mod screen;
 mod style;
 mod table;
 
 use crate::cli::{Login, StatusOptions};
+use crate::compat;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
 use headcount_node::health::{NodeState, NodeView, Overview, Verdict};
@@ -104,10 +103,7 @@ impl StatusConnection<'_> {
             self.client.take().map_or_else(|| remote::connect_for_info(self.login), Ok)?;
         let mut overview = match remote::overview(&mut client)? {
             Some(overview) => overview,
-            None => {
-                let partial = earlier::overview(&mut client)?;
-                earlier::ask_upgraded(self.login, &partial).unwrap_or(partial)
-            }
+            None => compat::overview(&mut client, self.login)?,
         };
         self.client = Some(client);
         // A server without peers announces no address.

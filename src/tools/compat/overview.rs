@@ -1,4 +1,4 @@
-//! Builds a partial overview from INFO and CLUSTER NODES of a node that runs an earlier release.
+//! Serves `headcount status` if the named node has no `INFO health`, as up to 4b6f60f8.
 
 use crate::cli::{Login, ServerAddress};
 use crate::remote::{self, RemoteError, ask, call};
@@ -15,8 +15,15 @@ use std::time::{Duration, Instant};
 /// Time after which no further node is tried.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Returns the overview of an upgraded node. If none answers, it returns what INFO and CLUSTER
+/// NODES of the named node tell.
+pub(crate) fn overview(client: &mut Client, login: &Login) -> Result<Overview, RemoteError> {
+    let partial = ask_partial(client)?;
+    Ok(ask_upgraded(login, &partial).unwrap_or(partial))
+}
+
 /// Returns the overview of a node in `partial` that has `INFO health` and accepts the login.
-pub(crate) fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
+fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     let begun = Instant::now();
     let others = partial.nodes.iter().filter(|node| !node.is_self && node.state == NodeState::Up);
     let mut others: Vec<&NodeView> = others.collect();
@@ -32,7 +39,7 @@ pub(crate) fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview
 
 /// Asks a node that has no `INFO health`. The result cannot show that all is well, so it always
 /// contains a problem. Fails if the connection broke, or INFO is refused.
-pub(crate) fn overview(client: &mut Client) -> Result<Overview, RemoteError> {
+fn ask_partial(client: &mut Client) -> Result<Overview, RemoteError> {
     let text = |reply| match reply {
         Reply::Bulk(text) | Reply::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),
         _ => String::new(),

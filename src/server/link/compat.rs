@@ -1,4 +1,4 @@
-//! Acts for a target that runs the first release with groups, during a rolling upgrade.
+//! Acts for a target that runs 4b6f60f8, during a rolling upgrade.
 //!
 //! That release has no links. It accepts a *session* for each client, on which it executes RESP
 //! with all permissions. So each channel gets a session, and a round's context becomes commands
@@ -31,6 +31,14 @@ const REFUSAL: &[u8] =
 
 /// Number of bytes for which there is room in each read.
 const READ_BYTES: usize = 16 << 10;
+
+/// Says why a node of f80affc or 7d72417, which accept not even sessions, cannot be a target.
+pub(super) fn lacks_forwarding(node: u32, group: &str) -> String {
+    format!(
+        "node {node:08x} of group '{group}', which has the keys, runs a release without groups \
+         and has to be upgraded"
+    )
+}
 
 /// Returns an executor that has the node at this address execute the requests.
 pub(crate) fn executor(node: Arc<Node>, address: String) -> Executor {
@@ -70,7 +78,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
         }
         let (context, _) = channel.take_context().unwrap_or_default();
         let account = client.account().ok_or(io::ErrorKind::InvalidData)?;
-        let round = LegacyRound::new(node, &context, &account, &mut requests)?;
+        let round = SessionRound::new(node, &context, &account, &mut requests)?;
         channel.is_clean = false;
         tokio::select! {
             done = round.exchange(&mut session, channel, &account) => done?,
@@ -82,7 +90,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
 
 /// A round, translated into the commands that a node without links understands.
 #[derive(Default)]
-struct LegacyRound {
+struct SessionRound {
     /// The commands that set up the context, and their number.
     prefix: Vec<u8>,
     prefix_count: usize,
@@ -92,14 +100,14 @@ struct LegacyRound {
     may_wait: bool,
 }
 
-impl LegacyRound {
+impl SessionRound {
     fn new(
         node: &Node,
         context: &RoundContext,
         account: &Account,
         requests: &mut [u8],
-    ) -> io::Result<LegacyRound> {
-        let mut round = LegacyRound::default();
+    ) -> io::Result<SessionRound> {
+        let mut round = SessionRound::default();
         round.prepare("hello", &[if context.is_resp3 { b"3" } else { b"2" }]);
         round.prepare("select", &[context.db.to_string().as_bytes()]);
         if !context.keeps_watch {

@@ -1,0 +1,9 @@
+//! What the subcommands do only for servers of earlier releases, which docs/upgrading.md lists.
+
+mod overview;
+
+pub(crate) use overview::overview;
+
+/// Why `restore --lost` fails on nodes up to 4b6f60f8, whose RESTORE lacks the option LOST.
+pub(crate) const CANNOT_RESTORE_LOST: &str = "the group's nodes run an earlier release, which \
+    cannot restore a lost group. Upgrade them, and restore again";
