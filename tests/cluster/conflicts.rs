@@ -15,7 +15,7 @@ fn counts(cluster: &Cluster, node: usize) -> [u64; 4] {
         .map(|kind| info.get(&format!("{kind}_conflicts")).expect("a field"))
 }
 
-fn await_counts(cluster: &Cluster, expected: [u64; 4]) {
+pub fn await_counts(cluster: &Cluster, expected: [u64; 4]) {
     for node in 0..2 {
         eventually("the conflicts are counted", || {
             counts(cluster, node).into_iter().zip(expected).all(|(count, least)| count >= least)
@@ -31,7 +31,7 @@ fn problem(cluster: &Cluster, node: usize, kind: &str) -> Option<Value> {
     health["problems"].as_array()?.iter().find(|problem| problem["kind"] == kind).cloned()
 }
 
-fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Value {
+pub fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Value {
     let mut found = None;
     eventually(&format!("{kind} is reported with {text}"), || {
         found = problem(cluster, node, kind).filter(|it| it.to_string().contains(text));
@@ -41,13 +41,13 @@ fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Valu
 }
 
 /// Runs commands on one node, and waits until all have their effects.
-fn replicated(cluster: &Cluster, node: usize, commands: &[&str]) {
+pub fn replicated(cluster: &Cluster, node: usize, commands: &[&str]) {
     let wait = format!("WAIT {} 0", cluster.running().count() - 1);
     tell(&mut cluster.connect(node), &[commands, &[&wait]].concat());
 }
 
 /// Runs commands on nodes 0 and 1 while neither hears of the other.
-fn concurrently(cluster: &Cluster, commands: [&[&str]; 2]) {
+pub fn concurrently(cluster: &Cluster, commands: [&[&str]; 2]) {
     cluster.between(&[0], &[1, 2], Way::Reset);
     eventually("the link is down", || cluster.peer(0, 1).contains(",link=down,"));
     (0..2).for_each(|node| tell(&mut cluster.connect(node), commands[node]));

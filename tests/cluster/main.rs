@@ -52,6 +52,7 @@ mod status;
 mod streams;
 mod tls;
 mod together;
+mod upgrade;
 mod view;
 mod wait;
 mod waiting;

@@ -24,7 +24,7 @@ fn status(cluster: &Cluster, node: usize, flags: &[&str]) -> (bool, String) {
 
 /// Waits until a node's overview meets a condition, and returns it. The exit code has to agree with
 /// every overview on the way.
-fn await_overview(
+pub fn await_overview(
     cluster: &Cluster,
     node: usize,
     what: &str,
@@ -52,7 +52,7 @@ fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Valu
     })
 }
 
-fn node_of(overview: &Value, node: usize) -> &Value {
+pub fn node_of(overview: &Value, node: usize) -> &Value {
     let mut nodes = overview["nodes"].as_array().expect("nodes").iter();
     nodes.find(|it| it["id"] == format!("{:08x}", node + 1)).expect("a member")
 }

@@ -34,14 +34,14 @@ fn await_all(client: &mut Connection, stream: &str, members: usize, expected: &[
     events(client, stream).iter().for_each(|(member, own)| assert_eq!(own, expected, "{member}"));
 }
 
-fn await_last(client: &mut Connection, member: &str, event: &str) {
+pub fn await_last(client: &mut Connection, member: &str, event: &str) {
     eventually(&format!("{member} ends with {event}"), || {
         events(client, EVENTS).get(member).and_then(|own| own.last()).is_some_and(|it| it == event)
     });
 }
 
 /// Returns the recorder, and the two other nodes.
-fn roles(cluster: &Cluster) -> [usize; 3] {
+pub fn roles(cluster: &Cluster) -> [usize; 3] {
     let mut recorders = Vec::new();
     eventually("one node records", || {
         let records =

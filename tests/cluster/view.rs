@@ -28,7 +28,7 @@ fn start(groups: &[&str], flags: &[&str]) -> Cluster {
 }
 
 /// Waits until all nodes count each other's subscribers.
-fn await_view(cluster: &Cluster) {
+pub fn await_view(cluster: &Cluster) {
     let mut probes: Vec<_> =
         cluster.running().map(|node| client(cluster, node, "SUBSCRIBE probe")).collect();
     let all = format!("probe {}", probes.len());

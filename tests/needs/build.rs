@@ -7,18 +7,36 @@ use std::process::Command;
 include!("probes.rs");
 
 const MISSING: &str = "HEADCOUNT_TESTS_MISSING";
+const RELEASE: &str = "HEADCOUNT_TESTS_RELEASE";
 
 fn main() {
     println!("cargo::rerun-if-env-changed={MISSING}");
-    let missing = env::var(MISSING).unwrap_or_else(|_| probe());
-    println!("cargo::rustc-env=MISSING_NEEDS={missing}");
+    let missing = env::var(MISSING).unwrap_or_else(|_| probe_machine());
+    println!("cargo::rustc-env=MISSING_NEEDS={missing} {}", probe_release());
 }
 
-fn probe() -> String {
+/// Runs the probes of the released program, or all others. Returns the names of those that fail.
+fn failing(of_release: bool) -> String {
     let succeeds = |script: &str| {
-        Command::new("sh").args(["-c", script]).output().is_ok_and(|it| it.status.success())
+        let script =
+            format!(r#"release_has() {{ "${RELEASE}" --help | grep "^  --$1 "; }}; {script}"#);
+        Command::new("sh").args(["-c", &script]).output().is_ok_and(|it| it.status.success())
     };
-    let missing = PROBES.iter().filter(|(_, script)| !succeeds(script)).map(|(name, _)| *name);
+    let probes = PROBES.iter().filter(|(name, _)| name.starts_with("release") == of_release);
+    let missing = probes.filter(|(_, script)| !succeeds(script)).map(|(name, _)| *name);
+    missing.collect::<Vec<_>>().join(" ")
+}
+
+fn probe_release() -> String {
+    println!("cargo::rerun-if-env-changed={RELEASE}");
+    if let Some(path) = env::var_os(RELEASE).filter(|it| !it.is_empty()).map(PathBuf::from) {
+        assert!(path.is_absolute() && path.is_file(), "{RELEASE} is no absolute path of a file");
+        println!("cargo::rerun-if-changed={}", path.display());
+    }
+    failing(true)
+}
+
+fn probe_machine() -> String {
     // Installing or removing a program changes a folder of PATH. Cargo would build the tests again
     // each time if it had to watch a folder that does not exist.
     println!("cargo::rerun-if-env-changed=PATH");
@@ -26,7 +44,7 @@ fn probe() -> String {
     for folder in env::split_paths(&path).filter(|folder| is_worth_watching(folder)) {
         println!("cargo::rerun-if-changed={}", folder.display());
     }
-    missing.collect::<Vec<_>>().join(" ")
+    failing(false)
 }
 
 /// Cargo watches all that is below a folder, which must not include the output of the build.

@@ -5,6 +5,9 @@
 //!
 //! If `HEADCOUNT_TESTS_MISSING` is set, it replaces the probes: it lists the missing needs, with
 //! spaces between them. All other tests run, and fail if something is missing. CI sets it.
+//!
+//! The needs `release…` are always probed. They are about the released program whose absolute path
+//! is in `HEADCOUNT_TESTS_RELEASE`.
 
 use proc_macro::{TokenStream, TokenTree};
 

@@ -1,19 +1,16 @@
-//! Forwarding between this build and the first release with groups, which has sessions instead of
-//! links. `.ci/soak upgrade` builds that release and names it in `HEADCOUNT_TESTS_RELEASE`.
+//! Forwarding between this build and a release with groups (see `crate::upgrade`). The first one,
+//! 4b6f60f8, has sessions instead of links.
 
 use super::{assert_error, await_blocked, call, last, pipeline, reply, send};
 use crate::groups::give;
 use crate::nodes::Cluster;
-use crate::support::{eventually, program};
+use crate::support::eventually;
+use crate::upgrade;
+use headcount_needs::needs;
 
 /// Starts a node of the release or of this build.
 fn run(cluster: &mut Cluster, node: usize, group: &str, is_old: bool) {
-    let release = || std::env::var("HEADCOUNT_TESTS_RELEASE").expect("the path of the release");
-    cluster.program = if is_old { release() } else { program() };
-    let first = cluster.network.address(0).to_string();
-    cluster.run_with(node, &["--cluster-peer", &first, "--cluster-group", group]);
-    cluster.connect(node);
-    cluster.wait_for_links();
+    upgrade::run(cluster, node, is_old, &["--cluster-group", group]);
 }
 
 /// Starts a node of this build that has `{b}`, and one of the release that has `{a}`.
@@ -25,8 +22,8 @@ fn half_upgraded() -> Cluster {
     cluster
 }
 
+#[needs("release-with-groups")]
 #[test]
-#[ignore = "needs the first release with groups"]
 fn old_and_new_nodes_forward_to_each_other() {
     let cluster = half_upgraded();
     for (node, far) in [(0, "{a}"), (1, "{b}")] {
@@ -48,8 +45,8 @@ fn old_and_new_nodes_forward_to_each_other() {
     }
 }
 
+#[needs("release-with-sessions")]
 #[test]
-#[ignore = "needs the first release with groups"]
 fn an_old_node_runs_nothing_that_it_cannot_check() {
     let cluster = half_upgraded();
     let near = &mut cluster.server(0).connect();
@@ -63,8 +60,8 @@ fn an_old_node_runs_nothing_that_it_cannot_check() {
     assert_error(&call(near, "SORT_RO {a}pub:l BY nosort GET {a}*"), "NOPERM");
 }
 
+#[needs("release-with-groups")]
 #[test]
-#[ignore = "needs the first release with groups"]
 fn a_connection_outlasts_the_upgrade_of_another_group() {
     let mut cluster = half_upgraded();
     let near = &mut cluster.server(0).connect();
@@ -76,9 +73,9 @@ fn a_connection_outlasts_the_upgrade_of_another_group() {
     assert_eq!(call(near, "INCR {a}n"), "(integer) 3");
 }
 
-/// The release gets every batch and report, and the two nodes of this build spare each other most.
+/// 4b6f60f8 gets every batch and report, and the two nodes of this build spare each other most.
+#[needs("release-with-groups")]
 #[test]
-#[ignore = "needs the first release with groups"]
 fn old_and_new_groups_confirm_each_others_deletions() {
     let mut cluster = half_upgraded();
     run(&mut cluster, 2, "b", false);
@@ -101,8 +98,8 @@ fn old_and_new_groups_confirm_each_others_deletions() {
     }
 }
 
+#[needs("release-with-sessions")]
 #[test]
-#[ignore = "needs the first release with groups"]
 fn events_wait_for_the_last_upgrade_in_their_group() {
     let mut cluster = Cluster::planned(&[]);
     (0..3).for_each(|node| run(&mut cluster, node, "main", node == 2));

@@ -1,0 +1,192 @@
+//! The feature behind each kind of packet works between old and new nodes, in both directions.
+
+use headcount_needs::needs;
+use redis::Value;
+
+use super::run;
+use crate::clients::{ask, tell, try_ask};
+use crate::conflicts::{await_counts, await_problem, concurrently, replicated};
+use crate::nodes::Cluster;
+use crate::overview::{await_overview, node_of};
+use crate::proxy::Way;
+use crate::recording::{await_last, roles};
+use crate::support::{eventually, free_port, patience};
+use crate::view::await_view;
+
+const OLD: bool = true;
+const NEW: bool = false;
+const BOTH_WAYS: [(usize, usize); 2] = [(0, 1), (1, 0)];
+
+/// Starts nodes one after the other, so that node 0 has served longest.
+fn mixed(nodes: &[bool], flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::planned(flags);
+    nodes.iter().enumerate().for_each(|(node, is_old)| run(&mut cluster, node, *is_old, &[]));
+    cluster
+}
+
+#[needs("release")]
+#[test]
+fn writes_are_confirmed_and_deletions_collected() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    for (from, to) in BOTH_WAYS {
+        let (writer, reader) = (&mut cluster.connect(from), &mut cluster.connect(to));
+        for (write, value) in [("INCRBY views 7", Some(7)), ("DEL views", None)] {
+            tell(writer, &[write]);
+            assert_eq!(ask::<u64>(writer, "WAIT 1 0"), 1);
+            assert_eq!(ask::<Option<u64>>(reader, "GET views"), value);
+        }
+    }
+    eventually("the tombstones are collected", || {
+        (0..2).all(|node| cluster.server(node).info("tombstones_waiting").as_deref() == Some("0"))
+    });
+}
+
+/// With the view, the new node also sends packets that the old one may not know.
+#[needs("release")]
+#[test]
+fn published_messages_arrive() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    for view in ["no", "yes"] {
+        tell(&mut cluster.connect(0), &[&format!("CONFIG SET single-server-view {view}")]);
+        for (from, to) in BOTH_WAYS {
+            let mut client = cluster.connect(to);
+            let mut subscriber = client.as_pubsub();
+            subscriber.subscribe("news").expect("a subscription");
+            tell(&mut cluster.connect(from), &[&format!("PUBLISH news {from}")]);
+            assert_eq!(subscriber.get_message().and_then(|it| it.get_payload()), Ok(from));
+        }
+    }
+}
+
+#[needs("release")]
+#[test]
+fn status_shows_both_nodes_whichever_is_asked() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    for asked in 0..2 {
+        await_overview(&cluster, asked, "all is well", |it| {
+            it["status"] == "ok"
+                && it["totals"]["nodes_up"] == 2
+                && node_of(it, 0)["version"] == env!("CARGO_PKG_VERSION")
+        });
+    }
+}
+
+#[needs("release-before-groups")]
+#[test]
+fn streams_and_limits_wait_for_the_last_upgrade() {
+    let mut cluster = mixed(&[NEW, OLD], &[]);
+    // The old node's first version report precedes this write.
+    replicated(&cluster, 1, &["INCR views"]);
+    let (client, writes) = (&mut cluster.connect(0), ["XADD log * f v", "LIMIT calls 3 600"]);
+    for write in writes {
+        let error = try_ask::<Value>(client, write).expect_err("a refusal").to_string();
+        assert!(error.contains("node 00000002 runs a release without"), "{error}");
+    }
+    cluster.stop(1);
+    run(&mut cluster, 1, NEW, &[]);
+    replicated(&cluster, 1, &["INCR views"]);
+    replicated(&cluster, 0, &writes);
+    assert_eq!(ask::<u64>(&mut cluster.connect(1), "EXISTS log calls"), 2);
+}
+
+#[needs("release-with-groups")]
+#[test]
+fn notices_tell_that_streams_are_known() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    [0, 1, 0].into_iter().for_each(|node| replicated(&cluster, node, &["XADD log * f v"]));
+    assert_eq!([0, 1].map(|node| ask::<u64>(&mut cluster.connect(node), "XLEN log")), [3, 3]);
+}
+
+/// Node 2 hears of the MSET of node 0 only through node 1, which writes to one of its keys.
+#[needs("release-with-groups")]
+#[test]
+fn marks_keep_a_command_whole_on_its_way_through_another_node() {
+    for nodes in [[OLD, NEW, OLD], [NEW, OLD, NEW]] {
+        let cluster = mixed(&nodes, &[]);
+        (0..3).for_each(|node| replicated(&cluster, node, &["INCR ready"]));
+        cluster.between(&[0], &[2], Way::Silent);
+        tell(&mut cluster.connect(0), &["MSET a 10 b 10", "WAIT 1 0"]);
+        tell(&mut cluster.connect(1), &["INCR a"]);
+        let reader = &mut cluster.connect(2);
+        eventually("the increment arrives", || {
+            let (a, b): (Option<u64>, Option<u64>) = ask(reader, "MGET a b");
+            assert_eq!(a.is_some(), b.is_some());
+            a == Some(11)
+        });
+    }
+}
+
+#[needs("release-with-groups")]
+#[test]
+fn the_statistics_of_an_old_node_are_shown() {
+    let mut cluster = mixed(&[NEW], &[]);
+    run(&mut cluster, 1, OLD, &["--http-port", &free_port().to_string(), "--maxmemory", "1gb"]);
+    await_overview(&cluster, 0, "the report arrives", |it| {
+        node_of(it, 1)["memory_max_bytes"] == 1 << 30
+    });
+}
+
+#[needs("release-with-primary")]
+#[test]
+fn health_reports_tell_versions_and_settings() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    tell(&mut cluster.connect(0), &["CONFIG SET history-prefix views"]);
+    for (from, to) in BOTH_WAYS {
+        let version = cluster.server(from).info("headcount_version").expect("a version");
+        await_overview(&cluster, to, "the version is known", |it| {
+            node_of(it, from)["version"] == version
+        });
+        await_problem(&cluster, to, "settings-differ", "history-prefix");
+    }
+}
+
+/// The timeout is never reached, so each new primary needs the consent of the other nodes.
+#[needs("release-with-primary")]
+#[test]
+fn the_role_of_the_primary_passes_from_old_to_new_and_back() {
+    let timeout_ms = (10 * patience()).as_millis().to_string();
+    let flags = ["--primary-prefix", "*", "--cluster-node-timeout", &timeout_ms];
+    let (mut cluster, mut ids) = (mixed(&[OLD, NEW, OLD], &flags), Vec::new());
+    for primary in 0..3 {
+        let mut clients: Vec<_> = cluster.running().map(|node| cluster.connect(node)).collect();
+        ids.extend((0..30).map(|turn| ask::<u64>(&mut clients[turn % (3 - primary)], "INCR id")));
+        cluster.stop(primary);
+    }
+    assert_eq!(ids, Vec::from_iter(1..=90));
+}
+
+#[needs("release-with-primary")]
+#[test]
+fn the_view_shares_subscribers_and_scripts() {
+    let cluster = mixed(&[NEW, OLD], &["--single-server-view", "yes"]);
+    await_view(&cluster);
+    for (from, to) in BOTH_WAYS {
+        let digest: String =
+            ask(&mut cluster.connect(from), &format!("SCRIPT LOAD return({from})"));
+        assert_eq!(ask::<usize>(&mut cluster.connect(to), &format!("EVALSHA {digest} 0")), from);
+    }
+}
+
+#[needs("release-with-primary")]
+#[test]
+fn old_and_new_recorders_write_each_event_once() {
+    for nodes in [[OLD, NEW, NEW], [NEW, OLD, OLD]] {
+        let cluster = mixed(&nodes, &["--events-prefix", "online"]);
+        let client = &mut cluster.connect(roles(&cluster)[1]);
+        for (write, event) in [("SADD online ann", "join"), ("SREM online ann", "leave")] {
+            tell(client, &[write]);
+            await_last(client, "ann", event);
+        }
+        cluster.converge();
+        assert_eq!(ask::<u64>(client, "XLEN hc:events:{online}"), 2);
+    }
+}
+
+#[needs("release-with-primary")]
+#[test]
+fn claims_reveal_a_job_that_both_nodes_have_given_out() {
+    let cluster = mixed(&[NEW, OLD], &[]);
+    replicated(&cluster, 0, &["RPUSH jobs a b"]);
+    concurrently(&cluster, [&["LPOP jobs"]; 2]);
+    await_counts(&cluster, [1, 0, 0, 0]);
+}
