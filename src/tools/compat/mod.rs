@@ -3,6 +3,8 @@
 mod overview;
 
 pub(crate) use overview::overview;
+#[cfg(test)]
+pub(crate) use overview::parse;
 
 /// Why `restore --lost` fails on nodes up to 4b6f60f8, whose RESTORE lacks the option LOST.
 pub(crate) const CANNOT_RESTORE_LOST: &str = "the group's nodes run an earlier release, which \

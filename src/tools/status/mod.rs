@@ -140,3 +140,32 @@ impl StatusConnection<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compat::parse;
+
+    #[test]
+    fn what_an_earlier_release_does_not_tell_is_unknown() {
+        let info = "headcount_version:0.0.9\r\nused_memory:2097152\r\nmaxmemory:4194304\r\n\
+            instantaneous_ops_per_sec:1200\r\nheadcount_last_backup_time:0\r\nnode_id:00000001\r\n\
+            peer0:node=00000002,health=down,link=down,last_contact_ms=9000,lag_ms=7,group=b\r\n\
+            group:main\r\ngroup0:name=main,slots=16000\r\ngroup1:name=b,slots=384\r\n\
+            db0:keys=1000,expires=0\r\ndb3:keys=5,expires=0\r\n";
+        let overview = parse(info, "000000001 a:7001@8001 myself\n000000002 b:7002@8002 master\n");
+        assert!(!overview.is_well());
+        let screen = screen::draw(&overview, false, Style::default());
+        let expected = "\
+1 of 2 nodes up in 2 groups: at least 1,005 keys, at least 2 MB of memory and 1,200 operations/s
+
+NODE        ID        STATE         SLOTS   KEYS       MEMORY  OPS/S  LAG  VERSION  LAST BACKUP
+group main            single copy  16,000  1,005                                    ?
+  a:7001    00000001  up                   1,005  2 MB (50 %)  1,200    ?  0.0.9    none
+group b               down            384      ?                                    ?
+  b:7002    00000002  down 9 s                 ?            ?      ?    ?  ?        ?
+";
+        assert!(screen.starts_with("WARNING   The node that was asked runs an"), "{screen}");
+        assert!(screen.contains(expected), "{screen}");
+    }
+}
