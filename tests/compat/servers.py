@@ -10,14 +10,13 @@ import contextlib
 import itertools
 import os
 import pathlib
-import socket
 import subprocess
 import sys
-import tempfile
 import threading
-import time
 
-from balancer import Balancer
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "testkit"))
+import testkit  # noqa: E402
+from testkit import Proxy, eventually, free_port  # noqa: E402
 
 # The group of each node. Clients use the last node or a proxy, and `main` has all slots at first.
 TOPOLOGIES = {
@@ -34,10 +33,9 @@ AS_ONE_SERVER = ["--primary-prefix", "*", "--single-server-view", "yes"]
 SHARED_SLOTS = "0 499"
 # Time for which the slots stay in one group while they move back and forth.
 STAY_S = 0.3
-PATIENCE_S = 60 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
 
 
-class Server:
+class Server(testkit.Server):
     """A server of its own for one run of a file."""
 
     def __init__(self, kind, program, settings=()):
@@ -45,56 +43,16 @@ class Server:
         if kind == "headcount":
             # Small sets are listpacks since Redis 7.2; the suite is that of 7.0.
             flags += ["--set-max-listpack-entries", "0"]
-        for _ in range(5):
-            self.folder = tempfile.TemporaryDirectory(prefix="headcount-compat-")
-            self.port = free_port()
-            self.process = subprocess.Popen(
-                [program, "--port", str(self.port), "--dir", self.folder.name, *flags],
-                cwd=self.folder.name,
-                stdout=(pathlib.Path(self.folder.name) / "stdout").open("wb"),
-                stderr=subprocess.STDOUT,
-            )
-            if self.answers():
-                return
-            self.stop()
-        raise SystemExit(f"{program} does not start")
-
-    def answers(self):
-        for _ in range(200):
-            if self.process.poll() is not None:
-                return False
-            try:
-                with socket.create_connection(("127.0.0.1", self.port), timeout=1) as connection:
-                    connection.sendall(b"PING\r\n")
-                    if connection.recv(16).startswith(b"+PONG"):
-                        return True
-            except OSError:
-                pass
-            # Not listening yet, or loading.
-            time.sleep(0.05)
-        return False
-
-    def ask(self, command):
-        """The reply to an inline command, which is a line or a bulk string."""
-        with socket.create_connection(("127.0.0.1", self.port), timeout=PATIENCE_S) as connection:
-            connection.sendall(command.encode() + b"\r\n")
-            with connection.makefile("rb") as replies:
-                line = replies.readline()
-                return (replies.read(int(line[1:])) if line.startswith(b"$") else line).decode().strip()
+        super().__init__(kind, program, flags)
+        self.start()
 
     def notes(self) -> list[str]:
         """What a report should say about the run."""
         return []
 
-    def stop(self):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
-        self.folder.cleanup()
-
 
 class Cluster:
-    """The nodes of a topology. Like a Server it has a `port` for clients, and has to be stopped."""
+    """The nodes of a topology. Like a Server it has a `port` for clients, and has to be closed."""
 
     def __init__(self, topology, program, settings=()):
         self.nodes, self.mover, self.moves = [], None, 0
@@ -108,11 +66,11 @@ class Cluster:
             if has_one_address(topology):
                 self.wait_for_view()
         except BaseException:
-            self.stop()
+            self.close()
             raise
         self.port = self.nodes[-1].port
         if has_one_address(topology):
-            self.balancer = Balancer([node.port for node in self.nodes])
+            self.balancer = Proxy([node.port for node in self.nodes])
             self.port = self.balancer.port
         if topology == "moving-slots":
             ids = [node.ask("CLUSTER MYID") for node in reversed(self.nodes)]
@@ -126,30 +84,26 @@ class Cluster:
             flags = ["--cluster-port", str(port), "--cluster-group", group, *seed]
             self.nodes.append(Server("headcount", program, [*settings, *flags]))
             seed = seed or ["--cluster-peer", f"127.0.0.1:{port}"]
-        self.wait_for_all("INFO", lambda info: has_joined(info, len(groups) - 1), "the nodes do not connect to each other")
+        self.wait_for_all("INFO", lambda info: has_joined(info, len(groups) - 1), "the nodes connect to each other")
 
-    def wait_for_all(self, command, is_expected, failure):
-        end = time.monotonic() + PATIENCE_S
+    def wait_for_all(self, command, is_expected, what):
         for node in self.nodes:
-            while not is_expected(node.ask(command)):
-                if time.monotonic() > end:
-                    raise SystemExit(failure)
-                time.sleep(0.05)
+            eventually(what, lambda: is_expected(node.ask(command)), 0.05)
 
     def share_slots(self):
         reply = self.nodes[0].ask(f"CLUSTER MIGRATESLOTS SLOTSRANGE {SHARED_SLOTS} NODE {self.nodes[1].ask('CLUSTER MYID')}")
         if reply != "+OK":
             raise SystemExit(f"the slots do not move: {reply}")
-        self.wait_for_all("CLUSTER NODES", lambda nodes: f" {SHARED_SLOTS.replace(' ', '-')}" in nodes, "the slots do not move")
-        self.wait_for_all("INFO replication", lambda info: "slots_moving:0" in info, "the slots do not arrive")
+        self.wait_for_all("CLUSTER NODES", lambda nodes: f" {SHARED_SLOTS.replace(' ', '-')}" in nodes, "the slots move")
+        self.wait_for_all("INFO replication", lambda info: "slots_moving:0" in info, "the slots arrive")
 
     def wait_for_view(self):
         """Waits until each node counts a subscriber on every node."""
         with contextlib.ExitStack() as subscribers:
             for node in self.nodes:
-                subscribers.enter_context(socket.create_connection(("127.0.0.1", node.port))).sendall(b"SUBSCRIBE view\r\n")
-            self.wait_for_all("PUBLISH view 1", lambda count: count == f":{len(self.nodes)}", "the nodes do not share one view")
-        self.wait_for_all("PUBLISH view 1", lambda count: count == ":0", "the nodes count subscribers that have left")
+                subscribers.enter_context(node.connect()).sendall(b"SUBSCRIBE view\r\n")
+            self.wait_for_all("PUBLISH view 1", lambda count: count == f":{len(self.nodes)}", "the nodes share one view")
+        self.wait_for_all("PUBLISH view 1", lambda count: count == ":0", "the nodes count no subscribers that have left")
 
     def move_slots(self, ids):
         """Gives all slots to each group in turn. It asks the first node, on which no test changes users or settings."""
@@ -167,14 +121,14 @@ class Cluster:
         """What a report should say about the run."""
         return [f"{self.moves} moves"] if self.mover else []
 
-    def stop(self):
+    def close(self):
         self.is_over.set()
         if self.balancer:
             self.balancer.close()
         if self.mover:
             self.mover.join()
         for node in self.nodes:
-            node.stop()
+            node.close()
 
 
 def has_joined(info, peers):
@@ -196,12 +150,6 @@ def start(kind, program, topology, settings=()):
     return Server(kind, program, settings)
 
 
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
-
-
 def main():
     if len(sys.argv) < 4 or sys.argv[1] not in TOPOLOGIES:
         raise SystemExit(f"{__doc__}The topologies are {', '.join(TOPOLOGIES)}.")
@@ -211,7 +159,7 @@ def main():
     try:
         code = subprocess.run([values.get(word, word) for word in command]).returncode
     finally:
-        server.stop()
+        server.close()
     if topology == "moving-slots":
         print(f"the slots have moved {server.moves} times")
         code = code or int(server.moves == 0)

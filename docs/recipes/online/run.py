@@ -60,7 +60,7 @@ class QuietFiles(http.server.SimpleHTTPRequestHandler):
 
 def free_ports() -> Iterator[int]:
     """Yields ports below those of outgoing connections, which could take one while its node is down."""
-    for port in random.sample(range(12_000, 32_000), 1_000):
+    for port in random.sample(range(10_000, 12_000), 1_000):
         with contextlib.suppress(OSError):
             socket.create_server((HOST, port)).close()
             yield port

@@ -7,7 +7,8 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from nodes import eventually, free_port
+from nodes import eventually
+from testkit import free_port
 
 
 class Browser:

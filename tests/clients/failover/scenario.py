@@ -5,9 +5,7 @@ import statistics
 import time
 
 from journal import Journal
-from servers import Process
-
-from resp import PATIENCE_S
+from testkit import PATIENCE_S, Process
 
 FAULTS = {"restart": signal.SIGTERM, "kill": signal.SIGKILL, "freeze": signal.SIGSTOP}
 QUEUES = ["bullmq", "celery", "rq"]
@@ -27,7 +25,7 @@ class Scenario:
         for number, role in enumerate(["main", "worker", "worker"] if name in ("celery", "rq") else ["main"]):
             words = [*command, name, role, self.system.balancer.port, *self.system.sentinels]
             process = self.system.own(Process(f"{name}-{number}", words, self.folder))
-            process.start()
+            process.spawn()
             if role == "worker":
                 self.workers.append((journal, process))
 
@@ -38,7 +36,7 @@ class Scenario:
             for journal, worker in self.workers:
                 if not worker.is_running():
                     journal.note("error", "a worker has exited")
-                    worker.start()
+                    worker.spawn()
             time.sleep(0.2)
         return names
 

@@ -4,8 +4,8 @@ import contextlib
 import socket
 import threading
 
-from balancer import Balancer
-from servers import Process, Server, eventually, free_port
+from servers import Server
+from testkit import Process, Proxy, eventually, free_port
 
 from resp import Connection, Refused
 
@@ -24,7 +24,7 @@ class System:
 
     def __init__(self, stack, timeout_ms):
         self.stack, self.timeout_ms, self.is_over = stack, timeout_ms, threading.Event()
-        self.servers, self.sentinels, self.balancer = [], [], self.own(Balancer([]))
+        self.servers, self.sentinels, self.balancer = [], [], self.own(Proxy([]))
         stack.callback(self.is_over.set)
 
     def own(self, part):
@@ -119,7 +119,7 @@ class Redis(System):
             name, port = f"sentinel-{number}", free_port()
             lines = [f"port {port}", "bind 127.0.0.1", *(f"sentinel {key} {MASTER_NAME} {value}" for key, value in settings.items())]
             (folder / f"{name}.conf").write_text("\n".join(lines) + "\n")
-            self.own(Process(name, [program, f"{name}.conf", "--sentinel"], folder)).start()
+            self.own(Process(name, [program, f"{name}.conf", "--sentinel"], folder)).spawn()
             self.sentinels.append(port)
         self.keep_checking(self.check)
 

@@ -3,7 +3,7 @@
 import signal
 import time
 
-from servers import eventually
+from testkit import eventually
 
 
 def restart_follow(move):

@@ -12,9 +12,9 @@ import time
 from arrival import Arrival
 from client import Client
 from findings import Findings
-from proxy import Proxy
 from resp import Link
-from servers import Follow, Server, eventually, free_port
+from servers import Follow, Server
+from testkit import Proxy, eventually
 
 # How long each client works before the next one moves.
 BETWEEN_MOVES_S = 0.12
@@ -34,7 +34,7 @@ class Move:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="headcount-moving-"))
         self.source = Server("source", redis, self.folder / "source", [*SOURCE, *source])
         self.headcount = Server("headcount", program, self.folder / "headcount", headcount)
-        self.proxy = Proxy(free_port(), self.source.port) if has_proxy else None
+        self.proxy = Proxy([self.source.port]) if has_proxy else None
         self.follow = self.following("follow")
         self.closed, self.moves = threading.Event(), 0
         # A disturbance may keep the others in the source for a while.

@@ -1,11 +1,10 @@
 """A blocking client of the Redis protocol. It needs no packages, and less of the processor than redis-py."""
 
-import os
 import socket
 import time
 
-# A server that is busy or restarts may take this long to answer.
-PATIENCE_S = 60 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
+from testkit import PATIENCE_S
+
 RETRY_S = 0.02
 
 

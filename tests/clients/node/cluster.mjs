@@ -2,10 +2,8 @@
 // half of the keys move to a second group of nodes. Every count is exact, and the primaries together count each key once.
 import { deepStrictEqual as expect } from "node:assert";
 import { spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -23,18 +21,6 @@ async function eventually(what, isTrue) {
     if (Date.now() > end) throw new Error(`it never came true that ${what}`);
     await sleep(20);
   }
-}
-
-// Ports below those that the system gives to outgoing connections, which could take one while its node restarts.
-async function freePorts(count) {
-  const servers = [];
-  while (servers.length < count) {
-    const server = createServer().listen(randomInt(12_000, 32_000), "127.0.0.1");
-    await once(server, "listening").then(() => servers.push(server), () => {});
-  }
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
 }
 
 class Node {
@@ -194,7 +180,8 @@ async function countThroughAMove() {
   console.log("  both, while keys move: passed");
 }
 
-const ports = await freePorts(8);
+// The caller has reserved eight ports.
+const ports = process.argv[3].split(" ").map(Number);
 const nodes = [0, 1, 2].map((number) => new Node(number, ports[number], ports.slice(3, 6)));
 try {
   await eventually("they hear each other", agree);

@@ -4,14 +4,9 @@ to a second group of nodes.
 Every count is exact, and what the library adds up over all primaries counts each key once.
 """
 
-import contextlib
-import os
 import pathlib
-import random
-import socket
 import subprocess
 import sys
-import tempfile
 import time
 
 import redis
@@ -19,9 +14,11 @@ from redis.cluster import RedisCluster
 
 import history
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "testkit"))
+from testkit import PATIENCE_S, Server, eventually, free_port  # noqa: E402
+
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 PAGES, ROUNDS, KILLED_IN, BACK_IN = 90, 6, 2, 4
-PATIENCE_S = 20 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
 
 
 def expect(actual, expected):
@@ -29,44 +26,17 @@ def expect(actual, expected):
         raise AssertionError(f"expected {expected!r}, got {actual!r}")
 
 
-def eventually(what, is_true):
-    end = time.monotonic() + PATIENCE_S
-    while not is_true():
-        if time.monotonic() > end:
-            raise AssertionError(f"it never came true that {what}")
-        time.sleep(0.02)
+class Node(Server):
+    """It is killed only between two requests of the only client, so none is in doubt."""
 
-
-def free_ports(count):
-    """Ports below those that the system gives to outgoing connections, which could take one while its node restarts."""
-    sockets = []
-    while len(sockets) < count:
-        with contextlib.suppress(OSError):
-            sockets.append(socket.create_server(("127.0.0.1", random.randrange(12_000, 32_000))))
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
-class Node:
-    def __init__(self, number, port, cluster_ports, folder, group="main"):
-        self.port = port
+    def __init__(self, number, cluster_ports, group="main"):
         own = cluster_ports[number]
         peers = [f"127.0.0.1:{peer}" for peer in cluster_ports if peer != own]
-        self.command = [PROGRAM, "--port", str(port), "--cluster-port", str(own), "--cluster-peer", *peers]
-        self.command += ["--dir", f"{folder}/{number}", "--appendfsync", "always"]
-        self.command += ["--cluster-node-timeout", "1000", "--logfile", f"{folder}/{number}.log", "--cluster-group", group]
-        self.command += ["--cluster-enabled", "no" if number == 0 else "yes", "--history-prefix", "recorded:"]
-        self.start()
-
-    def start(self):
-        self.process = subprocess.Popen(self.command)
-
-    def kill(self):
-        """SIGKILL, between two requests of the only client: so none is in doubt."""
-        self.process.kill()
-        self.process.wait()
+        flags = ["--cluster-port", own, "--cluster-peer", *peers, "--appendfsync", "always"]
+        flags += ["--cluster-node-timeout", "1000", "--cluster-group", group]
+        flags += ["--cluster-enabled", "no" if number == 0 else "yes", "--history-prefix", "recorded:"]
+        super().__init__("node", PROGRAM, flags)
+        self.spawn()
 
     def client(self, **options):
         return redis.Redis(port=self.port, decode_responses=True, **options)
@@ -99,9 +69,9 @@ def count(nodes, protocol):
     for turn in range(ROUNDS):
         if turn == KILLED_IN:
             killed = next(node for node in nodes if node.port == nodes[0].shown()[0])
-            killed.kill()
+            killed.end()
         if turn == BACK_IN:
-            killed.start()
+            killed.spawn()
             eventually("all show the same", lambda: agree(nodes))
             expect(nodes[0].shown()[0] != killed.port, True)
         for page in range(PAGES):
@@ -192,22 +162,21 @@ def other_clients(nodes):
     expect(modes, ["standalone", "cluster", "cluster"])
 
 
-with tempfile.TemporaryDirectory() as folder:
-    ports = free_ports(8)
-    nodes = [Node(number, ports[number], ports[3:6], folder) for number in range(3)]
-    try:
-        eventually("they hear each other", lambda: agree(nodes))
-        for protocol in (2, 3):
-            count(nodes, protocol)
-            print(f"  RedisCluster, RESP{protocol}: passed")
-        other_clients(nodes)
-        nodes.append(Node(3, ports[7], ports[3:7], folder, "b"))
-        eventually("the new node answers", lambda: len(nodes[0].client().execute_command("CLUSTER SHARDS")) == 2)
-        count_through_a_move(nodes)
-        print("  RedisCluster, while keys move: passed")
-        for protocol in (2, 3):
-            time_series(nodes, protocol)
-        print("  RedisCluster, history: passed")
-    finally:
-        for node in nodes:
-            node.kill()
+ports = [free_port() for _ in range(4)]
+nodes = [Node(number, ports[:3]) for number in range(3)]
+try:
+    eventually("they hear each other", lambda: agree(nodes))
+    for protocol in (2, 3):
+        count(nodes, protocol)
+        print(f"  RedisCluster, RESP{protocol}: passed")
+    other_clients(nodes)
+    nodes.append(Node(3, ports, "b"))
+    eventually("the new node answers", lambda: len(nodes[0].client().execute_command("CLUSTER SHARDS")) == 2)
+    count_through_a_move(nodes)
+    print("  RedisCluster, while keys move: passed")
+    for protocol in (2, 3):
+        time_series(nodes, protocol)
+    print("  RedisCluster, history: passed")
+finally:
+    for node in nodes:
+        node.close()

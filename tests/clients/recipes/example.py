@@ -10,7 +10,8 @@ import sys
 import tempfile
 
 import redis
-from nodes import PATIENCE_S, eventually
+from nodes import eventually
+from testkit import PATIENCE_S
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/clients/browser"))

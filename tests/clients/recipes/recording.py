@@ -105,7 +105,7 @@ def failing_node(program):
         eventually("ann is greeted", lambda: greeted(output) and is_done(clients[0], FEED))
         nodes.converge()
         assert clients[0].info("everything")["events_recorder"] == 1
-        nodes.processes[0].kill()
+        nodes.servers[0].end()
         clients[2].sadd("room:2", "bob")
         eventually("bob is greeted", lambda: len(greeted(output)) > 1 and is_done(clients[2], FEED))
 
