@@ -1,9 +1,6 @@
 //! Simulates a cluster in one thread: the replication code as it ships, on a virtual network and in
 //! virtual time. The same seed gives the same run.
 
-// Not every test binary uses all of this module.
-#![allow(dead_code)]
-
 pub mod clients;
 mod delivery;
 mod disk;
