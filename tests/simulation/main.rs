@@ -6,6 +6,7 @@ use headcount_testkit::{engines, faulty_storage, linearizability, random, seeds,
 mod simulator;
 
 mod add_wins;
+mod allowances;
 mod comeback;
 mod comeback_races;
 mod confirmed;
@@ -20,6 +21,7 @@ mod many_groups;
 mod members;
 mod moves;
 mod oracle_itself;
+mod rare_limits;
 mod recording;
 mod repeated_starts;
 mod replay;

@@ -2,6 +2,7 @@
 //! a defect of the oracle or of the merge.
 
 use crate::random::Random;
+use crate::simulator::allowances::Tolerance;
 use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
 use crate::simulator::keys::{DATABASES, KEY_IDS, key_of, show};
@@ -55,6 +56,7 @@ fn run(seed: u64) -> Result<(), String> {
         let mut client = Client {
             keyspace: &nodes[node],
             history: &mut history,
+            tolerance: &Tolerance::default(),
             author,
             first_incarnation: &|_, _| FirstIncarnation::default(),
             last_stamp: &mut last_stamps[node],

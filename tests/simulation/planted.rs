@@ -3,11 +3,12 @@
 //!
 //! `cargo simulate planted`
 
+use crate::simulator::plan::{Action, Command, Fault, Plan};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
     COUNTS, CRASHES, DEADLINES, DELETIONS, EXPIRING_MEMBERS, RESTARTS, ROLLING, TYPES, TYPES_MISSED,
 };
-use crate::simulator::runner::run;
+use crate::simulator::runner::{run, run_without_budgets};
 use headcount_base::planted::{Bug, plant};
 
 /// Number of seeds within which every defect must be found.
@@ -16,17 +17,22 @@ const SEEDS: u64 = 400;
 /// Checks that a planted defect is found. `first` is the seed that showed it last time; others are
 /// tried if the code has changed since.
 pub fn assert_found(bug: Bug, profile: &Profile, first: u64) {
-    let fails = |seed: &u64| {
+    assert_found_in(bug, first, |seed| profile.plan(seed));
+}
+
+/// The same with any plan for each seed. A check has to find the defect: budgets do not apply.
+fn assert_found_in(bug: Bug, first: u64, plan: impl Fn(u64) -> Plan) {
+    let failure = |seed: u64| {
         plant(Some(bug));
-        let outcome = run(&profile.plan(*seed));
+        let outcome = run_without_budgets(&plan(seed));
         plant(None);
-        outcome.is_err()
+        Some((seed, outcome.err()?))
     };
-    let seed = (first..first + SEEDS).find(fails);
-    let seed =
-        seed.unwrap_or_else(|| panic!("{bug:?} is found by none of {SEEDS} seeds from {first} on"));
-    println!("{bug:?} is found by seed {seed}");
-    if let Err(error) = run(&profile.plan(seed)) {
+    let found = (first..first + SEEDS).find_map(failure);
+    let (seed, error) = found
+        .unwrap_or_else(|| panic!("{bug:?} is found by none of {SEEDS} seeds from {first} on"));
+    println!("{bug:?} is found by seed {seed}: {}", error.lines().next().unwrap_or_default());
+    if let Err(error) = run(&plan(seed)) {
         panic!("seed {seed} fails without {bug:?}, too: {error}");
     }
 }
@@ -38,7 +44,7 @@ fn a_merge_by_the_last_write_is_found() {
 
 #[test]
 fn births_that_are_ignored_are_found() {
-    assert_found(Bug::OpeningIgnored, &COUNTS, 5);
+    assert_found(Bug::OpeningIgnored, &COUNTS, 7);
 }
 
 #[test]
@@ -58,7 +64,7 @@ fn a_disk_that_went_back_is_found() {
 
 #[test]
 fn collecting_what_a_majority_has_confirmed_is_found() {
-    assert_found(Bug::MajorityCollects, &DELETIONS, 137);
+    assert_found(Bug::MajorityCollects, &DELETIONS, 162);
 }
 
 #[test]
@@ -88,7 +94,7 @@ fn cells_that_become_plain_too_early_are_found() {
 
 #[test]
 fn old_batches_that_bring_back_what_was_deleted_are_found() {
-    assert_found(Bug::OldBatchesSent, &ROLLING, 86);
+    assert_found(Bug::OldBatchesSent, &ROLLING, 110);
 }
 
 #[test]
@@ -101,7 +107,30 @@ fn going_on_with_reserved_stamps_is_found() {
     assert_found(Bug::ReservedStampsUsed, &RESTARTS, 1);
 }
 
+/// One node deletes a HyperLogLog while another one adds to it, and batches are missed. Only about
+/// one random schedule in a thousand shows this defect, so the seeds vary just the network.
 #[test]
 fn collecting_in_spite_of_a_gap_is_found() {
-    assert_found(Bug::GapCollects, &TYPES_MISSED, 2536);
+    let typed = |node, key_id, dice| {
+        Action::Command(node, Command::Typed { key_id, dice, ttl_max_ms: 1_500 })
+    };
+    let steps = [
+        (382, typed(1, 34, 8_231_279_770_550_210_397)),
+        (463, Action::Fault(Fault::Split { side: 3 })),
+        (649, typed(1, 34, 1_507_674_071_097_662_663)),
+        (744, typed(2, 34, 13_341_512_691_345_221_216)),
+        (791, typed(0, 33, 12_213_247_932_883_014_402)),
+        (1_022, typed(3, 36, 760_970_883_676_193_692)),
+        (1_225, Action::Fault(Fault::Split { side: 13 })),
+        (1_328, typed(2, 34, 4_585_377_788_726_032_888)),
+        (1_440, typed(3, 34, 6_565_164_254_106_822_994)),
+        (1_470, Action::Fault(Fault::Reorder { permille: 96 })),
+        (1_481, typed(3, 34, 5_403_666_630_425_108_956)),
+        (1_750, typed(0, 33, 8_335_086_536_939_868_754)),
+        (1_755, Action::Fault(Fault::Reset { a: 2, b: 0 })),
+        (1_801, Action::Fault(Fault::Heal)),
+        (2_539, Action::Fault(Fault::Reorder { permille: 0 })),
+    ];
+    let setting = TYPES_MISSED.plan(2_536).setting;
+    assert_found_in(Bug::GapCollects, 2_536, |seed| Plan::fixed(setting.clone(), seed, &steps));
 }

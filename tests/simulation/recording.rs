@@ -12,46 +12,64 @@ mod episodes;
 mod retried_sums;
 
 use crate::seeds::seeds;
+use crate::simulator::allowances::{Allowance, Series, Usage, census};
 use episodes::{Trouble, Trouble::*, play};
 
-fn explore(troubles: &[Trouble]) {
-    for_all_seeds(|seed| play(seed, troubles));
+fn explore(test: &str, troubles: &[Trouble]) {
+    for_all_seeds(test, |seed| play(seed, troubles));
 }
 
-fn for_all_seeds(play: impl Fn(u64) -> Result<(), String>) {
-    let failure = |seed| Some(format!("HEADCOUNT_SEED={seed}: {}", play(seed).err()?));
-    let failures: Vec<String> = seeds(12).filter_map(failure).collect();
+fn for_all_seeds(test: &str, play: impl Fn(u64) -> Result<Usage, String>) {
+    let (mut series, mut failures) = (Series::default(), Vec::new());
+    for seed in seeds(12) {
+        match play(seed).and_then(|usage| usage.check().map(|()| usage)) {
+            Ok(usage) => series.record(test, seed, usage),
+            Err(error) => failures.push(format!("HEADCOUNT_SEED={seed}: {error}")),
+        }
+    }
+    failures.extend(series.check().err());
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 fn without_faults_each_change_is_announced_once() {
-    explore(&[Nothing]);
+    explore("announced_once", &[Nothing]);
 }
 
 #[test]
 fn moves_repeat_no_event() {
-    explore(&[Move]);
+    explore("repeat_no_event", &[Move]);
 }
 
 #[test]
 fn cuts_pauses_and_clocks_make_nobody_leave() {
-    explore(&[Isolate, IsolateAtPeak, CutLink, Pause, Clock]);
+    explore("nobody_leave", &[Isolate, IsolateAtPeak, CutLink, Pause, Clock]);
 }
 
 #[test]
 fn crashes_lost_disks_and_removed_nodes_leave_no_ghost() {
-    explore(&[Kill, IsolateAndRestart, Wipe, Remove]);
+    explore("no_ghost", &[Kill, IsolateAndRestart, Wipe, Remove]);
 }
 
 #[test]
 fn the_feed_gets_the_events_of_other_groups() {
-    explore(&[Move, Isolate, Pause, Kill, IsolateAndRestart]);
+    explore("the_feed", &[Move, Isolate, Pause, Kill, IsolateAndRestart]);
 }
 
 #[test]
 fn moving_counters_agree_with_their_sums_after_retries() {
-    for_all_seeds(retried_sums::play);
+    for_all_seeds("after_retries", retried_sums::play);
+}
+
+/// The other tests seldom lose a write, because nodes send theirs within milliseconds.
+#[test]
+fn sums_and_peaks_are_lost_with_their_only_copy() {
+    let loses_both = |seed| {
+        let usage = play(seed, &[WipeAtPeak]).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        census::record(census::FIXED, seed, &usage);
+        [Allowance::LostSums, Allowance::LostPeaks].iter().all(|it| usage.uses.contains_key(it))
+    };
+    assert!((0..12).any(loses_both));
 }
 
 #[cfg(debug_assertions)]

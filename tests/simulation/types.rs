@@ -26,8 +26,12 @@ fn who_was_removed_brings_any_type_back() {
 
 #[test]
 fn removed_nodes_bring_members_entries_and_limits_back() {
-    for profile in [EXPIRING_MEMBERS, STREAMS, LIMITS] {
-        explore("removed_nodes_bring", &Profile { trouble: TYPES_AWAY.trouble, ..profile });
+    for (test, profile) in ["bring_members", "members_entries", "limits_back"].into_iter().zip([
+        EXPIRING_MEMBERS,
+        STREAMS,
+        LIMITS,
+    ]) {
+        explore(test, &Profile { trouble: TYPES_AWAY.trouble, ..profile });
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::clients::{COUNTER, CROWD, Clients, FEED, ROOMS, key, open, room_of, servers};
 use super::episodes::Trouble;
+use crate::simulator::allowances::Allowance;
 use crate::simulator::plan::NodeIndex;
 use crate::simulator::world::World;
 use headcount_base::EntryId;
@@ -23,7 +24,6 @@ struct Event {
 pub struct Checks {
     has_faults: bool,
     has_moves: bool,
-    loses_writes: bool,
     /// All events that any node has had.
     known: BTreeSet<Event>,
     /// How many events each process had written at the last look.
@@ -46,8 +46,7 @@ impl Checks {
         Checks {
             has_faults: troubles.iter().any(|it| !matches!(it, Nothing | Move)),
             has_moves: troubles.contains(&Move),
-            // The simulator's disks may fail at a shutdown, too.
-            loses_writes: troubles.iter().any(|it| matches!(it, Kill | Wipe | IsolateAndRestart)),
+
             ..Checks::default()
         }
     }
@@ -94,6 +93,9 @@ impl Checks {
             require!(process.engine.readiness().is_ready(), "a node is loading");
             require!(!process.engine.slot_map().is_moving(), "slots are moving");
         }
+        // The simulator's disks may fail at a shutdown, too.
+        let has_stopped = world.boots.iter().any(|boot| boot.kept_drain.is_some());
+        let may_lose = |allowance| has_stopped && world.tolerance.allows(allowance);
         for (user, state) in clients.users.iter().enumerate() {
             self.check_user(world, user, state.is_on)?;
         }
@@ -103,13 +105,16 @@ impl Checks {
             sums.retain(|(_, sum)| *sum != 0);
             let expected: Vec<_> =
                 clients.sums.clone().into_iter().filter(|it| it.1 != 0).collect();
-            require!(self.loses_writes || sums == expected, "sums {sums:?}, not {expected:?}");
+            require!(
+                sums == expected || may_lose(Allowance::LostSums),
+                "sums {sums:?}, not {expected:?}"
+            );
         }
         for node in servers(world, CROWD) {
             let mut peaks = BTreeMap::new();
             raise(&mut peaks, history(world, node, CROWD, Aggregation::Max, MINUTE_MS));
             require!(
-                self.loses_writes || peaks == self.peaks,
+                peaks == self.peaks || may_lose(Allowance::LostPeaks),
                 "peaks {peaks:?}, not {:?}",
                 self.peaks
             );
@@ -140,7 +145,9 @@ impl Checks {
                 "user {user} on node {node} ends with {last:?}"
             );
             let alternates = own.iter().enumerate().all(|(at, it)| it.is_join == (at % 2 == 0));
-            require!(self.has_faults || alternates, "an event of user {user} is repeated");
+            let may_repeat =
+                || world.tolerance.has_faults && world.tolerance.allows(Allowance::RepeatedEvent);
+            require!(alternates || may_repeat(), "an event of user {user} is repeated");
             require!(of_user(node, &outbox).is_empty(), "the outbox of {room} is not empty");
             let keys = open(world, node, key(&seen));
             let hash = keys.hash(key(&seen)).expect("a hash");

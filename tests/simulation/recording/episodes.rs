@@ -3,6 +3,7 @@
 use super::checks::Checks;
 use super::clients::{COUNTER, CROWD, Clients, FEED, ROOMS};
 use crate::random::Random;
+use crate::simulator::allowances::Usage;
 use crate::simulator::plan::{Fault, NodeIndex, Plan, Setting};
 use crate::simulator::profile::Profile;
 use crate::simulator::runner::fix_hash_seed;
@@ -32,6 +33,8 @@ pub enum Trouble {
     /// The node comes back with events that nobody else has, and is not the recorder any more.
     IsolateAndRestart,
     Wipe,
+    /// The node is cut off with a peak and with counts that nobody else has, and loses its disk.
+    WipeAtPeak,
     /// The node is cut off and removed, and rejoins.
     Remove,
 }
@@ -45,7 +48,7 @@ struct Run<'p> {
 }
 
 /// Plays a seed. An error describes a broken promise.
-pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
+pub fn play(seed: u64, troubles: &[Trouble]) -> Result<Usage, String> {
     fix_hash_seed();
     let (mut random, has_groups) = (Random::new(seed, 48), troubles.contains(&Trouble::Move));
     let setting = setting(seed, &mut random, has_groups);
@@ -60,7 +63,10 @@ pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
         let outcome = run.episode(trouble, has_groups);
         outcome.map_err(|why| format!("{trouble:?}, {} ms: {why}", run.world.now_ms))
     })?;
-    run.checks.has_seen_leaves().then_some(()).ok_or_else(|| "nobody has left".to_owned())
+    run.checks
+        .has_seen_leaves()
+        .then(|| run.world.tolerance.usage(0))
+        .ok_or_else(|| "nobody has left".to_owned())
 }
 
 /// The nodes and the network of a seed.
@@ -119,7 +125,7 @@ impl Run<'_> {
         while is_ambush && self.status(node).1 == events && self.world.now_ms < until_ms {
             self.pass(STEP_MS)?;
         }
-        if trouble == Trouble::IsolateAtPeak {
+        if matches!(trouble, Trouble::IsolateAtPeak | Trouble::WipeAtPeak) {
             self.raise_peak()?;
         }
         self.strike(trouble, node)?;
@@ -128,7 +134,9 @@ impl Run<'_> {
         self.pass(4_000)?;
         self.clients.is_healed = true;
         let until_ms = self.world.now_ms + SETTLE_MS;
-        while let Err(why) = self.checks.at_rest(&self.world, &self.clients) {
+        while let Err(why) =
+            self.world.tolerance.judge(|| self.checks.at_rest(&self.world, &self.clients))
+        {
             if self.world.now_ms > until_ms {
                 return Err(why);
             }
@@ -167,6 +175,7 @@ impl Run<'_> {
             Trouble::Kill => (vec![Fault::Kill { node }], None),
             Trouble::IsolateAndRestart => (vec![split], Some(Fault::Stop { node })),
             Trouble::Wipe => (vec![Fault::Wipe { node }], None),
+            Trouble::WipeAtPeak => (vec![split], Some(Fault::Wipe { node })),
             Trouble::Remove => (vec![split], Some(Fault::Forget { on: other, node })),
         };
         first.into_iter().try_for_each(|fault| self.world.fault(fault))?;

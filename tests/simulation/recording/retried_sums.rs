@@ -5,6 +5,7 @@ use super::checks::counter_has_its_sums;
 use super::clients::{key, servers};
 use super::episodes::{SETTLE_MS, STEP_MS, run_timers, setting};
 use crate::random::Random;
+use crate::simulator::allowances::{Allowance, Usage};
 use crate::simulator::generate::NEVER_REACHED_MS;
 use crate::simulator::plan::{Fault, Plan, Setting};
 use crate::simulator::runner::fix_hash_seed;
@@ -45,7 +46,7 @@ struct Run<'p> {
 }
 
 /// Plays a seed. An error describes a broken promise.
-pub fn play(seed: u64) -> Result<(), String> {
+pub fn play(seed: u64) -> Result<Usage, String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 50);
     let setting = Setting { window_bytes: WINDOW_BYTES, ..setting(seed, &mut random, true) };
@@ -70,9 +71,9 @@ pub fn play(seed: u64) -> Result<(), String> {
     let until_ms = run.world.now_ms + SETTLE_MS;
     loop {
         run.rest()?;
-        let outcome = run.check(loses_writes);
+        let outcome = run.world.tolerance.judge(|| run.check(loses_writes));
         if outcome.is_ok() || run.world.now_ms > until_ms {
-            return outcome;
+            return outcome.map(|()| run.world.tolerance.usage(0));
         }
     }
 }
@@ -154,7 +155,8 @@ impl Run<'_> {
             }
             for node in nodes {
                 let total = counter_has_its_sums(&self.world, node, name)?;
-                if !loses_writes && total != expected {
+                let may_lose = || loses_writes && self.world.tolerance.allows(Allowance::LostSums);
+                if total != expected && !may_lose() {
                     return Err(format!("node {node} has {total} in {name}, not {expected}"));
                 }
             }

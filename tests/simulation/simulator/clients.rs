@@ -1,6 +1,7 @@
 //! Simulated clients. They run commands on a node's store as the server does, check what they see,
 //! and record the commands in the history.
 
+use super::allowances::Tolerance;
 use super::keys::{FIELD, KEY_IDS, KeyId, PAIR_KEY_IDS, Use, key_ids_in, key_of, show, use_of};
 use super::oracle::{Author, FirstIncarnation, History, Intent, KeyContents, View, record};
 use super::pairs::pair;
@@ -19,6 +20,7 @@ pub const MEMBERS: u8 = 6;
 pub struct Client<'a> {
     pub keyspace: &'a Keyspace,
     pub history: &'a mut History,
+    pub tolerance: &'a Tolerance,
     /// The author of the commands. Its `first` is computed for each key by `first_incarnation`.
     pub author: Author,
     pub first_incarnation: &'a dyn Fn(&History, KeyId) -> FirstIncarnation,

@@ -1,12 +1,13 @@
 //! The limits that the documentation names for groups that lose their data and for removed nodes,
 //! as conditions on single events.
 
+use super::allowances::Allowance;
 use super::keys::{KeyId, is_typed};
 use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents, WriteId};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
-use super::world::World;
+use super::world::{Boot, World};
 use headcount_replication::{PeerRefusal, PeerStatus, Status};
 use std::collections::BTreeSet;
 
@@ -88,11 +89,7 @@ impl World<'_> {
         let present = self.holders().next().map(|node| self.events_at(node.index, key_id));
         let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
         for (id, event) in self.history.of(key_id) {
-            let is_dropped = self.had_expired(id)
-                || self.may_be_revived(id)
-                || self.was_deleted(id)
-                || self.was_replaced(id);
-            if !self.survival.is_exposed(id) && !is_dropped {
+            if !self.may_be_missing(id) {
                 continue;
             }
             if event.effect == Effect::Other {
@@ -134,10 +131,25 @@ impl World<'_> {
             let variants = [brought, brought.map(reopened), brought.map(at_rejoin)];
             excuses.brought.extend(variants.into_iter().flatten());
         }
+        excuses.brought.retain(|_| self.tolerance.allows(Allowance::BroughtDeadline));
         excuses.brought.extend(self.lasting_deadlines(key_id));
+        excuses.unused.retain(|_| self.tolerance.allows(Allowance::ResetDeadline));
         excuses.unused.dedup();
         excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
+    }
+
+    /// Whether a limit allows the event to be missing.
+    fn may_be_missing(&self, id: EventId) -> bool {
+        // Every limit is asked, so that the one that explains most can be counted.
+        let limits = [
+            self.is_exposed(id),
+            self.had_expired(id) && self.tolerance.allows(Allowance::ExpiredWhileAway),
+            self.may_be_revived(id),
+            self.was_deleted(id) && self.tolerance.allows(Allowance::LostWithCounter),
+            self.was_replaced(id) && self.tolerance.allows(Allowance::LostWithReplacement),
+        ];
+        limits.contains(&true)
     }
 
     /// Whether no node has received the event, or an earlier one on its key.
@@ -158,7 +170,9 @@ impl World<'_> {
             let has_begun = |(id, event): (EventId, &Event)| {
                 self.history.has_returned(id) && event.incarnations.contains(of)
             };
-            events().any(sets_both) && events().any(has_begun)
+            events().any(sets_both)
+                && events().any(has_begun)
+                && self.tolerance.allows(Allowance::LastingDeadline)
         };
         let deadlines = events().flat_map(|(_, event)| event.set_deadlines.iter().copied());
         deadlines.filter(is_lasting).collect()
@@ -252,9 +266,14 @@ impl World<'_> {
         let may_overflow = setting.notes_max < written && !self.delivers_in_order();
         let is_divided = setting.groups.iter().any(|group| *group != 0);
         let boot = &self.boots[process];
-        let is_confirmed_remotely = is_divided && boot.knows_too_little;
+        let is_confirmed_remotely = || is_divided && self.knows_too_little(boot);
         self.history.has_returned(id)
-            && (may_overflow || is_confirmed_remotely || boot.was_restarted)
+            && (may_overflow || boot.was_restarted || is_confirmed_remotely())
+    }
+
+    /// Whether a refusal has left the node unsure. The oracle takes the engine's word for that.
+    fn knows_too_little(&self, boot: &Boot) -> bool {
+        boot.knows_too_little && self.tolerance.allows(Allowance::VagueRefusal)
     }
 
     /// Whether the event may come back with its removed node, although the members had received and
@@ -266,10 +285,11 @@ impl World<'_> {
         if is_shared && !self.history.was_kept(id) && !self.may_lack_shared(id) {
             return false;
         }
-        self.has_no_baselines(id)
-            || self.history.was_kept(id)
+        let is_unsure = self.history.was_kept(id)
+            || self.has_no_baselines(id)
             || self.history.has_returned(id)
-                && (boot.knows_too_little || self.have_receivers_lost(id))
+                && (self.have_receivers_lost(id) || self.knows_too_little(boot));
+        is_unsure && self.tolerance.allows(Allowance::DeletedComesBack)
     }
 
     /// Whether the members may lack an event although all had confirmed it: they have lost data
@@ -295,6 +315,7 @@ impl World<'_> {
             return false;
         };
         deadlines(true).any(|later| later.write_id > passed && !has_passed(&later))
+            && self.tolerance.allows(Allowance::Revived)
     }
 
     /// Records the keys of which a group may lose its last copy, because this node loses its data

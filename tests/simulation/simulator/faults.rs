@@ -1,5 +1,6 @@
 //! Faults in the simulated cluster, and actions of operators.
 
+use super::allowances::Allowance;
 use super::disk::{Disk, Log};
 use super::network::Side;
 use super::node::{Process, address_of};
@@ -21,6 +22,10 @@ const RETRY_MS: u64 = 300;
 impl World<'_> {
     pub fn fault(&mut self, fault: Fault) -> Result<(), String> {
         self.note(|| format!("{fault:?}"));
+        self.tolerance.has_faults |= !matches!(
+            fault,
+            Fault::Heal | Fault::Persist { .. } | Fault::Save { .. } | Fault::CopyDisk { .. }
+        );
         match fault {
             Fault::Cut { from, to } => self.network.cut(from, to),
             Fault::Split { side } => self.split(side),
@@ -376,6 +381,7 @@ impl World<'_> {
         let addresses: Vec<_> =
             processes.iter().map(|it| it.engine.settings().address.clone()).collect();
         if processes.iter().any(|process| self.boots[process.number].is_refused) {
+            self.tolerance.count_once(Allowance::Introduced);
             for process in processes {
                 addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
             }

@@ -137,28 +137,34 @@ impl World<'_> {
         if self.nodes[to].process.as_ref().map(|process| process.number) != process {
             return Ok(());
         }
-        self.read(link, to, &bytes);
+        let has_data = self.read(link, to, &bytes);
         self.follow_up(to);
         // The dialler's socket has room again, so the dialler can send more.
         self.follow_up(from);
-        self.check_pair(to)
+        self.check_pair(to, has_data)
     }
 
-    fn read(&mut self, link: LinkId, to: NodeIndex, bytes: &[u8]) {
-        let Some(connection) = self.network.connections.get_mut(&link) else { return };
+    /// Hands the frames in `bytes` to a node. Returns false if all were control messages.
+    fn read(&mut self, link: LinkId, to: NodeIndex, bytes: &[u8]) -> bool {
+        let Some(connection) = self.network.connections.get_mut(&link) else { return false };
         connection.reader.push(bytes);
-        loop {
-            let Some(connection) = self.network.connections.get_mut(&link) else { return };
+        let mut has_data = false;
+        while let Some(connection) = self.network.connections.get_mut(&link) {
             let error = match connection.reader.next_frame() {
-                Ok(None) => return,
-                Ok(Some(frame)) => self.receive(link, to, &frame).err(),
+                Ok(None) => break,
+                Ok(Some(frame)) => {
+                    has_data |= frame.kind != CONTROL;
+                    self.receive(link, to, &frame).err()
+                }
                 Err(error) => Some(error.to_string()),
             };
             if let Some(error) = error {
                 self.note(|| format!("node {to} closes link {link}: {error}"));
-                return self.close(link, Side::Acceptor);
+                self.close(link, Side::Acceptor);
+                break;
             }
         }
+        has_data
     }
 
     fn receive(&mut self, link: LinkId, to: NodeIndex, frame: &PeerFrame) -> Result<(), String> {

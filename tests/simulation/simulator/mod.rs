@@ -1,6 +1,7 @@
 //! Simulates a cluster in one thread: the replication code as it ships, on a virtual network and in
 //! virtual time. The same seed gives the same run.
 
+pub mod allowances;
 pub mod clients;
 mod delivery;
 mod disk;

@@ -44,6 +44,8 @@ pub struct Connection {
     pub answer: Option<Result<(Greeting, Resume), PeerRefusal>>,
     /// Frames in transit in the order of their arrival.
     pub flights: VecDeque<Flight>,
+    /// The size of these frames together.
+    flight_bytes: usize,
     pub reader: FrameReader,
     frames: u32,
     buffered_bytes: usize,
@@ -151,6 +153,7 @@ impl Network {
             greeting,
             answer: None,
             flights: VecDeque::new(),
+            flight_bytes: 0,
             reader: FrameReader::new(FRAME_BYTES_MAX),
             frames: 0,
             buffered_bytes: 0,
@@ -168,8 +171,7 @@ impl Network {
         // Without an acknowledgement the sender has to keep a frame in its buffer, even if it has
         // arrived.
         if !self.cuts.contains(&(connection.acceptor, connection.dialler)) {
-            let flights = connection.flights.iter();
-            connection.buffered_bytes = flights.map(|flight| flight.bytes.len()).sum();
+            connection.buffered_bytes = connection.flight_bytes;
         }
         connection.dialler_end == End::Open && connection.buffered_bytes < self.buffer_bytes
     }
@@ -194,6 +196,7 @@ impl Network {
         }
         let arrives_ms = (now_ms + delay_ms).max(connection.last_arrival_ms);
         connection.last_arrival_ms = arrives_ms;
+        connection.flight_bytes += bytes.len();
         connection.flights.push_back(Flight { bytes, arrives_ms });
         Sent::ArrivesAt(arrives_ms)
     }
@@ -212,6 +215,7 @@ impl Network {
         }
         let flight = connection.flights.pop_front()?;
         let mut bytes = flight.bytes;
+        connection.flight_bytes -= bytes.len();
         if connection.random.chance(self.mangle_permille) {
             bytes.extend_from_within(..);
         }

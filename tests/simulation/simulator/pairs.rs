@@ -1,5 +1,6 @@
 //! Two keys that hold the same number at all times, because commands only write them together.
 
+use super::allowances::Allowance;
 use super::clients::{Client, Intents};
 use super::keys::{KeyId, PAIR_KEY_IDS, key_of};
 use super::oracle::Intent;
@@ -63,10 +64,16 @@ impl World<'_> {
     /// Checks that both keys of the pair are equal, because commands only write them together.
     /// Where batches may fall out of the window this is not guaranteed: nodes then compare their
     /// keys one by one. So does a node that has answered clients alone, and then meets others. A
-    /// node that does not answer clients yet shows nothing.
-    pub fn check_pair(&mut self, index: NodeIndex) -> Result<(), String> {
+    /// node that does not answer clients yet shows nothing. Where halves are only counted, it is
+    /// enough to look after a frame that `has_data`.
+    pub fn check_pair(&mut self, index: NodeIndex, has_data: bool) -> Result<(), String> {
         self.is_pair_split = self.is_pair_split && !self.do_all_agree_on_pair();
-        if !self.delivers_in_order() || self.is_pair_split {
+        let excuse = match self.delivers_in_order() {
+            true => self.is_pair_split.then_some(Allowance::HalfAfterStart),
+            false => Some(Allowance::HalfInCatchUp),
+        };
+        let is_unwritten = PAIR_KEY_IDS.iter().all(|it| self.history.of(*it).next().is_none());
+        if excuse.is_some() && (is_unwritten || !has_data) {
             return Ok(());
         }
         let now = self.now(index);
@@ -83,13 +90,19 @@ impl World<'_> {
             {
                 return Ok(());
             }
-            process.compared_as = Some(process.incarnation);
+            if excuse.is_none() {
+                process.compared_as = Some(process.incarnation);
+            }
+        }
+        if is_unwritten {
+            return Ok(());
         }
         let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms));
         let (a, b) = (a?, b?);
-        match a == b {
-            true => Ok(()),
-            false => Err(format!("node {index} shows half of what was written: {a:?} and {b:?}")),
+        if a != b {
+            let error = || format!("node {index} shows half of what was written: {a:?} and {b:?}");
+            self.tolerance.count_once(excuse.ok_or_else(error)?);
         }
+        Ok(())
     }
 }

@@ -224,6 +224,12 @@ pub enum Fault {
 }
 
 impl Plan {
+    /// A plan with these actions, each at its time in milliseconds.
+    pub fn fixed(setting: Setting, seed: u64, steps: &[(u64, Action)]) -> Plan {
+        let steps = steps.iter().cloned().map(|(at_ms, action)| Step { at_ms, action }).collect();
+        Plan { seed, setting, steps }
+    }
+
     /// Describes the plan, with one line per step.
     pub fn show(&self) -> String {
         let steps = self.steps.iter().map(|step| format!("  {step}\n"));

@@ -1,6 +1,7 @@
 //! The outcomes that are legitimately unknown at the end of a run: commands that may be missing, or
 //! may count for a later incarnation of their key. Everything else has exactly one right value.
 
+use super::allowances::Allowance;
 use super::excuses::Excuses;
 use super::keys::{KeyId, Use, use_of};
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
@@ -50,6 +51,17 @@ impl Doubt {
             Doubt::Began => 2,
             Doubt::Alone => 4,
         }
+    }
+
+    fn is_allowed(&self, world: &World<'_>) -> bool {
+        world.tolerance.allows(match self {
+            // `is_certain` and `not_handed_on` ask for the allowances of each event.
+            Doubt::HandedOn(_) => return true,
+            Doubt::Late(_) => Allowance::LateUnsureWrite,
+            Doubt::Dropped(_) => Allowance::SkippedBatch,
+            Doubt::Began => Allowance::NextIncarnation,
+            Doubt::Alone => Allowance::WrittenAlone,
+        })
     }
 }
 
@@ -103,6 +115,7 @@ impl Room {
                 }
             }
         }
+        doubts.retain(|(_, doubt)| doubt.is_allowed(world));
         Room { doubts, excuses: world.excuses(key_id) }
     }
 
@@ -173,7 +186,8 @@ fn is_repeated(event: &Event, world: &World<'_>) -> bool {
 /// The fate of an event that its process had not sent to others.
 fn not_handed_on(id: EventId, world: &World<'_>) -> Fate {
     match world.history.has_returned(id) && world.is_certain(id) {
-        true => Fate::Recreated,
+        true if world.tolerance.allows(Allowance::LateWrite) => Fate::Recreated,
+        true => Fate::Counts,
         false => Fate::Missing,
     }
 }
@@ -214,7 +228,11 @@ impl World<'_> {
         }
         let has_members = use_of(key_id) == Use::Hash
             || self.history.of(key_id).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
-        if has_members && !self.delivers_in_order() && open.len() <= DROPPED_MAX {
+        if has_members
+            && !self.delivers_in_order()
+            && open.len() <= DROPPED_MAX
+            && self.tolerance.allows(Allowance::SkippedBatch)
+        {
             doubts.push((boot, Doubt::Dropped(open.into_iter().collect())));
             return doubts;
         }

@@ -1,6 +1,7 @@
 //! Runs the plans of many seeds and reports the first that fails.
 
-use super::plan::{Action, Plan, Setting, Step};
+use super::allowances::{Series, census};
+use super::plan::{Action, Plan, Setting};
 use super::profile::Profile;
 use super::shrink::shrink;
 use super::verdict::Outcome;
@@ -22,6 +23,11 @@ const FINISH: Check = |world| world.finish();
 /// Runs a plan. An error describes a violated guarantee or a panic.
 pub fn run(plan: &Plan) -> Result<Outcome, String> {
     run_logging(plan, FINISH, false).0
+}
+
+/// The same without budgets, so that only a check can fail.
+pub fn run_without_budgets(plan: &Plan) -> Result<Outcome, String> {
+    run_logging(plan, |world| world.finish_without_budgets(), false).0
 }
 
 /// Fixes the hash seed. To be called before anything is hashed.
@@ -52,10 +58,8 @@ pub fn replay(profile: &Profile, seed: u64, steps: &[(u64, Action)]) {
 
 /// The same with any setting.
 pub fn replay_in(setting: Setting, seed: u64, steps: &[(u64, Action)]) {
-    let steps = steps.iter().cloned().map(|(at_ms, action)| Step { at_ms, action }).collect();
-    if let Err(error) = run(&Plan { seed, setting, steps }) {
-        panic!("{error}");
-    }
+    let outcome = run(&Plan::fixed(setting, seed, steps)).unwrap_or_else(|error| panic!("{error}"));
+    census::record(census::FIXED, seed, &outcome.usage);
 }
 
 /// Runs the plans of many seeds (`crate::seeds`). If `HEADCOUNT_SIMULATION_LIST` is set in the
@@ -66,27 +70,24 @@ pub fn explore(test: &str, profile: &Profile) {
 
 /// The same with any plans and any check.
 pub fn explore_by(test: &str, plans: impl Iterator<Item = Plan>, check: Check) {
-    match std::env::var_os("HEADCOUNT_SIMULATION_LIST") {
-        Some(_) => list(plans, check),
-        None => plans.for_each(|plan| pass_or_shrink(test, &plan, check)),
-    }
-}
-
-/// Prints one line for each seed that fails.
-fn list(plans: impl Iterator<Item = Plan>, check: Check) {
-    let mut failed = 0;
+    let lists = std::env::var_os("HEADCOUNT_SIMULATION_LIST").is_some();
+    let (mut series, mut failed) = (Series::default(), 0);
     for plan in plans {
-        if let Err(error) = run_logging(&plan, check, false).0 {
-            failed += 1;
-            println!("seed {}: {}", plan.seed, error.lines().next().unwrap_or_default());
+        match run_logging(&plan, check, false).0 {
+            Ok(outcome) => series.record(test, plan.seed, outcome.usage),
+            Err(error) if lists => {
+                failed += 1;
+                println!("seed {}: {}", plan.seed, error.lines().next().unwrap_or_default());
+            }
+            Err(error) => shrink_and_fail(test, &plan, check, error),
         }
     }
     assert_eq!(failed, 0, "seeds that failed");
+    series.check().unwrap_or_else(|error| panic!("{error}"));
 }
 
-fn pass_or_shrink(test: &str, plan: &Plan, check: Check) {
+fn shrink_and_fail(test: &str, plan: &Plan, check: Check, error: String) -> ! {
     let run = |plan: &Plan| run_logging(plan, check, false).0;
-    let Err(error) = run(plan) else { return };
     let (small, error) = shrink(plan.clone(), error, |plan| run(plan).err());
     let log = run_logging(&small, check, true).1.join("\n");
     panic!(

@@ -5,6 +5,7 @@
 //! order, so what is missing of its commands is always the last drains, and each of them as a
 //! whole.
 
+use super::allowances::Allowance;
 use super::keys::is_typed;
 use super::oracle::{EventId, KeyContents};
 use super::plan::NodeIndex;
@@ -100,10 +101,6 @@ impl Survival {
         self.emptied.contains(&node)
     }
 
-    pub fn is_exposed(&self, id: EventId) -> bool {
-        self.exposed.contains(&id)
-    }
-
     /// Whether a node has lost data other than by rejoining.
     pub fn has_lost_data(&self) -> bool {
         self.losses.len() > self.returns.len()
@@ -194,8 +191,14 @@ impl World<'_> {
 
     /// Whether an event must be present at the end of the run.
     pub fn is_certain(&self, id: EventId) -> bool {
-        !self.survival.is_exposed(id)
-            && (self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id))
+        let has_copy =
+            self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id);
+        (has_copy || !self.tolerance.allows(Allowance::LostWrites)) && !self.is_exposed(id)
+    }
+
+    /// Whether a group may have lost its last copy of the event's key.
+    pub fn is_exposed(&self, id: EventId) -> bool {
+        self.survival.exposed.contains(&id) && self.tolerance.allows(Allowance::LostGroup)
     }
 
     /// The boots that have received the event's batch, or a later one.
@@ -270,7 +273,8 @@ impl World<'_> {
         let is_cut_short = self.history.has_returned(id)
             && (self.memories[boot.memory - 1].is_lost
                 || self.losses_since(id).any(|at_ms| at_ms < boot.fetched_ms));
-        !is_cut_short && boot.progress.kept_by(origin.drain) > self.losses_since(id).count()
+        boot.progress.kept_by(origin.drain) > self.losses_since(id).count()
+            && !(is_cut_short && self.tolerance.allows(Allowance::LostInRejoin))
     }
 
     /// The times at which other nodes have lost data since an event.

@@ -1,6 +1,7 @@
 //! The end of a run: all faults are repaired, and after a while all nodes must agree on the right
 //! values.
 
+use super::allowances::{Allowance, Usage};
 use super::keys::{COPIES, KeyId, TYPED_KEY_IDS, is_typed, show};
 use super::oracle::{Choice, EventId, Fate, Spent, View, expect};
 use super::plan::NodeIndex;
@@ -22,22 +23,30 @@ const SAVE_EVERY_MS: u64 = 3_000;
 const SAVE_STEPS: usize = 100;
 /// Maximum number of combinations of unknown outcomes that are tried.
 const CHOICES_MAX: usize = 500_000;
+/// Number of combinations above which a key counts as [`Allowance::ManyOutcomes`].
+const MANY_CHOICES: usize = 1_000;
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// Hash of all network traffic and its timing.
     pub trail: u64,
-    pub events: usize,
     /// Duration of the run in virtual time.
     pub took_ms: u64,
-    /// Number of events that may legitimately be missing.
-    pub open: usize,
+    pub usage: Usage,
 }
 
 impl World<'_> {
-    /// Runs the plan to its end and checks the result. An error describes a violated guarantee.
+    /// Runs the plan to its end and checks the result. An error describes a violated guarantee or
+    /// an exceeded budget.
     pub fn finish(&mut self) -> Result<Outcome, String> {
+        let outcome = self.finish_without_budgets()?;
+        outcome.usage.check()?;
+        Ok(outcome)
+    }
+
+    /// The same, however many allowances the run needs.
+    pub fn finish_without_budgets(&mut self) -> Result<Outcome, String> {
         let last_ms = self.plan.steps.last().map_or(0, |step| step.at_ms);
         self.run_until(last_ms + 1)?;
         self.heal();
@@ -76,15 +85,26 @@ impl World<'_> {
         self.note(|| "quiet".to_owned());
         self.check_values()?;
         self.check_deliveries()?;
+        self.count_unknowns();
+        let usage = self.tolerance.usage(self.history.len());
+        Ok(Outcome { trail: self.trail.digest(), took_ms: self.now_ms, usage })
+    }
+
+    /// Counts what the oracle has left open, whether or not the result has made use of it.
+    fn count_unknowns(&self) {
         let room = self.room();
         let is_open = |id: &EventId| room.fate(*id, room.choices() - 1, self) != Fate::Counts;
-        let open = (0..self.history.len()).filter(is_open).count();
-        Ok(Outcome {
-            trail: self.trail.digest(),
-            events: self.history.len(),
-            took_ms: self.now_ms,
-            open,
-        })
+        (0..self.history.len()).filter(is_open).for_each(|_| self.tolerance.count(Allowance::Open));
+        for key_id in self.untyped_keys() {
+            if room.of(key_id, self).choices() > MANY_CHOICES {
+                self.tolerance.count(Allowance::ManyOutcomes);
+            }
+        }
+    }
+
+    /// The strings, counters and sets that commands have written to.
+    fn untyped_keys(&self) -> impl Iterator<Item = KeyId> {
+        self.history.key_ids().filter(|key_id| !is_typed(*key_id))
     }
 
     /// Takes a whole snapshot without letting other nodes act between its steps.
@@ -205,55 +225,71 @@ impl World<'_> {
     /// Checks that each key has the value that follows from the acknowledged commands.
     fn check_values(&self) -> Result<(), String> {
         let Some(first) = self.shown().first().copied() else { return Ok(()) };
-        let (room, sure) = (self.room(), self.sure_drains());
         self.check_tokens()?;
         for key_id in TYPED_KEY_IDS.chain([COPIES]) {
-            self.check_typed(key_id, &sure)?;
+            self.check_typed(key_id)?;
         }
-        for key_id in self.history.key_ids().filter(|key_id| !is_typed(*key_id)) {
+        let mut views = Vec::new();
+        for key_id in self.untyped_keys() {
             let shown = self.visible_values(key_id);
             if shown.windows(2).any(|pair| pair[0] != pair[1]) {
                 return Err(format!("{}: nodes show {shown:?}", show(key_id)));
             }
-            self.check_value(key_id, &self.view(first, key_id)?, &room)?;
+            let view = self.view(first, key_id)?;
+            self.tolerance
+                .judge(|| self.check_value(key_id, &view))
+                .map_err(|room| self.describe_mismatch(key_id, &view, &room))?;
+            views.push((key_id, view));
         }
-        // A node that rejoins brings its undelivered writes key by key, so this check does not
-        // apply to it.
-        if let Some(boot) = room.one_cut().filter(|boot| !self.history.is_returned(*boot))
+        self.check_whole_drains(views)
+    }
+
+    /// Checks that only whole drains are missing, and the same ones in every key.
+    fn check_whole_drains(&self, mut views: Vec<(KeyId, View)>) -> Result<(), String> {
+        let room = self.room();
+        let Some(boot) = room.one_cut() else { return Ok(()) };
+        let room = room.with_unmet(boot, self);
+        let fit = |views: &[(KeyId, View)]| {
+            (0..room.choices()).any(|choice| {
+                views.iter().all(|(key_id, view)| self.fits(*key_id, view, &room, choice))
+            })
+        };
+        // A node that rejoins brings its undelivered writes key by key.
+        let is_promised = !self.history.is_returned(boot)
             && self.survival.losses() == 1
             && self.survival.emptied() == 1
-            && self.delivers_in_order()
-        {
-            // Only whole drains may be missing, and the same ones in every key.
-            let room = room.with_unmet(boot, self);
-            let fits = |choice: usize| {
-                let view = |key_id| self.view(first, key_id);
-                let mut key_ids = self.history.key_ids().filter(|key_id| !is_typed(*key_id));
-                key_ids.all(|p| view(p).is_ok_and(|view| self.fits(p, &view, &room, choice)))
-            };
-            if !(0..room.choices()).any(fits) {
-                return Err(format!("drains were handed on in part: {room:?}"));
-            }
+            && self.delivers_in_order();
+        // A key that fits no cut even alone has been counted under another allowance.
+        views.retain(|view| is_promised || fit(std::slice::from_ref(view)));
+        match fit(&views) {
+            true => {}
+            false if is_promised => return Err(format!("drains were handed on in part: {room:?}")),
+            false => self.tolerance.count_once(Allowance::PartialBatch),
         }
         Ok(())
     }
 
-    fn check_value(&self, key_id: KeyId, view: &View, room: &Room) -> Result<(), String> {
-        let room = room.of(key_id, self);
+    /// Checks that one of the possible outcomes gives the key its value. The error has all of them.
+    fn check_value(&self, key_id: KeyId, view: &View) -> Result<(), Box<Room>> {
+        let room = self.room().of(key_id, self);
         let mut choices = 0..room.choices().min(CHOICES_MAX);
-        if choices.any(|choice| self.fits(key_id, view, &room, choice)) {
-            return Ok(());
+        match choices.any(|choice| self.fits(key_id, view, &room, choice)) {
+            true => Ok(()),
+            false => Err(Box::new(room)),
         }
+    }
+
+    fn describe_mismatch(&self, key_id: KeyId, view: &View, room: &Room) -> String {
         let mut error = format!(
             "{} shows {view:?}, not {:?} (or what follows from {room:?})",
             show(key_id),
-            self.expected(key_id, &room, 0, Spent::Kept)
+            self.expected(key_id, room, 0, Spent::Kept)
         );
         for choice in 0..room.choices().min(8) {
             let fates: Vec<Fate> =
                 { self.history.of(key_id) }.map(|(id, _)| room.fate(id, choice, self)).collect();
             error +=
-                &format!("\n  {fates:?}: {:?}", self.expected(key_id, &room, choice, Spent::Kept));
+                &format!("\n  {fates:?}: {:?}", self.expected(key_id, room, choice, Spent::Kept));
         }
         for index in self.shown() {
             let wall_ms = self.now(index).wall_ms;
@@ -264,7 +300,7 @@ impl World<'_> {
         for (id, _) in self.history.of(key_id) {
             error += &format!("\n  {}", self.history.show(id));
         }
-        Err(error)
+        error
     }
 
     /// Unix time by the clock of the first running node.
@@ -274,8 +310,8 @@ impl World<'_> {
 
     /// Whether a key has a value that is right for this choice of unknown outcomes.
     fn fits(&self, key_id: KeyId, view: &View, room: &Room, choice: usize) -> bool {
-        let mut spent = [Spent::Kept, Spent::Gone].into_iter();
-        spent.any(|spent| self.expected(key_id, room, choice, spent) == *view)
+        let fits = |spent| self.expected(key_id, room, choice, spent) == *view;
+        fits(Spent::Kept) || fits(Spent::Gone) && self.tolerance.allows(Allowance::SpentMember)
     }
 
     /// Computes the value that a key must have for this choice of unknown outcomes.

@@ -1,6 +1,7 @@
 //! The simulated cluster: nodes, network and virtual time. Events are processed one after the other
 //! in the order of time.
 
+use super::allowances::{Allowance, Tolerance};
 use super::clients::Client;
 use super::delivery::Deliveries;
 use super::keys::{KeyId, is_typed, key_of, show};
@@ -100,6 +101,7 @@ pub struct World<'p> {
     pub memories: Vec<MemoryFate>,
     pub survival: Survival,
     pub deliveries: Deliveries,
+    pub tolerance: Tolerance,
     /// Hash of all network traffic and its timing. Two runs of one plan have the same hash.
     pub trail: Xxh3Default,
     pub log: Option<Vec<String>>,
@@ -129,6 +131,7 @@ impl<'p> World<'p> {
             memories: Vec::new(),
             survival: Survival::default(),
             deliveries: Deliveries::default(),
+            tolerance: Tolerance::default(),
             trail: Xxh3Default::new(),
             log: is_logging.then(Vec::new),
             known: BTreeMap::new(),
@@ -301,9 +304,12 @@ impl<'p> World<'p> {
         let Some(process) = &self.nodes[index].process else { return };
         let last_ms = process.keyspace.last_stamp().ms();
         let jumps = |step: &Step| matches!(step.action, Action::Fault(Fault::Jump { .. }));
-        if last_ms > self.latest_ms && !self.plan.steps.iter().any(jumps) {
-            let ahead_ms = last_ms - self.latest_ms;
-            self.broken = Some(format!("node {index} stamps {ahead_ms} ms ahead of all clocks"));
+        match last_ms.saturating_sub(self.latest_ms) {
+            0 => {}
+            _ if self.plan.steps.iter().any(jumps) => {
+                self.tolerance.count_once(Allowance::StampAhead)
+            }
+            ms => self.broken = Some(format!("node {index} stamps {ms} ms ahead of all clocks")),
         }
     }
 
@@ -366,6 +372,7 @@ impl<'p> World<'p> {
             latest_ms: now_ms.max(jumped_from_ms),
             keyspace: &process.keyspace,
             history: &mut self.history,
+            tolerance: &self.tolerance,
             author: Author {
                 origin,
                 replica,
@@ -376,10 +383,10 @@ impl<'p> World<'p> {
             first_incarnation: &first_incarnation,
             last_stamp: &mut process.last_stamp,
         };
-        let first = client.history.len();
+        let (first, is_logging) = (client.history.len(), self.log.is_some());
         let done = client.run(command);
         self.note_acknowledged(index);
-        for id in first..self.history.len() {
+        for id in (first..self.history.len()).filter(|_| is_logging) {
             let text = self.history.show(id);
             self.note(|| format!("node {index} acknowledges {text}"));
         }

@@ -2,6 +2,7 @@
 
 use super::entries::{edit, number_of, present, stream};
 use super::{Deliveries, Turn, text};
+use crate::simulator::allowances::Allowance;
 use crate::simulator::oracle::{EventId, History, Origin};
 use crate::simulator::world::World;
 use headcount_crdt::{GroupProgress, PartName};
@@ -59,10 +60,11 @@ impl World<'_> {
             let (id, trims) =
                 (self.deliveries.entries[number].id, self.deliveries.trimmed.get(&number));
             let may_return = self.history.has_returned(id) && self.may_come_back(id);
+            // A trim that the group has seen may be lost, or undone by a removed node.
+            let is_undone = trims.is_some_and(|trims| may_return || is_lost(trims));
             let error = match left.contains(&number) {
                 true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
-                // A trim that the group has seen may be lost, or undone by a removed node.
-                false if trims.is_some_and(|trims| may_return || is_lost(trims)) => continue,
+                false if is_undone && self.tolerance.allows(Allowance::UndoneTrim) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,
             };

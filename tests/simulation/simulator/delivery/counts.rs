@@ -2,6 +2,7 @@
 //! often each token counts.
 
 use super::{Deliveries, Turn, key, text};
+use crate::simulator::allowances::Allowance;
 use crate::simulator::generate::NEVER_REACHED_MS;
 use crate::simulator::oracle::EventId;
 use crate::simulator::world::World;
@@ -74,7 +75,11 @@ impl World<'_> {
             let open = runs.iter().filter(|id| !self.has_survived(**id)).count();
             let right = match open {
                 0 => runs.len().min(1)..=runs.len().min(1),
-                _ if self.sends_whole_commands(runs) => (runs.len() - open).min(1)..=1,
+                _ if self.sends_whole_commands(runs)
+                    || !self.tolerance.allows(Allowance::CountWithoutRecord) =>
+                {
+                    (runs.len() - open).min(1)..=1
+                }
                 _ => 0..=(open + 1).min(runs.len()),
             };
             let right = if self.may_be_deleted(token, runs) { 0..=*right.end() } else { right };
@@ -89,7 +94,14 @@ impl World<'_> {
     /// Whether a DEL may have removed the count that remains of these `runs` of a token.
     fn may_be_deleted(&self, token: u32, runs: &[EventId]) -> bool {
         let deleted = self.deliveries.deleted.get(&(token as usize % NAMES.len()));
-        deleted.is_some_and(|del| runs.iter().any(|id| id < del || self.has_no_baselines(*id)))
+        deleted.is_some_and(|del| {
+            runs.iter().any(|id| match id < del {
+                true => self.tolerance.allows(Allowance::MaybeDeleted),
+                false => {
+                    self.has_no_baselines(*id) && self.tolerance.allows(Allowance::LostWithCounter)
+                }
+            })
+        })
     }
 
     /// Whether nodes get the count and the record of each of these `runs` together. A node that is

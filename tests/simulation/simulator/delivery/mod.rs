@@ -6,6 +6,7 @@ mod counts;
 mod entries;
 mod readers;
 
+use super::allowances::Allowance;
 use super::keys::{PAIR_KEY_IDS, key_of};
 use super::oracle::{EventId, Origin};
 use super::plan::NodeIndex;
@@ -27,6 +28,8 @@ pub struct Deliveries {
     /// For each entry, the commands that have delivered it to a consumer.
     consumed: BTreeMap<usize, Vec<EventId>>,
     readers: BTreeMap<NodeIndex, readers::Reader>,
+    /// The readers that an allowance has replaced. They read on, to show whether it was needed.
+    excused_readers: BTreeMap<(NodeIndex, Allowance), readers::Reader>,
 }
 
 /// A command that a node is about to run.
@@ -70,13 +73,15 @@ impl World<'_> {
             14..17 => deliveries.consume(&mut turn, &self.history, origin)?,
             _ => {
                 let count = turn.random.between(1, 4) as usize;
-                deliveries.read(turn.keys, node, count)?;
+                deliveries
+                    .with_readers(node, &self.tolerance, |it| it.read(turn.keys, count))
+                    .map_err(|error| format!("node {node}: {error}"))?;
                 false
             }
         };
-        let stream = entries::describe(turn.keys)?;
+        let stream = self.log.as_ref().map(|_| entries::describe(turn.keys)).transpose()?;
         drop(keys);
-        self.note(|| format!("node {node} has the entries {stream}"));
+        self.note(|| format!("node {node} has the entries {}", stream.unwrap_or_default()));
         if has_written {
             self.history.record_apart(origin);
             self.note_acknowledged(node);
@@ -89,21 +94,32 @@ impl World<'_> {
         self.excuse_readers();
         let nodes: Vec<NodeIndex> = self.holders().map(|node| node.index).collect();
         let is_used = !self.deliveries.counts.is_empty() || !self.deliveries.entries.is_empty();
-        for node in nodes.into_iter().filter(|_| is_used) {
+        if !is_used {
+            return Ok(());
+        }
+        let mut all = Vec::new();
+        for node in nodes {
             let Some(process) = &self.nodes[node].process else { continue };
-            let keys = &open(&process.keyspace, self.now(node).wall_ms);
-            let checked = self.deliveries.check_reader(keys, node).and_then(|()| {
-                self.check_counts(keys)?;
-                self.check_entries(keys)?;
-                self.check_group(keys)
-            });
+            let now_ms = self.now(node).wall_ms;
+            let keys = &open(&process.keyspace, now_ms);
+            let checked = self.deliveries.with_readers(node, &self.tolerance, |it| it.finish(keys));
             checked.map_err(|error| format!("node {node}: {error}"))?;
+            all.push((node, &process.keyspace, now_ms));
+        }
+        for check in [Self::check_counts, Self::check_entries, Self::check_group] {
+            self.tolerance.judge(|| {
+                all.iter().try_for_each(|(node, keyspace, now_ms)| {
+                    check(self, &open(keyspace, *now_ms))
+                        .map_err(|error| format!("node {node}: {error}"))
+                })
+            })?;
         }
         Ok(())
     }
 
     /// Whether a command of these workloads must have survived.
     fn has_survived(&self, id: EventId) -> bool {
-        self.is_certain(id) && !self.survival.has_emptied_a_group
+        self.is_certain(id)
+            && !(self.survival.has_emptied_a_group && self.tolerance.allows(Allowance::LostGroup))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::entries::{describe, number_of, present, stream};
 use super::{Deliveries, text};
+use crate::simulator::allowances::{Allowance, Tolerance};
 use crate::simulator::plan::NodeIndex;
 use crate::simulator::world::World;
 use headcount_base::key_slot;
@@ -15,29 +16,23 @@ pub(super) struct Reader {
     got: BTreeSet<usize>,
 }
 
-impl Deliveries {
+impl Reader {
     /// Runs XREAD, and checks that the reader gets no entry twice.
-    pub(super) fn read(
-        &mut self,
-        keys: &Keys<'_>,
-        node: NodeIndex,
-        count: usize,
-    ) -> Result<(), String> {
+    pub(super) fn read(&mut self, keys: &Keys<'_>, count: usize) -> Result<(), String> {
         let Some(stream) = keys.stream(stream()).map_err(text)? else { return Ok(()) };
-        let reader = self.readers.entry(node).or_default();
-        for entry in stream.all().entries_after(reader.last).take(count) {
-            reader.last = entry.id();
-            if !reader.got.insert(number_of(&entry)) {
-                return Err(format!("node {node} returns entry {} again", number_of(&entry)));
+        for entry in stream.all().entries_after(self.last).take(count) {
+            self.last = entry.id();
+            if !self.got.insert(number_of(&entry)) {
+                return Err(format!("XREAD returns entry {} again", number_of(&entry)));
             }
         }
         Ok(())
     }
 
     /// Reads to the end, and checks that the reader has missed no entry.
-    pub(super) fn check_reader(&mut self, keys: &Keys<'_>, node: NodeIndex) -> Result<(), String> {
-        self.read(keys, node, usize::MAX)?;
-        let Reader { last, got } = self.readers.entry(node).or_default();
+    pub(super) fn finish(&mut self, keys: &Keys<'_>) -> Result<(), String> {
+        self.read(keys, usize::MAX)?;
+        let Reader { last, got } = self;
         match present(keys)?.difference(got).next() {
             Some(number) => Err(format!(
                 "XREAD has missed entry {number} of {}, and is at {last:?} with {got:?}",
@@ -46,10 +41,32 @@ impl Deliveries {
             None => Ok(()),
         }
     }
+}
+
+impl Deliveries {
+    /// Lets the readers of a node act. The failure of an excused one is only counted.
+    pub(super) fn with_readers(
+        &mut self,
+        node: NodeIndex,
+        tolerance: &Tolerance,
+        act: impl Fn(&mut Reader) -> Result<(), String>,
+    ) -> Result<(), String> {
+        self.excused_readers.retain(|(of, allowance), reader| {
+            *of != node || act(reader).inspect_err(|_| tolerance.count(*allowance)).is_ok()
+        });
+        act(self.readers.entry(node).or_default())
+    }
 
     /// Has the reader of a node begin again. The order of arrival ends with a node's memory.
     pub fn restart_reader(&mut self, node: NodeIndex) {
-        self.readers.remove(&node);
+        self.excused_readers.remove(&(node, Allowance::ReturnedEntry));
+        self.excuse_reader(node, Allowance::LostOrder);
+    }
+
+    fn excuse_reader(&mut self, node: NodeIndex, allowance: Allowance) {
+        if let Some(reader) = self.readers.remove(&node) {
+            self.excused_readers.entry((node, allowance)).or_insert(reader);
+        }
     }
 }
 
@@ -57,9 +74,8 @@ impl World<'_> {
     /// Has those readers begin again that have got an entry which was trimmed or replaced, and
     /// may have come back with a removed node. It has another place in the order of arrival then.
     pub(super) fn excuse_readers(&mut self) {
-        let mut readers = std::mem::take(&mut self.deliveries.readers);
-        readers.retain(|_, reader| {
-            !reader.got.iter().any(|number| {
+        let excused = self.deliveries.readers.iter().filter(|(_, reader)| {
+            reader.got.iter().any(|number| {
                 let Deliveries { entries, trimmed, .. } = &self.deliveries;
                 let (id, token) = (entries[*number].id, &entries[*number].token);
                 let is_repeated = token.is_some()
@@ -69,7 +85,9 @@ impl World<'_> {
                     && self.may_come_back(id)
             })
         });
-        self.deliveries.readers = readers;
+        for node in excused.map(|(node, _)| *node).collect::<Vec<_>>() {
+            self.deliveries.excuse_reader(node, Allowance::ReturnedEntry);
+        }
     }
 
     /// Has the reader of a node begin again if the stream has moved away.

@@ -8,11 +8,13 @@
 
 use super::once::tokens;
 use super::{Atom, Seen, Slot, look, slot_of, visible_value};
+use crate::simulator::allowances::{Allowance, Tolerance};
 use crate::simulator::keys::{KeyId, Use, has_ends, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
 use headcount_store::Mode;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known about the fate of a command.
@@ -33,11 +35,12 @@ struct Story<'w> {
     done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
     /// The commands that may have come with a removed node, whether or not they have to be there.
     late: BTreeSet<EventId>,
+    tolerance: &'w Tolerance,
 }
 
 impl World<'_> {
     /// Checks that all nodes show the same value for a key, and that it follows from the commands.
-    pub fn check_typed(&self, key_id: KeyId, sure: &SureDrains) -> Result<(), String> {
+    pub fn check_typed(&self, key_id: KeyId) -> Result<(), String> {
         let shown = self.visible_values(key_id);
         if shown.windows(2).any(|pair| pair[0] != pair[1]) {
             return Err(format!("{}: nodes show {shown:?}", show(key_id)));
@@ -49,24 +52,29 @@ impl World<'_> {
             return Ok(());
         }
         let seen = look(&process.keyspace.open(key, Mode::Exclusive, now_ms), key_id, key);
+        let checked = seen.and_then(|seen| {
+            let checked = self.tolerance.judge(|| self.story(key_id).check(&seen));
+            checked.map_err(|error| format!("{error}; it shows {seen:?}"))
+        });
+        checked.map_err(|error| {
+            let told = self.story(key_id).done.into_iter();
+            let told = told.map(|(id, fate, ..)| format!("\n  {fate:?} {}", self.history.show(id)));
+            format!("{}: {error}{}", show(key_id), told.collect::<String>())
+        })
+    }
+
+    fn story(&self, key_id: KeyId) -> Story<'_> {
+        let sure = LazyCell::new(|| self.sure_drains());
         let done = self.history.of(key_id).filter_map(|(id, event)| match &event.effect {
-            Effect::Typed(done) => Some((id, self.fate_of(id, sure), event, &**done)),
+            Effect::Typed(done) => Some((id, self.fate_of(id, &sure), event, &**done)),
             _ => None,
         });
         let done: Vec<_> = done.collect();
         let late = done
             .iter()
             .filter(|(id, fate, ..)| *fate != Fate::Sure && self.history.has_returned(*id));
-        let story = Story { key_id, now_ms, late: late.map(|(id, ..)| *id).collect(), done };
-        let checked = seen.and_then(|seen| {
-            story.check(&seen).map_err(|error| format!("{error}; it shows {seen:?}"))
-        });
-        checked.map_err(|error| {
-            let told = story.done.iter();
-            let told =
-                told.map(|(id, fate, ..)| format!("\n  {fate:?} {}", self.history.show(*id)));
-            format!("{}: {error}{}", show(key_id), told.collect::<String>())
-        })
+        let late = late.map(|(id, ..)| *id).collect();
+        Story { key_id, now_ms: self.wall_ms(), done, late, tolerance: &self.tolerance }
     }
 
     /// Checks that all nodes have the same record under each token.
@@ -100,12 +108,15 @@ impl World<'_> {
         let key_id = self.history.event(id).key_id;
         // Deadlines and timestamps may have been collected, and what is taken from a limit has no
         // baseline.
-        let is_exact = !has_ends(key_id) && !matches!(use_of(key_id), Use::Flags | Use::Limits);
+        let is_exact = || {
+            !has_ends(key_id) && !matches!(use_of(key_id), Use::Flags | Use::Limits)
+                || !self.tolerance.allows(Allowance::LateElement)
+        };
         match self.history.has_returned(id) {
             true if self.was_deleted_with_its_member(id) || self.misses_plain_cells(id) => {
                 Fate::Open
             }
-            true if self.is_certain(id) && is_exact && !self.may_come_back(id) => Fate::Sure,
+            true if self.is_certain(id) && is_exact() && !self.may_come_back(id) => Fate::Sure,
             true if self.is_certain(id) => Fate::Recreated,
             false if is_behind || self.is_certain(id) => Fate::Sure,
             _ => Fate::Open,
@@ -127,6 +138,7 @@ impl World<'_> {
         matches!(use_of(event.key_id), Use::Bits | Use::Registers)
             && (replaces(done) || !done.change.removes.is_empty() && events().any(is_later_set))
             && !events().all(|(_, other)| is_own(other))
+            && self.tolerance.allows(Allowance::BitsNotDeleted)
     }
 
     /// Whether the command is an increment that a removed node drops with its field or score:
@@ -150,6 +162,7 @@ impl World<'_> {
         matches!(use_of(event.key_id), Use::Scores | Use::Fields)
             && self.has_no_baselines(id)
             && changes().any(|(.., change)| change.removes.iter().any(is_earlier))
+            && self.tolerance.allows(Allowance::LostWithMember)
     }
 }
 
@@ -186,7 +199,8 @@ impl Story<'_> {
         };
         let is_told = adds.iter().any(is_told);
         let is_in = seen.atoms.contains(&atom);
-        if is_told && removes.is_empty() && !self.may_have_ended(slot_of(atom)) && !is_in {
+        let may_have_ended = || adds.iter().any(|(.., it)| self.may_have_ended(slot_of(atom), it));
+        if !is_in && is_told && removes.is_empty() && !may_have_ended() {
             return Err(format!("{atom} was added and never taken away, and is not there"));
         }
         // A command that wrote the element itself had seen it. If several commands wrote it, the
@@ -219,7 +233,9 @@ impl Story<'_> {
         let clears = |value: u32| {
             // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
             // hides an earlier write of a node that was no member.
-            let is_late = value == 0 && (!self.late.is_empty() || self.has_unmet_nodes());
+            let is_late = value == 0
+                && (!self.late.is_empty()
+                    || self.has_unmet_nodes() && self.tolerance.allows(Allowance::WrittenAlone));
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
                 had && done.change.clears.contains(&slot) || is_late && done.change.deletes
@@ -234,8 +250,10 @@ impl Story<'_> {
         let mut right: BTreeSet<u32> = later.map(|(.., value)| *value).collect();
         let is_cleared = right.iter().any(|value| clears(*value));
         match latest {
-            Some((.., last))
-                if !clears(*last) && !self.may_have_ended(slot) && !self.is_settled_apart() =>
+            Some((_, done, last))
+                if !clears(*last)
+                    && !self.may_have_ended(slot, done)
+                    && !self.is_settled_apart() =>
             {
                 right.insert(*last);
                 right.extend(is_cleared.then_some(0));
@@ -274,13 +292,17 @@ impl Story<'_> {
         let is_apart = |(id, _, event, _): &(EventId, Fate, &Event, &Done)| {
             self.late.contains(id) || event.is_alone
         };
-        use_of(self.key_id) == Use::Flags && self.done.iter().any(is_apart)
+        use_of(self.key_id) == Use::Flags
+            && self.done.iter().any(is_apart)
+            && self.tolerance.allows(Allowance::UnmetBits)
     }
 
     /// Whether bits or registers may have lost their timestamps at nodes that had not met. Then a
     /// DEL that had seen those of one node removes none.
     fn is_plain_apart(&self) -> bool {
-        matches!(use_of(self.key_id), Use::Registers | Use::Bits) && self.has_unmet_nodes()
+        matches!(use_of(self.key_id), Use::Registers | Use::Bits)
+            && self.has_unmet_nodes()
+            && self.tolerance.allows(Allowance::UnmetBits)
     }
 
     /// Whether a command ran on a node that another one did not know yet.
@@ -299,33 +321,41 @@ impl Story<'_> {
         let has_seen = |done: &Done| replaces(done) && !done.before.atoms.is_disjoint(&later);
         matches!(use_of(self.key_id), Use::Registers | Use::Bits)
             && self.done.iter().any(|(.., done)| has_seen(done))
+            && self.tolerance.allows(Allowance::ImpliedRemoval)
     }
 
-    /// Whether a deadline has passed that may have covered the key, or this member or field.
-    fn may_have_ended(&self, slot: Slot) -> bool {
-        let is_past =
-            |expires_at_ms: &Option<u64>| expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
-        self.done.iter().any(|(.., done)| {
-            let of_slot = done.change.slot_ends.get(&slot);
-            done.change.ends.iter().chain(of_slot).any(is_past)
-        })
-    }
-
-    /// Whether what a command wrote has certainly expired: it had a deadline that has passed, and
-    /// no other command changed that deadline or created the key again. Otherwise the visible
-    /// deadline may belong to one incarnation and the write to another.
-    fn has_ended(&self, done: &Done) -> bool {
-        let is_past = |expires_at_ms: u64| expires_at_ms <= self.now_ms;
-        let mut since_ends = self.done.iter().skip_while(|(.., done)| done.change.ends.is_none());
-        if since_ends.any(|(.., done)| !done.before.is_there) {
-            return false;
-        }
-        let is_to_end = |(.., done): &(EventId, Fate, &Event, &Done)| {
-            let keeps =
-                done.change.ends.is_none_or(|expires_at_ms| expires_at_ms.is_some_and(is_past));
-            keeps && done.after.is_there
+    /// Whether a deadline has passed that may have covered what a command wrote to the key, or to
+    /// this member or field.
+    fn may_have_ended(&self, slot: Slot, write: &Done) -> bool {
+        let is_past = |at_ms: &u64| *at_ms <= self.now_ms;
+        let ends = |done: &Done| {
+            done.change.ends.iter().chain(done.change.slot_ends.get(&slot)).flatten().any(is_past)
         };
-        done.after.expires_at_ms.is_some_and(is_past) && self.done.iter().all(is_to_end)
+        let commands = || self.done.iter().map(|(.., done)| *done);
+        let mut seen = write.after.expires_at_ms.iter().chain(write.after.slot_ends.get(&slot));
+        let mut later = commands().skip_while(|done| !std::ptr::eq(*done, write));
+        let allowance = match seen.any(is_past) || later.any(ends) {
+            true => Allowance::MaybeExpired,
+            false => Allowance::UnseenDeadline,
+        };
+        commands().any(ends) && (self.should_have_ended(write) || self.tolerance.allows(allowance))
+    }
+
+    /// Whether a command wrote under a deadline that has passed, and that no command has lifted.
+    fn should_have_ended(&self, done: &Done) -> bool {
+        let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+        is_past(done.after.expires_at_ms)
+            && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
+    }
+
+    /// Whether what a command wrote has certainly expired. If the key was removed or created again,
+    /// the visible deadline may belong to one incarnation and the write to another.
+    fn has_ended(&self, done: &Done) -> bool {
+        let mut since_ends = self.done.iter().skip_while(|(.., done)| done.change.ends.is_none());
+        let was_absent = since_ends.any(|(.., done)| !done.before.is_there)
+            || self.done.iter().any(|(.., done)| !done.after.is_there);
+        self.should_have_ended(done)
+            && !(was_absent && self.tolerance.allows(Allowance::OutlivedDeadline))
     }
 
     /// Checks that each deadline was set by a command.
@@ -349,14 +379,14 @@ impl Story<'_> {
     /// Checks that each element of a list is present once, and that the order agrees with what
     /// every client has seen.
     fn check_order(&self, seen: &Seen) -> Result<(), String> {
-        let key_ids: BTreeMap<Atom, usize> = seen.order.iter().copied().zip(0..).collect();
-        if key_ids.len() != seen.order.len() {
+        let positions: BTreeMap<Atom, usize> = seen.order.iter().copied().zip(0..).collect();
+        if positions.len() != seen.order.len() {
             return Err("an element is there twice".to_owned());
         }
         for (id, _, _, done) in &self.done {
             for order in [&done.before.order, &done.after.order] {
                 let left: Vec<usize> =
-                    order.iter().filter_map(|atom| key_ids.get(atom)).copied().collect();
+                    order.iter().filter_map(|atom| positions.get(atom)).copied().collect();
                 if !left.is_sorted() {
                     return Err(format!("command {id} had seen {order:?}"));
                 }

@@ -5,6 +5,7 @@ use super::act::act;
 use super::once::tokens;
 use super::{Atom, Change, Seen, Task, look};
 use crate::random::Random;
+use crate::simulator::allowances::Allowance;
 use crate::simulator::clients::Client;
 use crate::simulator::keys::{COPIES, KeyId, TYPED_KEY_IDS, db_of, key_of, other_of, show};
 use crate::simulator::oracle::{Done, Effect, Event, WriteId};
@@ -41,8 +42,11 @@ impl Client<'_> {
             let acted = act(&mut task, key_id, ttl_max_ms);
             (seen, acted, task.answered)
         };
-        if let Some(atom) = answered.filter(|_| self.delivers_in_order) {
-            self.check_answer(key_id, &seen, atom)?;
+        match answered.map_or(Ok(()), |atom| self.check_answer(key_id, &seen, atom)) {
+            Err(_) if !self.delivers_in_order => {
+                self.tolerance.count_once(Allowance::RecordWithoutWrite)
+            }
+            checked => checked?,
         }
         let of_key = |error| format!("{}, {seen:?}: {error}", show(key_id));
         let Some(change) = acted.map_err(of_key)? else { return Ok(()) };

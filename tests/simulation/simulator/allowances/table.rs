@@ -1,0 +1,181 @@
+//! The table of all allowances.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// The part of the design from which a limit follows.
+#[derive(Clone, Copy, Debug)]
+pub enum Cause {
+    /// Nodes answer without coordination, and can lose their data.
+    Inherent,
+    Deadlines,
+    /// Nodes write and collect garbage before they have met.
+    Joining,
+    /// A node that has missed batches compares its keys one by one.
+    CatchUp,
+    /// A node was removed and rejoins.
+    Removal,
+    Bits,
+    Streams,
+    /// The oracle does not know the one right result.
+    Oracle,
+}
+
+/// How often an allowance may be needed. One use is one key, unless the row names another unit.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    /// The most uses in a run without faults. Zero means that the allowance needs a fault.
+    pub without_faults: usize,
+    /// The most uses in any other run.
+    pub with_faults: usize,
+    /// Number of runs in a thousand, of any one test, that may need the allowance. For
+    /// [`Allowance::Open`] it is the mean number of writes in a thousand.
+    pub permille: usize,
+}
+
+pub struct Row {
+    /// What a user would see.
+    pub symptom: &'static str,
+    pub cause: Cause,
+    /// The section below `docs/` that documents the limit.
+    pub page: &'static str,
+    pub budget: Budget,
+}
+
+macro_rules! allowances {
+    ($($(#[doc = $symptom:literal])+ $name:ident: $cause:ident, $page:expr, $budget:expr;)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Allowance {
+            $($(#[doc = $symptom])+ $name,)*
+        }
+
+        impl Allowance {
+            pub const ALL: &[Allowance] = &[$(Allowance::$name),*];
+
+            pub fn row(self) -> Row {
+                let (symptom, cause, page, [without_faults, with_faults, permille]) = match self {
+                    $(Allowance::$name => (concat!($($symptom),+), Cause::$cause, $page, $budget),)*
+                };
+                let budget = Budget { without_faults, with_faults, permille };
+                Row { symptom: symptom.trim(), cause, page, budget }
+            }
+        }
+    };
+}
+
+const BITMAPS: &str = "semantics/merging.md#bitmaps-and-hyperloglogs";
+const COMES_BACK: &str = "cluster/removed-nodes.md#what-can-come-back";
+const DEADLINES: &str = "semantics/merging.md#deadlines-and-removals";
+const FAILURES: &str = "cluster/failures.md#failures";
+const LOST: &str = "cluster/removed-nodes.md#writes-that-can-be-lost";
+const RETRIES: &str = "semantics/once.md#retries-on-another-node";
+const SEVERAL_KEYS: &str = "cluster/failures.md#writes-to-several-keys";
+const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
+
+// The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
+// need no fault come first, because of two that explain a result the earlier one is counted.
+allowances! {
+    /// An element is gone after a deadline that its writer knew, or that was set later.
+    MaybeExpired: Oracle, UNKNOWN, [3, 3, 680];
+    /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
+    MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];
+    /// An element expires by an earlier deadline that its writer did not see.
+    UnseenDeadline: Deadlines, DEADLINES, [3, 3, 330];
+    /// An element outlasts the deadline that TTL showed, in a key that was created again.
+    OutlivedDeadline: Deadlines, DEADLINES, [2, 2, 20];
+    /// A key has lost its deadline, because it was empty for a while.
+    ResetDeadline: Deadlines, "design/replication.md#deadlines-of-removed-keys", [2, 4, 30];
+    /// A member without a deadline is gone for good once a later addition of it has expired.
+    SpentMember: Deadlines, "semantics/merging.md#sets-and-hashes", [2, 2, 5];
+    /// A write outlasts a deadline that had passed, because its node knew nothing of the key.
+    NextIncarnation: Deadlines, DEADLINES, [2, 4, 30];
+    /// A deadline or deletion spares what was written before the nodes had met.
+    WrittenAlone: Joining, DEADLINES, [3, 5, 15];
+    /// Of bits written before their nodes had met, an earlier or a deleted one remains.
+    UnmetBits: Bits, BITMAPS, [2, 3, 30];
+    /// A DEL or SET removes a bit or register that its node had not received.
+    ImpliedRemoval: Bits, BITMAPS, [3, 3, 60];
+    /// A node that catches up shows half of a command on two keys (once in a run).
+    HalfInCatchUp: CatchUp, SEVERAL_KEYS, [1, 1, 120];
+    /// A node shows half of such a command after a join or restart (once in a run).
+    HalfAfterStart: CatchUp, SEVERAL_KEYS, [1, 1, 15];
+    /// ONCE answers a retry although the node lacks what the command wrote (once in a run).
+    RecordWithoutWrite: CatchUp, RETRIES, [1, 1, 10];
+
+    /// The last writes of a node are lost with its data.
+    LostWrites: Inherent, FAILURES, [0, 16, 370];
+    /// Writes are lost, even confirmed ones, after all nodes of a group have lost data.
+    LostGroup: Inherent, "recovery.md#a-group-is-lost", [0, 16, 50];
+    /// After a crash, the sums of a counter are not what clients have added (for each episode).
+    LostSums: Inherent, FAILURES, [0, 3, 300];
+    /// A peak that the recorder had noted is lost in a crash (for each episode).
+    LostPeaks: Inherent, FAILURES, [0, 3, 30];
+    /// A join or leave is announced twice (for each episode).
+    RepeatedEvent: Inherent, "events.md#what-is-promised", [0, 3, 450];
+    /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
+    StampAhead: Inherent, "cluster/failures.md#clocks", [0, 1, 50];
+    /// A write is lost or late although a later one of its node to the same key has arrived.
+    SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 4, 10];
+    /// A node's last writes have survived in some keys and not in others (once in a run).
+    PartialBatch: CatchUp, SEVERAL_KEYS, [0, 1, 15];
+    /// ONCE counts twice or never, because only its count or its record has survived.
+    CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];
+    /// XREAD repeats or misses an entry after a restart, rejoin or move (for each reader).
+    LostOrder: Streams, "semantics/streams.md#reading", [0, 4, 220];
+    /// XREAD repeats or misses an entry after a trimmed one has come back (for each reader).
+    ReturnedEntry: Streams, "semantics/streams.md#reading", [0, 4, 10];
+    /// A consumer group skips an entry whose trimming was lost or undone.
+    UndoneTrim: Streams, COMES_BACK, [0, 1, 10];
+
+    /// A removed node's write counts in spite of a later one that was deleted or has expired.
+    LateWrite: Removal, COMES_BACK, [0, 5, 30];
+    /// The same happens to a write of which all copies might have been lost.
+    LateUnsureWrite: Removal, COMES_BACK, [0, 3, 10];
+    /// A removed node brings back a bit, a reservation, or an element of a key with deadlines.
+    LateElement: Removal, COMES_BACK, [0, 3, 50];
+    /// A deleted write comes back, because its node cannot tell that the members had it.
+    DeletedComesBack: Removal, COMES_BACK, [0, 8, 25];
+    /// A write comes back or is lost, because the members could not say which batches they had.
+    VagueRefusal: Removal, COMES_BACK, [0, 6, 10];
+    /// A removed node drops a write that had expired there, though the key lives on.
+    ExpiredWhileAway: Removal, LOST, [0, 3, 15];
+    /// A removed node's EXPIRE or PERSIST revives an expired value, or a part of it.
+    Revived: Removal, COMES_BACK, [0, 2, 5];
+    /// A key has the deadline that a removed node knew, and not the latest one.
+    BroughtDeadline: Removal, LOST, [0, 3, 10];
+    /// A removed node's write expires by a deadline that a later command had replaced.
+    LastingDeadline: Removal, LOST, [0, 2, 5];
+    /// A removed node's increments are lost with a counter that the others have deleted.
+    LostWithCounter: Removal, LOST, [0, 4, 15];
+    /// A removed node's increments are lost with a field or score that the others have deleted.
+    LostWithMember: Removal, LOST, [0, 3, 10];
+    /// A value is gone together with the lost write that had replaced it on a removed node.
+    LostWithReplacement: Removal, LOST, [0, 3, 5];
+    /// A confirmed write is lost, because a node loses its data during a rejoin.
+    LostInRejoin: Removal, LOST, [0, 12, 25];
+    /// A removed node's DEL or SET of a bitmap or HyperLogLog removes nothing.
+    BitsNotDeleted: Removal, LOST, [0, 3, 25];
+    /// A removed node does not rejoin until an operator runs CLUSTER MEET (once in a run).
+    Introduced: Removal, "cluster/removed-nodes.md#the-rejoin-itself", [0, 1, 5];
+
+    /// An acknowledged write could be missing or late unnoticed (for each write).
+    Open: Oracle, UNKNOWN, [30, 180, 240];
+    /// A key would pass with any of over a thousand combinations of unknown outcomes.
+    ManyOutcomes: Oracle, UNKNOWN, [2, 12, 220];
+}
+
+impl fmt::Display for Allowance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Row { symptom, page, .. } = self.row();
+        write!(f, "{self:?}. {symptom} See docs/{page}")
+    }
+}
+
+impl FromStr for Allowance {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Allowance, String> {
+        let found = Allowance::ALL.iter().find(|it| format!("{it:?}") == name);
+        found.copied().ok_or_else(|| format!("there is no allowance {name}"))
+    }
+}
