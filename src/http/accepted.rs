@@ -83,7 +83,7 @@ pub(crate) async fn check(request: Request, next: Next) -> Result<Response, Fail
 impl Accepted {
     /// Checks the name of a parameter that follows the `earlier` ones.
     fn admit(self, name: &str, given: &Given, earlier: &[(String, Given)]) -> Result<(), Failure> {
-        let permit = given.permit();
+        let place = given.place();
         if matches!(given, Given::Body(_)) && !self.writes {
             let reason = format!("`{name}` is in the body, but this request takes no body");
             return Err(Failure::bad_request(reason));
@@ -93,12 +93,12 @@ impl Accepted {
                 [] => "none".to_owned(),
                 names => names.join(", "),
             };
-            let reason = format!("unknown parameter `{name}` in the {permit}: this request takes");
+            let reason = format!("unknown parameter `{name}` in the {place}: this request takes");
             return Err(given.refuse(format!("{reason} {known}")));
         }
         let reason = match earlier.iter().find(|(other, _)| other == name && !self.is_list) {
             None => return Ok(()),
-            Some((_, first)) if first.permit() == permit => format!("is repeated in the {permit}"),
+            Some((_, first)) if first.place() == place => format!("is repeated in the {place}"),
             Some(_) => "is in the query and in the body".to_owned(),
         };
         Err(Failure::bad_request(format!("`{name}` {reason}")))

@@ -21,7 +21,8 @@ pub(crate) enum Given {
 }
 
 impl Given {
-    pub(crate) fn permit(&self) -> &'static str {
+    /// The part of the request in which the parameter was given.
+    pub(crate) fn place(&self) -> &'static str {
         match self {
             Given::Query(_) => "query",
             Given::Body(_) => "body",

@@ -196,7 +196,7 @@ fn a_user_with_few_keys_counts_once_on_both_sides() {
         let mut client = cluster.connect(node);
         // Until the other side's writes have arrived, each command counts once anyway.
         eventually("both have arrived", || ask::<i64>(&mut client, "GET attempts") == 2);
-        eventually("the limited counts once", || ask::<i64>(limited, "GET v:1") == 1);
+        eventually("the restricted user counts once", || ask::<i64>(limited, "GET v:1") == 1);
         eventually("the other user does, too", || ask::<i64>(&mut client, "GET views") == 1);
     }
     cluster.converge();

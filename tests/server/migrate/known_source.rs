@@ -43,7 +43,7 @@ fn counts_survive_another_address_and_another_selection() {
 /// Returns the id of the external writer in a position that `headcount follow` has stored.
 fn writer_id(new: &mut Client, position: &str) -> String {
     let stored = print::text(&new.call(&["GET", position]).expect("a reply"));
-    stored.split(' ').nth(3).expect("a writer_id").to_owned()
+    stored.split(' ').nth(3).expect("the id of the writer").to_owned()
 }
 
 /// Stores the position of a first copy that was interrupted.
