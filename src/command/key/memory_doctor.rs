@@ -13,19 +13,17 @@ const FRAGMENTATION_RATIO: f64 = 1.4;
 const FRAGMENTATION_BYTES: i64 = 10 * MB as i64;
 const CLIENT_BYTES: u64 = 200 << 10;
 
-const EMPTY: &str = "Hi Sam, this instance is empty or is using very little memory, \
-    my issues detector can't be used in these conditions. \
-    Please, leave for your mission on Earth and fill it with some data. \
-    The new Sam and I will be back to our programming as soon as I finished rebooting.\n";
-const HEALTHY: &str = "Hi Sam, I can't find any memory issue in your instance. \
-    I can only account for what occurs on this base.\n";
-const PEAK: &str = " * Peak memory: this instance once used more than 150% of the memory that it \
+const EMPTY: &str = "This server uses less than 5 MB of memory, which is too little to judge. \
+    Ask again when it has more data.\n";
+const HEALTHY: &str = "No memory problem was found. The peak, the resident memory and the \
+    buffers of clients are in proportion to the data.\n";
+const PEAK: &str = " * Earlier peak: this server once used more than 150% of the memory that it \
     uses now. What the allocator has kept since then is used again when the data grows; MEMORY \
     PURGE asks it to give that back.\n\n";
-const FRAGMENTATION: &str = " * High total RSS: the process holds more than 1.4 times the memory \
+const FRAGMENTATION: &str = " * Resident memory: the process holds more than 1.4 times the memory \
     that its data needs. After a peak of memory use (see above) that is harmless; otherwise \
     values of very different sizes come and go, and MEMORY PURGE may help.\n\n";
-const CLIENTS: &str = " * Big client buffers: clients use more than 200 kB each on average. \
+const CLIENTS: &str = " * Buffers of clients: clients use more than 200 kB each on average. \
     Clients that read slowly, very long pipelines or very large replies do that; CLIENT LIST \
     shows which.\n\n";
 
@@ -38,11 +36,7 @@ pub(crate) fn diagnosis(memory: &MemoryStats, clients: usize) -> String {
     if findings.is_empty() {
         return HEALTHY.to_owned();
     }
-    format!(
-        "Sam, I detected a few issues in this instance memory implants:\n\n{}\
-         I'm here to keep you safe, Sam. I want to help you.\n",
-        findings.concat()
-    )
+    format!("Memory needs attention:\n\n{}MEMORY STATS has the numbers.\n", findings.concat())
 }
 
 fn findings(memory: &MemoryStats, clients: usize) -> Vec<&'static str> {

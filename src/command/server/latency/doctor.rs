@@ -17,19 +17,15 @@ pub(crate) const DOCTOR: Command = Command {
     ..BASE
 };
 
-const DISABLED: &str = "I'm sorry, Dave, I can't do that. Latency monitoring is disabled in this \
-    Redis instance. You may use \"CONFIG SET latency-monitor-threshold <milliseconds>.\" in order \
-    to enable it. If we weren't in a deep space mission I'd suggest to take a look at \
-    https://redis.io/topics/latency-monitor.\n";
-const HEALTHY: &str = "Dave, no latency spike was observed during the lifetime of this Redis \
-    instance, not in the slightest bit. I honestly think you ought to sit down calmly, take a \
-    stress pill, and think things over.\n";
-const ADVICE: &str = "\nI have a few advices for you:\n\n\
-    - Check your Slow Log to understand what are the commands you are running which are too slow \
-    to execute. Please check https://redis.io/commands/slowlog for more information.\n\
-    - Deleting, expiring or evicting (because of maxmemory policy) large objects is a blocking \
-    operation. If you have very large objects that are often deleted, expired, or evicted, try to \
-    fragment those objects into multiple smaller objects.\n";
+const DISABLED: &str = "The latency monitor is off, so nothing was recorded. To record what takes \
+    10 ms or longer, run CONFIG SET latency-monitor-threshold 10.\n";
+const HEALTHY: &str = "Nothing has taken as long as latency-monitor-threshold since the start, \
+    or since LATENCY RESET.\n";
+const ADVICE: &str = "\nWhat to do:\n\n\
+    - command, fast-command: SLOWLOG GET names the commands that took longer than \
+    slowlog-log-slower-than, and their clients.\n\
+    - expire-cycle, eviction-cycle: many keys or a large one were removed at once. Spread the \
+    expiry times, or split the large key. redis-cli --bigkeys finds it.\n";
 
 fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let events = call.node.latency.all();
@@ -45,9 +41,7 @@ fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn report(events: &[(&str, History)], now_s: u64) -> String {
-    let mut text = "Dave, I have observed latency spikes in this Redis instance. You don't mind \
-        talking about it, do you Dave?\n\n"
-        .to_owned();
+    let mut text = "These events have reached latency-monitor-threshold:\n\n".to_owned();
     for (number, (name, history)) in (1..).zip(events) {
         text.push_str(&format!("{number}. {name}: {}\n", findings(history, now_s)));
     }
@@ -63,8 +57,8 @@ fn findings(history: &History, now_s: u64) -> String {
     let oldest_s = history.samples.front().map_or(now_s, |sample| sample.unix_seconds);
     let period_s = now_s.saturating_sub(oldest_s) as f64 / count as f64;
     format!(
-        "{} latency spikes (average {average}ms, mean deviation {deviation}ms, period \
-         {period_s:.2} sec). Worst all time event {}ms.",
+        "{} recorded, one every {period_s:.2} s. They took {average} ms on average, give or take \
+         {deviation} ms. The longest took {} ms.",
         latencies.len(),
         history.max_ms
     )
@@ -82,8 +76,8 @@ mod tests {
         let samples = [sample(98, 50), sample(99, 20)].into_iter().collect();
         assert_eq!(
             findings(&History { samples, max_ms: 50 }, 100),
-            "2 latency spikes (average 35ms, mean deviation 15ms, period 1.00 sec). \
-             Worst all time event 50ms."
+            "2 recorded, one every 1.00 s. They took 35 ms on average, give or take 15 ms. \
+             The longest took 50 ms."
         );
     }
 }
