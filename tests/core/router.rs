@@ -2,9 +2,13 @@
 //! envelopes.
 
 use headcount_base::Name;
+use headcount_paxos::change::ChangeError;
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::operation::{Operation, Reply, Request};
-use headcount_paxos::router::{BatchId, BootstrapConfig, Effect, PeerId, Router, RouterIdentity};
+use headcount_paxos::router::{
+    BatchId, BootstrapConfig, Effect, MembershipChange, MembershipChangeError, PeerId, Router,
+    RouterIdentity,
+};
 use headcount_paxos::settings::{Now, PaxosSettings};
 use headcount_paxos::{NodeId, Outcome, ProcessId};
 
@@ -19,8 +23,11 @@ struct Two {
     ended: Vec<Outcome>,
 }
 
+fn address(id: PeerId) -> Name {
+    Name::from_slice(format!("node{}", id.0).as_bytes())
+}
+
 fn router(id: PeerId) -> Router {
-    let address = |id: PeerId| Name::from_slice(format!("node{}", id.0).as_bytes());
     let process = ProcessId { node: NodeId(id.0.into()), start: 7 };
     let bootstrap_config = BootstrapConfig { voters: [address(VOTING)].into(), read: 1, write: 1 };
     let identity = RouterIdentity { process, address: address(id), rules: 1 };
@@ -28,20 +35,49 @@ fn router(id: PeerId) -> Router {
 }
 
 impl Two {
+    /// Creates two nodes that have not met.
+    fn unmet() -> Two {
+        Two { asking: router(ASKING), voting: router(VOTING), now_ms: 1000, ended: Vec::new() }
+    }
+
     /// Creates two nodes that have already exchanged greetings.
     fn new() -> Two {
-        let (asking, voting) = (router(ASKING), router(VOTING));
-        let mut two = Two { asking, voting, now_ms: 1000, ended: Vec::new() };
-        for _ in 0..100 {
-            two.now_ms += 5;
-            two.asking.tick(two.now());
-            let to_voter = two.take(ASKING);
-            two.voting.tick(two.now());
-            to_voter.into_iter().for_each(|envelope| two.deliver(VOTING, envelope));
-            let answers = two.take(VOTING);
-            answers.into_iter().for_each(|envelope| two.deliver(ASKING, envelope));
-        }
+        let mut two = Two::unmet();
+        two.run_connected(500);
         two
+    }
+
+    fn run_connected(&mut self, duration_ms: u64) {
+        for _ in 0..duration_ms / 5 {
+            self.now_ms += 5;
+            self.asking.tick(self.now());
+            let to_voter = self.take(ASKING);
+            self.voting.tick(self.now());
+            to_voter.into_iter().for_each(|envelope| self.deliver(VOTING, envelope));
+            let answers = self.take(VOTING);
+            answers.into_iter().for_each(|envelope| self.deliver(ASKING, envelope));
+        }
+    }
+
+    fn run_apart(&mut self, duration_ms: u64) {
+        for _ in 0..duration_ms / 5 {
+            self.now_ms += 5;
+            for id in [ASKING, VOTING] {
+                let now = self.now();
+                self.router(id).tick(now);
+                self.take(id);
+            }
+        }
+    }
+
+    /// Asks a node for a change of voters, with a timeout of five seconds.
+    fn change(&mut self, asked: PeerId, change: &MembershipChange) {
+        let now = self.now();
+        self.router(asked).change(BatchId(1), change, now.elapsed_ms + 5000, now);
+    }
+
+    fn change_ended(&mut self, asked: PeerId) -> Option<Result<(), MembershipChangeError>> {
+        self.router(asked).changes_ended().pop().map(|(_, result)| result)
     }
 
     fn now(&self) -> Now {
@@ -118,8 +154,7 @@ fn nobody_knows_what_a_silent_node_has_done() {
 /// keeps its own deadline.
 #[test]
 fn what_is_forwarded_together_keeps_its_deadlines() {
-    let mut two =
-        Two { asking: router(ASKING), voting: router(VOTING), now_ms: 1000, ended: Vec::new() };
+    let mut two = Two::unmet();
     let request = || Request { operation: Operation::Add { by: 1 }, token: None };
     for (run, patience_ms) in [(1, 800), (2, 5000)] {
         let (requests, now) = (vec![(Name::from_slice(b"exact:a"), request())], two.now());
@@ -138,4 +173,59 @@ fn what_is_forwarded_together_keeps_its_deadlines() {
         }));
     }
     assert!(matches!(patience_ms[..], [one, other] if other - one == 4200), "{patience_ms:?}");
+}
+
+#[test]
+fn adding_a_voter_waits_until_the_nodes_have_met() {
+    for asked in [VOTING, ASKING] {
+        let mut two = Two::unmet();
+        two.run_apart(500);
+        two.change(asked, &MembershipChange::Add(address(ASKING)));
+        two.run_apart(1000);
+        two.run_connected(3000);
+        assert_eq!(two.change_ended(asked), Some(Ok(())));
+    }
+}
+
+#[test]
+fn removing_a_voter_waits_for_a_quorum() {
+    let mut two = Two::new();
+    two.change(VOTING, &MembershipChange::Add(address(ASKING)));
+    two.run_connected(3000);
+    assert_eq!(two.change_ended(VOTING), Some(Ok(())));
+    two.run_apart(1000);
+    two.change(VOTING, &MembershipChange::Remove(address(ASKING)));
+    two.run_connected(3000);
+    assert_eq!(two.change_ended(VOTING), Some(Ok(())));
+}
+
+#[test]
+fn a_node_that_never_answers_is_refused_at_the_deadline() {
+    let mut two = Two::new();
+    two.change(VOTING, &MembershipChange::Add(address(PeerId(3))));
+    two.run_connected(4995);
+    assert_eq!(two.change_ended(VOTING), None);
+    two.run_connected(5);
+    assert_eq!(two.change_ended(VOTING), Some(Err(MembershipChangeError::Unreachable)));
+}
+
+#[test]
+fn a_waiting_change_is_refused_when_another_one_is_made() {
+    let mut two = Two::new();
+    two.change(VOTING, &MembershipChange::Add(address(PeerId(3))));
+    two.change(ASKING, &MembershipChange::Add(address(ASKING)));
+    two.run_connected(3000);
+    assert_eq!(two.change_ended(ASKING), Some(Ok(())));
+    assert_eq!(two.change_ended(VOTING), Some(Err(ChangeError::InProgress.into())));
+}
+
+/// Until then, the address could be that of a node which has just replaced the voter.
+#[test]
+fn a_node_is_called_a_voter_already_only_once_it_is_heard_again() {
+    let mut two = Two::new();
+    two.change(ASKING, &MembershipChange::Add(address(VOTING)));
+    two.run_apart(200);
+    assert_eq!(two.change_ended(ASKING), None);
+    two.run_connected(200);
+    assert_eq!(two.change_ended(ASKING), Some(Err(ChangeError::AlreadyVoter.into())));
 }

@@ -86,6 +86,11 @@ impl KnownPeers {
         alive.max_by_key(|(_, peer)| peer.heard_ms).map(|(_, peer)| peer.node)
     }
 
+    /// Whether a node at this address has sent anything after `since_ms`.
+    pub(super) fn is_heard_after(&self, address: &Name, since_ms: u64) -> bool {
+        self.0.values().any(|peer| peer.address == *address && peer.heard_ms > since_ms)
+    }
+
     /// The address at which a node was last reached.
     pub(super) fn address(&self, node: NodeId) -> Option<&Name> {
         self.0.get(&self.find(node)?).map(|peer| &peer.address)

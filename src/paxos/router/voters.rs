@@ -1,10 +1,13 @@
 //! Changes of the voters, which operators request by address or node id.
+//!
+//! A router learns of a node by its hello, which may arrive well after the node has started. So a
+//! change that fails for lack of a hello is tried again at each tick, until its deadline.
 
 use super::{BatchId, Router};
-use crate::NodeId;
 use crate::change::{ChangeError, VoterChange};
 use crate::configuration::{Configuration, MissingQuorum};
 use crate::settings::Now;
+use crate::{Engine, NodeId};
 use headcount_base::Name;
 use thiserror::Error;
 
@@ -62,11 +65,29 @@ pub enum VoterRole {
 }
 
 /// A change of the voters whose result a client waits for.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PendingChange {
     batch: BatchId,
     deadline_ms: u64,
-    is_decided: bool,
+    stage: ChangeStage,
+}
+
+#[derive(Clone, Debug)]
+enum ChangeStage {
+    /// The change waits for hellos. It ends with this error if they do not arrive in time.
+    AwaitsNodes(ChangeRequest, MembershipChangeError),
+    Proposed,
+    Decided,
+    Ended(Result<(), MembershipChangeError>),
+}
+
+/// A change of the voters that is not proposed yet.
+#[derive(Clone, Debug)]
+struct ChangeRequest {
+    change: MembershipChange,
+    requested_ms: u64,
+    /// The number of the first configuration that the change was tried on.
+    configuration: Option<u64>,
 }
 
 /// Maximum time that a client waits for a decided change to take effect.
@@ -83,17 +104,63 @@ impl Router {
         deadline_ms: u64,
         now: Now,
     ) {
-        match self.begin_change(change, deadline_ms, now) {
-            Ok(()) => {
-                self.pending_change = Some(PendingChange { batch, deadline_ms, is_decided: false })
-            }
-            Err(error) => self.changes_ended.push((batch, Err(error))),
+        if self.pending_change.is_some() {
+            return self.changes_ended.push((batch, Err(ChangeError::InProgress.into())));
         }
+        let request = ChangeRequest {
+            change: change.clone(),
+            requested_ms: now.elapsed_ms,
+            configuration: None,
+        };
+        let stage = self.try_change(request, deadline_ms, now);
+        self.keep_or_end(PendingChange { batch, deadline_ms, stage });
     }
 
     /// Returns the changes that have ended since the last call, with their results.
     pub fn changes_ended(&mut self) -> Vec<(BatchId, Result<(), MembershipChangeError>)> {
         std::mem::take(&mut self.changes_ended)
+    }
+
+    fn keep_or_end(&mut self, pending: PendingChange) {
+        match pending.stage {
+            ChangeStage::Ended(result) => self.changes_ended.push((pending.batch, result)),
+            _ => self.pending_change = Some(pending),
+        }
+    }
+
+    fn try_change(
+        &mut self,
+        mut request: ChangeRequest,
+        deadline_ms: u64,
+        now: Now,
+    ) -> ChangeStage {
+        // The operator may not want the change any more if the voters have changed meanwhile.
+        if let Some(number) = self.engine.as_ref().map(|engine| engine.configuration().number)
+            && *request.configuration.get_or_insert(number) != number
+        {
+            return ChangeStage::Ended(Err(ChangeError::InProgress.into()));
+        }
+        match self.begin_change(&request.change, deadline_ms, now) {
+            Ok(()) => ChangeStage::Proposed,
+            Err(error) if self.lacks_hello(&request, error) => {
+                ChangeStage::AwaitsNodes(request, error)
+            }
+            Err(error) => ChangeStage::Ended(Err(error)),
+        }
+    }
+
+    /// Whether a hello that is still to come could remove the cause of the error.
+    fn lacks_hello(&self, request: &ChangeRequest, error: MembershipChangeError) -> bool {
+        use MembershipChangeError::{Change, NoQuorum, NotBootstrapped, Unreachable};
+        match (error, &request.change) {
+            (NotBootstrapped | Unreachable | NoQuorum(_), _) => true,
+            // The voter may just have been replaced by a node that has lost its disk.
+            (Change(ChangeError::AlreadyVoter), MembershipChange::Add(address)) => {
+                *address != self.me.address
+                    && !self.peers.is_heard_after(address, request.requested_ms)
+            }
+            _ => false,
+        }
     }
 
     fn begin_change(
@@ -102,9 +169,6 @@ impl Router {
         deadline_ms: u64,
         now: Now,
     ) -> Result<(), MembershipChangeError> {
-        if self.pending_change.is_some() {
-            return Err(ChangeError::InProgress.into());
-        }
         let change = self.resolve(change, now)?;
         let engine = self.engine.as_mut().ok_or(MembershipChangeError::NotBootstrapped)?;
         let joint = engine.configuration().changed(&change)?;
@@ -171,30 +235,32 @@ impl Router {
         voter.collect()
     }
 
-    /// Checks whether the pending change has been decided, has taken effect or has failed.
+    /// Takes the pending change as far as it can go now.
     pub(super) fn poll_change(&mut self, now: Now) {
-        let (Some(waiting), Some(engine)) = (&mut self.pending_change, &mut self.engine) else {
+        use ChangeStage::{AwaitsNodes, Decided, Ended, Proposed};
+        let Some(PendingChange { batch, mut deadline_ms, stage }) = self.pending_change.take()
+        else {
             return;
         };
-        let ended = match engine.change_ended() {
-            Some(Err(error)) => Some(Err(error.into())),
-            Some(Ok(())) => {
-                waiting.is_decided = true;
-                waiting.deadline_ms = now.elapsed_ms + HANDOVER_TIMEOUT_MS;
-                None
-            }
-            None => None,
+        let is_late = deadline_ms <= now.elapsed_ms;
+        let is_stable = self.engine.as_ref().is_some_and(|it| it.configuration().is_stable());
+        let stage = match stage {
+            AwaitsNodes(_, error) if is_late => Ended(Err(error)),
+            AwaitsNodes(request, _) => self.try_change(request, deadline_ms, now),
+            Proposed => match self.engine.as_mut().and_then(Engine::change_ended) {
+                None => Proposed,
+                Some(Err(error)) => Ended(Err(error.into())),
+                Some(Ok(())) if is_stable => Ended(Ok(())),
+                Some(Ok(())) => {
+                    deadline_ms = now.elapsed_ms + HANDOVER_TIMEOUT_MS;
+                    Decided
+                }
+            },
+            Decided if is_stable => Ended(Ok(())),
+            Decided if is_late => Ended(Err(MembershipChangeError::InProgress)),
+            Decided | Ended(_) => stage,
         };
-        let is_late = waiting.deadline_ms <= now.elapsed_ms;
-        let ended = ended.or_else(|| match waiting.is_decided {
-            true if engine.configuration().is_stable() => Some(Ok(())),
-            true if is_late => Some(Err(MembershipChangeError::InProgress)),
-            _ => None,
-        });
-        if let Some(ended) = ended {
-            self.changes_ended.push((waiting.batch, ended));
-            self.pending_change = None;
-        }
+        self.keep_or_end(PendingChange { batch, deadline_ms, stage });
     }
 }
 

@@ -101,11 +101,8 @@ fn a_wiped_voter_that_is_back_at_once_is_replaced_too() {
     voters.wipe(2);
     // Without `cluster-node-id` its id is as new as its folder.
     voters.run_with(2, &["--cluster-node-id", "2a"]);
-    // Until node 0 has heard of the new one, the address is that of the lost voter.
-    eventually("it is replaced", || {
-        voters.add(0, 2);
-        voters.list(0).len() > 3 || id(&voters) != lost
-    });
+    voters.add(0, 2);
+    assert_ne!(id(&voters), lost);
     assert_eq!(voters.list(0).len(), 3);
 }
 
@@ -203,5 +200,5 @@ fn changes_that_cannot_be_are_refused() {
     voters.add(0, 1);
     voters.cluster.kill(1);
     let few = voters.refuses(0, &format!("CLUSTER VOTER REMOVE {first}"));
-    assert!(few.contains("are reachable") || few.contains("NOQUORUM"), "{few}");
+    assert!(few.contains("would be reachable") || few.contains("NOQUORUM"), "{few}");
 }

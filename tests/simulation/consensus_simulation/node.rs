@@ -344,7 +344,9 @@ impl Process {
         patience_ms: u64,
     ) {
         let configuration = self.router.engine().map(Engine::configuration);
-        if configuration.is_none_or(|it| leaves_enough(requested, it, lost)) {
+        // A node without a configuration waits for one, which may have no voter to spare.
+        let adds = matches!(requested, RequestedMembershipChange::Add(_));
+        if configuration.map_or(adds, |it| leaves_enough(requested, it, lost)) {
             let change = match requested {
                 RequestedMembershipChange::Add(node) => MembershipChange::Add(address(node)),
                 RequestedMembershipChange::Remove(node) => MembershipChange::Remove(address(node)),
