@@ -25,6 +25,7 @@ mod position_index;
 mod prefetch;
 mod replica;
 mod replica_index;
+mod rules;
 mod slim;
 mod stamp;
 mod strtod;

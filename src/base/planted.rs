@@ -31,6 +31,14 @@ pub enum Bug {
     /// Tombstones are collected although earlier writes of a member, which fell out of its
     /// replication window, have not arrived.
     GapCollects,
+    /// A version report is sent ahead of the batches that it covers (R2).
+    ReportOvertakes,
+    /// An expired key incarnation is dropped before all members have marked it (R5).
+    DroppedBeforeStable,
+    /// A node reports batches that it has only in memory (R7).
+    ReportedBeforeDurable,
+    /// A removed node comes back in its old epoch (R8).
+    EpochKeptAfterRemoval,
     /// An acceptor accepts a ballot below its promise.
     PromiseIgnored,
     /// Quorums for preparing ballots and for reading registers are so small that they may miss a
@@ -112,11 +120,25 @@ pub enum Bug {
 
 thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
+static ASSERTS_RULES: Cell<bool> = const { Cell::new(true) };
 }
 
-/// Plants a defect in everything that this thread runs from now on. `None` removes it.
+/// Plants a defect in everything that this thread runs from now on. `None` removes it. The rules
+/// are not asserted meanwhile, so that an oracle has to find the defect by its effects.
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
+    ASSERTS_RULES.set(bug.is_none());
+}
+
+/// Plants a defect like [`plant`], but the rules are still asserted.
+pub fn plant_against_rules(bug: Bug) {
+    PLANTED.set(Some(bug));
+    ASSERTS_RULES.set(true);
+}
+
+/// Whether [`assert_rule!`](crate::assert_rule) checks its condition in this thread.
+pub fn are_rules_asserted() -> bool {
+    ASSERTS_RULES.get()
 }
 
 /// Whether the defect is planted in this thread.

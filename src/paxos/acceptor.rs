@@ -8,7 +8,7 @@ use super::outbox::Outbox;
 use super::register::{STAMP_AHEAD_MAX_MS, State, StateChange};
 use super::settings::TokenLimits;
 use super::{Ballot, NodeId, Range, Version};
-use headcount_base::{Name, is_planted};
+use headcount_base::{Name, assert_rule, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -81,6 +81,7 @@ impl Acceptor {
                 memory.lease.is_some()
             });
         }
+        assert_rule!("rule 12", since == self.since || self.len() == 0, "old states are kept");
         self.since = since;
         // A new voter may lack these tombstones.
         self.ranges.values_mut().for_each(|memory| memory.marked.clear());
@@ -144,7 +145,7 @@ impl Acceptor {
             let promise = memory.promise;
             return outbox.send_when_durable(from, Part::Nack { range, ballot, promise, wait_ms });
         }
-        memory.promise_to(range, ballot, outbox);
+        memory.promise_to(range, ballot, elapsed_ms, outbox);
         let (floor, held) = (memory.floor, memory.read(keys));
         let answer = Part::Promised { range, ballot, request, floor, held };
         outbox.send_when_durable(from, answer);
@@ -183,7 +184,7 @@ impl Acceptor {
             let promise = memory.promise;
             return outbox.send_when_durable(from, Part::Nack { range, ballot, promise, wait_ms });
         }
-        memory.promise_to(range, ballot, outbox);
+        memory.promise_to(range, ballot, elapsed_ms, outbox);
         let mut verdicts = Vec::with_capacity(entries.len());
         for entry in entries {
             let (key, seq) = (entry.key.clone(), entry.seq);
@@ -217,7 +218,7 @@ impl Acceptor {
         if memory.lease_left_ms(ballot, elapsed_ms) > 0 || quiet_ms > 0 {
             return;
         }
-        memory.promise_to(range, ballot, outbox);
+        memory.promise_to(range, ballot, elapsed_ms, outbox);
         let held_ms = memory.lease.map_or(0, |granted| granted.until_ms);
         let until_ms = held_ms.max(elapsed_ms + term_ms);
         memory.lease = Some(Granted { process: ballot.process, until_ms });
@@ -363,7 +364,13 @@ impl RangeMemory {
     }
 
     /// Raises the promise to `ballot`; never lowers it.
-    fn promise_to(&mut self, range: Range, ballot: Ballot, outbox: &mut Outbox) {
+    fn promise_to(&mut self, range: Range, ballot: Ballot, elapsed_ms: u64, outbox: &mut Outbox) {
+        assert_rule!("rule 3", ballot >= self.promise, "{ballot:?} is below {:?}", self.promise);
+        assert_rule!(
+            "rule 9",
+            self.lease.is_none_or(|it| it.process == ballot.process || it.until_ms <= elapsed_ms),
+            "{ballot:?} is promised during the lease of another process"
+        );
         if self.promise < ballot {
             self.promise = ballot;
             outbox.record(VoterRecord::Promise { range, ballot });
@@ -387,6 +394,7 @@ impl RangeMemory {
     /// Reads like [`read`](RangeMemory::read), but reports marked tombstones as absent: another
     /// voter may have dropped them already, and both have to answer alike.
     fn read_unmarked(&self, keys: Vec<Name>) -> Vec<(Name, StoredState)> {
+        assert_rule!("rule 4", self.marked.is_subset(&self.tombstones), "a value reads as absent");
         let mut held = self.read(keys);
         held.iter_mut()
             .filter(|(key, _)| self.marked.contains(key))
@@ -415,6 +423,7 @@ impl RangeMemory {
         if let Some(verdict) = objection(version, held_version, self.floor) {
             return (verdict, None);
         }
+        assert_rule!("rule 5", version > held_version.unwrap_or(self.floor), "{version:?} is old");
         let tokens_before = held.as_ref().map_or(0, |(_, state)| state.tokens.len());
         let (is_tombstone, tokens) = match (&entry.change, held) {
             (StateChange::Since { base, delta }, Some((held, state))) if held == base => {

@@ -7,6 +7,7 @@ use super::operation::{
 use super::register::{State, VALUE_BYTES_MAX, Value};
 use super::settings::TokenLimits;
 use super::within;
+use headcount_base::assert_rule;
 use headcount_base::long_double::LongDouble;
 use headcount_base::number::parse_i64;
 use std::sync::Arc;
@@ -28,6 +29,11 @@ impl Request {
         let reply = self.operation.run(state, now_ms);
         state.stamp(now_ms);
         state.tokens.remember(token, &reply, state.stamp_ms);
+        assert_rule!(
+            "rule 11",
+            state.tokens.find(token) == Ok(Some(&reply)),
+            "a retry of {token:?} would not get this reply"
+        );
         reply
     }
 }

@@ -4,7 +4,8 @@
 
 use super::configuration::Configuration;
 use super::settings::PaxosSettings;
-use super::{NodeId, ProcessId};
+use super::{NodeId, ProcessId, rules};
+use headcount_base::assert_rule;
 use std::collections::BTreeMap;
 
 /// Longest lease that a voter grants.
@@ -50,7 +51,13 @@ impl Lease {
     pub(super) fn is_held(&self, configuration: &Configuration, elapsed_ms: u64) -> bool {
         let holds =
             |voter| self.until_ms.get(&voter).is_some_and(|until_ms| elapsed_ms < *until_ms);
-        configuration.can_lease(holds)
+        let is_held = configuration.can_lease(holds);
+        assert_rule!(
+            "rule 9",
+            !is_held || rules::meets_every_read(configuration, holds),
+            "another ballot may be prepared during the lease"
+        );
+        is_held
     }
 
     /// Whether to request a renewal now, in which case the time is noted. A third of the term must

@@ -27,6 +27,7 @@ mod proposer;
 mod range;
 pub mod register;
 pub mod router;
+mod rules;
 pub mod settings;
 mod shared;
 pub mod throttle;

@@ -1,9 +1,9 @@
 //! Holds back outgoing messages until the records that they reflect are durable (rule 2 in
 //! docs/design/paxos.md).
 
-use super::NodeId;
 use super::message::{Part, VoterRecord};
-use headcount_base::is_planted;
+use super::{NodeId, rules};
+use headcount_base::{assert_rule, is_planted};
 use std::collections::VecDeque;
 
 /// Number of a batch of records that an engine has handed out to be written. When a batch is
@@ -61,6 +61,12 @@ impl Outbox {
 
     /// Sends a part that reflects no record, or only durable ones.
     pub(super) fn send(&mut self, to: NodeId, part: Part) {
+        assert_rule!("rule 2", !rules::is_reply(&part), "{part:?} does not wait for the disk");
+        self.release(WaitingPart { after: RecordBatch::default(), to, part });
+    }
+
+    fn release(&mut self, WaitingPart { after, to, part }: WaitingPart) {
+        assert_rule!("rule 2", after <= self.durable, "{part:?} is sent before it is durable");
         if to == self.me {
             self.to_self.push_back(part);
         } else {
@@ -72,7 +78,7 @@ impl Outbox {
     pub(super) fn send_when_durable(&mut self, to: NodeId, part: Part) {
         let after = self.latest_batch();
         if after <= self.durable || is_planted!(RepliedBeforeDurable) {
-            self.send(to, part);
+            self.release(WaitingPart { after, to, part });
         } else if self.waiting.len() < WAITING_PARTS_MAX {
             self.waiting.push_back(WaitingPart { after, to, part });
         }
@@ -88,7 +94,7 @@ impl Outbox {
         self.durable = self.durable.max(position);
         while self.waiting.front().is_some_and(|next| next.after <= self.durable) {
             let Some(next) = self.waiting.pop_front() else { break };
-            self.send(next.to, next.part);
+            self.release(next);
         }
     }
 

@@ -9,8 +9,8 @@ use super::operation::{Operation, Request};
 use super::proposer::PendingOperation;
 use super::settings::Now;
 use super::shared::{OperationId, Outcome};
-use super::{Engine, NodeId, Range};
-use headcount_base::Name;
+use super::{Engine, NodeId, Range, rules};
+use headcount_base::{Name, assert_rule};
 use std::collections::BTreeMap;
 
 /// Maximum number of keys that this process copies at a time for other voters, which request the
@@ -66,6 +66,12 @@ impl Engine {
     /// leases and replies so far came from other voters, or from a time when the old voters could
     /// still decide alone.
     pub(super) fn adopt(&mut self, configuration: Configuration, elapsed_ms: u64) {
+        assert_rule!(
+            "rule 12",
+            rules::may_follow(&self.shared.configuration, &configuration),
+            "{configuration:?} follows {:?}",
+            self.shared.configuration
+        );
         let me = self.shared.node();
         self.acceptor.vote_since(configuration.members.get(&me).map_or(0, |member| member.since));
         let Voters { proposing, mut ended, .. } = std::mem::take(&mut self.voters);

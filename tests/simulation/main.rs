@@ -42,6 +42,8 @@ mod paxos_planted;
 mod planted;
 #[cfg(debug_assertions)]
 mod planted_halves;
+#[cfg(debug_assertions)]
+mod planted_rules;
 
 /// The simulators spend a fifth of their time in the system's allocator.
 #[global_allocator]

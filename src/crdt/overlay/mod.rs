@@ -23,7 +23,7 @@ use super::wire::{Decoder, Encoder};
 use super::{GcEpoch, ReplicaMap, Tombstones, Write};
 use delta::UnsentChanges;
 use headcount_base::codec::Malformed;
-use headcount_base::{Replica, Stamp, Tag, is_planted};
+use headcount_base::{Replica, Stamp, Tag, assert_rule, is_planted};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -214,10 +214,10 @@ impl<C: OverlayCells> Overlay<C> {
     /// Makes the cells up to the GC epoch `upto` stable, which all nodes must have. If the `whole`
     /// key is causally stable, also drops the reset vectors.
     pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        let upto = if is_planted!(PlainTooEarly) { GcEpoch(u32::MAX) } else { upto };
         let stable = &mut self.stable;
         self.unstable.retain(|_, unstable| {
-            let stays = unstable.gc_epoch > upto;
+            let stays = unstable.gc_epoch > upto && !is_planted!(PlainTooEarly);
+            assert_rule!("R6", stays || unstable.gc_epoch <= upto, "an unconfirmed cell is stable");
             if !stays && unstable.value.is_some() {
                 stable.raise(unstable.tag.replica, unstable.tag.stamp);
             }

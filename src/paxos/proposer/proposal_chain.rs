@@ -8,8 +8,8 @@ use crate::operation::Reply;
 use crate::register::{Fate, Lineage, State, StateChange, StateDelta};
 use crate::settings::{Now, PaxosSettings};
 use crate::shared::{Outcome, SharedState};
-use crate::{NodeId, Version, times};
-use headcount_base::Name;
+use crate::{NodeId, Version, rules, times};
+use headcount_base::{Name, assert_rule};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -111,6 +111,11 @@ impl ProposalChain {
                 fate => fate,
             };
             let mut fates = pending.attempts.iter().map(|(attempt, reply)| (fate(*attempt), reply));
+            assert_rule!(
+                "rule 7",
+                fates.clone().filter(|(fate, _)| *fate == Fate::Included).count() <= 1,
+                "{pending:?} has taken effect twice"
+            );
             let included = fates.clone().find(|(fate, _)| *fate == Fate::Included);
             if let Some((_, reply)) = included {
                 let reply = reply.clone();
@@ -135,6 +140,8 @@ impl ProposalChain {
     ) -> AcceptEntry {
         let PaxosSettings { batch_max, tokens, .. } = shared.settings;
         let mut state = self.basis().clone();
+        assert_rule!("rule 1", version > self.version, "{version:?} follows {:?}", self.version);
+        assert_rule!("rule 6", state == *self.state, "{version:?} ignores the last proposal");
         let mut operations = std::mem::take(&mut self.recovered);
         for mut pending in waiting.drain(..batch_max.min(waiting.len())) {
             if !pending.may_be_tried() {
@@ -199,6 +206,12 @@ impl ProposalChain {
         *acked = seq.max(*acked);
         let mut any = false;
         while let Some(proposal) = self.take_chosen(&shared.configuration) {
+            assert_rule!(
+                "rule 6",
+                rules::meets_every_read(&shared.configuration, |it| self
+                    .has_acked(it, proposal.seq)),
+                "a read may miss a state that counts as chosen"
+            );
             any = true;
             self.has_chosen = true;
             shared.counts.rounds += 1;

@@ -4,8 +4,8 @@ use super::queue::PendingOperation;
 use crate::configuration::Configuration;
 use crate::message::{AcceptEntry, AcceptVerdict, RequestId, StoredState};
 use crate::register::{State, StateChange};
-use crate::{Ballot, NodeId, Version};
-use headcount_base::{Name, is_planted};
+use crate::{Ballot, NodeId, Version, rules};
+use headcount_base::{Name, assert_rule, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -82,6 +82,11 @@ impl ReadRound {
         if !configuration.can_read(|voter| self.answers.contains_key(&voter)) {
             return ReadStep::Waiting;
         }
+        assert_rule!(
+            "rule 8",
+            rules::meets_every_write(configuration, |voter| self.answers.contains_key(&voter)),
+            "the read may have missed a chosen state"
+        );
         let held = self.answers.values().flatten();
         let Some((version, state)) = held.max_by_key(|(version, _)| *version).cloned() else {
             return ReadStep::Answer(Arc::default());
@@ -119,6 +124,11 @@ impl ReadRound {
         if configuration.can_write(|voter| seen.holders.contains(&voter))
             || is_planted!(ReadWithoutWriteBack)
         {
+            assert_rule!(
+                "rule 8",
+                rules::meets_every_read(configuration, |voter| seen.holders.contains(&voter)),
+                "a later read may miss the state that this one returns"
+            );
             ReadStep::Answer(seen.state.clone())
         } else {
             otherwise

@@ -3,7 +3,8 @@
 use crate::configuration::Configuration;
 use crate::message::{RequestId, StoredState};
 use crate::settings::Now;
-use crate::{NodeId, Version};
+use crate::{NodeId, Version, rules};
+use headcount_base::assert_rule;
 use std::collections::BTreeMap;
 
 /// The replies of voters that had promised exactly this ballot when they answered.
@@ -36,10 +37,20 @@ impl Recovery {
         held: StoredState,
         configuration: &Configuration,
     ) -> Option<(StoredState, Version)> {
+        assert_rule!(
+            "rule 1",
+            !self.answers.values().any(|(_, other)| rules::share_version(&held, other)),
+            "the version of {held:?} names another state too"
+        );
         self.answers.insert(from, (floor, held));
         if !configuration.can_read(|voter| self.answers.contains_key(&voter)) {
             return None;
         }
+        assert_rule!(
+            "rule 6",
+            rules::meets_every_write(configuration, |voter| self.answers.contains_key(&voter)),
+            "the promises may have missed a chosen state"
+        );
         let floor = self.answers.values().map(|(floor, _)| *floor).max()?;
         let held = self.answers.values().filter_map(|(_, held)| held.as_ref());
         Some((held.max_by_key(|(version, _)| *version).cloned(), floor))

@@ -7,7 +7,7 @@ use crate::message::{AcceptEntry, Part};
 use crate::settings::Now;
 use crate::shared::SharedState;
 use crate::{NodeId, Version};
-use headcount_base::Name;
+use headcount_base::{Name, assert_rule};
 use std::collections::BTreeMap;
 
 /// Maximum number of tombstones collected at a time in one range. The next sweep takes up the
@@ -126,6 +126,11 @@ impl CollectionMessages {
             collecting.next_recipients(configuration, shared.settings.resend_ms, now.elapsed_ms)
         {
             if is_held {
+                assert_rule!(
+                    "rule 10",
+                    configuration.members.keys().copied().all(holds),
+                    "a tombstone is collected that a voter lacks"
+                );
                 let step = (voter, collecting.step == CollectionStep::Drop);
                 self.steps.entry(step).or_default().push((key.clone(), collecting.version));
             } else if !holds(voter) {

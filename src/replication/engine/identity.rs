@@ -12,7 +12,7 @@ use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode};
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
 use crate::wire::{Away, KnownBatchLog, RemovalNotice};
-use headcount_base::Replica;
+use headcount_base::{Replica, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -144,6 +144,7 @@ impl ReplicationEngine {
                 self.view.restore_in_sync_replicas(Some(Vec::new()));
             }
         }
+        self.assert_new_identity(refusal, how);
         self.learn_slot_map(keyspace, &slot_map);
         refusal.members.iter().for_each(|entry| self.admit(entry, now));
     }
@@ -188,7 +189,7 @@ impl ReplicationEngine {
         now: Now,
     ) {
         let mut new = Replica { node, ..self.me() };
-        while new.epoch == self.me().epoch {
+        while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();
         }
         let (identity, versions) = (&self.identity, &self.versions);

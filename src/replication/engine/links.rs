@@ -174,10 +174,10 @@ impl ReplicationEngine {
         if !self.may_send_to(node) {
             return None;
         }
-        let (reader, epoch) = (peer.audience(self.view.is_in_my_group(node)), self.me().epoch);
+        let (reader, me) = (peer.audience(self.view.is_in_my_group(node)), self.me());
         let last = self.last_sendable();
         let peer = self.peers.get_mut(&node)?;
-        let frame = peer.next_frame((self.outbound.batch_log(), reader), epoch, last);
+        let frame = peer.next_frame((self.outbound.batch_log(), reader), me, last);
         self.outbound.note_sent(peer.last_sent());
         frame
     }

@@ -26,6 +26,7 @@ mod packets;
 mod primary;
 mod recording;
 mod reports;
+mod rules;
 mod survivors;
 mod ticks;
 
@@ -378,6 +379,7 @@ impl ReplicationEngine {
             frames.iter().for_each(|frame| journal.own(node, frame));
         }
         if !frames.is_empty() {
+            self.assert_only_writer(frames.len() as u64);
             self.versions.wrote(self.identity.replica(), self.outbound.batch_log().last());
         }
         let keys = self.outbound.take_atomic_keys();

@@ -134,6 +134,7 @@ impl ReplicationEngine {
 
     fn version_report(&self) -> VersionReport {
         let holds = self.reports().certain().clone();
+        self.assert_durable(&holds);
         // With a journal, incarnations are announced as causally stable only once that is durable.
         let collected_here = self.collector.stable();
         let (stable, swept_ms) = self.journal.as_ref().map_or(collected_here, Journal::stable);

@@ -16,7 +16,9 @@
 use super::collected::GcRecord;
 use crate::caller::Now;
 use crate::wire::VersionVector;
+use crate::wire::message::VersionReport;
 use crate::wire::vector::{covers, join};
+use headcount_base::assert_rule;
 use headcount_crdt::GcEpoch;
 use headcount_store::{KeyTombstones, Keyspace};
 use std::collections::VecDeque;
@@ -69,6 +71,9 @@ pub(crate) trait Confirmations {
     /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are causally stable on all other members.
     fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool;
+    /// The latest version report of each other member, or `None` if it names another view. The
+    /// collector asserts its rules on these.
+    fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
 }
 
 /// A step that the collector has taken with expired incarnations. Replaying merges would not repeat
@@ -274,6 +279,12 @@ impl ClosedGcEpoch {
         now: Now,
     ) {
         if members.confirmed(&self.may, 0) {
+            assert_rule!(
+                "R3",
+                members.reports().all(|it| it.is_some_and(|it| covers(&it.holds, &self.may))),
+                "tombstones are dropped before every member has reported {:?}",
+                self.may
+            );
             let (upto, now_ms) = (self.gc_epoch, now.wall_ms);
             record.note(upto, &self.may);
             self.keys = Arc::new(keyspace.collect(&self.keys, upto, now_ms));
@@ -299,6 +310,10 @@ impl ClosedGcEpoch {
         })
     }
 
+    fn is_stable_in(&self, report: &VersionReport) -> bool {
+        report.swept_ms >= self.closed.wall_ms && covers(&report.stable, &self.may)
+    }
+
     fn drop_incarnations(
         &mut self,
         keyspace: &Keyspace,
@@ -306,6 +321,12 @@ impl ClosedGcEpoch {
         now: Now,
     ) -> Option<IncarnationStep> {
         members.stable(&self.may, self.closed.wall_ms).then(|| {
+            assert_rule!(
+                "R5",
+                self.phase == GcPhase::Stable
+                    && members.reports().all(|it| it.is_some_and(|it| self.is_stable_in(it))),
+                "expired incarnations are dropped before every member has marked them"
+            );
             keyspace.drop_stable(&self.keys, now.wall_ms);
             IncarnationStep::Dropped(std::mem::take(&mut self.keys))
         })
@@ -330,6 +351,10 @@ mod tests {
 
         fn stable(&self, _: &VersionVector, _: u64) -> bool {
             false
+        }
+
+        fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {
+            std::iter::empty()
         }
     }
 

@@ -10,7 +10,8 @@
 //! To the replication protocol this is a very slow disk. The node reports only what recovery would
 //! read, so no peer drops a tombstone before a snapshot has it.
 
-use super::{JournalRecord, SUSPENDED, has_states};
+use super::{Journal, JournalRecord, SUSPENDED, has_states};
+use crate::wire::VersionVector;
 
 /// The record groups whose states recovery would read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +38,13 @@ impl Coverage {
             Coverage::Whole => u64::MAX,
             Coverage::Suspended { last } | Coverage::Awaited { last } => last,
         }
+    }
+}
+
+impl Journal {
+    /// What the node held at its last durable record group; `None` before the first of this boot.
+    pub(crate) fn logged_holds(&self) -> Option<&VersionVector> {
+        (self.last_logged > 0).then_some(&self.logged_holds)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
 use crate::wire::{EncodedFrame, Marks, Packet, PeerRefusal};
-use headcount_base::Replica;
+use headcount_base::{Replica, is_planted};
 use std::collections::VecDeque;
 
 /// Length of the queue at which packets of the failure detector are dropped. Later packets make up
@@ -180,6 +180,11 @@ impl OutgoingLink {
         self.sent
     }
 
+    /// Whether no batch up to `seq` is still to be sent on this connection.
+    pub(crate) fn is_past(&self, seq: u64) -> bool {
+        seq < self.next_seq
+    }
+
     pub(crate) fn push(&mut self, frame: EncodedFrame) {
         self.push_after(0, frame);
     }
@@ -316,6 +321,7 @@ impl OutgoingLink {
             self.report_due_ms = u64::MAX;
             self.flush(after_seq);
             let (frame, kind) = (report.clone(), QueuedKind::VersionReport);
+            let after_seq = if is_planted!(ReportOvertakes) { 0 } else { after_seq };
             self.queue.push_back(QueuedFrame { after_seq, frame, kind });
         }
     }

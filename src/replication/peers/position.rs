@@ -1,7 +1,7 @@
 //! Tracks how much of this node's batch log a peer has.
 
 use crate::wire::message::Ack;
-use headcount_base::is_planted;
+use headcount_base::{assert_rule, is_planted};
 use std::ops::RangeInclusive;
 
 /// A peer's position in this node's batch log, as far as acknowledgements and sent frames tell.
@@ -25,7 +25,7 @@ impl PeerPosition {
     /// Records that the peer has become a member. At that time no other node had any batch after
     /// `last`.
     pub(crate) fn note_joined(&mut self, last: u64) {
-        self.joined_after = if is_planted!(OldBatchesSent) { 0 } else { last };
+        self.joined_after = last;
     }
 
     /// Discards what an earlier boot of the peer has acknowledged.
@@ -42,7 +42,17 @@ impl PeerPosition {
     /// number of the next batch to send.
     pub(crate) fn resume(&mut self, delivered: u64) -> u64 {
         self.delivered = delivered;
-        delivered.max(self.joined_after) + 1
+        1 + if is_planted!(OldBatchesSent) { delivered } else { delivered.max(self.joined_after) }
+    }
+
+    /// Asserts R4 for the last batch that was sent on a connection, which is 0 for none.
+    pub(crate) fn assert_joined_before(&self, sent: u64) {
+        assert_rule!(
+            "R4",
+            sent == 0 || sent > self.joined_after,
+            "batch {sent} is sent to a node that has joined after batch {}",
+            self.joined_after
+        );
     }
 
     /// Handles an acknowledgement. Returns true if the peer has more than before.

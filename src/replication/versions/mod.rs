@@ -10,7 +10,7 @@ pub(crate) use inbound::Inbound;
 pub(crate) use reports::VersionReports;
 
 use super::wire::{VersionVector, vector};
-use headcount_base::Replica;
+use headcount_base::{Replica, is_planted};
 use std::collections::BTreeMap;
 
 /// Lower and upper bounds of what this node has of each batch log.
@@ -52,7 +52,7 @@ impl Versions {
     /// What this node may confirm: the durable batches if its state `survives` a crash, and
     /// otherwise those in memory.
     pub(crate) fn certain(&self, survives: bool) -> &VersionVector {
-        if survives { &self.durable } else { &self.holds }
+        if survives && !is_planted!(ReportedBeforeDurable) { &self.durable } else { &self.holds }
     }
 
     /// Upper bound of this node's state.

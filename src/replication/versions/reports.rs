@@ -234,6 +234,10 @@ impl Confirmations for VersionReports<'_> {
     fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
         self.all(|ArrivedReport { report, .. }| {
             report.swept_ms >= swept_ms && covers(&report.stable, may)
-        })
+        }) || is_planted!(DroppedBeforeStable)
+    }
+
+    fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {
+        self.others().map(|node| self.of(node).filter(|report| report.view == self.view.hash()))
     }
 }

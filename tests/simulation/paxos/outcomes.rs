@@ -217,7 +217,7 @@ fn rule_8_unanimous_at_a_read_quorum_is_not_chosen_when_that_is_smaller() {
 fn what_has_ended_is_not_called_nil_before_that_is_chosen() {
     let (mut rig, request) = reader();
     let ended = State { deadline_ms: Some(10), ..(*state("7")).clone() };
-    let held = Some((version(ballot(5, B), 1), Arc::new(ended)));
+    let held = Some((version(ballot(0, B), 1), Arc::new(ended)));
     rig.handle_both(&values(request, held.clone()));
     assert_eq!(rig.ended(), []);
     let (own, request) = asked(&mut rig);

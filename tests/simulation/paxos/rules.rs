@@ -40,7 +40,7 @@ fn rule_1_an_older_configuration_is_refused_and_told_the_newer() {
     rig.take();
     let own = configuration(&[1, 2, 3], 2, 2);
     assert_eq!(rig.said_to(A), [Part::Configuration(own.clone())]);
-    let newer = headcount_paxos::configuration::Configuration { number: 2, ..own };
+    let newer = headcount_paxos::configuration::Configuration { number: 3, ..own };
     rig.handle(A, Part::Configuration(newer.clone()));
     assert_eq!(rig.engine.configuration(), &newer);
     assert!(rig.records.contains(&VoterRecord::Configuration(newer)));
@@ -136,7 +136,7 @@ fn rule_6_the_highest_version_is_built_on_and_enters_the_lineage() {
     let mut rig = Rig::with(configuration(&[2, 3, 4], 2, 2), UNLEASED);
     increment(&mut rig, 1);
     let (own, request) = asked(&mut rig);
-    let (lower, higher) = (version(ballot(1, A), 9), version(ballot(1, B), 2));
+    let (lower, higher) = (version(ballot(0, A), 9), version(ballot(0, B), 2));
     rig.handle(A, promised(own, request, Some((lower, state("10")))));
     rig.handle(B, promised(own, request, Some((higher, state("20")))));
     let said = rig.said_to(A);

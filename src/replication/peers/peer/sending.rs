@@ -6,8 +6,8 @@ use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingLink, QueuedKind};
 use crate::wire::EncodedFrame;
-use crate::wire::message::{Ack, TrailingField};
-use headcount_base::Replica;
+use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
+use headcount_base::{Replica, assert_rule};
 use std::ops::RangeInclusive;
 
 /// How long the acknowledgement of a batch waits for further batches, unless the peer requests it.
@@ -72,11 +72,20 @@ impl PeerState {
     pub(crate) fn next_frame(
         &mut self,
         from: (&BatchLog, BatchAudience),
-        epoch: u32,
+        me: Replica,
         last: u64,
     ) -> Option<EncodedFrame> {
         let out = self.out.as_mut()?;
-        let frame = out.next_frame(from, epoch, last);
+        let frame = out.next_frame(from, me.epoch, last);
+        assert_rule!(
+            "R2",
+            frame
+                .as_ref()
+                .and_then(|it| reported_in(it, me))
+                .is_none_or(|seq| out.is_past(seq.min(from.0.last()))),
+            "a version report overtakes a batch that it covers"
+        );
+        self.position.assert_joined_before(out.sent());
         self.position.note_sent(out.sent());
         frame
     }
@@ -167,5 +176,16 @@ impl PeerState {
     /// The ranges in which the peer's copy of this node's batch log `me` may end.
     pub(crate) fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
         self.position.possible_ends(self.holds(me))
+    }
+}
+
+/// The last batch of `writer` that a frame reports, if it is an uncompressed version report.
+fn reported_in(frame: &EncodedFrame, writer: Replica) -> Option<u64> {
+    let is_readable = frame.kind() == KIND_CONTROL && !frame.is_compressed();
+    match ControlMessage::read(is_readable.then(|| frame.payload())?)? {
+        ControlMessage::VersionReport(it) => {
+            it.may.get(&writer).max(it.holds.get(&writer)).copied()
+        }
+        _ => None,
     }
 }
