@@ -17,7 +17,6 @@ pub(crate) struct Merger {
     /// Number of merges that found a key to have two types at once.
     type_conflicts: u64,
     /// States whose merge a planted defect has delayed.
-    #[cfg(debug_assertions)]
     delayed: Vec<ReceivedState<'static>>,
 }
 
@@ -83,7 +82,6 @@ impl Merger {
 
     /// Planted defect: a batch, or all but its first state, is acknowledged now and merged at the
     /// next tick.
-    #[cfg(debug_assertions)]
     pub(crate) fn delay_if_planted(&mut self, deltas: &mut Vec<ReceivedState<'_>>) {
         let merged_now = match () {
             () if headcount_base::is_planted!(AckBeforeMerge) => 0,
@@ -95,7 +93,6 @@ impl Merger {
         }
     }
 
-    #[cfg(debug_assertions)]
     pub(crate) fn take_delayed(&mut self) -> Vec<ReceivedState<'static>> {
         std::mem::take(&mut self.delayed)
     }

@@ -237,6 +237,7 @@ impl Connection<'_> {
     }
 
     /// Executes the requests that the first `count` bytes of the thread's input buffer complete.
+    #[inline(never)] // benches/instructions counts the calls of this function.
     fn execute_fresh(&mut self, count: usize) -> Stop {
         add(&self.session.client.activity.read_bytes, count);
         self.shared.recorder.read(count);

@@ -97,6 +97,20 @@ fn unsafe_code_stands_where_it_is_allowed() {
     holds(&rules::unsafe_code(UNSAFE, &files("src")));
 }
 
+/// With `cfg!` the compiler and Clippy see both branches, so a debug build checks the code of a
+/// release too.
+#[test]
+fn no_code_is_compiled_only_with_or_without_debug_assertions() {
+    for file in files("src") {
+        let rest = file.text.replace("cfg!(debug_assertions)", "");
+        assert!(
+            !rest.contains("debug_assertions"),
+            "src/{}: use cfg!(debug_assertions)",
+            file.path
+        );
+    }
+}
+
 #[test]
 fn files_are_short() {
     for folder in ["src", "tests", "benches"] {

@@ -9,7 +9,7 @@ use crate::register::{Fate, Lineage, State, StateChange, StateDelta};
 use crate::settings::{Now, PaxosSettings};
 use crate::shared::{Outcome, SharedState};
 use crate::{NodeId, Version, rules, times};
-use headcount_base::{Name, assert_rule};
+use headcount_base::{Name, assert_rule, is_planted};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ struct Proposal {
     begun_us: u64,
     /// Operations to answer once the state is chosen, with their replies.
     operations: Vec<(PendingOperation, Reply)>,
-    #[cfg(debug_assertions)]
-    state: Arc<State>,
+    /// The proposed state, which only a planted defect needs.
+    state: Option<Arc<State>>,
 }
 
 /// What a proposer knows about one key at its current ballot: the last state that it has proposed,
@@ -45,8 +45,8 @@ pub(super) struct ProposalChain {
     /// Whether a proposal of this ballot was chosen. The recovered state alone may not be chosen.
     has_chosen: bool,
     pub(super) sent_ms: u64,
-    #[cfg(debug_assertions)]
-    chosen: Arc<State>,
+    /// The last chosen state, if a planted defect builds on it.
+    chosen: Option<Arc<State>>,
 }
 
 impl ProposalChain {
@@ -60,8 +60,7 @@ impl ProposalChain {
         let (version, state) = held.unwrap_or_else(absent);
         ProposalChain {
             version,
-            #[cfg(debug_assertions)]
-            chosen: state.clone(),
+            chosen: is_planted!(BuildsOnChosen).then(|| state.clone()),
             state,
             proposals: VecDeque::new(),
             acked: BTreeMap::new(),
@@ -163,8 +162,7 @@ impl ProposalChain {
             seq: version.seq,
             begun_us: now.elapsed_us,
             operations,
-            #[cfg(debug_assertions)]
-            state: state.clone(),
+            state: is_planted!(BuildsOnChosen).then(|| state.clone()),
         });
         (self.version, self.state, self.must_repeat) = (version, state, false);
         self.sent_ms = now.elapsed_ms;
@@ -173,11 +171,7 @@ impl ProposalChain {
 
     /// The state to build on. With the last *chosen* state, the proposals in flight would be lost.
     fn basis(&self) -> &State {
-        #[cfg(debug_assertions)]
-        if headcount_base::is_planted!(BuildsOnChosen) {
-            return &self.chosen;
-        }
-        &self.state
+        self.chosen.as_ref().unwrap_or(&self.state)
     }
 
     /// The first state of a ballot is sent whole, with the version that it builds on in its
@@ -219,10 +213,7 @@ impl ProposalChain {
             for (pending, reply) in proposal.operations {
                 shared.end(pending.id, Outcome::Done(reply));
             }
-            #[cfg(debug_assertions)]
-            {
-                self.chosen = proposal.state;
-            }
+            self.chosen = proposal.state;
         }
         any
     }

@@ -120,6 +120,7 @@ impl ReplicationEngine {
         self.peers.heard(link, true, now).ok_or(InputFault::Superseded)
     }
 
+    #[inline(never)] // benches/instructions counts the calls of this function.
     fn receive_batch(
         &mut self,
         keyspace: &Keyspace,
@@ -127,7 +128,6 @@ impl ReplicationEngine {
         payload: &[u8],
         now: Now,
     ) -> Result<(), InputFault> {
-        #[cfg_attr(not(debug_assertions), expect(unused_mut))]
         let (head, mut deltas) = batch::read_batch(payload)?;
         if head.epoch != sender.epoch {
             return Err(InputFault::OutOfSequence);
@@ -137,7 +137,6 @@ impl ReplicationEngine {
         }
         self.check_states(keyspace, sender.node, head.stamp, &deltas, now)?;
         self.peers.note_accepted(sender.node);
-        #[cfg(debug_assertions)]
         self.merger.delay_if_planted(&mut deltas);
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         // This node's upper bound has to cover forwarded states before they enter the store.
@@ -282,10 +281,12 @@ impl ReplicationEngine {
         merged
     }
 
-    #[cfg(debug_assertions)]
+    /// Merges the states that a planted defect has delayed.
     pub(super) fn merge_delayed(&mut self, keyspace: &Keyspace, now: Now) {
         let delayed = self.merger.take_delayed();
-        self.merge(keyspace, &delayed, now);
+        if !delayed.is_empty() {
+            self.merge(keyspace, &delayed, now);
+        }
     }
 
     fn receive_message(

@@ -161,7 +161,6 @@ impl ReplicationEngine {
     /// Records that a connection has closed.
     pub fn closed(&mut self, link: LinkId, now: Now) {
         // With the planted defect, batches that were acknowledged but not merged are lost here.
-        #[cfg(debug_assertions)]
         self.merger.take_delayed();
         self.peers.closed(link, now, &mut self.rng);
         self.ticks.wake_soon();

@@ -196,7 +196,6 @@ impl ReplicationEngine {
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
-        #[cfg(debug_assertions)]
         self.merge_delayed(keyspace, now);
         self.detector.tick(now);
         let heartbeat_ms = self.settings().heartbeat_ms();

@@ -96,6 +96,7 @@ impl Outbound {
     /// Drains the store, and returns the frames of the new batches. `may` is the upper bound of
     /// this node's state. Unless `needs_states` is set, because peers or the log read them, the
     /// batches are empty.
+    #[inline(never)] // benches/instructions counts the calls of this function.
     pub(crate) fn drain(
         &mut self,
         context: &BatchContext<'_>,
