@@ -29,7 +29,7 @@ pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
 pub use table::{
     Allowance, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS, MINUTE_MS,
-    PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet,
+    PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

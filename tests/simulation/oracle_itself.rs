@@ -9,7 +9,7 @@ use crate::simulator::keys::{DATABASES, KEY_IDS, key_of, show};
 use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin, expect};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
-use headcount_base::{Replica, hash};
+use headcount_base::Replica;
 use headcount_store::{ChangeHistory, Keyspace};
 
 const START_MS: u64 = 1_700_000_000_000;
@@ -86,7 +86,7 @@ fn run(seed: u64) -> Result<(), String> {
 
 #[test]
 fn states_merged_directly_are_what_the_oracle_says() {
-    hash::fix_seed(runner::HASH_SEED);
+    runner::fix_hash_seed();
     for seed in 0..400 {
         run(seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }

@@ -39,6 +39,7 @@ impl Machine {
     }
 
     fn start(node: u32, start: u64, disk: Disk, ms: u64) -> Machine {
+        crate::simulator::runner::fix_hash_seed();
         let epoch = 10 * start as u32 + node;
         let seeds = vec!["node-9:7000".to_owned()];
         let incarnation = u64::from(node);

@@ -4,7 +4,7 @@ use super::value_snapshot::ValueSnapshot;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use crate::table::{SHARDS, Shard, db_of, lock_number};
+use crate::table::{SHARDS_MAX, Shard, db_of, lock_number};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
 use headcount_crdt::Kind;
@@ -16,7 +16,7 @@ use rand::seq::IndexedRandom;
 const POSITION_BITS: u32 = 20;
 /// Number of bits of a SCAN cursor.
 pub const SCAN_CURSOR_BITS: u32 = POSITION_BITS + 10;
-const _: () = assert!(SHARDS <= 1 << (SCAN_CURSOR_BITS - POSITION_BITS));
+const _: () = assert!(SHARDS_MAX <= 1 << (SCAN_CURSOR_BITS - POSITION_BITS));
 const POSITION_MASK: u64 = (1 << POSITION_BITS) - 1;
 
 /// Number of random shards that RANDOMKEY tries before it goes through all of them.

@@ -8,7 +8,7 @@ use super::set::SetView;
 use crate::forms::{AccessError, AccessTime, DIRTY, Entry, StringValue};
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
-use crate::table::{Keyspace, SHARDS, Shard};
+use crate::table::{Keyspace, Shard, shard_count};
 use headcount_base::prefetch;
 use headcount_config::EventClasses;
 use smallvec::SmallVec;
@@ -65,7 +65,7 @@ impl Keyspace {
         if shards.is_empty() || cfg!(feature = "model") {
             return 0;
         }
-        let number = |key: &KeyRef<'_>| self.lock_of(*key) as usize % SHARDS;
+        let number = |key: &KeyRef<'_>| self.lock_of(*key) as usize % shard_count();
         let is_one_key = requests.iter().all(|(key, _)| key.hash == requests[0].0.hash);
         if !is_one_key {
             requests.iter().for_each(|(key, _)| prefetch(&*shards[number(key)]));

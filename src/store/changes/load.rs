@@ -5,7 +5,7 @@
 use super::Readers;
 use crate::forms::{Entry, State, StringChange};
 use crate::key::KeyRef;
-use crate::table::{EntrySummary, Keyspace, SHARDS, Shard, load_entries, lock_number};
+use crate::table::{EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{DecodedState, KeyDelta, StringPatch};
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,10 +43,10 @@ impl Keyspace {
 
     /// Reserves capacity for this number of keys in a database.
     pub fn reserve(&self, db: u16, keys: u64) {
-        let each = keys / SHARDS as u64;
+        let each = keys / shard_count() as u64;
         // The margin is four standard deviations of the number of keys in a shard.
         let each = usize::try_from(each + 4 * each.isqrt()).unwrap_or(usize::MAX);
-        for shard in 0..SHARDS as u32 {
+        for shard in 0..shard_count() as u32 {
             self.shard(lock_number(db, shard)).write().reserve(each);
         }
     }

@@ -1,7 +1,7 @@
 //! Reads the whole keyspace for a snapshot, while commands change it.
 
 use crate::key::KeyRef;
-use crate::table::{Keyspace, SHARDS, lock_number};
+use crate::table::{Keyspace, lock_number, shard_count};
 use headcount_base::{Name, Tag};
 use headcount_crdt::Key;
 
@@ -13,7 +13,7 @@ const MEMBERS_AT_ONCE: usize = 512;
 impl Keyspace {
     /// The number of parts in which [`Keyspace::save`] reads a database.
     pub fn parts(&self) -> u32 {
-        SHARDS as u32
+        shard_count() as u32
     }
 
     /// Reads all keys of one part of a database, a few at a time under a shared lock. `sink` gets

@@ -11,6 +11,7 @@ use super::recording::Recording;
 use super::removals::Removals;
 use super::retried::Retried;
 use super::shard::Shard;
+use super::shard_count::shard_count;
 use super::slots::SlotDigests;
 use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
 use super::write_signal::WriteSignal;
@@ -21,22 +22,11 @@ use crate::locks::sync::{self, RwLock};
 use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
-use headcount_base::hash::{SHARD_BITS, SHARD_SHIFT};
+use headcount_base::hash::SHARD_SHIFT;
 use headcount_base::{Name, Replica, Stamp};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-
-/// Number of shards in a database. Shards are small, so that a growing table, a SCAN or an expiry
-/// step blocks few keys. The model checker needs fewer, to try all interleavings. Simulators and
-/// debug builds have fewer because they create and sweep many databases.
-pub(crate) const SHARDS: usize = match () {
-    () if cfg!(feature = "model") => 4,
-    () if cfg!(feature = "few-shards") => 8,
-    () if cfg!(debug_assertions) => 128,
-    () => 1024,
-};
-const _: () = assert!(SHARDS as u64 - 1 <= SHARD_BITS >> SHARD_SHIFT);
 
 type Shards = Box<[CachePadded<RwLock<Shard>>]>;
 
@@ -288,12 +278,12 @@ impl Keyspace {
 
     /// The lock number of a key's shard. Shards are locked in ascending order of these numbers.
     pub(crate) fn lock_of(&self, key: KeyRef<'_>) -> u32 {
-        let shard = (key.hash >> SHARD_SHIFT) as usize % SHARDS;
-        u32::from(key.db) * SHARDS as u32 + shard as u32
+        let shard = (key.hash >> SHARD_SHIFT) as usize % shard_count();
+        u32::from(key.db) * shard_count() as u32 + shard as u32
     }
 
     pub(crate) fn shard(&self, lock: u32) -> &RwLock<Shard> {
-        let (db, shard) = (lock as usize / SHARDS, lock as usize % SHARDS);
+        let (db, shard) = (lock as usize / shard_count(), lock as usize % shard_count());
         // SELECT, MOVE, COPY and SWAPDB refuse unknown databases; the last one is only a fallback.
         let last = || &self.databases[self.databases.len() - 1];
         &self.create_database(self.database_cell(db).unwrap_or_else(last)).shards[shard]
@@ -340,24 +330,26 @@ impl Keyspace {
 
     /// The lock numbers of all databases in use, in ascending order.
     pub(crate) fn locks_in_use(&self) -> impl Iterator<Item = u32> {
-        let all = |db: u16| (0..SHARDS as u32).map(move |shard| lock_number(db, shard));
+        let all = |db: u16| (0..shard_count() as u32).map(move |shard| lock_number(db, shard));
         self.all_databases().flat_map(move |(db, _)| all(db))
     }
 }
 
 /// Lock number of a shard.
 pub(crate) fn lock_number(db: u16, shard: u32) -> u32 {
-    u32::from(db) * SHARDS as u32 + shard
+    u32::from(db) * shard_count() as u32 + shard
 }
 
 /// The database to which a lock number belongs.
 pub(crate) fn db_of(lock: u32) -> u16 {
-    (lock as usize / SHARDS) as u16
+    (lock as usize / shard_count()) as u16
 }
 
 fn make_database() -> Database {
     Database {
-        shards: (0..SHARDS).map(|_| CachePadded::new(RwLock::new(Shard::default()))).collect(),
+        shards: (0..shard_count())
+            .map(|_| CachePadded::new(RwLock::new(Shard::default())))
+            .collect(),
         dirty: DirtyShards::default(),
         digests: SlotDigests::default(),
     }

@@ -5,7 +5,8 @@
 //! before the entry's flag: a thread that finds the entry marked knows that any later drain visits
 //! the shard.
 
-use super::keyspace::{Keyspace, SHARDS};
+use super::keyspace::Keyspace;
+use super::shard_count::{SHARDS_MAX, shard_count};
 use crate::forms::{DIRTY, Entry, GROUPED};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
 use headcount_base::{Stamp, prefetch};
@@ -77,7 +78,7 @@ impl DirtyEntries {
 /// The capacity to which a shard's lists shrink after a drain.
 pub(crate) const KEPT: usize = 16;
 
-const WORDS: usize = SHARDS.div_ceil(64);
+const WORDS: usize = SHARDS_MAX.div_ceil(64);
 
 /// The shards of a database that have dirty entries, one bit each.
 #[derive(Debug)]
@@ -163,7 +164,7 @@ impl Keyspace {
     }
 
     pub(crate) fn raise_dirty(&self, lock: u32) {
-        let (db, shard) = (lock as usize / SHARDS, lock as usize % SHARDS);
+        let (db, shard) = (lock as usize / shard_count(), lock as usize % shard_count());
         if let Some(database) = self.database(db) {
             database.dirty.raise(shard);
             self.written.raise();

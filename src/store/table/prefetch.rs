@@ -1,7 +1,8 @@
 //! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
-use super::keyspace::{Keyspace, SHARDS};
+use super::keyspace::Keyspace;
 use super::shard::Shard;
+use super::shard_count::shard_count;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
@@ -43,7 +44,8 @@ impl Keyspace {
         if shards.is_empty() || cfg!(feature = "model") {
             return;
         }
-        let shard = |hash| &shards[self.lock_of(KeyRef { db, name: b"", hash }) as usize % SHARDS];
+        let shard =
+            |hash| &shards[self.lock_of(KeyRef { db, name: b"", hash }) as usize % shard_count()];
         for hashes in hashes.chunks(AT_ONCE) {
             hashes.iter().for_each(|&hash| prefetch(&**shard(hash)));
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();

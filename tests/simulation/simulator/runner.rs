@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// Default number of seeds, small enough for builds without optimisation.
 const SEEDS: u64 = 12;
 /// The seed with which simulations hash names.
-pub const HASH_SEED: u64 = 0x5EED;
+const HASH_SEED: u64 = 0x5EED;
 
 /// Runs a world to its end. An error describes a violated guarantee.
 pub type Check = fn(&mut World<'_>) -> Result<Outcome, String>;
@@ -30,9 +30,13 @@ pub fn run_without_budgets(plan: &Plan) -> Result<Outcome, String> {
     run_logging(plan, |world| world.finish_without_budgets(), false).0
 }
 
-/// Fixes the hash seed. To be called before anything is hashed.
+/// Fixes the hash seed and the number of shards. A test calls this before it creates a store.
 pub fn fix_hash_seed() {
     assert!(hash::fix_seed(HASH_SEED), "another test has hashed names by another seed");
+    assert!(
+        headcount_store::use_few_shards(),
+        "the store was used before, or this is no debug build"
+    );
 }
 
 fn run_logging(

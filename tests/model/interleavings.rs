@@ -1,6 +1,4 @@
 //! Tests counting and locking under many thread interleavings, which shuttle chooses.
-//!
-//! `cargo test -p headcount-simulation --features model --test model`
 
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{Deadline, Delta, Key, LocalContribution};
