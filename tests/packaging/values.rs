@@ -234,7 +234,8 @@ fn the_defaults_of_the_first_chart_are_enough() {
         let from = if name == "values.yaml" { released_chart() } else { chart() };
         symlink(from.join(&name), folder.path().join(name)).expect("a link");
     }
-    let expected = render(&chart(), "password: a", &[]).expect("a chart");
+    // The old defaults name the old image.
+    let expected = render(&chart(), "password: a\nimage: headcount:0.1.0", &[]).expect("a chart");
     assert_eq!(render(folder.path(), "password: a", &[]), Ok(expected));
 }
 
