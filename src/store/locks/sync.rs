@@ -1,5 +1,5 @@
 //! Locks and atomics of the store's shared data. With the feature `model` they are replaced by
-//! versions whose interleavings `tests/model/interleavings.rs` chooses, and which work only under its
+//! versions whose interleavings `tests/model` chooses, and which work only under its
 //! scheduler.
 
 #[cfg(not(feature = "model"))]
