@@ -9,11 +9,17 @@ pub struct Clock {
     last: AtomicU64,
     /// Stamps follow the wall clock only up to this time, in Unix milliseconds.
     limit_ms: AtomicU64,
+    /// The limit minus the monotonic time at which it was set.
+    limit_origin_ms: AtomicU64,
 }
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock { last: AtomicU64::new(0), limit_ms: AtomicU64::new(u64::MAX) }
+        Clock {
+            last: AtomicU64::new(0),
+            limit_ms: AtomicU64::new(u64::MAX),
+            limit_origin_ms: AtomicU64::new(0),
+        }
     }
 }
 
@@ -29,9 +35,21 @@ impl Clock {
         Stamp(last).next(now_ms)
     }
 
-    /// Follows the wall clock only up to `until_ms` from now on.
-    pub fn limit(&self, until_ms: u64) {
-        self.limit_ms.store(until_ms, Ordering::Relaxed);
+    /// Follows the wall clock only up to `until_ms` from the monotonic time `mono_ms` on.
+    pub fn limit(&self, until_ms: u64, mono_ms: u64) {
+        self.limit_origin_ms.store(until_ms.saturating_sub(mono_ms), Ordering::Relaxed);
+        self.limit_ms.store(until_ms, Ordering::Release);
+    }
+
+    /// If the wall clock `now_ms` is beyond the limit, raises the limit by the monotonic time since
+    /// it was set. After a pause of the process, new writes would otherwise get stamps from its
+    /// beginning, and lose to earlier writes of other nodes.
+    #[inline]
+    pub fn extend_limit(&self, now_ms: u64, mono_ms: impl FnOnce() -> u64) {
+        if now_ms > self.limit_ms.load(Ordering::Acquire) {
+            let until_ms = self.limit_origin_ms.load(Ordering::Relaxed).saturating_add(mono_ms());
+            self.limit_ms.fetch_max(until_ms, Ordering::Relaxed);
+        }
     }
 
     /// The wall clock, capped at the limit.
@@ -202,13 +220,24 @@ mod tests {
     }
 
     #[test]
+    fn the_limit_follows_a_pause_but_not_a_jump() {
+        let clock = Clock::default();
+        clock.limit(5_000, 100);
+        clock.extend_limit(4_000, || unreachable!("the clock is read in vain"));
+        clock.extend_limit(7_000, || 3_100);
+        assert_eq!(clock.stamp(7_000), Stamp::at_ms(7_000));
+        clock.extend_limit(900_000, || 3_200);
+        assert_eq!(clock.stamp(900_000), Stamp::at_ms(8_100));
+    }
+
+    #[test]
     fn stamps_follow_the_wall_clock_up_to_the_limit() {
         let clock = Clock::default();
-        clock.limit(5_000);
+        clock.limit(5_000, 0);
         assert_eq!(clock.stamp(4_000), Stamp::at_ms(4_000));
         assert_eq!(clock.stamp(9_000), Stamp::at_ms(5_000));
         assert!(clock.stamp(9_000) > Stamp::at_ms(5_000));
-        clock.limit(u64::MAX);
+        clock.limit(u64::MAX, 0);
         assert_eq!(clock.stamp(9_000), Stamp::at_ms(9_000));
     }
 }

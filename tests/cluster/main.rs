@@ -40,6 +40,7 @@ mod namespaces;
 mod old_copies;
 mod once;
 mod overview;
+mod pauses;
 mod peer_nodes;
 mod peer_port;
 mod rebalance;

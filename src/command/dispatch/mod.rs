@@ -72,6 +72,9 @@ impl<'b, 'c> Batch<'b, 'c> {
         config: &'c mut CachedConfig,
         now_ms: u64,
     ) -> Batch<'b, 'c> {
+        if let Some(cluster) = &node.cluster {
+            node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms);
+        }
         Batch { node, recorder, config, now_ms, stopwatch: Stopwatch::start(), last: None }
     }
 

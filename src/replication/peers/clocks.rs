@@ -48,7 +48,8 @@ impl PeerTable {
     pub(crate) fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
         let connected = self.values().filter(|peer| peer.link_in().is_some());
         let latest_ms = connected.filter_map(|peer| peer.clock.offset.peer_ms(now)).max();
-        keyspace.limit_stamps(latest_ms.map_or(u64::MAX, |ms| ms.saturating_add(slack_ms)));
+        let until_ms = latest_ms.map_or(u64::MAX, |ms| ms.saturating_add(slack_ms));
+        keyspace.limit_stamps(until_ms, now.mono_ms);
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from

@@ -165,9 +165,16 @@ impl Keyspace {
         self.clock.stamp(now_ms)
     }
 
-    /// Limits how far new stamps follow the wall clock (Unix milliseconds).
-    pub fn limit_stamps(&self, until_ms: u64) {
-        self.clock.limit(until_ms);
+    /// Limits how far new stamps follow the wall clock (Unix milliseconds). `mono_ms` is the
+    /// current monotonic time.
+    pub fn limit_stamps(&self, until_ms: u64, mono_ms: u64) {
+        self.clock.limit(until_ms, mono_ms);
+    }
+
+    /// Raises a limit of stamps that was not renewed in time; see [`Clock::extend_limit`].
+    #[inline]
+    pub fn extend_stamp_limit(&self, now_ms: u64, mono_ms: impl FnOnce() -> u64) {
+        self.clock.extend_limit(now_ms, mono_ms);
     }
 
     /// The wall clock, capped by [`Keyspace::limit_stamps`].
