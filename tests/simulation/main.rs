@@ -17,6 +17,7 @@ mod deletions;
 mod delivery;
 mod healing;
 mod heartbeats;
+mod life;
 mod many_groups;
 mod members;
 mod moves;
@@ -43,6 +44,6 @@ mod planted;
 #[cfg(debug_assertions)]
 mod planted_halves;
 
-/// The simulators spend a fifth of their time in the system's allocator.
+/// It wraps mimalloc, because the simulators spend a fifth of their time in the system's allocator.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: life::memory::AccountingAllocator = life::memory::AccountingAllocator;

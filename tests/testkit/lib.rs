@@ -1,9 +1,11 @@
 //! What tests, fuzz targets and benchmarks share.
 //!
-//! - Without features: seeds, random numbers, waits and the linearizability checker.
+//! - Without features: seeds, random numbers, waits, the linearizability checker, and the workloads
+//!   and phases of a cluster's life.
 //! - With `core`: replication engines, a faulty disk and the properties of parsers.
 //! - With `servers`: the launcher of servers, free ports, a TCP proxy and certificates.
 
+pub mod life;
 pub mod linearizability;
 pub mod random;
 pub mod seeds;

@@ -1,0 +1,320 @@
+//! Three nodes in virtual time. Their work takes no time, and their disks never fail.
+
+use super::clock::Clock;
+use super::commands::execute;
+use super::network::Connection;
+use super::process::{Process, address_of};
+use headcount_base::Replica;
+use headcount_replication::{JournalRecord, LinkId, Now};
+use headcount_store::{KeyRef, Mode};
+use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
+use headcount_testkit::random::Random;
+use std::collections::BTreeMap;
+use std::io;
+use std::mem::take;
+
+/// The time in which new nodes have met and serve clients.
+const FORMED_MS: u64 = 10_000;
+/// Interval of syncs, as with `appendfsync everysec`.
+const SYNC_MS: u64 = 1_000;
+/// The time that a node has to send its last writes when it shuts down.
+const SHUTDOWN_MS: u64 = 100;
+/// The time from the end of a process to the start of the next, in a restart.
+const RESTART_MS: u64 = 500;
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
+    Running,
+    Paused,
+    StopsAt(u64),
+    StartsAt(u64),
+}
+
+#[derive(Default)]
+struct Machine {
+    id: u32,
+    process: Option<Process>,
+    state: State,
+    log: Vec<JournalRecord>,
+    next_sync_ms: u64,
+    /// The connections that have closed since the process last ran.
+    closed: Vec<LinkId>,
+}
+
+impl Machine {
+    fn awake(&mut self) -> Option<&mut Process> {
+        self.process.as_mut().filter(|_| self.state != State::Paused)
+    }
+}
+
+pub struct SimulatedCluster {
+    clock: Clock,
+    now_ms: u64,
+    machines: [Machine; NODES],
+    connections: BTreeMap<LinkId, Connection>,
+    last_link: LinkId,
+    cut_off: Option<usize>,
+    /// Draws ids and epochs, which thus take as many bytes as real ones.
+    random: Random,
+    totals: Usage,
+}
+
+impl SimulatedCluster {
+    pub fn start(clock: Clock) -> SimulatedCluster {
+        let mut random = Random::new(1, 1);
+        let machine = |_| Machine { id: random.next() as u32, ..Machine::default() };
+        let mut cluster = SimulatedCluster {
+            clock,
+            now_ms: 0,
+            machines: std::array::from_fn(machine),
+            connections: BTreeMap::new(),
+            last_link: 0,
+            cut_off: None,
+            random,
+            totals: Usage::default(),
+        };
+        (0..NODES).for_each(|node| cluster.start_process(node));
+        cluster.wait_until(FORMED_MS).expect("the nodes meet");
+        cluster
+    }
+
+    fn now(&self) -> Now {
+        self.clock.now(self.now_ms)
+    }
+
+    fn start_process(&mut self, node: usize) {
+        let seeds = [address_of(self.machines[if node == 0 { 2 } else { 0 }].id)];
+        let (now, machine) = (self.now(), &mut self.machines[node]);
+        let replica = Replica { node: machine.id, epoch: self.random.next() as u32 };
+        machine.process = Some(Process::start(replica, &seeds, &machine.log, now));
+        machine.state = State::Running;
+        machine.closed.clear();
+        self.sync(node);
+    }
+
+    fn end_process(&mut self, node: usize) {
+        self.disconnect(node);
+        self.machines[node].process.take().expect("a running node").end();
+    }
+
+    fn disconnect(&mut self, node: usize) {
+        let links = self.connections.iter().filter(|(_, it)| it.from == node || it.to == node);
+        let links: Vec<LinkId> = links.map(|(link, _)| *link).collect();
+        links.into_iter().for_each(|link| self.close(link));
+    }
+
+    fn close(&mut self, link: LinkId) {
+        if let Some(Connection { from, to, .. }) = self.connections.remove(&link) {
+            self.machines[from].closed.push(link);
+            self.machines[to].closed.push(link);
+        }
+    }
+
+    fn sync(&mut self, node: usize) {
+        let (now, machine) = (self.now(), &mut self.machines[node]);
+        let records = machine.awake().map(|process| process.sync(now)).unwrap_or_default();
+        self.totals.disk_bytes += records.iter().map(|it| it.payload.len() as u64).sum::<u64>();
+        machine.log.extend(records);
+        machine.next_sync_ms = self.now_ms + SYNC_MS;
+    }
+
+    /// Returns when a node has something to do next.
+    fn due_ms(&self, node: usize) -> u64 {
+        let machine = &self.machines[node];
+        match (&machine.process, machine.state) {
+            (_, State::StartsAt(at_ms)) => at_ms,
+            (None, _) | (_, State::Paused) => u64::MAX,
+            (_, State::StopsAt(_)) => self.now_ms,
+            _ if !machine.closed.is_empty() => self.now_ms,
+            (Some(process), State::Running) => {
+                let incoming = self.connections.values().filter(|it| it.to == node);
+                let own_ms = self.clock.reaches_ms(process.due_ms()).min(machine.next_sync_ms);
+                incoming.filter_map(Connection::next_arrival_ms).fold(own_ms, u64::min)
+            }
+        }
+    }
+
+    /// Does what the threads of a server would do now.
+    fn run_node(&mut self, node: usize) -> io::Result<()> {
+        match self.machines[node].state {
+            State::StopsAt(at_ms) if at_ms <= self.now_ms => {
+                self.sync(node);
+                self.end_process(node);
+                self.machines[node].state = State::StartsAt(at_ms + RESTART_MS);
+            }
+            State::StartsAt(at_ms) if at_ms <= self.now_ms => self.start_process(node),
+            _ => {}
+        }
+        self.receive(node)?;
+        self.tick(node);
+        let machine = &mut self.machines[node];
+        let is_sync_due = machine.next_sync_ms <= self.now_ms;
+        if machine.awake().is_some_and(|process| is_sync_due || process.engine().wants_sync()) {
+            self.sync(node);
+        }
+        self.send(node);
+        Ok(())
+    }
+
+    fn receive(&mut self, node: usize) -> io::Result<()> {
+        let (now, closed) = (self.now(), take(&mut self.machines[node].closed));
+        let Some(process) = self.machines[node].awake() else { return Ok(()) };
+        process.run(|engine, _| closed.iter().for_each(|link| engine.closed(*link, now)));
+        let mut blocked_senders = Vec::new();
+        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.to == node) {
+            blocked_senders.extend((!connection.has_room()).then_some(connection.from));
+            let bytes = connection.arrive(self.now_ms) as u64;
+            if bytes == 0 {
+                continue;
+            }
+            process.run(|engine, _| engine.transferred(*link, bytes, now));
+            while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
+                let received = process.run(|engine, keyspace| {
+                    engine.receive(keyspace, *link, frame.kind, &frame.payload, now)
+                });
+                received.map_err(io::Error::other)?;
+            }
+        }
+        blocked_senders.into_iter().for_each(|sender| self.send(sender));
+        Ok(())
+    }
+
+    fn tick(&mut self, node: usize) {
+        let now = self.now();
+        let Some(process) = self.machines[node].awake() else { return };
+        let is_due = process.due_ms() <= now.mono_ms;
+        let (dials, closings) = process.run(|engine, keyspace| {
+            let dials = is_due.then(|| {
+                engine.tick(keyspace, now);
+                keyspace.deferred_frees.free_all();
+                engine.dials(now)
+            });
+            (dials, engine.take_closings())
+        });
+        closings.into_iter().for_each(|(link, _)| self.close(link));
+        dials.iter().flatten().for_each(|dial| self.dial(node, &dial.address));
+    }
+
+    /// Connects to an address. The handshake takes no time.
+    fn dial(&mut self, from: usize, address: &str) {
+        self.last_link += 1;
+        let (now, link) = (self.now(), self.last_link);
+        let Some(dialler) = self.machines[from].awake() else { return };
+        let greeting = dialler.run(|engine, _| engine.greeting());
+        let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
+        let to = to.filter(|to| self.cut_off.is_none_or(|node| node != from && node != *to));
+        let answer = to.and_then(|to| self.machines[to].awake()).map(|acceptor| {
+            acceptor
+                .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), now)))
+        });
+        if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
+            self.connections.insert(link, Connection::new(from, to));
+        }
+        let Some(dialler) = self.machines[from].awake() else { return };
+        let is_open = dialler.run(|engine, keyspace| match answer.clone() {
+            Some((peer, Ok(resume))) => engine.opened(link, address, peer, resume, now).is_ok(),
+            other => {
+                engine.refused(keyspace, address, other.and_then(|(_, it)| it.err()), now);
+                false
+            }
+        });
+        if !is_open {
+            self.close(link);
+        }
+    }
+
+    fn send(&mut self, node: usize) {
+        let Some(process) = self.machines[node].awake() else { return };
+        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == node) {
+            while connection.has_room() {
+                let number = connection.frames_sent;
+                let frame = process.run(|engine, _| Some(engine.next_frame(*link)?.encode(number)));
+                let Some(frame) = frame else { break };
+                self.totals.peer_bytes += frame.len() as u64;
+                connection.send(&frame, self.now_ms);
+            }
+        }
+    }
+
+    fn replace(&mut self, node: usize) {
+        let lost = self.machines[node].id;
+        let member = self.machines.iter_mut().find_map(Machine::awake).expect("a running node");
+        assert!(member.run(|engine, _| engine.forget(lost)), "the lost node was a member");
+        self.machines[node] = Machine { id: self.random.next() as u32, ..Machine::default() };
+        self.start_process(node);
+    }
+}
+
+impl Cluster for SimulatedCluster {
+    fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    fn wait_until(&mut self, at_ms: u64) -> io::Result<()> {
+        while self.now_ms < at_ms {
+            let due_ms: [u64; NODES] = std::array::from_fn(|node| self.due_ms(node));
+            let now_ms = due_ms.into_iter().fold(at_ms, u64::min).max(self.now_ms + 1);
+            self.now_ms = now_ms;
+            for node in (0..NODES).filter(|node| due_ms[*node] <= now_ms) {
+                self.run_node(node)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn primary(&self) -> Option<usize> {
+        None
+    }
+
+    fn call(&mut self, node: usize, commands: &[(&str, Command<'_>)]) -> io::Result<Answer> {
+        let (now, second_ms, machine) =
+            (self.now(), self.clock.second_ms, &mut self.machines[node]);
+        let process = machine.process.as_mut().filter(|_| machine.state == State::Running);
+        let Some(process) = process.filter(|it| it.engine().readiness().is_ready()) else {
+            return Ok(Answer::Unavailable);
+        };
+        let replies = commands.iter().map(|(name, command)| {
+            process.run(|_, keyspace| {
+                let key = KeyRef::new(0, name.as_bytes());
+                let mut keys = keyspace.open(key, Mode::Exclusive, now.wall_ms);
+                execute(&mut keys, key, *command, second_ms).map_err(|error| format!("{error:?}"))
+            })
+        });
+        let replies: Result<Vec<_>, String> = replies.collect();
+        self.run_node(node)?;
+        Ok(replies.map_or_else(Answer::Error, Answer::Replies))
+    }
+
+    fn apply(&mut self, fault: Fault, node: usize) -> io::Result<()> {
+        let machine = &mut self.machines[node];
+        match fault {
+            Fault::Pause => machine.state = State::Paused,
+            Fault::Resume => machine.state = State::Running,
+            Fault::Kill => self.end_process(node),
+            Fault::Start => self.start_process(node),
+            Fault::Cut => {
+                self.cut_off = Some(node);
+                self.disconnect(node);
+            }
+            Fault::Heal => self.cut_off = None,
+            Fault::Restart => {
+                machine.awake().expect("a running node").run(|engine, _| engine.end_service());
+                machine.state = State::StopsAt(self.now_ms + SHUTDOWN_MS);
+            }
+            Fault::Replace => self.replace(node),
+        }
+        Ok(())
+    }
+
+    fn usage(&mut self) -> io::Result<Usage> {
+        let mut usage = self.totals;
+        for process in self.machines.iter_mut().filter_map(|machine| machine.process.as_mut()) {
+            let memory = &mut process.memory;
+            usage.allocated_bytes = usage.allocated_bytes.max(memory.bytes as u64);
+            usage.peak_bytes = usage.peak_bytes.max(memory.peak_bytes as u64);
+            memory.peak_bytes = memory.bytes;
+        }
+        Ok(usage)
+    }
+}

@@ -1,0 +1,60 @@
+//! A connection between two nodes, with a fixed delay and bandwidth.
+
+use headcount_replication::FrameReader;
+use std::collections::VecDeque;
+
+const DELAY_MS: u64 = 1;
+/// 4 Mbit/s, so that catching up takes seconds although there is little data.
+const BYTES_PER_MS: u64 = 500;
+/// The sockets take no further frame while they hold this much.
+const BUFFER_BYTES: usize = 256 << 10;
+/// A large frame arrives in segments, each of which is a sign of life.
+const SEGMENT_BYTES: usize = 16 << 10;
+
+/// Only the node that has dialled sends.
+pub struct Connection {
+    pub from: usize,
+    pub to: usize,
+    pub frames_sent: u32,
+    pub reader: FrameReader,
+    /// The segments in transit, each with the time of its arrival.
+    segments: VecDeque<(u64, Vec<u8>)>,
+    buffered_bytes: usize,
+    /// When the last segment has left, counted in the time that a byte takes.
+    busy_until: u64,
+}
+
+impl Connection {
+    pub fn new(from: usize, to: usize) -> Connection {
+        let (reader, segments) = (FrameReader::new(1 << 30), VecDeque::new());
+        Connection { from, to, frames_sent: 0, reader, segments, buffered_bytes: 0, busy_until: 0 }
+    }
+
+    pub fn has_room(&self) -> bool {
+        self.buffered_bytes < BUFFER_BYTES
+    }
+
+    pub fn send(&mut self, frame: &[u8], now_ms: u64) {
+        self.frames_sent += 1;
+        self.buffered_bytes += frame.len();
+        for segment in frame.chunks(SEGMENT_BYTES) {
+            self.busy_until = self.busy_until.max(now_ms * BYTES_PER_MS) + segment.len() as u64;
+            self.segments.push_back((self.busy_until / BYTES_PER_MS + DELAY_MS, segment.to_vec()));
+        }
+    }
+
+    pub fn next_arrival_ms(&self) -> Option<u64> {
+        self.segments.front().map(|(at_ms, _)| *at_ms)
+    }
+
+    /// Gives the reader what has arrived, and returns the number of bytes.
+    pub fn arrive(&mut self, now_ms: u64) -> usize {
+        let count = self.segments.partition_point(|(at_ms, _)| *at_ms <= now_ms);
+        let before_bytes = self.buffered_bytes;
+        for (_, segment) in self.segments.drain(..count) {
+            self.buffered_bytes -= segment.len();
+            self.reader.push(&segment);
+        }
+        before_bytes - self.buffered_bytes
+    }
+}

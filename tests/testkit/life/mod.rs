@@ -1,0 +1,16 @@
+//! The life of a cluster of three nodes: what applications ask of it, what happens to it meanwhile,
+//! and what that costs. The benchmark runs it on processes, and the simulator in virtual time; each
+//! implements [`Cluster`]. docs/benchmarks/running.md describes the method.
+
+mod balancer;
+mod cluster;
+mod lag;
+mod phases;
+mod report;
+mod run;
+mod workloads;
+
+pub use cluster::{Answer, Cluster, Command, Fault, NODES, Reply, Usage};
+pub use report::{Measure, PhaseReport, Statistic, Wrong};
+pub use run::{Size, run};
+pub use workloads::{MIXED, WORKLOADS, Workload};

@@ -1,0 +1,130 @@
+//! Takes a cluster through all phases under one workload.
+
+use super::balancer::Balancer;
+use super::cluster::Cluster;
+use super::lag::Probe;
+use super::phases::{PHASES, Phase, WARM_UP};
+use super::report::{PhaseReport, Sample};
+use super::workloads::{Application, Workload};
+use std::io;
+use std::mem::take;
+
+/// The time without requests after which all nodes have to show the right results.
+const SETTLE_MS: u64 = 1_000;
+/// Requests that are later than this are left out, so that no burst follows a stall.
+const LATE_MS: u64 = 100;
+/// Time between the requests of a burst.
+const BURST_GAP_MS: u64 = 3;
+/// Even a shortened phase goes on for this long after its last step.
+const AFTER_STEPS_S: u64 = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Size {
+    /// The numbers of users, sessions and keys are proportional to this rate.
+    pub requests_per_s: usize,
+    /// So many requests follow each other closely. It has to divide the rate.
+    pub burst: usize,
+    /// Number of members in each heartbeat to the large set.
+    pub members_per_request: usize,
+    /// Duration of the phases, where 100 is the usual one.
+    pub duration_percent: u64,
+}
+
+/// Runs the workload on an empty cluster, and returns a report for each phase.
+///
+/// # Errors
+/// Fails if the cluster does, or if it takes no commands for minutes.
+pub fn run(
+    cluster: &mut dyn Cluster,
+    workload: &Workload,
+    size: Size,
+) -> io::Result<Vec<PhaseReport>> {
+    let empty = cluster.usage()?;
+    let application = (workload.start)(size);
+    let mut life = Life { balancer: Balancer::new(cluster), application, size, probe: None };
+    life.run_phase(&WARM_UP)?;
+    let mut reports = Vec::new();
+    for phase in &PHASES {
+        let samples = life.run_phase(phase)?;
+        if !life.balancer.is_split() {
+            life.balancer.cluster.wait_until(life.balancer.now_ms() + SETTLE_MS)?;
+            life.application.audit(&mut life.balancer)?;
+        }
+        let wrong = take(&mut life.balancer.wrong);
+        reports.push(PhaseReport { phase: phase.name, wrong, samples, empty });
+    }
+    Ok(reports)
+}
+
+struct Life<'c> {
+    balancer: Balancer<'c>,
+    application: Box<dyn Application>,
+    size: Size,
+    probe: Option<Probe>,
+}
+
+impl Life<'_> {
+    /// Returns a sample for each second of the phase.
+    fn run_phase(&mut self, phase: &Phase) -> io::Result<Vec<Sample>> {
+        let shortest_s = phase.steps.last().map_or(0, |(at_s, _)| *at_s) + AFTER_STEPS_S;
+        let duration_s = (phase.duration_s * self.size.duration_percent / 100).max(shortest_s);
+        let mut before = self.balancer.cluster.usage()?;
+        // The lag of one phase must not count for the next.
+        self.probe = None;
+        let mut samples = Vec::new();
+        for second in 0..duration_s {
+            for (_, step) in phase.steps.iter().filter(|(at_s, _)| *at_s == second) {
+                self.balancer.take_step(*step)?;
+            }
+            let mut sample = Sample { before, ..Sample::default() };
+            self.run_second(&mut sample)?;
+            // Reading the usage takes commands too, so a stall may be noticed only here.
+            let asked_ms = self.balancer.now_ms();
+            sample.after = self.balancer.cluster.usage()?;
+            self.balancer.note_wait(asked_ms);
+            sample.wait_ms = take(&mut self.balancer.longest_wait_ms);
+            before = sample.after;
+            samples.push(sample);
+        }
+        Ok(samples)
+    }
+
+    fn run_second(&mut self, sample: &mut Sample) -> io::Result<()> {
+        let (start_ms, rate) = (self.balancer.now_ms(), self.size.requests_per_s as u64);
+        if self.probe.is_none() {
+            self.probe = Some(Probe::write(&mut self.balancer)?);
+        }
+        let (burst, mut due_ms) = (self.size.burst as u64, start_ms);
+        // Each burst comes at a random time within its share of the second.
+        let spare_ms = 1_000 * burst / rate - (burst - 1) * BURST_GAP_MS;
+        for request in 0..rate {
+            due_ms = match request % burst {
+                0 => start_ms + 1_000 * request / rate + self.balancer.random.below(spare_ms),
+                _ => due_ms + BURST_GAP_MS,
+            };
+            self.wait_until(due_ms, sample)?;
+            if self.balancer.now_ms() <= due_ms + LATE_MS {
+                self.balancer.take_connection();
+                self.application.request(&mut self.balancer)?;
+                sample.requests += 1;
+            }
+        }
+        self.wait_until(start_ms + 1_000, sample)
+    }
+
+    /// Waits, and polls the probe meanwhile.
+    fn wait_until(&mut self, at_ms: u64, sample: &mut Sample) -> io::Result<()> {
+        while let Some(probe) = &mut self.probe {
+            if probe.due_ms > at_ms {
+                sample.lag_ms = probe.age_ms(&self.balancer);
+                break;
+            }
+            self.balancer.cluster.wait_until(probe.due_ms)?;
+            if probe.poll(&mut self.balancer)? {
+                sample.lag_ms = probe.age_ms(&self.balancer);
+                self.probe = None;
+            }
+        }
+        self.balancer.cluster.wait_until(at_ms)
+    }
+}
