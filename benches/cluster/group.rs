@@ -45,7 +45,7 @@ impl Group {
             let flags = [flags, &["--replicaof", "127.0.0.1", &port]].concat();
             servers.push(Server::redis_with(&flags)?);
         }
-        let group = Group { kind: Kind::Replicas, servers, proxies: Vec::new() };
+        let group = Group::of_redis(servers);
         until(PATIENCE, STEP, || {
             let master = group.servers[0].info_section("replication")?;
             Ok(master.matches("state=online").count() == replicas)
@@ -54,6 +54,11 @@ impl Group {
         group.servers[0].call(&["SET", "there", "1"])?;
         group.settle()?;
         Ok(group)
+    }
+
+    /// Takes over Redis servers that are running, of which the first is a primary.
+    pub fn of_redis(servers: Vec<Server>) -> Group {
+        Group { kind: Kind::Replicas, servers, proxies: Vec::new() }
     }
 
     /// Starts a single node. `with_cluster_port` lets it prepare for peers although there are none.
@@ -291,7 +296,8 @@ fn has_all_confirmed(report: &str) -> bool {
         && of_peers(report, "unconfirmed_batches").all(|batches| batches == 0)
 }
 
-fn field<'r>(report: &'r str, name: &str) -> Option<&'r str> {
+/// Returns a field of a section of INFO.
+pub fn field<'r>(report: &'r str, name: &str) -> Option<&'r str> {
     report.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 

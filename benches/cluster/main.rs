@@ -1,8 +1,9 @@
-//! Measures a cluster of three nodes that all accept writes: its cost, its replication lag, its
-//! memory and its recovery from partitions. It also measures nodes that divide the keys among them,
-//! what forwarding between these costs, how keys move, and events and history.
+//! Measures a cluster of three nodes that all accept writes: its life under faults, its cost, its
+//! replication lag, its memory and its recovery from partitions. It also measures many nodes at
+//! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
+//! and events and history.
 //!
-//! `cargo bench --bench cluster` takes about a quarter of an hour and stores the results in
+//! `cargo bench --bench cluster` takes about 25 minutes and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
 //! docs/benchmarks/running.md has the options.
 //!
@@ -15,12 +16,14 @@ mod group;
 mod healing;
 mod keys;
 mod lag;
+mod life;
 mod memory;
 mod moves;
 mod poll;
 mod recording;
 
 use headcount_bench_support as tools;
+use headcount_testkit::life::Size;
 use std::error::Error;
 use tools::parts::Part;
 
@@ -40,6 +43,8 @@ pub struct Extent {
     repeats: usize,
     /// Time for which one peer is down, in seconds.
     dead_s: u64,
+    /// The load and the duration of the part `life`.
+    life: Size,
 }
 
 const FULL: Extent = Extent {
@@ -50,19 +55,23 @@ const FULL: Extent = Extent {
     keys: 1_000_000,
     repeats: 3,
     dead_s: 90,
+    life: Size { requests_per_s: 50, burst: 1, members_per_request: 40, duration_percent: 100 },
 };
 const QUICK: Extent = Extent {
     turns: 2,
     turn_ms: 100,
-    many_nodes: 5,
+    many_nodes: 6,
     lags: 40,
     keys: 30_000,
     repeats: 1,
     dead_s: 10,
+    life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 9] = [
+const PARTS: [Part<Extent>; 11] = [
+    ("life", life::compare),
     ("cost", cost::compare),
+    ("many-nodes", cost::many_nodes::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("keys", keys::measure),

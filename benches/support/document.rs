@@ -19,14 +19,15 @@ pub struct Document {
 pub const ONE_NODE: Document = Document { file: "one-node.md", title: "One node, measured" };
 pub const THREE_NODES: Document =
     Document { file: "three-nodes.md", title: "Three nodes, measured" };
+pub const LIFE: Document = Document { file: "life.md", title: "The life of a cluster, measured" };
 pub const DURABILITY: Document = Document { file: "durability.md", title: "Durability, measured" };
 pub const LINEARIZABLE: Document =
     Document { file: "linearizable.md", title: "Linearizable keys, measured" };
 
-/// Whether the results of a full run belong in a document. They do not if rows are left out, or if
-/// the build that was measured cannot be named.
+/// Whether the results of a full run belong in a document. They do not if an option changes the
+/// run, or if the build that was measured cannot be named.
 pub fn takes_results() -> bool {
-    selection::only().is_none() && profile::measured_profile().is_some()
+    selection::is_default() && profile::measured_profile().is_some()
 }
 
 /// Writes a file that a document shows.

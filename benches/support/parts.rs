@@ -73,7 +73,7 @@ fn why_not() -> io::Result<Option<String>> {
 }
 
 /// Returns the line below a part's tables, with the command, the date, the machine and the build.
-fn under(bench: &str, name: &str) -> Result<String, std::fmt::Error> {
+pub fn under(bench: &str, name: &str) -> Result<String, std::fmt::Error> {
     let mut text = String::new();
     write!(text, "`cargo bench --bench {bench} -- {name}`, {}.", machine::today())?;
     write!(text, " {}. {}", machine::describe(), profile::describe())?;

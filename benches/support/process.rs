@@ -20,6 +20,17 @@ pub fn cpu_ns(_pid: u32) -> io::Result<u64> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// Returns the CPU time of the children that a process has waited for, in nanoseconds.
+///
+/// # Errors
+/// Fails in the same cases as [`cpu_ns`].
+pub fn children_cpu_ns(pid: u32) -> io::Result<u64> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    // The fields `cutime` and `cstime` are in hundredths of a second.
+    let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ').skip(13).take(2);
+    fields.map(|ticks| Ok(ticks.parse::<u64>().map_err(io::Error::other)? * 10_000_000)).sum()
+}
+
 /// Returns the CPU time of the calling thread in nanoseconds.
 ///
 /// # Errors
@@ -62,6 +73,16 @@ pub fn resident_bytes(pid: u32) -> io::Result<u64> {
 /// Fails in the same cases as [`cpu_ns`].
 pub fn peak_bytes(pid: u32) -> io::Result<u64> {
     status_bytes(pid, "VmHWM:")
+}
+
+/// Returns [`peak_bytes`], and resets it to the memory that is resident now.
+///
+/// # Errors
+/// Fails in the same cases as [`cpu_ns`].
+pub fn take_peak_bytes(pid: u32) -> io::Result<u64> {
+    let bytes = peak_bytes(pid)?;
+    fs::write(format!("/proc/{pid}/clear_refs"), "5")?;
+    Ok(bytes)
 }
 
 fn status_bytes(pid: u32, field: &str) -> io::Result<u64> {

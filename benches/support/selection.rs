@@ -1,10 +1,28 @@
-//! Selects rows of a table by the option `--only=TEXT,TEXT`.
+//! Selects rows of a table by the option `--only=TEXT,TEXT`, and reads other options.
 
 use std::io;
 
 /// Returns the value of `--only`, if the command line has it.
 pub fn only() -> Option<String> {
-    std::env::args().find_map(|word| word.strip_prefix("--only=").map(str::to_owned))
+    option("only")
+}
+
+fn option(name: &str) -> Option<String> {
+    std::env::args().find_map(|word| word.strip_prefix(&format!("--{name}=")).map(str::to_owned))
+}
+
+/// Returns the value of the option `--NAME=NUMBER`, if the command line has it.
+///
+/// # Errors
+/// Fails if the value is not a positive integer.
+pub fn number(name: &str) -> io::Result<Option<usize>> {
+    let invalid = || io::Error::other(format!("--{name} takes a positive integer"));
+    option(name).map(|it| it.parse().ok().filter(|it| *it > 0).ok_or_else(invalid)).transpose()
+}
+
+/// Whether the command line has no option with a value.
+pub fn is_default() -> bool {
+    !std::env::args().any(|word| word.starts_with("--") && word.contains('='))
 }
 
 /// Whether the row with this name is to be measured: it contains one of the texts of `--only`, or

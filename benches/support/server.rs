@@ -45,7 +45,7 @@ pub fn other_headcount() -> Option<OsString> {
 
 /// The paths of the programs to compare with. `REDIS_SERVER` can name one or more, separated like
 /// the directories in PATH; otherwise it is the redis-server in PATH.
-fn redis_programs() -> Vec<OsString> {
+pub fn redis_programs() -> Vec<OsString> {
     let named = env::var_os("REDIS_SERVER").unwrap_or("redis-server".into());
     env::split_paths(&named).map(OsString::from).collect()
 }

@@ -1,16 +1,14 @@
-//! What many real nodes cost while no client uses them.
+//! Many real nodes form a cluster and divide the keys. The benchmark `many-nodes` has their cost.
 
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::clients::{ask, connect, try_ask};
 use crate::support::{Server, eventually, free_port, program};
 
 const GROUPS: usize = 10;
 const NODES: usize = 3 * GROUPS;
-/// Time after which the nodes have finished the rounds that follow a move.
-const SETTLED: Duration = Duration::from_secs(15);
-const MEASURED: Duration = Duration::from_secs(20);
+const KEYS: usize = 1_000;
 
 /// Starts a node with a log. It dials the cluster port `seed`, and its own is returned.
 fn start(node: usize, seed: Option<u16>) -> (u16, Server) {
@@ -41,20 +39,9 @@ fn divide_slots(servers: &[Server]) {
     });
 }
 
-/// The CPU time that all nodes have taken.
-fn cpu_seconds(servers: &[Server]) -> f64 {
-    let ticks = |server: &Server| -> f64 {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.pid())).expect("a node");
-        let (_, fields) = stat.rsplit_once(") ").expect("the name of the program");
-        fields.split(' ').skip(11).take(2).map(|it| it.parse::<f64>().expect("a number")).sum()
-    };
-    // Linux reports these times in hundredths of a second.
-    servers.iter().map(ticks).sum::<f64>() / 100.0
-}
-
 #[test]
-#[ignore = "measures CPU time, and needs an optimised build"]
-fn benchmark_thirty_nodes_at_rest() {
+#[ignore = "needs an optimised build"]
+fn thirty_nodes_in_ten_groups_serve_all_keys() {
     let (seed, first) = start(0, None);
     let others = (1..NODES).map(|node| start(node, Some(seed)).1);
     let servers: Vec<Server> = [first].into_iter().chain(others).collect();
@@ -68,12 +55,13 @@ fn benchmark_thirty_nodes_at_rest() {
     }
     divide_slots(&servers);
     let mut client = connect(&servers[0]);
-    (0..1_000).for_each(|key| assert_eq!(ask::<i64>(&mut client, &format!("INCR key:{key}")), 1));
-    sleep(SETTLED);
-
-    let (before, begun) = (cpu_seconds(&servers), Instant::now());
-    sleep(MEASURED);
-    let percent = 100.0 * (cpu_seconds(&servers) - before) / begun.elapsed().as_secs_f64();
-    println!("{NODES} nodes at rest take {percent:.1} % of a core");
-    assert!(percent < 15.0);
+    (0..KEYS).for_each(|key| assert_eq!(ask::<i64>(&mut client, &format!("INCR key:{key}")), 1));
+    for (node, server) in servers.iter().enumerate() {
+        let mut client = connect(server);
+        for key in (node..KEYS).step_by(NODES) {
+            eventually("any node reads the key", || {
+                ask::<Option<i64>>(&mut client, &format!("GET key:{key}")) == Some(1)
+            });
+        }
+    }
 }

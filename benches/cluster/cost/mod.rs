@@ -1,6 +1,7 @@
 //! Compares what three nodes cost with a Redis primary and two replicas: the CPU time of writes and
 //! of rest, and the lag. Each workload has new servers.
 
+pub mod many_nodes;
 mod rest;
 mod turns;
 mod workloads;
@@ -24,7 +25,6 @@ pub const LOG: [&str; 6] =
 /// Names of the rows without a workload, for `--only`.
 const REST: &str = "rest";
 const LAG: &str = "lag";
-const MANY_NODES: &str = "many-nodes";
 
 /// Returns the tables of results.
 ///
@@ -32,7 +32,7 @@ const MANY_NODES: &str = "many-nodes";
 /// Fails if a server ends or returns an error.
 pub fn compare(extent: &Extent) -> io::Result<String> {
     let names = WORKLOADS.iter().flat_map(|it| Sending::ALL.map(|sending| sending.row_name(it)));
-    selection::check(&names.chain([REST, LAG, MANY_NODES].map(str::to_owned)).collect::<Vec<_>>())?;
+    selection::check(&names.chain([REST, LAG].map(str::to_owned)).collect::<Vec<_>>())?;
     let mut paragraphs = vec![format!(
         "## CPU time per write\n\nThree nodes against a primary of {} with two replicas, all with a log \
          (`appendfsync everysec`). The sides took turns {} times. Numbers are medians; a ratio is that of the nodes to \
@@ -42,20 +42,14 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     )];
     paragraphs.extend(of_writes(extent)?);
     paragraphs.extend(without_load(extent)?);
-    if is_selected(MANY_NODES) {
-        paragraphs.push(rest::many_nodes(extent)?);
-    }
     Ok(paragraphs.join("\n"))
 }
 
 /// Starts Redis with its replicas, and the three nodes.
 fn start_sides() -> io::Result<[Group; 2]> {
-    Ok([Group::redis(2, &LOG)?, start_nodes(3)?])
-}
-
-fn start_nodes(count: usize) -> io::Result<Group> {
     // Nodes that wait for a core must not take each other for unreachable.
-    Group::nodes(count, &[&LOG[..], &["--cluster-node-timeout", "60000"]].concat())
+    let flags = [&LOG[..], &["--cluster-node-timeout", "60000"]].concat();
+    Ok([Group::redis(2, &LOG)?, Group::nodes(3, &flags)?])
 }
 
 /// Returns the text on the workloads; `None` if none is selected.
@@ -95,7 +89,7 @@ fn of_writes(extent: &Extent) -> io::Result<Option<String>> {
 fn without_load(extent: &Extent) -> io::Result<Option<String>> {
     let mut rows = Vec::new();
     if is_selected(REST) {
-        rows.extend(rest::idle_rows(extent)?);
+        rows.extend(rest::idle_rows(REST, &start_sides()?, extent)?);
     }
     if is_selected(LAG) {
         rows.push(rest::lag_row(extent)?);

@@ -1,9 +1,9 @@
 //! Measures servers that have nothing or little to do.
 
+use super::start_sides;
 use super::turns::{Meter, Turns};
-use super::{start_nodes, start_sides};
 use crate::group::Group;
-use crate::tools::{median, spread};
+use crate::tools::median;
 use crate::{Extent, lag};
 use std::io;
 use std::thread::sleep;
@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 ///
 /// # Errors
 /// Fails if a server ends.
-pub fn idle_rows(extent: &Extent) -> io::Result<Vec<Vec<String>>> {
-    let sides = start_sides()?;
+pub fn idle_rows(name: &str, sides: &[Group; 2], extent: &Extent) -> io::Result<Vec<Vec<String>>> {
     sleep(turn(extent));
     let mut cpu_percent = Meter::start(&sides.each_ref(), Group::cpu_ns)?;
     let mut wakeups = Meter::start(&sides.each_ref(), Group::wakeups)?;
@@ -25,8 +24,8 @@ pub fn idle_rows(extent: &Extent) -> io::Result<Vec<Vec<String>>> {
         wakeups.end_turn(start.elapsed().as_secs_f64())?;
     }
     Ok(vec![
-        row("rest: CPU time, % of a core", &cpu_percent.turns),
-        row("rest: wake-ups per second", &wakeups.turns),
+        row(&format!("{name}: CPU time, % of a core"), &cpu_percent.turns),
+        row(&format!("{name}: wake-ups per second"), &wakeups.turns),
     ])
 }
 
@@ -45,32 +44,9 @@ pub fn lag_row(extent: &Extent) -> io::Result<Vec<String>> {
     Ok(row("lag: p50, ms", &lags_ms))
 }
 
-/// Returns a paragraph on the CPU time of a large cluster at rest.
-///
-/// # Errors
-/// Fails if a node ends, or the nodes do not connect.
-pub fn many_nodes(extent: &Extent) -> io::Result<String> {
-    let group = start_nodes(extent.many_nodes)?;
-    // The nodes compare their data when they have met. There may be no moment at which none of so
-    // many does, so this cannot be waited for.
-    sleep(3 * turn(extent));
-    let mut percents = Vec::new();
-    for _ in 0..extent.turns {
-        let (start, before_ns) = (Instant::now(), group.cpu_ns()?);
-        sleep(turn(extent));
-        let used_ns = group.cpu_ns()? as f64 - before_ns as f64;
-        percents.push(100.0 * used_ns / start.elapsed().as_nanos() as f64);
-    }
-    Ok(format!(
-        "{} nodes of one group at rest take {} % of a core together.\n",
-        extent.many_nodes,
-        spread(&percents)
-    ))
-}
-
 /// Returns the duration of a turn. In a full run it is 2 s, so that each turn has the same share of
 /// the timers that fire once a second.
-fn turn(extent: &Extent) -> Duration {
+pub fn turn(extent: &Extent) -> Duration {
     Duration::from_millis(extent.turn_ms as u64 * 4 / 3)
 }
 

@@ -39,6 +39,11 @@ impl Network {
         self.proxies[to].set_from(source(from), way);
     }
 
+    /// Returns the number of bytes that the nodes have sent to each other.
+    pub fn bytes(&self) -> u64 {
+        self.proxies.iter().map(Proxy::bytes).sum()
+    }
+
     /// Opens all directions.
     pub fn open(&self) {
         for proxy in &self.proxies {
