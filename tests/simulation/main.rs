@@ -17,6 +17,7 @@ mod deletions;
 mod delivery;
 mod healing;
 mod heartbeats;
+mod life;
 mod many_groups;
 mod members;
 mod moves;
@@ -45,6 +46,6 @@ mod planted_halves;
 #[cfg(debug_assertions)]
 mod planted_rules;
 
-/// The simulators spend a fifth of their time in the system's allocator.
+/// It wraps mimalloc, because the simulators spend a fifth of their time in the system's allocator.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: life::memory::AccountingAllocator = life::memory::AccountingAllocator;
