@@ -58,7 +58,7 @@ fn broken_rules_of_paxos_are_named() {
     ] {
         assert_breaks(bug, rule, |seed| {
             let panic = catch_unwind(|| paxos::clients::run(profile, seed)).err()?;
-            panic.downcast_ref::<String>().cloned()
+            Some(simulator::runner::panic_message(&*panic))
         });
     }
 }

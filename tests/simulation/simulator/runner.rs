@@ -8,6 +8,7 @@ use super::verdict::Outcome;
 use super::world::World;
 use crate::seeds::seeds;
 use headcount_base::hash;
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Default number of seeds, small enough for builds without optimisation.
@@ -39,6 +40,12 @@ pub fn fix_hash_seed() {
     );
 }
 
+/// The message of a panic that was caught.
+pub fn panic_message(panic: &dyn Any) -> String {
+    let fixed = || Some((*panic.downcast_ref::<&str>()?).to_owned());
+    panic.downcast_ref::<String>().cloned().or_else(fixed).unwrap_or_default()
+}
+
 fn run_logging(
     plan: &Plan,
     check: Check,
@@ -47,11 +54,7 @@ fn run_logging(
     fix_hash_seed();
     let mut world = World::new(plan, is_logging);
     let result = catch_unwind(AssertUnwindSafe(|| check(&mut world)));
-    let result = result.unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().cloned();
-        let text = text.or_else(|| Some((*panic.downcast_ref::<&str>()?).to_owned()));
-        Err(format!("panic: {}", text.unwrap_or_default()))
-    });
+    let result = result.unwrap_or_else(|panic| Err(format!("panic: {}", panic_message(&*panic))));
     (result, world.log.take().unwrap_or_default())
 }
 
