@@ -16,7 +16,7 @@ pub enum Value {
     List(Vec<Vec<u8>>),
     Hash(Vec<(Vec<u8>, Vec<u8>, Option<i64>)>),
     SortedSet(Vec<(Vec<u8>, f64)>),
-    /// The elements as [`line`] describes them.
+    /// The elements as [`line()`] describes them.
     Stream(Vec<String>),
     /// A value that the reader skips, because Headcount has no such type.
     Nothing,
