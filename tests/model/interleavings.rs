@@ -1,7 +1,7 @@
 //! Tests counting and locking under many thread interleavings, which shuttle chooses.
 
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Deadline, Delta, Key, LocalContribution};
+use headcount_crdt::{Deadline, Key, LocalContribution};
 use headcount_store::{
     AccessError, AtomicCounter, ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode,
     Scope,
