@@ -15,14 +15,14 @@ const CLIENT_BYTES: u64 = 200 << 10;
 
 const EMPTY: &str = "This server uses less than 5 MB of memory, which is too little to judge. \
     Ask again when it has more data.\n";
-const HEALTHY: &str = "No memory problem was found. The peak, the resident memory and the \
-    buffers of clients are in proportion to the data.\n";
+const HEALTHY: &str = "The peak, the resident memory and the buffers of clients are in \
+    proportion to the data. `headcount status` checks maxmemory.\n";
 const PEAK: &str = " * Earlier peak: this server once used more than 150% of the memory that it \
     uses now. What the allocator has kept since then is used again when the data grows; MEMORY \
     PURGE asks it to give that back.\n\n";
 const FRAGMENTATION: &str = " * Resident memory: the process holds more than 1.4 times the memory \
-    that its data needs. After a peak of memory use (see above) that is harmless; otherwise \
-    values of very different sizes come and go, and MEMORY PURGE may help.\n\n";
+    that its data needs. The rest is the program itself, and memory that the allocator keeps for \
+    later use. MEMORY PURGE may give some of it back.\n\n";
 const CLIENTS: &str = " * Buffers of clients: clients use more than 200 kB each on average. \
     Clients that read slowly, very long pipelines or very large replies do that; CLIENT LIST \
     shows which.\n\n";

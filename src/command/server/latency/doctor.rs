@@ -19,13 +19,7 @@ pub(crate) const DOCTOR: Command = Command {
 
 const DISABLED: &str = "The latency monitor is off, so nothing was recorded. To record what takes \
     10 ms or longer, run CONFIG SET latency-monitor-threshold 10.\n";
-const HEALTHY: &str = "Nothing has taken as long as latency-monitor-threshold since the start, \
-    or since LATENCY RESET.\n";
-const ADVICE: &str = "\nWhat to do:\n\n\
-    - command, fast-command: SLOWLOG GET names the commands that took longer than \
-    slowlog-log-slower-than, and their clients.\n\
-    - expire-cycle, eviction-cycle: many keys or a large one were removed at once. Spread the \
-    expiry times, or split the large key. redis-cli --bigkeys finds it.\n";
+const HEALTHY: &str = "Nothing was recorded that took as long as latency-monitor-threshold.\n";
 
 fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let events = call.node.latency.all();
@@ -41,11 +35,22 @@ fn doctor(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn report(events: &[(&str, History)], now_s: u64) -> String {
-    let mut text = "These events have reached latency-monitor-threshold:\n\n".to_owned();
+    let mut text =
+        "The longest event of each second in which latency-monitor-threshold was reached:\n\n"
+            .to_owned();
     for (number, (name, history)) in (1..).zip(events) {
         text.push_str(&format!("{number}. {name}: {}\n", findings(history, now_s)));
+        text.push_str(&format!("   {}\n", advice(name)));
     }
-    text + ADVICE
+    text
+}
+
+fn advice(event: &str) -> &'static str {
+    match event {
+        "expire-cycle" => "Spread the expiry times of keys, and split large keys.",
+        "eviction-cycle" => "Raise maxmemory, or split large keys.",
+        _ => "SLOWLOG GET names the commands, if slowlog-log-slower-than is low enough.",
+    }
 }
 
 fn findings(history: &History, now_s: u64) -> String {
@@ -68,6 +73,13 @@ fn findings(history: &History, now_s: u64) -> String {
 mod tests {
     use super::*;
     use headcount_node::stats::latency::Sample;
+
+    #[test]
+    fn advice_is_given_only_on_events_that_have_occurred() {
+        let samples = [Sample { unix_seconds: 99, latency_ms: 20 }].into_iter().collect();
+        let text = report(&[("eviction-cycle", History { samples, max_ms: 20 })], 100);
+        assert!(text.contains("maxmemory") && !text.contains("SLOWLOG"), "{text}");
+    }
 
     // The expected numbers are those of redis-server 7.0.15 for these samples.
     #[test]
