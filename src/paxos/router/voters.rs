@@ -28,7 +28,10 @@ pub enum MembershipChangeError {
         "not all linearizable-voters have been reached yet: INFO has linearizable_voters_missing"
     )]
     NotBootstrapped,
-    #[error("no node with linearizable keys answers at that address")]
+    #[error(
+        "no node with linearizable keys answers at that address: give the host that the node \
+         announces and its cluster-port, and check that it has the same linearizable-prefix"
+    )]
     Unreachable,
     #[error("several voters had this address: give the id that CLUSTER VOTER LIST shows")]
     Ambiguous,
