@@ -1,7 +1,7 @@
-//! A node whose process was paused, as on an overloaded or migrating machine.
+//! Nodes that are paused or short of CPU time, as on an overloaded or migrating machine.
 
-use std::thread::sleep;
-use std::time::Duration;
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
@@ -29,4 +29,28 @@ fn the_first_write_after_a_pause_wins_over_an_earlier_one() {
         assert_eq!(show(&client.receive()), "OK");
         eventually("the later write wins", || ask::<String>(other, "GET value") == "later");
     }
+}
+
+/// Keys change in every shard, so each comparison of digests has work in all of them.
+#[test]
+#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
+fn benchmark_peers_lag_by_less_than_a_second_while_all_cores_are_busy() {
+    let cluster = Cluster::with(3, &["--cluster-sync-interval", "1"]);
+    let client = &mut cluster.connect(0);
+    let mut writes = redis::pipe();
+    for key in 0..4_000 {
+        writes.incr(key, 1);
+    }
+    let cores = thread::available_parallelism().expect("the number of cores").get();
+    let end = Instant::now() + Duration::from_secs(8);
+    thread::scope(|scope| {
+        for _ in 0..2 * cores {
+            scope.spawn(|| while Instant::now() < end {});
+        }
+        while Instant::now() < end {
+            writes.exec(client).expect("replies");
+            assert_eq!(ask::<i64>(client, "WAIT 2 1000"), 2);
+            sleep(Duration::from_millis(100));
+        }
+    });
 }

@@ -38,7 +38,7 @@ mod timed {
     /// Also yields, because they may be waiting for this thread's core.
     pub(crate) fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         RwLockWriteGuard::unlock_fair(held);
-        std::thread::yield_now();
+        crate::locks::yielding::yield_core();
     }
 }
 
