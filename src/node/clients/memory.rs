@@ -7,11 +7,12 @@ use std::cmp::Reverse;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 
+/// The measured memory of a client that no longer counts.
+const GONE: i64 = -1;
+
 /// The total memory of all clients, as each was last measured.
 #[derive(Default)]
 pub(crate) struct ClientMemory {
-    /// The total in bytes. It can be slightly off while clients come and go, until
-    /// [`Clients::measure_all`] recomputes it.
     total_bytes: AtomicI64,
     evicted: AtomicU64,
     /// Held while clients are evicted. If several threads did so at once, each would close some,
@@ -26,10 +27,8 @@ impl Clients {
         if limit_bytes == 0 || client.killed() {
             return;
         }
-        let now = bytes_of(client);
-        let grown = now - client.measured_bytes.swap(now, Relaxed);
-        let total_bytes = self.memory.total_bytes.fetch_add(grown, Relaxed) + grown;
-        if is_over(total_bytes, limit_bytes) {
+        self.update(client);
+        if self.is_over(limit_bytes) {
             self.evict(limit_bytes);
         }
     }
@@ -40,22 +39,34 @@ impl Clients {
         if limit_bytes == 0 {
             return;
         }
-        let mut total_bytes = 0;
-        for client in self.all().iter().filter(|client| !client.killed()) {
-            let now = bytes_of(client);
-            client.measured_bytes.store(now, Relaxed);
-            total_bytes += now;
+        for client in self.all() {
+            if client.killed() { self.subtract(&client) } else { self.update(&client) }
         }
-        self.memory.total_bytes.store(total_bytes, Relaxed);
-        if is_over(total_bytes, limit_bytes) {
+        if self.is_over(limit_bytes) {
             self.evict(limit_bytes);
+        }
+    }
+
+    /// Adds to the total what a client has grown by. Several threads may do so at once.
+    fn update(&self, client: &ClientHandle) {
+        let mut now = 0;
+        let replaced = client.measured_bytes.fetch_update(Relaxed, Relaxed, |before| {
+            now = bytes_of(client);
+            (before != GONE).then_some(now)
+        });
+        if let Ok(before) = replaced {
+            self.memory.total_bytes.fetch_add(now - before, Relaxed);
         }
     }
 
     /// Subtracts a client that has disconnected, or was killed, from the total.
     pub(super) fn subtract(&self, client: &ClientHandle) {
-        let weight = client.measured_bytes.swap(0, Relaxed);
-        self.memory.total_bytes.fetch_sub(weight, Relaxed);
+        let before = client.measured_bytes.swap(GONE, Relaxed);
+        self.memory.total_bytes.fetch_sub(before.max(0), Relaxed);
+    }
+
+    fn is_over(&self, limit_bytes: u64) -> bool {
+        u64::try_from(self.memory.total_bytes.load(Relaxed)).is_ok_and(|total| total > limit_bytes)
     }
 
     /// Number of clients that were evicted.
@@ -70,12 +81,12 @@ impl Clients {
 
     /// Closes the largest clients, one after the other, until the total is within the limit.
     fn evict(&self, limit_bytes: u64) {
-        let Some(_alone) = self.memory.choosing.try_lock() else { return };
+        let _alone = self.memory.choosing.lock();
         let mut clients = self.all();
         clients.retain(|client| !client.has(flag::NO_EVICT | flag::KILLED));
         clients.sort_by_key(|client| Reverse(client.measured_bytes.load(Relaxed)));
         for client in clients {
-            if !is_over(self.memory.total_bytes.load(Relaxed), limit_bytes) {
+            if !self.is_over(limit_bytes) {
                 return;
             }
             tracing::info!("Evicting client {} (id {})", client.addr, client.id);
@@ -88,10 +99,6 @@ impl Clients {
 
 fn bytes_of(client: &ClientHandle) -> i64 {
     i64::try_from(client.memory_bytes()).unwrap_or(i64::MAX)
-}
-
-fn is_over(total_bytes: i64, limit_bytes: u64) -> bool {
-    u64::try_from(total_bytes).is_ok_and(|total_bytes| total_bytes > limit_bytes)
 }
 
 #[cfg(test)]
@@ -122,6 +129,32 @@ mod tests {
         assert_eq!(killed, [true, false, true, true]);
         assert_eq!(clients.evicted(), 3);
         all.iter().for_each(|client| clients.remove(client.id));
+        assert_eq!(clients.memory.total_bytes.load(Relaxed), 0);
+    }
+
+    #[test]
+    fn the_timer_loses_no_measurement_of_another_thread() {
+        let clients = Clients::default();
+        let all: Vec<_> = (0..500).map(|_| client(&clients, 0)).collect();
+        for _ in 0..50 {
+            std::thread::scope(|scope| {
+                let timer = scope.spawn(|| clients.measure_all(u64::MAX));
+                for client in all.iter().cycle().take_while(|_| !timer.is_finished()) {
+                    client.activity.query_bytes.fetch_add(1, Relaxed);
+                    clients.measure(client, u64::MAX);
+                }
+            });
+            let sum: i64 = all.iter().map(|client| bytes_of(client)).sum();
+            assert_eq!(clients.memory.total_bytes.load(Relaxed), sum);
+        }
+    }
+
+    #[test]
+    fn a_client_that_has_gone_is_not_counted_again() {
+        let clients = Clients::default();
+        let gone = client(&clients, 1_000);
+        clients.remove(gone.id);
+        clients.measure(&gone, u64::MAX);
         assert_eq!(clients.memory.total_bytes.load(Relaxed), 0);
     }
 
