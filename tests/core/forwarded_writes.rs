@@ -3,9 +3,10 @@
 use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, at, settings};
 use headcount_base::{KEY_SLOTS, key_slot};
+use headcount_crdt::MemberDeadline;
 use headcount_replication::message::{KIND_BATCH, KIND_STATES};
 use headcount_replication::{ReplicationSettings, Sender};
-use headcount_store::{KeyRef, Missing, Mode, Scope, SlotSet};
+use headcount_store::{KeyRef, Keys, Missing, Mode, Scope, SlotSet};
 use std::ops::Range;
 
 /// By this time the rounds with which nodes begin have ended.
@@ -108,4 +109,40 @@ fn a_group_of_two_forwards_nothing() {
         })
     };
     assert_eq!(sent(&["main", "main", "b", "b", "b"]), sent(&["main", "main"]));
+}
+
+/// Counts in some keys and writes a token in one command, as ONCE does.
+fn count_with_token(node: &Node, names: &[u8], count: Count, ms: u64) {
+    let token = format!("token:{names:?}:{ms}");
+    let all = names.chunks(1).chain([token.as_bytes()]).map(|name| KeyRef::new(0, name));
+    let all: Vec<_> = all.collect();
+    let mut keys = node.keyspace.open(Scope::Keys(&all), Mode::Exclusive, at(ms).wall_ms);
+    all.iter().for_each(|key| assert!(count(&mut keys, *key, ms)));
+}
+
+type Count = fn(&mut Keys<'_>, KeyRef<'_>, u64) -> bool;
+
+/// Each node counts in a key of its own, and a single command writes to all these keys.
+#[test]
+fn forwarding_ends_when_nodes_no_longer_share_keys() {
+    let kinds: [Count; 3] = [
+        |keys, key, _| keys.add(key, 1).is_ok(),
+        |keys, key, _| keys.edit_hash(key, Missing::Create, |it| it.add(b"f", 1).is_ok()).is_ok(),
+        |keys, key, ms| {
+            let (member, deadline) = ([ms as u8 % 7], MemberDeadline::Set(None));
+            keys.edit_set(key, Missing::Create, |set| set.insert(&member, deadline)).is_ok()
+        },
+    ];
+    let percentages = kinds.map(|count| {
+        let (mut mesh, names) = (start(&["main"; 5], 1 << 20), b"abcde");
+        let apart = |mesh: &Mesh, ms| {
+            let writers = mesh.nodes.iter().zip(names.chunks(1));
+            writers.for_each(|(node, name)| count_with_token(node, name, count, ms));
+        };
+        let before = run(&mut mesh, BEGUN_MS..BEGUN_MS + 200, apart);
+        count_with_token(&mesh.nodes[0], names, count, BEGUN_MS + 200);
+        run(&mut mesh, BEGUN_MS + 200..BEGUN_MS + 400, apart);
+        100 * run(&mut mesh, BEGUN_MS + 400..BEGUN_MS + 600, apart) / before
+    });
+    assert!(percentages.iter().all(|it| *it < 150), "{percentages:?} % of the bytes before");
 }

@@ -3,13 +3,16 @@
 use super::ReplicationEngine;
 use crate::capabilities::Capability;
 use crate::wire::batch::ReceivedState;
-use crate::wire::{MARKED_MAX, Marks, VersionVector};
+use crate::wire::{MARKED_MAX, Marked, Marks, VersionVector};
 use headcount_base::Replica;
+use headcount_crdt::{Key, Tombstones};
+use headcount_store::Keyspace;
 
 impl ReplicationEngine {
-    /// Remembers the multi-key commands of a batch that has `bytes`.
+    /// Remembers the multi-key commands of a batch that has `bytes` and is not merged yet.
     pub(super) fn note_atomic_batch(
         &mut self,
+        keyspace: &Keyspace,
         (sender, seq): (Replica, u64),
         marks: Option<Marks>,
         deltas: &[ReceivedState<'_>],
@@ -18,7 +21,7 @@ impl ReplicationEngine {
         let within = || VersionVector::from([(sender, seq)]);
         let is_marking = self.peer_knows(sender.node, Capability::BatchMarks);
         if let Some(marks) = marks {
-            self.note_atomic_write(&within(), &marks, deltas, bytes);
+            self.note_atomic_write(keyspace, &within(), &marks, deltas, bytes);
         } else if !is_marking || deltas.len() > MARKED_MAX {
             // The batch may have such commands although it has no marks.
             let keys = deltas.iter().map(|delta| (delta.db, delta.name.clone()));
@@ -28,9 +31,10 @@ impl ReplicationEngine {
 
     /// Remembers the marked states of a frame that has `bytes`. The states are needed if this node
     /// writes to one of the keys before all members have the rest. The names are needed when peers
-    /// pull one of the keys. `within` is the upper bound of the states.
+    /// pull one of the keys. `within` is the upper bound of the states, which are not merged yet.
     pub(super) fn note_atomic_write(
         &mut self,
+        keyspace: &Keyspace,
         within: &VersionVector,
         marks: &Marks,
         states: &[ReceivedState<'_>],
@@ -42,7 +46,7 @@ impl ReplicationEngine {
         // Only a third node can see half of a command.
         let nodes = self.count_keepers();
         if nodes > 2 && self.view.others().nth(1).is_some() {
-            let marked = marked.map(|(state, hops)| state.to_marked(hops)).collect();
+            let marked = marked.map(|(state, hops)| to_marked(keyspace, state, hops)).collect();
             self.outbound.note_atomic_write(within.clone(), marked, bytes, nodes);
         }
     }
@@ -55,4 +59,17 @@ impl ReplicationEngine {
             false => self.view.count_known_in_my_group(),
         }
     }
+}
+
+fn to_marked(keyspace: &Keyspace, received: &ReceivedState<'_>, hops: u8) -> Marked {
+    let ReceivedState { db, name, state } = received;
+    let state = state.to_key().into_owned();
+    let gains = |mine: Key| {
+        let mut merged = mine.clone();
+        merged.merge(&state, Tombstones::KEEP);
+        merged.part(&state) != mine.part(&state)
+    };
+    // A state that comes from its writer is nearly always new, so it is not looked up.
+    let is_new = hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
+    Marked { key: (*db, name.clone()), state, hops, is_new }
 }

@@ -141,8 +141,8 @@ impl ReplicationEngine {
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         // This node's upper bound has to cover forwarded states before they enter the store.
         marks.iter().for_each(|marks| self.versions.expect(&marks.may));
+        self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
         let gap_keys = self.merge(keyspace, &deltas, now).gap_keys;
-        self.note_atomic_batch((sender, head.seq), marks, &deltas, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
         }
@@ -192,6 +192,9 @@ impl ReplicationEngine {
         self.check_states(keyspace, node, Stamp::NEVER, &states, now)?;
         // The upper bound has to cover these states before any of them is in the store.
         self.versions.expect(&head.may);
+        let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
+        let marks = marks.unwrap_or_else(|| Marks::all(head.states));
+        self.note_atomic_write(keyspace, &head.may, &marks, &states, payload.len());
         if self.merge(keyspace, &states, now).has_ended {
             self.second_round = SecondRound::AfterFirstRounds;
         }
@@ -200,9 +203,6 @@ impl ReplicationEngine {
         {
             peer.sync.pulled(states.iter().map(|state| (state.db, &*state.name)));
         }
-        let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
-        let marks = marks.unwrap_or_else(|| Marks::all(head.states));
-        self.note_atomic_write(&head.may, &marks, &states, payload.len());
         if let Some(journal) = &mut self.journal {
             journal.states(payload);
         }

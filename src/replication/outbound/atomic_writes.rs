@@ -12,6 +12,10 @@
 //! Nodes that keep writing to the same keys would send an ever growing set of states back and
 //! forth, for as long as confirmations lag. So the marks count how often a state has been
 //! forwarded, and a node discards it once it can have passed every node that keeps it.
+//!
+//! A forwarded state also returns to its writer. If the writer's next write to that key forwarded
+//! the rest of the batch, which then returns to its writers, the echo would never end. So only keys
+//! whose state was new to a node make it forward the others.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{Marked, VersionVector};
@@ -37,7 +41,7 @@ struct AtomicWrite {
 #[derive(Debug, Default)]
 pub(crate) struct AtomicWrites {
     writes: VecDeque<AtomicWrite>,
-    /// For each key, the number of atomic writes that contain it.
+    /// For each key, the number of atomic writes that have a new state of it.
     keys: HashMap<DbKey, u32, FixedState>,
     bytes: usize,
 }
@@ -58,7 +62,7 @@ impl AtomicWrites {
         if deltas.len() < 2 {
             return;
         }
-        for Marked { key, .. } in &deltas {
+        for Marked { key, .. } in deltas.iter().filter(|marked| marked.is_new) {
             *self.keys.entry(key.clone()).or_default() += 1;
         }
         // In memory, a key takes several times as much as in a frame.
@@ -82,9 +86,9 @@ impl AtomicWrites {
         }
     }
 
-    /// Removes the atomic writes that have to be sent with the keys `written`: those that contain
-    /// one of the keys, and transitively those that share a key with them. Returns the merged state
-    /// for each key and each hop count that it will have.
+    /// Removes the atomic writes that have to be sent with the keys `written`: those with a
+    /// new state of one of the keys or, transitively, of a key that is sent with them. Returns the
+    /// merged state for each key and each hop count that it will have.
     pub(crate) fn take_with(
         &mut self,
         written: impl Iterator<Item = DbKey>,
@@ -92,13 +96,13 @@ impl AtomicWrites {
         let mut keys: HashSet<DbKey, FixedState> = written.collect();
         let mut taken: BTreeMap<(DbKey, u8), Key> = BTreeMap::new();
         let is_sent = |write: &AtomicWrite, keys: &HashSet<DbKey, FixedState>| {
-            write.deltas.iter().any(|marked| keys.contains(&marked.key))
+            write.deltas.iter().any(|marked| marked.is_new && keys.contains(&marked.key))
         };
         while let Some(at) = self.writes.iter().position(|write| is_sent(write, &keys))
             && let Some(write) = self.writes.remove(at)
         {
             self.release(&write);
-            for Marked { key, state, hops } in write.deltas {
+            for Marked { key, state, hops, .. } in write.deltas {
                 keys.insert(key.clone());
                 taken.entry((key, hops + 1)).or_default().merge(&state, Tombstones::KEEP);
             }
@@ -114,7 +118,7 @@ impl AtomicWrites {
 
     fn release(&mut self, write: &AtomicWrite) {
         self.bytes -= write.bytes;
-        for Marked { key, .. } in &write.deltas {
+        for Marked { key, .. } in write.deltas.iter().filter(|marked| marked.is_new) {
             if let Some(count) = self.keys.get_mut(key) {
                 *count -= 1;
                 if *count == 0 {
@@ -132,7 +136,7 @@ mod tests {
     /// Two nodes write to one of two keys in turn, and no member confirms anything.
     #[test]
     fn keys_are_forwarded_until_they_can_have_passed_every_node() {
-        let marked = |(key, hops)| Marked { key, state: Key::default(), hops };
+        let marked = |(key, hops)| Marked { key, state: Key::default(), hops, is_new: true };
         let keys = [b"a", b"b"].map(|name| (0, Name::from_slice(name)));
         for nodes in 3..8 {
             let mut sent: Vec<_> = keys.iter().map(|key| (key.clone(), 0)).collect();

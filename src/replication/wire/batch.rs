@@ -1,7 +1,6 @@
 //! Frames that carry states of keys: batches, and states that a peer has asked for.
 
 use super::frame::EncodedFrame;
-use super::marks::Marked;
 use super::vector::VersionVector;
 use crate::caller::InputFault;
 use headcount_base::codec::Malformed;
@@ -56,14 +55,6 @@ pub struct ReceivedState<'a> {
     pub(crate) db: u16,
     pub name: Name,
     pub state: DecodedState<'a>,
-}
-
-impl ReceivedState<'_> {
-    /// Copies the state out of its frame. It was written atomically with others, and has been
-    /// forwarded by this many nodes.
-    pub(crate) fn to_marked(&self, hops: u8) -> Marked {
-        Marked { key: (self.db, self.name.clone()), state: self.state.to_key().into_owned(), hops }
-    }
 }
 
 /// Encodes the states of keys for a frame.

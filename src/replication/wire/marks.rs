@@ -38,6 +38,9 @@ pub(crate) struct Marked {
     pub(crate) state: Key,
     /// How many nodes have forwarded the state since it was written or pulled.
     pub(crate) hops: u8,
+    /// False if this node had all of the state before. A write to the key then passes on nothing
+    /// of this frame.
+    pub(crate) is_new: bool,
 }
 
 impl Marks {
