@@ -1,11 +1,14 @@
 //! Causes faults on nodes and undoes them.
 
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
+
+use headcount_client::Reply;
 
 use super::machines::{Machines, cluster_address};
 use super::schedule::{End, Fault, Step};
 use super::session::Answer;
+use crate::support::print::text;
 use crate::support::wait_until;
 
 /// Maximum time for a change of the voters.
@@ -14,6 +17,8 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const CATCH_UP_TIME: Duration = Duration::from_secs(2);
 /// Time after which the voters no longer take a lost voter for reachable.
 const SILENCE: Duration = Duration::from_secs(1);
+/// Time after which the other nodes know that a clock is right again.
+const HEARTBEATS: Duration = Duration::from_millis(500);
 
 impl Machines {
     /// Causes the fault of a step, and undoes it after the step's duration.
@@ -47,9 +52,10 @@ impl Machines {
             Fault::FailDisk { node } => return self.crash_with_failing_disk(node, lasts),
             Fault::LoseDisk { node } => return self.lose_disk(node, lasts),
             Fault::JumpClock { node, by_s } => {
-                self.set_clock(node, by_s);
+                self.jump_clock(node, by_s)?;
                 sleep(lasts);
-                self.set_clock(node, 0);
+                self.jump_clock(node, 0)?;
+                sleep(HEARTBEATS);
             }
             Fault::ReplaceVoter { node } => {
                 self.change_voters("REMOVE", node, "there is no such voter")?;
@@ -81,6 +87,20 @@ impl Machines {
     pub fn set_link_between(&self, one: usize, other: usize, is_up: bool) {
         self.lan.set_blocked(one, other, !is_up);
         self.lan.set_blocked(other, one, !is_up);
+    }
+
+    /// Sets a node's clock, and waits until the node shows that time. This takes up to two seconds,
+    /// in which the next fault could otherwise make a second clock wrong.
+    fn jump_clock(&self, node: usize, by_s: i64) -> Result<(), String> {
+        self.set_clock(node, by_s);
+        let mut session = self.session(node, Duration::from_secs(2));
+        wait_until("the clock has jumped", || {
+            let Answer::Reply(Reply::Array(time)) = session.tell("TIME") else { return false };
+            let shown_s: i64 = text(&time[0]).parse().expect("seconds");
+            let true_s = UNIX_EPOCH.elapsed().expect("a time after 1970").as_secs() as i64;
+            shown_s.abs_diff(true_s + by_s) <= 1
+        })
+        .map_err(|why| format!("node {node}: {why}"))
     }
 
     fn cut_host(&self, node: usize, lasts: Duration) {

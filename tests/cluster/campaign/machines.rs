@@ -127,7 +127,7 @@ impl Machines {
             command
                 .env("LD_PRELOAD", library)
                 .env("FAKETIME_TIMESTAMP_FILE", folder.join("clock"))
-                // The library reads the clock file once a second.
+                // The library reads the clock file every two seconds.
                 .envs([("FAKETIME_CACHE_DURATION", "1"), ("DONT_FAKE_MONOTONIC", "1")]);
         }
         let launch = Launch::with_command(Kind::Headcount, command).port(0).directory(folder);
