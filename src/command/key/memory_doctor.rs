@@ -36,7 +36,10 @@ pub(crate) fn diagnosis(memory: &MemoryStats, clients: usize) -> String {
     if findings.is_empty() {
         return HEALTHY.to_owned();
     }
-    format!("Memory needs attention:\n\n{}MEMORY STATS has the numbers.\n", findings.concat())
+    format!(
+        "Memory beyond what the data needs:\n\n{}MEMORY STATS has the numbers.\n",
+        findings.concat()
+    )
 }
 
 fn findings(memory: &MemoryStats, clients: usize) -> Vec<&'static str> {

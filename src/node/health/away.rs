@@ -250,7 +250,7 @@ pub(super) mod tests {
         assert!(
             problems[0]
                 .effect
-                .ends_with(" These are 10.0.0.1:8001 (00000001), 10.0.0.3:8001 (00000003).")
+                .ends_with(" The nodes are 10.0.0.1:8001 (00000001), 10.0.0.3:8001 (00000003).")
         );
     }
 

@@ -59,7 +59,7 @@ pub(super) fn names(some: &[&PeerStatus], all: usize) -> String {
 pub(super) fn listed(some: &[&PeerStatus], all: usize) -> String {
     let names = || some.iter().map(|peer| name(peer)).collect::<Vec<_>>().join(", ");
     if some.len() > 1 && some.len() < all {
-        format!(" These are {}.", names())
+        format!(" The nodes are {}.", names())
     } else {
         String::new()
     }

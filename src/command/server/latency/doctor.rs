@@ -60,9 +60,9 @@ fn findings(history: &History, now_s: u64) -> String {
     let average = latencies.iter().sum::<u64>() / count;
     let deviation = latencies.iter().map(|latency| latency.abs_diff(average)).sum::<u64>() / count;
     let oldest_s = history.samples.front().map_or(now_s, |sample| sample.unix_seconds);
-    let period_s = now_s.saturating_sub(oldest_s) as f64 / count as f64;
+    let span_s = now_s.saturating_sub(oldest_s).max(1);
     format!(
-        "{} recorded, one every {period_s:.2} s. They took {average} ms on average, give or take \
+        "{} recorded in the last {span_s} s. They took {average} ms on average, give or take \
          {deviation} ms. The longest took {} ms.",
         latencies.len(),
         history.max_ms
@@ -81,14 +81,14 @@ mod tests {
         assert!(text.contains("maxmemory") && !text.contains("SLOWLOG"), "{text}");
     }
 
-    // The expected numbers are those of redis-server 7.0.15 for these samples.
+    // The expected latencies are those of redis-server 7.0.15 for these samples.
     #[test]
     fn findings_have_the_numbers_of_redis() {
         let sample = |unix_seconds, latency_ms| Sample { unix_seconds, latency_ms };
         let samples = [sample(98, 50), sample(99, 20)].into_iter().collect();
         assert_eq!(
             findings(&History { samples, max_ms: 50 }, 100),
-            "2 recorded, one every 1.00 s. They took 35 ms on average, give or take 15 ms. \
+            "2 recorded in the last 2 s. They took 35 ms on average, give or take 15 ms. \
              The longest took 50 ms."
         );
     }
