@@ -35,7 +35,7 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
     for Topic(title, measure) in OVERVIEW {
         rows.push([vec![format!("**{title}**")], vec![String::new(); head.len() - 1]].concat());
         for Outcome { workload, sides } in outcomes {
-            let others = sides[1..].iter().map(|reports| range(reports, measure));
+            let others = sides[1..].iter().map(|reports| summary(reports, measure));
             let own = sides[0].iter().map(|report| cell(report, measure));
             rows.push([(*workload).to_owned()].into_iter().chain(others).chain(own).collect());
         }
@@ -49,10 +49,13 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
         false => String::new(),
     };
     format!(
-        "## The life of a cluster\n\nThree nodes go through the phases from left to right, with {} requests a second \
-         and expiry times of seconds. So does a primary with two replicas, whose column has the range of all phases. \
+        "## The life of a cluster\n\nThree nodes of Headcount go through the phases from left to right, with {} requests a second \
+         and expiry times of seconds. So does a primary with two replicas, whose column has the healthy value and, in brackets, \
+         the highest. In *return* the node that was down comes back, and in *replaced* an empty node takes the place of another. \
+         The limiters have windows of a second, in one *reused* key or in a *new* one each.\n\n\
          **↑ marks what still grows at the end of a phase.** A key is *endless* if it does not expire, a session *back* \
          if it is valid after its logout, and a session or member *lost* if it is gone too early. \
+         The workloads provoke these races, and the phases differ in length, so the counts are no rates. \
          [CPU time, disk, resident memory, waits and lag](life.md); [the method](running.md#the-life-of-a-cluster).\n\n{}{warning}",
         size.requests_per_s,
         table(&head, &rows)
@@ -89,13 +92,13 @@ fn cell(report: &PhaseReport, measure: Option<Measure>) -> String {
     }
 }
 
-/// Returns the least and the greatest value of all phases, or the sum of their wrong results.
-fn range(reports: &[PhaseReport], measure: Option<Measure>) -> String {
+/// Returns the healthy value and the highest of all phases, or the sum of their wrong results.
+fn summary(reports: &[PhaseReport], measure: Option<Measure>) -> String {
     let Some(measure) = measure else {
         return reports.iter().flat_map(|report| report.wrong.values()).sum::<u64>().to_string();
     };
-    let values = || reports.iter().map(|report| report.statistic(measure).value);
-    [values().min(), values().max()].map(|value| number(value.unwrap_or(0), measure)).join("–")
+    let highest = reports.iter().map(|report| report.statistic(measure).value).max();
+    format!("{} ({})", cell(&reports[0], Some(measure)), number(highest.unwrap_or(0), measure))
 }
 
 fn number(value: u64, measure: Measure) -> String {
