@@ -4,8 +4,6 @@
 mod lock_manager;
 mod overrun;
 pub(crate) mod sync;
-#[cfg(not(feature = "model"))]
-mod yielding;
 
 pub use lock_manager::ScriptsBlocked;
 pub(crate) use lock_manager::{LockManager, ScriptLockGuard, WaitPolicy};

@@ -35,10 +35,9 @@ mod timed {
     }
 
     /// Unlocks fairly, so that waiting threads get the lock before this thread can take it again.
-    /// Also yields, because they may be waiting for this thread's core.
+    /// The thread keeps its core: on a busy machine, each yield would take milliseconds.
     pub(crate) fn leave_to_others<T>(held: RwLockWriteGuard<'_, T>) {
         RwLockWriteGuard::unlock_fair(held);
-        crate::locks::yielding::yield_core();
     }
 }
 
