@@ -38,7 +38,7 @@ pub(crate) struct Marked {
     pub(crate) state: Key,
     /// How many nodes have forwarded the state since it was written or pulled.
     pub(crate) hops: u8,
-    /// False if this node had all of the state before. A write to the key then passes on nothing
+    /// False if this node had all of the state before. A write to the key then forwards nothing
     /// of this frame.
     pub(crate) is_new: bool,
 }
