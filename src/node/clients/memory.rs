@@ -82,6 +82,10 @@ impl Clients {
     /// Closes the largest clients, one after the other, until the total is within the limit.
     fn evict(&self, limit_bytes: u64) {
         let _alone = self.memory.choosing.lock();
+        // Another thread may have made room meanwhile.
+        if !self.is_over(limit_bytes) {
+            return;
+        }
         let mut clients = self.all();
         clients.retain(|client| !client.has(flag::NO_EVICT | flag::KILLED));
         clients.sort_by_key(|client| Reverse(client.measured_bytes.load(Relaxed)));
