@@ -109,10 +109,18 @@ impl Config {
             }
             return Err(ConfigError::unknown(name));
         };
-        // Redis accepts these without arguments.
-        let is_optional =
-            ["bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "save"];
-        if arguments.is_empty() && directive.takes_words() && !is_optional.contains(&directive.name)
+        // Redis accepts these without arguments, or lists their choices.
+        let checks_itself = [
+            "bind",
+            "client-output-buffer-limit",
+            "latency-tracking-info-percentiles",
+            "save",
+            "shutdown-on-sigint",
+            "shutdown-on-sigterm",
+        ];
+        if arguments.is_empty()
+            && directive.takes_words()
+            && !checks_itself.contains(&directive.name)
         {
             return Err(ConfigError::WrongNumberOfArguments);
         }

@@ -35,13 +35,15 @@ impl Config {
                 check_prefixes(&words, line, form)?;
             }
         }
+        // Where Redis refuses the line too, the error has its text.
+        self.apply(name, arguments)?;
         if let [first, _, ..] = arguments
             && form == LineSource::Flag
             && first.starts_with(b"--")
         {
             return Err(ConfigError::invalid("the flag has no value: another flag follows it"));
         }
-        self.apply(name, arguments)
+        Ok(())
     }
 }
 

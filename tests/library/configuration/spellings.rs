@@ -184,6 +184,19 @@ fn missing_and_surplus_arguments_are_refused() {
 }
 
 #[test]
+fn a_flag_without_its_value_gets_the_error_of_redis() {
+    for (name, words, expected) in [
+        ("port", &["--loglevel", "verbose"][..], "wrong number of arguments"),
+        ("replicaof", &["--host", "x"], "Invalid master port"),
+        ("shutdown-on-sigint", &[], "must be one of the following"),
+        ("shutdown-on-sigterm", &[], "must be one of the following"),
+    ] {
+        let error = flag(table::find(name.as_bytes()).expect(name), words).expect_err(name);
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn numbers_refuse_other_notations_and_overflow() {
     let is_number = |directive: &&Directive| matches!(directive.kind, ValueKind::Number { .. });
     for directive in table::directives().filter(is_number) {
