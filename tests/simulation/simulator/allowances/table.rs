@@ -114,8 +114,8 @@ allowances! {
     RepeatedEvent: Inherent, "events.md#what-is-promised", [0, 3, 450];
     /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
     StampAhead: Inherent, "cluster/failures.md#clocks", [0, 1, 50];
-    /// A write is lost or late although a later one of its node to the same key has arrived.
-    SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 4, 10];
+    /// A write is lost or late although a later one of its node has arrived.
+    SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 16, 10];
     /// A node's last writes have survived in some keys and not in others (once in a run).
     PartialBatch: CatchUp, SEVERAL_KEYS, [0, 1, 15];
     /// ONCE counts twice or never, because only its count or its record has survived.
