@@ -65,9 +65,12 @@ fn to_marked(keyspace: &Keyspace, received: &ReceivedState<'_>, hops: u8) -> Mar
     let ReceivedState { db, name, state } = received;
     let state = state.to_key().into_owned();
     let gains = |mine: Key| {
-        let mut merged = mine.clone();
+        // A part lacks the bookkeeping of a key, so nothing can be merged into it.
+        let mut merged = Key::default();
+        merged.merge(&mine, Tombstones::KEEP);
+        let before = merged.part(&state);
         merged.merge(&state, Tombstones::KEEP);
-        merged.part(&state) != mine.part(&state)
+        merged.part(&state) != before
     };
     // A state that comes from its writer is nearly always new, so it is not looked up.
     let is_new = hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
