@@ -113,7 +113,7 @@ mod tests {
     fn client(clients: &Clients, bytes: usize) -> std::sync::Arc<ClientHandle> {
         let (addr, laddr) = (String::new(), String::new());
         let new = NewClient { addr, laddr, unix_socket: false, created_ms: 1 };
-        let client = clients.register(new, 100).expect("there is room");
+        let client = clients.register(new, 1_000).expect("there is room");
         client.activity.query_bytes.store(bytes, Relaxed);
         client
     }
