@@ -31,7 +31,15 @@ fn await_all(client: &mut Connection, stream: &str, members: usize, expected: &[
     eventually("all have their event", || {
         events(client, stream).values().filter(is_done).count() == members
     });
-    events(client, stream).iter().for_each(|(member, own)| assert_eq!(own, expected, "{member}"));
+    for (member, own) in events(client, stream) {
+        assert_eq!(own, expected, "{:?}", entries_of(client, stream, &member));
+    }
+}
+
+/// Returns a member's entries. Their ids tell which node wrote them, and when.
+fn entries_of(client: &mut Connection, stream: &str, member: &str) -> Vec<(String, Vec<String>)> {
+    let all: Vec<(String, Vec<String>)> = ask(client, &format!("XRANGE {stream} - +"));
+    all.into_iter().filter(|(_, fields)| fields[3] == member).collect()
 }
 
 pub fn await_last(client: &mut Connection, member: &str, event: &str) {
