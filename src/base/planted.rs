@@ -110,6 +110,8 @@ pub enum Bug {
     EventNotCheckedAgain,
     /// A group records keys that it is only fetching or delivering.
     RecordsMovingSlots,
+    /// A group records a new slot before it has the old group's last writes (E9).
+    RecordsUndeliveredSlots,
     /// Events leave their outbox when they are sent, not when the feed has them.
     OutboxClearedEarly,
     /// A batch has an increment, and only the next one its buckets (H1).

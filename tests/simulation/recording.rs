@@ -15,6 +15,8 @@ use crate::seeds::seeds;
 use crate::simulator::allowances::{Allowance, Series, Usage, census};
 use episodes::{Trouble, Trouble::*, play};
 
+const WITH_GROUPS: &[Trouble] = &[Move, Isolate, Pause, Kill, IsolateAndRestart];
+
 fn explore(test: &str, troubles: &[Trouble]) {
     for_all_seeds(test, |seed| play(seed, troubles));
 }
@@ -53,7 +55,21 @@ fn crashes_lost_disks_and_removed_nodes_leave_no_ghost() {
 
 #[test]
 fn the_feed_gets_the_events_of_other_groups() {
-    explore("the_feed", &[Move, Isolate, Pause, Kill, IsolateAndRestart]);
+    explore("the_feed", WITH_GROUPS);
+}
+
+/// The batch with the feed's entry leaves the window before it is sent, and its node is killed.
+#[test]
+fn a_feed_keeps_an_event_whose_batch_was_skipped() {
+    assert_eq!(play(875_096_782, WITH_GROUPS).err(), None);
+}
+
+/// The new group's recorder is paused, so the old group serves clients again. The recorder wakes up
+/// and ends the hand-over before it has their heartbeats.
+#[test]
+fn nobody_leaves_at_the_end_of_an_interrupted_hand_over() {
+    assert_eq!(play(875_097_654, WITH_GROUPS).err(), None);
+    explore("interrupted_hand_over", &[PauseInHandOver]);
 }
 
 #[test]
@@ -77,7 +93,7 @@ fn sums_and_peaks_are_lost_with_their_only_copy() {
 fn planted_defects_are_found() {
     use headcount_base::planted::{Bug, plant};
     // The number is the seed that showed the defect last time.
-    let cases: [(Bug, &[Trouble], u64); 12] = [
+    let cases: [(Bug, &[Trouble], u64); 13] = [
         (Bug::EventsNotComparedAtFirst, &[Kill], 1),
         (Bug::EventsNotComparedAgain, &[IsolateAndRestart], 5),
         (Bug::RecordsInMinority, &[Isolate], 0),
@@ -87,6 +103,7 @@ fn planted_defects_are_found() {
         (Bug::RoundEndsWithoutFetch, &[CutLink], 0),
         (Bug::EventNotCheckedAgain, &[Nothing], 0),
         (Bug::RecordsMovingSlots, &[Move], 0),
+        (Bug::RecordsUndeliveredSlots, &[PauseInHandOver], 94),
         (Bug::OutboxClearedEarly, &[Move, Kill], 3),
         (Bug::SumsInNextBatch, &[Nothing], 0),
         (Bug::PeaksShareField, &[IsolateAtPeak], 0),

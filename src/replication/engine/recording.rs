@@ -22,6 +22,7 @@ impl ReplicationEngine {
             .any(|it| matches!(it, RecorderEffect::Send(_, RecorderMessage::Question(_))))
         {
             self.drain(keyspace, now);
+            self.recorder.note_drained((self.me(), self.outbound.batch_log().last()));
         }
         for effect in effects {
             match effect {
@@ -123,6 +124,7 @@ impl ReplicationEngine {
             group: &settings.group,
             peers: members.map(facts_of).collect(),
             slot_map: self.view.slot_map(),
+            undelivered_slots: self.moves.undelivered_slots(),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

@@ -12,15 +12,13 @@
 //! Members report their [`MoveProgress`] in version reports. A node that sees that all have
 //! exchanged writes the next phase into the slot map. So no member is more than one step behind,
 //! and every step has the consent of all. Any change of the view restarts the step.
-//!
-//! [`SlotPhase`]: super::SlotPhase
 
 use super::division::Division;
 use super::slot_table::SlotTable;
 use super::step::{MoveStep, SlotExchange};
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
-use crate::slot_map::{SlotAssignment, SlotMap};
+use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
 use headcount_base::is_planted;
@@ -96,12 +94,22 @@ pub(crate) struct Moves {
     dropped_all_but: Option<SlotSet>,
     /// The record group that contains the last drop of keys.
     dropped_in: u64,
+    /// The slots that are being handed over to this node's group.
+    arriving: SlotSet,
+    /// See [`Moves::undelivered_slots`].
+    undelivered: Option<SlotSet>,
 }
 
 impl Moves {
     /// Which keys this node keeps; `None` if all nodes keep all keys.
     pub(crate) fn division(&self) -> Option<&Division> {
         self.division.as_ref()
+    }
+
+    /// The slots that were handed over to this node's group, until all members have delivered in a
+    /// later step. A node that has not heard of the end of the hand-over may still write to them.
+    pub(crate) fn undelivered_slots(&self) -> Option<&SlotSet> {
+        self.undelivered.as_ref()
     }
 
     /// The table from which commands learn which slots this node serves.
@@ -121,6 +129,14 @@ impl Moves {
         self.step = MoveStep::Announced;
         self.division = Division::of(slot_map, group);
         self.table.publish(slot_map, &self.step, group);
+        let arriving =
+            slot_map.slots(|it| it.phase() == SlotPhase::HandingOver && it.to() == group);
+        if arriving != self.arriving {
+            let arrived = self.arriving.iter().filter(|slot| !arriving.contains(*slot));
+            let all: SlotSet =
+                self.undelivered.iter().flat_map(SlotSet::iter).chain(arrived).collect();
+            (self.arriving, self.undelivered) = (arriving, Some(all).filter(|it| !it.is_empty()));
+        }
     }
 
     /// Does as much of this node's part of the step as the facts allow, and begins the next step if
@@ -132,6 +148,7 @@ impl Moves {
         now: Now,
     ) -> Vec<MoveEffect> {
         let mut effects = Vec::new();
+        self.undelivered.take_if(|_| facts.have_reached(MoveProgress::Delivered));
         if self.division.is_none() {
             return effects;
         }

@@ -4,6 +4,7 @@ use crate::caller::Now;
 use crate::groups::{SlotMap, SlotPhase};
 use crate::wire::{Parcel, RecorderMessage, Service, VersionVector};
 use headcount_base::{Replica, is_planted, key_slot};
+use headcount_store::SlotSet;
 
 /// The state of this node and its group.
 pub(crate) struct RecorderFacts<'a> {
@@ -13,6 +14,8 @@ pub(crate) struct RecorderFacts<'a> {
     /// The other members of the group.
     pub(crate) peers: Vec<GroupPeer>,
     pub(crate) slot_map: &'a SlotMap,
+    /// The slots that this group has got, and whose old group may have writes under way (E9).
+    pub(crate) undelivered_slots: Option<&'a SlotSet>,
     pub(crate) holds: &'a VersionVector,
     /// Why replication lets this node write nothing.
     pub(crate) hold: Option<String>,
@@ -37,7 +40,7 @@ pub(crate) struct GroupPeer {
 
 /// What the caller has to do for the recorder.
 pub(crate) enum RecorderEffect {
-    /// Send a message to a node. A question has to follow all writes so far.
+    /// Send a message to a node. A question has to follow a drain, and `note_drained`.
     Send(u32, RecorderMessage),
     /// Send a parcel to all nodes of a group, of which the recorder takes it.
     Post(String, Parcel),
@@ -72,11 +75,18 @@ impl RecorderFacts<'_> {
 
     /// The group whose recorder may write a key; `None` while its slot is handed over.
     pub(super) fn group_of(&self, name: &[u8]) -> Option<&str> {
-        let assignment = self.slot_map.assignment(key_slot(name));
+        let slot = key_slot(name);
+        let assignment = self.slot_map.assignment(slot);
         if is_planted!(RecordsMovingSlots) && assignment.is_kept_by(self.group) {
             return Some(self.group);
         }
-        (assignment.phase() != SlotPhase::HandingOver).then(|| assignment.owner())
+        let is_delivered = self.undelivered_slots.is_none_or(|slots| !slots.contains(slot))
+            || is_planted!(RecordsUndeliveredSlots);
+        (assignment.phase() != SlotPhase::HandingOver && is_delivered).then(|| assignment.owner())
+    }
+
+    pub(super) fn is_moving(&self, name: &[u8]) -> bool {
+        self.slot_map.assignment(key_slot(name)).is_moving()
     }
 
     /// Whether the recorder of this group may write a key.

@@ -3,7 +3,7 @@
 //! Events come from comparing a key with the hash of its members' last events. The recorder notes
 //! the members that differ, and asks its group in a *round*. Once a majority has agreed, and it has
 //! all writes that its peers had, it announces those that still differ. docs/design/recording.md
-//! has the rules E1 to E8.
+//! has the rules E1 to E9.
 //!
 //! This is a state machine without I/O or clocks. The replication engine runs it on a node that may
 //! have peers, and a timer of the server on any other.
@@ -27,7 +27,7 @@ use crate::wire::{Fitness, RecorderMessage, Service, VersionVector};
 use election::Election;
 use headcount_base::{FIRST_GROUP, is_planted};
 use headcount_store::{Allowance, Keyspace, RecordedKeys};
-use round::Obstacle;
+use round::{BatchId, Obstacle};
 use survey::Survey;
 use term::Term;
 
@@ -68,6 +68,7 @@ impl EventRecorder {
             group: FIRST_GROUP,
             peers: Vec::new(),
             slot_map: &SlotMap::default(),
+            undelivered_slots: None,
             holds: &VersionVector::new(),
             hold: None,
             clock_slack_ms: 0,
@@ -152,6 +153,11 @@ impl EventRecorder {
             true => Some(now.mono_ms),
             false => self.term.as_ref().map(|term| term.due_ms(now.mono_ms)),
         }
+    }
+
+    /// Records this node's last batch, which the questions of the last step follow.
+    pub(crate) fn note_drained(&mut self, last_batch: BatchId) {
+        self.term.iter_mut().for_each(|term| term.note_drained(last_batch));
     }
 
     /// Whether this node says yes to another one's round (E3). Its own round is void then (E6).

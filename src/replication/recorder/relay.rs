@@ -1,12 +1,13 @@
 //! Carries events to feeds in other node groups (rule F of docs/design/recording.md).
 //!
-//! A round's question follows the recorder's batches, so after the round a majority has all that
-//! was written before it. Each hop waits for that. Events are read from their outboxes before a
-//! round and posted after it. The receiver adds them to the feed after one round, and sends its
-//! receipt after the next. Only then do they leave their outboxes.
+//! Each hop waits for a round whose answers show that a majority has the events. That is nearly
+//! always the next one, because its question follows the recorder's batches. Events are read from
+//! their outboxes before a round and posted after it. The receiver adds them to the feed after one
+//! round, and sends its receipt after the next. Only then do they leave their outboxes.
 
 use super::facts::{RecorderEffect, RecorderFacts};
 use super::key_queue::KeyQueue;
+use super::round::{BatchId, Round};
 use crate::wire::batch::DbKey;
 use crate::wire::{FeedEntries, Parcel, RecorderMessage};
 use headcount_base::derived_key::FEED;
@@ -41,6 +42,8 @@ struct Outgoing {
     due_ms: u64,
     /// When it was packed (monotonic ms).
     packed_ms: u64,
+    /// The batch up to which the group has to have the outboxes. The next round names it.
+    last_batch: Option<BatchId>,
 }
 
 #[derive(Debug)]
@@ -48,6 +51,8 @@ struct Incoming {
     /// The parcel has no entries left once they are written.
     parcel: Parcel,
     needs_receipt: bool,
+    /// The batch up to which the group has to have the feeds. The round after the write names it.
+    last_batch: Option<BatchId>,
 }
 
 impl Relay {
@@ -59,12 +64,13 @@ impl Relay {
     }
 
     pub(super) fn needs_round(&self, now_ms: u64) -> bool {
-        self.is_awaited() || self.outgoing.values().any(|outgoing| outgoing.due_ms <= now_ms)
+        self.incoming.values().any(|incoming| incoming.needs_receipt)
+            || self.outgoing.values().any(|outgoing| outgoing.due_ms <= now_ms)
     }
 
-    /// Whether another recorder waits for a receipt.
+    /// Whether another recorder waits for a receipt, and no peer has to catch up first.
     pub(super) fn is_awaited(&self) -> bool {
-        self.incoming.values().any(|incoming| incoming.needs_receipt)
+        self.incoming.values().any(|it| it.needs_receipt && it.last_batch.is_none())
     }
 
     /// When the oldest parcel without a receipt was packed (monotonic ms), and its group.
@@ -95,6 +101,7 @@ impl Relay {
                         sources: Vec::new(),
                         due_ms: 0,
                         packed_ms: facts.now.mono_ms,
+                        last_batch: None,
                     }
                 });
                 let (ids, bodies) = entries.into_iter().map(|it| (it.id, it.body)).unzip();
@@ -107,20 +114,30 @@ impl Relay {
     /// Takes each parcel one hop further, after a round has succeeded.
     pub(super) fn advance(
         &mut self,
+        round: &Round,
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
         effects: &mut Vec<RecorderEffect>,
     ) {
         let now_ms = facts.now.mono_ms;
-        for (group, outgoing) in self.outgoing.iter_mut().filter(|(_, it)| it.due_ms <= now_ms) {
+        // A parcel keeps its batch, so that a peer that always lags confirms it in the end.
+        let is_confirmed = |batch: &mut Option<BatchId>| {
+            *batch = batch.or(round.last_batch);
+            batch.is_none_or(|batch| round.confirms(batch, facts))
+        };
+        for (group, outgoing) in &mut self.outgoing {
+            if outgoing.due_ms > now_ms || !is_confirmed(&mut outgoing.last_batch) {
+                continue;
+            }
             outgoing.due_ms = now_ms + RECEIPT_MS;
             effects.push(RecorderEffect::Post(group.clone(), outgoing.parcel.clone()));
             if is_planted!(OutboxClearedEarly) {
                 outgoing.clear_outboxes(keys);
             }
         }
-        for (node, Incoming { parcel, needs_receipt }) in &mut self.incoming {
-            if parcel.feeds.is_empty() && std::mem::take(needs_receipt) {
+        for (node, Incoming { parcel, needs_receipt, last_batch }) in &mut self.incoming {
+            if parcel.feeds.is_empty() && is_confirmed(last_batch) && std::mem::take(needs_receipt)
+            {
                 effects.push(RecorderEffect::Send(*node, RecorderMessage::Receipt(parcel.number)));
             }
             for FeedEntries { db, name, bodies } in std::mem::take(&mut parcel.feeds) {
@@ -146,7 +163,8 @@ impl Relay {
         match self.incoming.get_mut(&node).filter(|known| known.parcel.number == parcel.number) {
             Some(known) => known.needs_receipt = true,
             None if parcel.feeds.iter().all(is_own) => {
-                self.incoming.insert(node, Incoming { parcel, needs_receipt: true });
+                let incoming = Incoming { parcel, needs_receipt: true, last_batch: None };
+                self.incoming.insert(node, incoming);
             }
             None => {}
         }

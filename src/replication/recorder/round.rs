@@ -3,7 +3,7 @@
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::caller::Now;
 use crate::wire::{RecorderMessage, RoundAnswer, VersionVector, vector};
-use headcount_base::is_planted;
+use headcount_base::{Replica, is_planted};
 use std::collections::BTreeMap;
 
 /// The time after which a round is void (E6).
@@ -11,10 +11,15 @@ const ROUND_MAX_MS: u64 = 1_000;
 /// The shortest time between two anti-entropy rounds for the recorder, which fetch whole keys.
 const FETCH_MS: u64 = 300;
 
+/// A batch log, and the number of a batch in it.
+pub(super) type BatchId = (Replica, u64);
+
 #[derive(Debug)]
 pub(super) struct Round {
     number: u64,
     begun: Now,
+    /// The batch that completes this node's writes from before the round, once a peer was asked.
+    pub(super) last_batch: Option<BatchId>,
     /// The peers that were asked, with their answers.
     answers: BTreeMap<u32, Option<RoundAnswer>>,
 }
@@ -32,7 +37,7 @@ pub(super) enum Obstacle {
 
 impl Round {
     pub(super) fn new(number: u64, begun: Now) -> Round {
-        Round { number, begun, answers: BTreeMap::new() }
+        Round { number, begun, last_batch: None, answers: BTreeMap::new() }
     }
 
     pub(super) fn is_void(&self, now: Now) -> bool {
@@ -43,6 +48,14 @@ impl Round {
         if answer.round == self.number {
             self.answers.insert(node, Some(answer));
         }
+    }
+
+    /// Whether more than half of the group has this node's batches up to this one, or else all
+    /// peers that have said yes. A peer lacks those that left the window before they were sent.
+    pub(super) fn confirms(&self, (batch_log, seq): BatchId, facts: &RecorderFacts<'_>) -> bool {
+        let agreed = || self.answers.values().flatten().filter(|answer| answer.is_yes);
+        let holders = agreed().filter(|it| it.holds.get(&batch_log).copied().unwrap_or(0) >= seq);
+        holders.count() >= agreed().count().min(facts.peers.len().div_ceil(2))
     }
 
     /// Asks the connected peers that were not asked yet, and checks the rules E3, E4, E7.

@@ -4,7 +4,7 @@
 use super::backlog::{Backlog, Noted};
 use super::facts::{RecorderEffect, RecorderFacts};
 use super::relay::Relay;
-use super::round::{Fetches, Obstacle, Round};
+use super::round::{BatchId, Fetches, Obstacle, Round};
 use crate::wire::RoundAnswer;
 use crate::wire::batch::DbKey;
 use headcount_config::RecordingRules;
@@ -19,6 +19,8 @@ const FOLLOWS_MS: u64 = 2 * ROUND_EVERY_MS;
 pub(super) struct Term {
     rules: RecordingRules,
     slot_map_hash: u64,
+    /// Since when some slots have waited for the last writes of their old group (monotonic ms).
+    undelivered_ms: Option<u64>,
     backlog: Backlog,
     pub(super) relay: Relay,
     /// The round in progress, with the members that it may announce.
@@ -43,6 +45,7 @@ impl Term {
         Term {
             rules: keys.rules.clone(),
             slot_map_hash: facts.slot_map.hash(),
+            undelivered_ms: facts.undelivered_slots.map(|_| facts.now.mono_ms),
             backlog: Backlog::default(),
             relay: Relay::default(),
             round: None,
@@ -56,9 +59,11 @@ impl Term {
         }
     }
 
-    /// Whether the rules and the slot map are still those with which the term began.
+    /// Whether the rules and the slots are still those with which the term began.
     pub(super) fn is_current(&self, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) -> bool {
-        self.rules == *keys.rules && self.slot_map_hash == facts.slot_map.hash()
+        self.rules == *keys.rules
+            && self.slot_map_hash == facts.slot_map.hash()
+            && self.undelivered_ms.is_some() == facts.undelivered_slots.is_some()
     }
 
     pub(super) fn is_stuck(&self) -> bool {
@@ -68,7 +73,9 @@ impl Term {
     /// Since when events have waited (monotonic ms), and why.
     pub(super) fn wait(&self) -> Option<(u64, String)> {
         let describe = |(ms, group)| (ms, format!("group {group} takes no events for its feed"));
-        self.stuck.clone().or_else(|| self.relay.oldest().map(describe))
+        let describe_move = |ms| (ms, "a node has not confirmed the end of a move".to_owned());
+        let for_move = || self.undelivered_ms.map(describe_move);
+        self.stuck.clone().or_else(|| self.relay.oldest().map(describe)).or_else(for_move)
     }
 
     pub(super) fn has_room_for_survey(&self) -> bool {
@@ -93,6 +100,12 @@ impl Term {
     pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {
         if let Some((round, _)) = &mut self.round {
             round.note_answer(node, answer);
+        }
+    }
+
+    pub(super) fn note_drained(&mut self, last_batch: BatchId) {
+        if let Some((round, _)) = &mut self.round {
+            round.last_batch.get_or_insert(last_batch);
         }
     }
 
@@ -186,14 +199,17 @@ impl Term {
         effects: &mut Vec<RecorderEffect>,
     ) {
         (self.stuck, self.succeeded_ms) = (None, Some(facts.now.mono_ms));
-        for (key, differences) in self.round.take().into_iter().flat_map(|(_, noted)| noted) {
+        let Some((round, noted)) = self.round.take() else { return };
+        for (key, differences) in noted {
             let feed = keys.rules.feed_of(&key.1).filter(|feed| facts.owns(feed));
+            // A group that copies one of the keys could keep half of a write that a crash loses.
+            let feed = feed.filter(|feed| !facts.is_moving(feed) && !facts.is_moving(&key.1));
             if keys.announce(KeyRef::new(key.0, &key.1), &differences, feed.as_deref()) {
                 self.relay.note_outbox(key, keys);
             }
         }
         self.backlog.write_peaks_and_trim(keys);
-        self.relay.advance(keys, facts, effects);
+        self.relay.advance(&round, keys, facts, effects);
         if self.backlog.needs_round() {
             self.next_round_ms = 0;
         }

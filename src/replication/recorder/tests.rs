@@ -2,10 +2,13 @@
 //! times, and answers that come late from a peer that stays connected.
 
 use super::*;
-use crate::wire::RoundAnswer;
-use headcount_base::Replica;
+use crate::wire::{FeedEntries, Parcel, RoundAnswer};
+use headcount_base::{Replica, Stamp, key_slot};
 use headcount_config::Config;
-use headcount_store::{Aggregation, ChangeHistory, KeyRef, Keys, MINUTE_MS, Mode};
+use headcount_store::{Aggregation, ChangeHistory, KeyRef, Keys, MINUTE_MS, Mode, SlotSet};
+
+const ME: Replica = Replica { node: 1, epoch: 1 };
+const FEED: &[u8] = b"hc:feed:k";
 
 /// Node 1 of a group, with a member in the set `k`.
 struct Recorder {
@@ -14,6 +17,8 @@ struct Recorder {
     peers: u32,
     /// By how much the clock is ahead of those of the peers.
     ahead_ms: u64,
+    slot_map: SlotMap,
+    undelivered_slots: Option<SlotSet>,
 }
 
 fn key() -> KeyRef<'static> {
@@ -22,13 +27,19 @@ fn key() -> KeyRef<'static> {
 
 impl Recorder {
     fn new(peers: u32) -> Recorder {
-        let keyspace =
-            Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, 0);
+        let keyspace = Keyspace::new(1, ME, ChangeHistory::Replicated, 0);
         let mut config = Config::default();
         config.apply("events-prefix", &["k"]).expect("a prefix");
         config.apply("history-prefix", &["views"]).expect("a prefix");
         keyspace.recording.configure(&config);
-        let node = Recorder { recorder: EventRecorder::default(), keyspace, peers, ahead_ms: 0 };
+        let node = Recorder {
+            recorder: EventRecorder::default(),
+            keyspace,
+            peers,
+            ahead_ms: 0,
+            slot_map: SlotMap::default(),
+            undelivered_slots: None,
+        };
         node.open(1).replace_set(key(), [&b"ann"[..]]);
         node
     }
@@ -56,8 +67,9 @@ impl Recorder {
             service,
             group: FIRST_GROUP,
             peers: (2..2 + self.peers).map(peer).collect(),
-            slot_map: &SlotMap::default(),
-            holds: &VersionVector::new(),
+            slot_map: &self.slot_map,
+            undelivered_slots: self.undelivered_slots.as_ref(),
+            holds: &[(ME, u64::MAX)].into(),
             hold: None,
             clock_slack_ms: 500,
             silent_ms: 1_000,
@@ -83,6 +95,41 @@ impl Recorder {
         self.at(wall_ms, |recorder, keyspace, facts| {
             recorder.receive(keyspace, 2, RecorderMessage::Answer(answer), facts)
         });
+    }
+
+    /// Takes steps for 300 ms, and returns their effects. Each question follows the batch `last`.
+    /// Each peer says yes at once, and has the batches up to its number in `held`.
+    fn run_with_peers(&mut self, ms: u64, last: u64, held: &[u64]) -> Vec<RecorderEffect> {
+        let step = |recorder: &mut EventRecorder,
+                    keyspace: &Keyspace,
+                    facts: &RecorderFacts<'_>| {
+            let effects = recorder.advance(keyspace, facts);
+            for effect in &effects {
+                let RecorderEffect::Send(node, RecorderMessage::Question(round)) = *effect else {
+                    continue;
+                };
+                recorder.note_drained((ME, last));
+                let answer = RoundAnswer {
+                    round,
+                    is_yes: true,
+                    is_restoring: false,
+                    wall_ms: facts.now.wall_ms,
+                    holds: [(ME, held[node as usize - 2])].into(),
+                    may: VersionVector::new(),
+                };
+                recorder.receive(keyspace, node, RecorderMessage::Answer(answer), facts);
+            }
+            effects
+        };
+        (ms..ms + 300).step_by(10).flat_map(|ms| self.at(ms, step)).collect()
+    }
+
+    /// Adds a member to the set `k1`, which has a feed, and begins to move the slot of `name`.
+    fn join_and_move(&mut self, name: &[u8]) {
+        let room = KeyRef::new(0, b"k1");
+        self.keyspace.open(room, Mode::Exclusive, 1).replace_set(room, [&b"bob"[..]]);
+        let slot = SlotSet::from_iter([key_slot(name)]);
+        self.slot_map.assign(&slot, "b", (Stamp::at_ms(1), ME)).expect("nothing moves");
     }
 
     fn events(&self) -> u64 {
@@ -122,6 +169,58 @@ fn only_a_second_round_writes_unless_it_is_late_or_disturbed() {
         node.run_from(wall_ms);
         assert_eq!(node.events(), events);
     }
+}
+
+fn is_post(effect: &RecorderEffect) -> bool {
+    matches!(effect, RecorderEffect::Post(..))
+}
+
+#[test]
+fn a_parcel_is_posted_once_a_majority_has_its_events() {
+    let mut node = Recorder::new(2);
+    node.join_and_move(FEED);
+    node.slot_map.step();
+    node.slot_map.step();
+    assert!(!node.run_with_peers(1, 5, &[4, 4]).iter().any(is_post));
+    assert!(node.run_with_peers(301, 9, &[4, 5]).iter().any(is_post));
+}
+
+#[test]
+fn a_receipt_is_sent_once_a_majority_has_the_feed() {
+    let is_receipt = |it: &_| matches!(it, RecorderEffect::Send(9, RecorderMessage::Receipt(7)));
+    let cases: [[&[u64]; 2]; 3] = [[&[4], &[5]], [&[4, 4], &[0, 5]], [&[5, 4, 4], &[5, 5, 0]]];
+    for [too_few, enough] in cases {
+        let mut node = Recorder::new(enough.len() as u32);
+        node.run_with_peers(1, 5, too_few);
+        let bodies = vec![headcount_crdt::put_fields([&b"key"[..], b"k2"].into_iter())];
+        let feeds = vec![FeedEntries { db: 0, name: FEED.to_vec(), bodies }];
+        let parcel = RecorderMessage::Parcel(Parcel { number: 7, feeds });
+        node.at(300, |recorder, keyspace, facts| recorder.receive(keyspace, 9, parcel, facts));
+        assert!(!node.run_with_peers(301, 5, too_few).iter().any(is_receipt));
+        assert!(node.run_with_peers(601, 9, enough).iter().any(is_receipt));
+    }
+}
+
+#[test]
+fn events_take_the_outbox_while_their_key_or_feed_is_copied() {
+    for (moving, is_posted) in [(&b"k1"[..], true), (FEED, true), (b"other", false)] {
+        let mut node = Recorder::new(0);
+        node.join_and_move(moving);
+        assert_eq!(node.run_with_peers(1, 0, &[]).iter().any(is_post), is_posted);
+    }
+}
+
+#[test]
+fn only_the_events_of_undelivered_slots_wait() {
+    let mut node = Recorder::new(0);
+    node.join_and_move(b"other");
+    let waits = |node: &Recorder| node.keyspace.recording.status.lock().wait.is_some();
+    node.undelivered_slots = Some(SlotSet::from_iter([key_slot(b"k")]));
+    node.run_from(1);
+    assert_eq!((node.events(), waits(&node)), (1, true));
+    node.undelivered_slots = None;
+    node.run_from(301);
+    assert_eq!((node.events(), waits(&node)), (2, false));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::simulator::runner::fix_hash_seed;
 use crate::simulator::world::World;
 use headcount_base::key_slot;
 use headcount_config::Config;
+use headcount_replication::SlotPhase;
 
 /// Interval at which clients act and events are checked.
 pub const STEP_MS: u64 = 10;
@@ -28,6 +29,8 @@ pub enum Trouble {
     IsolateAtPeak,
     CutLink,
     Pause,
+    /// A node of the second group is paused while slots are handed over to it.
+    PauseInHandOver,
     Clock,
     Kill,
     /// The node comes back with events that nobody else has, and is not the recorder any more.
@@ -50,7 +53,9 @@ struct Run<'p> {
 /// Plays a seed. An error describes a broken promise.
 pub fn play(seed: u64, troubles: &[Trouble]) -> Result<Usage, String> {
     fix_hash_seed();
-    let (mut random, has_groups) = (Random::new(seed, 48), troubles.contains(&Trouble::Move));
+    let mut random = Random::new(seed, 48);
+    let has_groups =
+        troubles.iter().any(|it| matches!(it, Trouble::Move | Trouble::PauseInHandOver));
     let setting = setting(seed, &mut random, has_groups);
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("events-prefix", &["room:"]).expect("a prefix");
@@ -112,11 +117,17 @@ impl Run<'_> {
         let any = self.random.index(nodes);
         let recorder = (0..nodes).map(|it| (any + it) % nodes).find(|it| self.status(*it).0);
         let node = recorder.filter(|_| self.random.chance(750)).unwrap_or(any);
+        let node = if trouble == Trouble::PauseInHandOver { 3 } else { node };
         (self.clients.avoided, self.clients.is_healed) = (Some(node), false);
         self.pass(1_000)?;
         if has_groups {
             self.move_slots();
-            let wait_ms = self.random.below(4_000);
+            let wait_ms = match trouble {
+                Trouble::PauseInHandOver => {
+                    self.await_hand_over(node).map(|()| self.random.below(2_000))?
+                }
+                _ => self.random.below(4_000),
+            };
             self.pass(wait_ms)?;
         }
         // Half of the faults strike when the node has just written an event.
@@ -146,6 +157,20 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Lets time pass until a node has heard of the latest moves, and their keys are copied.
+    fn await_hand_over(&mut self, node: NodeIndex) -> Result<(), String> {
+        let is_copying = |world: &World<'_>| {
+            let process = world.nodes[node].process.as_ref().expect("it runs");
+            process.engine.slot_map().ranges().any(|it| it.assignment.phase() == SlotPhase::Copying)
+        };
+        let until_ms = self.world.now_ms + SETTLE_MS;
+        self.pass(100)?;
+        while is_copying(&self.world) && self.world.now_ms < until_ms {
+            self.pass(STEP_MS)?;
+        }
+        Ok(())
+    }
+
     /// Lets the crowd grow until a recorder has noted it. Later crowds are smaller.
     fn raise_peak(&mut self) -> Result<(), String> {
         let (known, until_ms) = (self.checks.highest_peak(), self.world.now_ms + 3_000);
@@ -170,7 +195,9 @@ impl Run<'_> {
                 vec![Fault::Cut { from: node, to: other }, Fault::Cut { from: other, to: node }],
                 None,
             ),
-            Trouble::Pause => (vec![Fault::Pause { node, for_ms }], None),
+            Trouble::Pause | Trouble::PauseInHandOver => {
+                (vec![Fault::Pause { node, for_ms }], None)
+            }
             Trouble::Clock => (vec![Fault::Jump { node, by_ms }], None),
             Trouble::Kill => (vec![Fault::Kill { node }], None),
             Trouble::IsolateAndRestart => (vec![split], Some(Fault::Stop { node })),
