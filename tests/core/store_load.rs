@@ -386,6 +386,46 @@ fn a_counter_that_expired_before_the_clock_was_set_back_is_queued_again() {
     }
 }
 
+/// Loads the states one by one as replica 1, and runs further commands.
+fn check_in_order(states: &[State], after: &[Command], now_ms: u64) {
+    let reading = Reading {
+        me: 1,
+        alone: false,
+        in_order: true,
+        picks: Vec::new(),
+        at_once: 1,
+        parts: 1,
+        seal_after: None,
+        waits_ms: vec![0],
+    };
+    reading.check(states, after, now_ms).expect("the same");
+}
+
+#[test]
+fn a_string_keeps_the_first_of_two_deadlines_with_one_tag() {
+    let states = [1, 2].map(|nth| {
+        let deadline =
+            DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + nth));
+        let base = Some(&b"5"[..]);
+        let plain =
+            Plain { deadline, replica: replica(1), created: Stamp(nth), base, counted: None };
+        (0, Name::from_slice(NAMES[0]), plain.to_key())
+    });
+    check_in_order(&states, &[], START_MS);
+}
+
+#[test]
+fn a_limit_that_expired_before_it_was_sent_stays_small() {
+    let (key, run) = ((0, 0), |command| Step::Run { node: 0, command });
+    let (states, now_ms) = sent(&[
+        run(Command::Take(key, 0, 1)),
+        Step::Wait { ms: 2 },
+        run(Command::ExpireMember(key, 0, None)),
+        Step::Drain { node: 0 },
+    ]);
+    check_in_order(&states, &[Command::Hold(key, 0, 0)], now_ms);
+}
+
 /// Strings, and counters that a single replica increments, are decoded without creating a [`Key`].
 #[test]
 fn the_commonest_shapes_are_read_without_making_keys_of_them() {

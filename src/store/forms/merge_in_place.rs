@@ -68,7 +68,8 @@ impl Entry {
         let mut deadline = theirs.deadline;
         if !context.is_new {
             let mine = self.plain(context.me).filter(|mine| mine.counted.is_none())?;
-            deadline.merge(&mine.deadline);
+            deadline = mine.deadline;
+            deadline.merge(&theirs.deadline);
             if Tag::new(theirs.created, theirs.replica) <= Tag::new(mine.created, mine.replica) {
                 return (deadline == mine.deadline).then_some(false);
             }

@@ -79,7 +79,8 @@ impl<V: Value> Packed<V> {
     /// Packs a collection. Returns `None` if it is too large, or has tombstones, unsent changes or
     /// a causal gap.
     pub(crate) fn of(full: &Collection<V>) -> Option<Packed<V>> {
-        let is_small = (1..=V::PACKED_MAX).contains(&full.len());
+        // A collection whose members expire without tombstones may be packed and empty.
+        let is_small = (usize::from(V::LEAVES_TOMBSTONES)..=V::PACKED_MAX).contains(&full.len());
         if !is_small || full.has_tombstones() || full.index.is_kept() {
             return None;
         }
