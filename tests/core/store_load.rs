@@ -6,7 +6,7 @@ use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    DeadlineRegister, DecodedState, Incarnation, Key, KeyDelta, Plain, PlainCell,
+    DeadlineRegister, DecodedState, Incarnation, Key, KeyDelta, MemberDeadline, Plain, PlainCell,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, LoadedState, Mode, Scope};
 use proptest::prelude::*;
@@ -424,6 +424,35 @@ fn a_limit_that_expired_before_it_was_sent_stays_small() {
         Step::Drain { node: 0 },
     ]);
     check_in_order(&states, &[Command::Hold(key, 0, 0)], now_ms);
+}
+
+#[test]
+fn the_size_of_a_set_does_not_depend_on_the_order_of_its_writers() {
+    let add = |node| Step::Run {
+        node,
+        command: Command::Insert((0, 0), node as u8, MemberDeadline::Keep),
+    };
+    let drain = |node| Step::Drain { node };
+    for [one, other] in [[0, 1], [1, 0]] {
+        let (mut states, now_ms) =
+            sent(&[add(one), add(other), drain(other), Step::Hear { node: one }, drain(one)]);
+        check_in_order(&states, &[], now_ms);
+        states.reverse();
+        check_in_order(&states, &[], now_ms);
+    }
+}
+
+#[test]
+fn a_set_frees_the_room_for_stamps_and_deadlines_that_are_replaced() {
+    let add = |node, member, ms| {
+        let command = Command::Insert((0, 0), member, MemberDeadline::Set(ms));
+        [Step::Run { node, command }, Step::Drain { node }]
+    };
+    let early_stamp = [add(1, 0, None), add(0, 1, None), add(1, 2, None)].concat();
+    for steps in [early_stamp, [add(1, 0, Some(100)), add(1, 0, None)].concat()] {
+        let (states, now_ms) = sent(&steps);
+        check_in_order(&states, &[], now_ms);
+    }
 }
 
 /// Strings, and counters that a single replica increments, are decoded without creating a [`Key`].

@@ -175,7 +175,7 @@ impl<V: Value> Packed<V> {
         self.block[at..at + EXPIRY_BYTES].copy_from_slice(&bytes[..EXPIRY_BYTES]);
     }
 
-    fn has_deadlines(&self) -> bool {
+    pub(super) fn has_deadlines(&self) -> bool {
         self.byte_at(FLAGS) & DEADLINES != 0
     }
 
@@ -236,7 +236,7 @@ impl<V: Value> Packed<V> {
             _ => ABSOLUTE,
         };
         if needed > self.stamp_bytes() {
-            self.widen_stamps(needed);
+            self.resize_stamps(needed);
         }
         let (at, len) = (at(self), self.stamp_bytes());
         let bytes = match len {
@@ -246,7 +246,8 @@ impl<V: Value> Packed<V> {
         self.block[at..at + len].copy_from_slice(&bytes[..len]);
     }
 
-    fn widen_stamps(&mut self, stamp_bytes: usize) {
+    /// Gives the stamps this length, or the next one that holds them all.
+    pub(super) fn resize_stamps(&mut self, stamp_bytes: usize) {
         let (drained, end) = (self.stamp_at(STAMPS), self.expiry_at());
         let replicas: SmallVec<[([u8; 2], Stamp); 2]> = (0..self.replica_count())
             .map(|index| {

@@ -3,7 +3,7 @@
 use super::super::member::Member;
 use super::super::{CollectionDelta, Value};
 use super::write::RECORD_CAPACITY;
-use super::{BLOCK_BYTES_MAX, Packed, is_changed, record};
+use super::{BLOCK_BYTES_MAX, Packed, creator_of, is_changed, record};
 use headcount_base::{Replica, Stamp};
 
 impl<V: Value> Packed<V> {
@@ -27,6 +27,12 @@ impl<V: Value> Packed<V> {
         let has_gap = delta.dot_range.is_some_and(|range| seen(range.replica) < range.since);
         // The stamps in the records are relative to the creation stamp.
         if has_gap || !self.is_tracked() || delta.created > self.created() {
+            return None;
+        }
+        let created = self.created();
+        if let Some(creator) = delta.members.iter().find_map(|(_, it)| creator_of(it, created))
+            && self.index_of(creator)? != 0
+        {
             return None;
         }
         for (name, theirs) in &delta.members {
@@ -56,6 +62,11 @@ impl<V: Value> Packed<V> {
         if is_changed(theirs, self.drained()) && !is_changed(&member, self.drained()) {
             return None;
         }
+        // Packing the collection anew frees the header's expiry time if no member needs it.
+        if self.has_deadlines() && theirs.deadline_ms().is_none() && member.deadline_ms().is_some()
+        {
+            return None;
+        }
         // Only the full form can send a member that this node has not written.
         if member.merge_and_check(theirs) {
             return None;
@@ -80,7 +91,12 @@ impl<V: Value> Packed<V> {
     fn raise_seen(&mut self, replica: Replica, upto: Stamp) -> Option<()> {
         if upto > Stamp::NEVER {
             let index = self.index_of(replica)?;
-            self.put_seen(index, upto.max(self.seen(index)));
+            let before = self.seen(index);
+            self.put_seen(index, upto.max(before));
+            // A stamp from before the creation has made all stamps absolute.
+            if before < self.created() && before > Stamp::NEVER && upto >= self.created() {
+                self.resize_stamps(1);
+            }
         }
         Some(())
     }

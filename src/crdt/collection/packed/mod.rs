@@ -90,6 +90,11 @@ impl<V: Value> Packed<V> {
         }
         let mut packed = Packed::new(full.created, full.tracking.is_some());
         if let Some(tracking) = &full.tracking {
+            if tracking.seen.iter().nth(1).is_some()
+                && let Some(creator) = full.live().find_map(|(_, it)| creator_of(&it, full.created))
+            {
+                packed.index_of(creator)?;
+            }
             packed.set_tracking(tracking)?;
         }
         for (_, member) in full.live() {
@@ -301,6 +306,13 @@ impl<V: Value> Packed<V> {
     fn byte_at(&self, at: usize) -> u8 {
         self.block.get(at).copied().unwrap_or_default()
     }
+}
+
+/// The writer of a member that has no deadline and dates from the creation of its collection. That
+/// replica comes first in the header, so that the records of such members need not store their dot.
+fn creator_of<V: Value>(member: &Member<V>, created: Stamp) -> Option<Replica> {
+    let [dot] = member.dots() else { return None };
+    (dot.stamp == created && member.deadline_ms().is_none()).then_some(dot.replica)
 }
 
 /// The contribution of `me` before its unsent increments, if the record stores that baseline.
