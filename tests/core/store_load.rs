@@ -1,12 +1,14 @@
 //! What is read from disk enters the store by faster paths of its own. For all states, in any order
 //! and any number of times, the result must be that of merging them one after the other.
 
+mod rare_orders;
+
 use crate::drains::Drains;
 use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    DeadlineRegister, DecodedState, Incarnation, Key, KeyDelta, MemberDeadline, Plain, PlainCell,
+    DeadlineRegister, DecodedState, Incarnation, Key, KeyDelta, Plain, PlainCell,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, LoadedState, Mode, Scope};
 use proptest::prelude::*;
@@ -383,75 +385,6 @@ fn a_counter_that_expired_before_the_clock_was_set_back_is_queued_again() {
         load(&loaded, &[&state], 1, now_ms);
         merged.merge_delta(0, NAMES[0], &state.2, now_ms);
         check_same(&loaded, &merged, now_ms).expect("the same");
-    }
-}
-
-/// Loads the states one by one as replica 1, and runs further commands.
-fn check_in_order(states: &[State], after: &[Command], now_ms: u64) {
-    let reading = Reading {
-        me: 1,
-        alone: false,
-        in_order: true,
-        picks: Vec::new(),
-        at_once: 1,
-        parts: 1,
-        seal_after: None,
-        waits_ms: vec![0],
-    };
-    reading.check(states, after, now_ms).expect("the same");
-}
-
-#[test]
-fn a_string_keeps_the_first_of_two_deadlines_with_one_tag() {
-    let states = [1, 2].map(|nth| {
-        let deadline =
-            DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + nth));
-        let base = Some(&b"5"[..]);
-        let plain =
-            Plain { deadline, replica: replica(1), created: Stamp(nth), base, counted: None };
-        (0, Name::from_slice(NAMES[0]), plain.to_key())
-    });
-    check_in_order(&states, &[], START_MS);
-}
-
-#[test]
-fn a_limit_that_expired_before_it_was_sent_stays_small() {
-    let (key, run) = ((0, 0), |command| Step::Run { node: 0, command });
-    let (states, now_ms) = sent(&[
-        run(Command::Take(key, 0, 1)),
-        Step::Wait { ms: 2 },
-        run(Command::ExpireMember(key, 0, None)),
-        Step::Drain { node: 0 },
-    ]);
-    check_in_order(&states, &[Command::Hold(key, 0, 0)], now_ms);
-}
-
-#[test]
-fn the_size_of_a_set_does_not_depend_on_the_order_of_its_writers() {
-    let add = |node| Step::Run {
-        node,
-        command: Command::Insert((0, 0), node as u8, MemberDeadline::Keep),
-    };
-    let drain = |node| Step::Drain { node };
-    for [one, other] in [[0, 1], [1, 0]] {
-        let (mut states, now_ms) =
-            sent(&[add(one), add(other), drain(other), Step::Hear { node: one }, drain(one)]);
-        check_in_order(&states, &[], now_ms);
-        states.reverse();
-        check_in_order(&states, &[], now_ms);
-    }
-}
-
-#[test]
-fn a_set_frees_the_room_for_stamps_and_deadlines_that_are_replaced() {
-    let add = |node, member, ms| {
-        let command = Command::Insert((0, 0), member, MemberDeadline::Set(ms));
-        [Step::Run { node, command }, Step::Drain { node }]
-    };
-    let early_stamp = [add(1, 0, None), add(0, 1, None), add(1, 2, None)].concat();
-    for steps in [early_stamp, [add(1, 0, Some(100)), add(1, 0, None)].concat()] {
-        let (states, now_ms) = sent(&steps);
-        check_in_order(&states, &[], now_ms);
     }
 }
 
