@@ -271,7 +271,7 @@ impl Follower<'_> {
             applier.begin(segment);
         }
         let checkpoint = self.checkpoint(applier);
-        Ok(self.writer.write(&WriteBatch::default(), Some(&checkpoint))? == CommitOutcome::Done)
+        Ok(self.writer.write(&WriteBatch::default(), 0, Some(&checkpoint))? == CommitOutcome::Done)
     }
 
     /// Spools the difference between the copy and the data of a repeated full sync, after the copy
@@ -418,10 +418,9 @@ impl Follower<'_> {
         let Some(segment) = self.spool.segment(applier.spool_offset.segment).cloned() else {
             return Ok(ApplyOutcome::End);
         };
-        let made_after_ms = match &segment.source {
-            Some(source) => {
-                self.monitor.produced_after(source.offset + applier.spool_offset.offset)
-            }
+        let offset = segment.source.as_ref().map(|it| it.offset + applier.spool_offset.offset);
+        let made_after_ms = match offset {
+            Some(offset) => self.monitor.produced_after(offset),
             None => Some(self.complete_until_ms),
         };
         // The monitor has no samples for what an earlier process or connection has spooled.
@@ -450,7 +449,11 @@ impl Follower<'_> {
             {
                 return Ok(step);
             }
-            if self.writer.write(&writes, checkpoint.as_ref())? == CommitOutcome::RolledBack {
+            // The step may have been slow or suspended. If it has waited, the source was idle.
+            let idle_until_ms = offset.and_then(|offset| self.monitor.produced_after(offset));
+            let late_ms = unix_ms().saturating_sub(idle_until_ms.unwrap_or(made_after_ms) + age_ms);
+            let outcome = self.writer.write(&writes, late_ms, checkpoint.as_ref())?;
+            if outcome == CommitOutcome::RolledBack {
                 self.roll_back()?;
             }
         }

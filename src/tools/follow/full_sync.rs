@@ -74,7 +74,7 @@ pub(crate) fn write_all_data(
     // Each part gets its own checkpoint, so that a lost part is noticed.
     let mut commit = |batch: WriteBatch| -> Result<bool, FollowError> {
         checkpoint.spool_offset.offset += 1;
-        Ok(writer.write(&batch, Some(&checkpoint))? == CommitOutcome::Done)
+        Ok(writer.write(&batch, 0, Some(&checkpoint))? == CommitOutcome::Done)
     };
     let writes = || ExternalWrites::new(&options.map, external_id, 0);
     // Writing the checkpoint aborts any transaction that a killed `headcount follow` has sent,

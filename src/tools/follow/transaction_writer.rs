@@ -85,16 +85,18 @@ impl<'o> TransactionWriter<'o> {
 
     /// Sends writes in one transaction, which also stores `checkpoint` if there is one. Waits while
     /// the server cannot be reached or refuses writes. After an error `follow` must not go on,
-    /// because the server lacks these writes.
+    /// because the server lacks these writes. They are `late_ms` older than their ages say.
     pub(crate) fn write(
         &mut self,
         writes: &WriteBatch,
+        late_ms: u64,
         checkpoint: Option<&Checkpoint>,
     ) -> Result<CommitOutcome, FollowError> {
         let (mut reported, mut skipped) = (None, BTreeSet::new());
         let begun = Instant::now();
         loop {
             let waited_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let waited_ms = waited_ms.saturating_add(late_ms);
             match self.try_to_write(writes, waited_ms, &mut skipped, checkpoint) {
                 Ok(()) => {
                     self.left_out.save();

@@ -10,12 +10,13 @@ use crate::support::{Running, eventually, program};
 use headcount_needs::needs;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 use std::thread;
+use std::time::Duration;
 
 fn follow(port: u16, headcount: &DurableServer) -> Running {
     let messages = File::create(headcount.path().join("follow")).expect("a file");
@@ -60,6 +61,35 @@ fn what_headcount_has_lost_is_applied_again() {
             eventually(command, || headcount.ask(&words) == expected);
         }
     }
+}
+
+/// The unions change nothing, and keep `follow` busy with their transaction until it is suspended.
+#[needs("redis-server")]
+#[test]
+fn changes_that_follow_applies_slowly_do_not_count_as_later() {
+    let (redis, mut headcount) = (redis(), DurableServer::new(&[]));
+    headcount.start();
+    let mut old = redis.connect();
+    let members: Vec<String> = (0..2_000).map(|number| number.to_string()).collect();
+    ask(&mut old, &format!("SADD big {}", members.join(" ")));
+    let following = follow(redis.port, &headcount);
+    eventually("it is in step", || {
+        fs::read_to_string(headcount.path().join("follow")).is_ok_and(|it| it.contains("In step"))
+    });
+    let commands = ["MULTI", "SET text old", "SET done 1"].into_iter();
+    for command in commands.chain(["SUNIONSTORE big big"; 40]).chain(["EXEC"]) {
+        ask(&mut old, command);
+    }
+    let signal_soon = |signal| {
+        thread::sleep(Duration::from_millis(100));
+        kill_process(Pid::from_child(&following.0), signal).expect("it runs");
+    };
+    signal_soon(Signal::STOP);
+    thread::sleep(Duration::from_secs(2));
+    headcount.ask(&["SET", "text", "new"]);
+    signal_soon(Signal::CONT);
+    eventually("it has the changes", || headcount.ask(&["GET", "done"]) == "\"1\"");
+    assert_eq!(headcount.ask(&["GET", "text"]), "\"new\"");
 }
 
 /// The changes are in the folder, and the run that knew their times has ended.
