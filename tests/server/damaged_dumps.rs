@@ -191,6 +191,20 @@ fn a_stream_with_a_damaged_pending_entry_is_refused() {
 }
 
 #[test]
+fn a_sum_of_no_additions_is_refused() {
+    let server = cluster_node();
+    let mut client = server.connect();
+    let commands = "INCRBYFLOAT K 1.5; DUMP K";
+    let Some(Reply::Bulk(dump)) = run(&mut client, commands, "f", "DUMP").pop() else { panic!() };
+    let mut body = Format::Headcount.body(&dump).expect("a state");
+    // The number of additions stands before the length and the bytes of their sum.
+    let at = body.windows(6).position(|it| it == b"\x01\x08\x00\x00O\x8c").expect("the cell");
+    body[at] = 0;
+    let reply = restore(&mut client, "g", &Format::Headcount.with_checksum(&body), "MERGE", "");
+    assert_eq!(print::redis_cli(&reply), "(error) ERR Bad data format");
+}
+
+#[test]
 fn a_collection_without_members_or_with_one_twice_is_refused() {
     let server = Server::headcount(&[]);
     let mut client = server.connect();
