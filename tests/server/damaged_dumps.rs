@@ -194,14 +194,19 @@ fn a_stream_with_a_damaged_pending_entry_is_refused() {
 fn a_sum_of_no_additions_is_refused() {
     let server = cluster_node();
     let mut client = server.connect();
-    let commands = "INCRBYFLOAT K 1.5; DUMP K";
-    let Some(Reply::Bulk(dump)) = run(&mut client, commands, "f", "DUMP").pop() else { panic!() };
-    let mut body = Format::Headcount.body(&dump).expect("a state");
-    // The number of additions stands before the length and the bytes of their sum.
-    let at = body.windows(6).position(|it| it == b"\x01\x08\x00\x00O\x8c").expect("the cell");
-    body[at] = 0;
-    let reply = restore(&mut client, "g", &Format::Headcount.with_checksum(&body), "MERGE", "");
-    assert_eq!(print::redis_cli(&reply), "(error) ERR Bad data format");
+    // The bytes are the number of additions, which is 1, and the beginning of their sum.
+    for (command, cell) in [
+        ("INCRBYFLOAT K 1.5", &b"\x01\x08\0\0O\x8c"[..]),
+        ("ZINCRBY K 1.5 a", b"\x01\x01\0\0\0\0\0\0\xf8"),
+    ] {
+        let reply = run(&mut client, &format!("{command}; DUMP K"), command, "DUMP").pop();
+        let Some(Reply::Bulk(dump)) = reply else { panic!("{reply:?}") };
+        let mut body = Format::Headcount.body(&dump).expect("a state");
+        let at = body.windows(cell.len()).position(|it| it == cell).expect("the cell");
+        body[at] = 0;
+        let reply = restore(&mut client, "g", &Format::Headcount.with_checksum(&body), "MERGE", "");
+        assert_eq!(print::redis_cli(&reply), "(error) ERR Bad data format", "{command}");
+    }
 }
 
 #[test]

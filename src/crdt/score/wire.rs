@@ -84,7 +84,8 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
         let (opened, seq) = (from.stamp()?, from.varint()?);
         share.cell =
             ScoreCell { opened, seq, sum: decode_sum(from, flags)?, ..ScoreCell::default() };
-        if !share.cell.exists() {
+        // Encoding would lose a sum of zero increments once it is reset.
+        if !share.cell.exists() || seq == 0 && share.cell.sum != DoubleDouble::default() {
             return Err(OUT_OF_RANGE);
         }
     }
