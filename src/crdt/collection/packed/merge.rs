@@ -62,7 +62,7 @@ impl<V: Value> Packed<V> {
         if is_changed(theirs, self.drained()) && !is_changed(&member, self.drained()) {
             return None;
         }
-        // Packing the collection anew frees the header's expiry time if no member needs it.
+        // Packing the collection again frees the header's expiry time if no member needs it.
         if self.has_deadlines() && theirs.deadline_ms().is_none() && member.deadline_ms().is_some()
         {
             return None;
