@@ -190,8 +190,9 @@ fn a_stream_with_a_damaged_pending_entry_is_refused() {
     }
 }
 
+/// Earlier releases accept such a state, so their logs and backups may contain it.
 #[test]
-fn a_sum_of_no_additions_is_refused() {
+fn a_sum_of_no_additions_is_kept_and_can_be_deleted() {
     let server = cluster_node();
     let mut client = server.connect();
     // The bytes are the number of additions, which is 1, and the beginning of their sum.
@@ -204,8 +205,13 @@ fn a_sum_of_no_additions_is_refused() {
         let mut body = Format::Headcount.body(&dump).expect("a state");
         let at = body.windows(cell.len()).position(|it| it == cell).expect("the cell");
         body[at] = 0;
+        let target = cluster_node();
+        let mut client = target.connect();
         let reply = restore(&mut client, "g", &Format::Headcount.with_checksum(&body), "MERGE", "");
-        assert_eq!(print::redis_cli(&reply), "(error) ERR Bad data format", "{command}");
+        assert_eq!(print::redis_cli(&reply), "OK", "{command}");
+        let commands = format!("{command}; DEL K; WAITAOF 1 0 0; {command}; DEL K");
+        let replies = run(&mut client, &commands, "g", command);
+        assert_eq!([&replies[0], &replies[3]].map(print::text), ["3", "1.5"], "{command}");
     }
 }
 

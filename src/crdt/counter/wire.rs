@@ -291,12 +291,14 @@ fn decode_float(from: &mut Decoder<'_>, opened: Stamp, flags: u8) -> Result<Floa
         0 => (seq, Decimal::default()),
         _ => (from.varint()?, decode_decimal(from)?),
     };
-    // A sum of zero additions is refused, because encoding would lose it once it is reset.
-    let sums_nothing = flags & RESET != 0 && left == seq || seq == 0 && sum != Decimal::default();
-    if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || sums_nothing {
+    // A reset sum of zero additions is refused, because encoding the cell again would lose it.
+    let resets_nothing = flags & RESET != 0 && left == seq;
+    if flags & SUBTRACTED != 0 || seq > SEQ_MAX || left > seq || resets_nothing {
         return Err(Malformed("a sum out of range"));
     }
-    Ok(FloatCell::of(opened, [(seq, sum), (seq - left, sum_reset)]))
+    // Stored data may have a sum of zero additions, which cannot be reset. It counts as one.
+    let additions = seq.max(u64::from(sum != Decimal::default()));
+    Ok(FloatCell::of(opened, [(additions, sum), (seq - left, sum_reset)]))
 }
 
 fn decode_decimal(from: &mut Decoder<'_>) -> Result<Decimal, Malformed> {

@@ -84,9 +84,12 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
         let (opened, seq) = (from.stamp()?, from.varint()?);
         share.cell =
             ScoreCell { opened, seq, sum: decode_sum(from, flags)?, ..ScoreCell::default() };
-        // Encoding would lose a sum of zero increments once it is reset.
-        if !share.cell.exists() || seq == 0 && share.cell.sum != DoubleDouble::default() {
+        if !share.cell.exists() {
             return Err(OUT_OF_RANGE);
+        }
+        // Stored data may have a sum of zero increments, which cannot be reset. It counts as one.
+        if seq == 0 && share.cell.sum != DoubleDouble::default() {
+            share.cell.seq = 1;
         }
     }
     if flags & RESET != 0 {
