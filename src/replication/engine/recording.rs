@@ -117,6 +117,9 @@ impl ReplicationEngine {
             Some(node) => Some(format!("node {node:08x} runs a release without streams")),
             None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
         };
+        let undelivered_slots = self.moves.undelivered_slots();
+        let awaited =
+            undelivered_slots.and_then(|_| self.other_members().find(|(_, peer)| !peer.is_up()));
         let settings = self.identity.settings();
         let facts = RecorderFacts {
             node: settings.node,
@@ -124,7 +127,8 @@ impl ReplicationEngine {
             group: &settings.group,
             peers: members.map(facts_of).collect(),
             slot_map: self.view.slot_map(),
-            undelivered_slots: self.moves.undelivered_slots(),
+            undelivered_slots,
+            awaited_node: awaited.map(|(node, _)| node),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

@@ -16,6 +16,8 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) slot_map: &'a SlotMap,
     /// The slots that this group has got, and whose old group may have writes under way (E9).
     pub(crate) undelivered_slots: Option<&'a SlotSet>,
+    /// A member that those slots wait for, because it is not connected.
+    pub(crate) awaited_node: Option<u32>,
     pub(crate) holds: &'a VersionVector,
     /// Why replication lets this node write nothing.
     pub(crate) hold: Option<String>,

@@ -69,6 +69,7 @@ impl EventRecorder {
             peers: Vec::new(),
             slot_map: &SlotMap::default(),
             undelivered_slots: None,
+            awaited_node: None,
             holds: &VersionVector::new(),
             hold: None,
             clock_slack_ms: 0,
@@ -95,7 +96,7 @@ impl EventRecorder {
         self.follow_choice(keyspace, keys.filter(|_| choice == Some(facts.node)), facts);
         self.due_ms = keys.and_then(|keys| self.work(&keys, facts, &mut effects));
         let vacancy = || Some((self.vacant_since_ms?, Obstacle::NoMajority.describe()));
-        let wait = self.term.as_ref().map_or_else(vacancy, Term::wait);
+        let wait = self.term.as_ref().map_or_else(vacancy, |term| term.wait(facts));
         let mut status = keyspace.recording.status.lock();
         status.wait = wait.map(|(since_ms, reason)| (now_ms.saturating_sub(since_ms), reason));
         status.is_recorder = self.term.is_some();

@@ -71,9 +71,10 @@ impl Term {
     }
 
     /// Since when events have waited (monotonic ms), and why.
-    pub(super) fn wait(&self) -> Option<(u64, String)> {
+    pub(super) fn wait(&self, facts: &RecorderFacts<'_>) -> Option<(u64, String)> {
         let describe = |(ms, group)| (ms, format!("group {group} takes no events for its feed"));
-        let describe_move = |ms| (ms, "a node has not confirmed the end of a move".to_owned());
+        let node = || facts.awaited_node.map_or("a node".to_owned(), |it| format!("node {it:08x}"));
+        let describe_move = |ms| (ms, format!("{} has not confirmed the end of a move", node()));
         let for_move = || self.undelivered_ms.map(describe_move);
         self.stuck.clone().or_else(|| self.relay.oldest().map(describe)).or_else(for_move)
     }

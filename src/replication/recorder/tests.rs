@@ -69,6 +69,7 @@ impl Recorder {
             peers: (2..2 + self.peers).map(peer).collect(),
             slot_map: &self.slot_map,
             undelivered_slots: self.undelivered_slots.as_ref(),
+            awaited_node: Some(7),
             holds: &[(ME, u64::MAX)].into(),
             hold: None,
             clock_slack_ms: 500,
@@ -214,13 +215,14 @@ fn events_take_the_outbox_while_their_key_or_feed_is_copied() {
 fn only_the_events_of_undelivered_slots_wait() {
     let mut node = Recorder::new(0);
     node.join_and_move(b"other");
-    let waits = |node: &Recorder| node.keyspace.recording.status.lock().wait.is_some();
+    let reason = |node: &Recorder| Some(node.keyspace.recording.status.lock().wait.clone()?.1);
     node.undelivered_slots = Some(SlotSet::from_iter([key_slot(b"k")]));
     node.run_from(1);
-    assert_eq!((node.events(), waits(&node)), (1, true));
+    let expected = "node 00000007 has not confirmed the end of a move".to_owned();
+    assert_eq!((node.events(), reason(&node)), (1, Some(expected)));
     node.undelivered_slots = None;
     node.run_from(301);
-    assert_eq!((node.events(), waits(&node)), (2, false));
+    assert_eq!((node.events(), reason(&node)), (2, None));
 }
 
 #[test]
