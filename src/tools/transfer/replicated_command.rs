@@ -16,7 +16,8 @@ use headcount_store::KeyRef;
 use std::ops::RangeInclusive;
 
 const UNKNOWN: &str = "unknown command";
-const LACKING: &str = "its key has a type that Headcount lacks";
+/// Redis does not replicate a BITFIELD whose writes all fail, although it creates the key.
+const LACKING: &str = "its key has a type that Headcount lacks, or was never replicated";
 
 /// Runs a command as its source has, by calling `run` with each command that it translates to. A
 /// relative deadline counts from `now_ms`. Fails if the command cannot be applied. The keys that it

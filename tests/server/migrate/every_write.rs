@@ -155,8 +155,14 @@ impl Source {
             if let Some(preparation) = equal_scores(&command) {
                 self.run(preparation);
             }
+            let may_fail_silently = name == "bitfield" && command.contains(&b"FAIL".to_vec());
             if self.run(command) {
                 self.accepted.insert(name);
+            }
+            // Redis creates the key even if all writes fail, and does not log that. It could not
+            // replay its own RENAME of that key, a case that `unapplied` tests.
+            if may_fail_silently {
+                self.reload();
             }
         }
     }

@@ -118,6 +118,22 @@ fn follow_counts_what_headcount_refuses() {
 
 #[needs("redis-server")]
 #[test]
+fn follow_counts_the_renaming_of_a_key_that_redis_has_not_replicated() {
+    let redis = redis();
+    let headcount = Server::headcount(&[]);
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    ask(&mut old, "SET replaced old");
+    let mut following = follow(&redis, &headcount);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    ask(&mut old, "BITFIELD zeros OVERFLOW FAIL SET u4 0 99");
+    assert_eq!(ask(&mut old, "RENAME zeros replaced"), "OK");
+    eventually("the old value is gone", || ask(&mut new, "GET replaced") == "(nil)");
+    assert_eq!(following.stop().code(), Some(1));
+    assert!(messages(&headcount).contains("was never replicated"), "{}", messages(&headcount));
+}
+
+#[needs("redis-server")]
+#[test]
 fn follow_stops_at_a_transaction_that_headcount_rejects_and_repeats_it_later() {
     let redis = redis();
     let headcount = Server::headcount(&[]);
