@@ -91,6 +91,7 @@ fn sent(steps: &[Step]) -> (Vec<State>, u64) {
     let (mut sent, mut now_ms) = (Vec::new(), START_MS);
     for step in steps {
         now_ms += 1;
+        let before = sent.len();
         match step {
             Step::Run { node, command } => command.run(&nodes[*node], now_ms),
             Step::Drain { node } => nodes[*node].drain_states(now_ms, &mut |drained| {
@@ -114,6 +115,8 @@ fn sent(steps: &[Step]) -> (Vec<State>, u64) {
             }
             Step::Wait { ms } => now_ms += ms,
         }
+        // The order of keys differs between processes, but a seed has to repeat its case.
+        sent[before..].sort_by_key(|(db, name, _)| (*db, name.to_vec()));
     }
     (sent, now_ms)
 }
@@ -139,6 +142,17 @@ fn load(keyspace: &Keyspace, states: &[&State], parts: u32, now_ms: u64) -> bool
         loaded.iter().filter(move |one| keyspace.is_in(part, one.key)).cloned().collect::<Vec<_>>()
     };
     (0..parts).map(|nth| keyspace.load(&part(nth), now_ms)).fold(false, |any, one| any | one)
+}
+
+/// Merges a state as a whole key. Returns false if it has a causal gap.
+fn merge_whole(keyspace: &Keyspace, (db, name, state): &State, now_ms: u64) -> bool {
+    if state.kind(now_ms).is_some() {
+        return keyspace.merge_delta(*db, name, state, now_ms).whole;
+    }
+    // `merge_delta` would also forward a key that this state revives, which loading must not do.
+    let delta = KeyDelta::State(state.clone().into());
+    assert!(matches!(delta, KeyDelta::State(DecodedState::Key(_))), "it takes no fast path");
+    !keyspace.load(&[LoadedState { key: KeyRef::new(*db, name), delta }], now_ms)
 }
 
 /// Compares everything that can be observed of two keyspaces.
@@ -227,8 +241,8 @@ impl Reading {
             now_ms = now_ms.saturating_add_signed(*wait_ms);
             let misfit = load(&loaded, states, self.parts, now_ms);
             let mut fits = true;
-            for (db, name, state) in states {
-                fits &= merged.merge_delta(*db, name, state, now_ms).whole;
+            for state in states {
+                fits &= merge_whole(&merged, state, now_ms);
             }
             prop_assert_eq!(misfit, !fits);
             check_same(&loaded, &merged, now_ms)?;

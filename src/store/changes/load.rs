@@ -1,6 +1,7 @@
 //! Loads states from disk, in bulk.
 //!
-//! The result is the same as that of [`Keyspace::merge_delta`] for each state in turn.
+//! The result is the same as that of [`Keyspace::merge_delta`] for each state in turn. But a key
+//! that a deadline revives is not forwarded: the batch that did so follows in the log.
 
 use super::Readers;
 use crate::forms::{Entry, State, StringChange};

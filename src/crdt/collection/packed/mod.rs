@@ -79,8 +79,8 @@ impl<V: Value> Packed<V> {
     /// Packs a collection. Returns `None` if it is too large, or has tombstones, unsent changes or
     /// a causal gap.
     pub(crate) fn of(full: &Collection<V>) -> Option<Packed<V>> {
-        // A collection whose members expire without tombstones may be packed and empty.
-        let is_small = (usize::from(V::LEAVES_TOMBSTONES)..=V::PACKED_MAX).contains(&full.len());
+        // As after a merge in place, any collection but a stream may be packed and empty.
+        let is_small = (usize::from(V::IS_STREAM)..=V::PACKED_MAX).contains(&full.len());
         if !is_small || full.has_tombstones() || full.index.is_kept() {
             return None;
         }
