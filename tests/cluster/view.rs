@@ -22,6 +22,8 @@ fn start(groups: &[&str], flags: &[&str]) -> Cluster {
     cluster.wait_for_links();
     if groups.first() != groups.last() {
         give(&cluster, (8_192, 16_383), groups.len() - 1);
+        let is_done = |node| on(&cluster, node, "INFO replication").contains("slots_moving:0");
+        eventually("all nodes know that the move has ended", || cluster.running().all(is_done));
     }
     await_view(&cluster);
     cluster

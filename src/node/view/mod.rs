@@ -16,13 +16,13 @@ mod subscribers;
 pub use receipts::Receipts;
 
 use client_ids::ClientIds;
-use headcount_replication::{SlotTable, ViewMessage};
+use headcount_replication::{SlotMap, SlotTable, ViewMessage};
 use member::Member;
 use parking_lot::Mutex;
 use primaries::Placement;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::Notify;
 
@@ -43,8 +43,8 @@ pub struct View {
     slot_table: OnceLock<Arc<SlotTable>>,
     /// When CONFIG SET has last set `notify-keyspace-events` on any node (Unix ms), and to what.
     event_setting: Mutex<Option<(u64, u32)>>,
-    /// The version of the slots' owners at the last tick.
-    owners_version: AtomicU64,
+    /// The slot table's map at the last tick.
+    slot_map: Mutex<Arc<SlotMap>>,
 }
 
 #[derive(Default)]

@@ -5,9 +5,9 @@
 use super::{State, View};
 use crate::Node;
 use headcount_base::{KEY_SLOTS, key_slot};
-use headcount_replication::{Sender, Service, ViewMessage};
+use headcount_replication::{Sender, Service, SlotMap, ViewMessage};
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
 
 /// The facts about a node that decide whether it is a primary.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -65,6 +65,14 @@ impl View {
         answers(Sender::Client) || answers(Sender::Peer)
     }
 
+    /// Returns whether a move has advanced since the last call. The slot table publishes a new copy
+    /// of its map in each step, also in those that follow a move or a change of members.
+    fn note_slot_map(&self, current: &Arc<SlotMap>) -> bool {
+        let before = std::mem::replace(&mut *self.slot_map.lock(), current.clone());
+        !Arc::ptr_eq(&before, current)
+            && (current.is_moving() || current.ranges().ne(before.ranges()))
+    }
+
     /// Keeps those keys of this node that the clients of `node` read here. `None` is this node.
     pub(crate) fn retain_read_here(&self, node: Option<u32>, keys: &mut Vec<&[u8]>) {
         let state = self.state.lock();
@@ -102,8 +110,7 @@ impl Node {
             view.state.lock().own = own;
             self.follow_primaries();
         }
-        let version = cluster.slot_table.owners().version;
-        if view.owners_version.swap(version, Relaxed) != version {
+        if view.note_slot_map(&cluster.slot_table.slot_map()) {
             // The new group of a slot does not know who has read its keys.
             self.tracking.invalidate_own_clients();
         }

@@ -1,6 +1,7 @@
 //! Client-side caching of keys whose commands are forwarded. The caching clients use node 1.
 
 use super::{await_view, call, client, delivered, next, on, start};
+use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::eventually;
@@ -82,5 +83,21 @@ fn caches_are_dropped_where_an_invalidation_could_be_missed() {
     on(&cluster, 0, "CONFIG SET single-server-view no");
     assert_eq!(next(&mut tracker), "invalidate nil");
     assert_eq!(call(&mut tracker, "GET {b}x"), "1");
+    assert_eq!(next(&mut tracker), "invalidate nil");
+}
+
+#[test]
+fn a_move_drops_the_caches_but_a_new_member_does_not() {
+    let mut cluster = start(&["main", "b"], &[]);
+    let mut tracker = tracker(&cluster, "");
+    call(&mut tracker, "GET {b}x");
+    cluster.run_with(2, &["--cluster-peer", &cluster.network.address(0).to_string()]);
+    cluster.connect(2);
+    cluster.wait_for_links();
+    await_view(&cluster);
+    on(&cluster, 0, "SET {b}x 1");
+    assert_eq!(call(&mut tracker, "PING"), "invalidate {b}x, PONG");
+
+    give(&cluster, (0, 8_191), 1);
     assert_eq!(next(&mut tracker), "invalidate nil");
 }
