@@ -4,6 +4,7 @@
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::MEMBERS;
 use crate::simulator::runner::{explore, replay};
+use headcount_crdt::Deadline;
 
 #[test]
 fn nodes_come_and_go() {
@@ -43,4 +44,16 @@ fn a_deadline_ends_the_write_of_a_node_that_joins_late() {
         ),
     ];
     replay(&MEMBERS, 10_100_212, &steps);
+}
+
+/// A node sets a deadline and leaves before one member has it. That member's write ends by it too.
+#[test]
+fn a_deadline_of_a_node_that_has_left_ends_the_write_of_a_member_that_lacked_it() {
+    let steps = [
+        (533, Action::Fault(Fault::Cut { from: 0, to: 1 })),
+        (875, Action::Command(0, Command::Set { key_id: 14, text: "7", ends: Deadline::At(702) })),
+        (1_986, Action::Fault(Fault::Leave { node: 0 })),
+        (2_055, Action::Command(1, Command::Count { key_id: 14, down: false })),
+    ];
+    replay(&MEMBERS, 179_231_063, &steps);
 }

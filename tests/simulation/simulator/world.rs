@@ -342,7 +342,8 @@ impl<'p> World<'p> {
             self.boots[process.number].has_touched_pair = true;
         }
         let boots = &self.boots;
-        let members = self.nodes.iter().filter(|node| !node.is_gone && node.memory != 0).count();
+        let members = self.nodes.iter().filter(|node| !node.is_gone && node.memory != 0);
+        let members: Vec<u32> = members.map(Node::id).collect();
         let Node { is_gone: is_leaving, jumped_from_ms, .. } = self.nodes[index];
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
             return Ok(());
@@ -363,7 +364,7 @@ impl<'p> World<'p> {
             return self.deliver(index, origin, dice);
         }
         let first_incarnation = |history: &History, key_id: KeyId| {
-            first_incarnation(history, key_id, origin, now_ms, boots, members)
+            first_incarnation(history, key_id, origin, now_ms, boots, &members)
         };
         let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES
             && !self.survival.has_emptied_a_group;
@@ -437,7 +438,7 @@ fn first_incarnation(
     author: Origin,
     now_ms: u64,
     boots: &[Boot],
-    members: usize,
+    members: &[u32],
 ) -> FirstIncarnation {
     let reopened = history.latest_reopened(key_id, WriteId::NEVER);
     let incarnation = IncarnationId { write_id: WriteId::NEVER, reopened };
@@ -454,7 +455,10 @@ fn first_incarnation(
     let cleared = (incarnation, deadline.write_id);
     let is_cleared =
         history.of(key_id).any(|(_, event)| event.cleared_deadlines.contains(&cleared));
-    let is_confirmed = boots[origin.process].progress.confirmed_by(origin.drain) + 1 >= members;
+    // The count alone is not enough, because it includes nodes that have left since.
+    let progress = &boots[origin.process].progress;
+    let is_confirmed = progress.confirmed_by(origin.drain) + 1 >= members.len()
+        && !members.iter().any(|member| progress.lacks(*member, origin.drain));
     if is_cleared || !has_passed(&deadline) {
         // Members that lack the latest deadline may have dropped the incarnation by an earlier one.
         return FirstIncarnation { is_loose: has_any_passed && !is_confirmed, ..open };
