@@ -50,6 +50,25 @@ fn who_knows_nobody_answers_at_once() {
 }
 
 #[test]
+fn only_a_node_without_peers_merges_backups_before_its_first_tick() {
+    let merges = |node: &Node| {
+        node.engine.collected().admit(&Default::default(), Default::default(), at(0)).is_ok()
+    };
+    let restarted = |before: &Node| {
+        let mut node = newcomer(&[], MET_MS);
+        let state = before.engine.replica_state();
+        node.engine.resume(&node.keyspace, state, at(MET_MS)).expect("its state");
+        node
+    };
+    let mut node = newcomer(&[], 0);
+    assert!(merges(&node));
+    assert!(merges(&restarted(&node)));
+    assert!(!merges(&newcomer(&["node-1:7000"], 0)));
+    meet(&mut elder(0), &mut node, MET_MS);
+    assert!(!merges(&restarted(&node)));
+}
+
+#[test]
 fn who_was_told_only_of_itself_answers_when_it_knows() {
     let mut b = newcomer(&["node-2:7000"], 0);
     b.tick(5);
@@ -311,10 +330,14 @@ fn handles_of_an_engine_outlive_its_resumption() {
     let mut node = Node::with(b.engine.settings().clone(), 2_100);
     let before =
         (node.engine.progress(), node.engine.collected(), node.engine.member_capabilities());
-    let readiness = node.engine.readiness();
+    let (readiness, stalls) = (node.engine.readiness(), node.engine.stalls());
+    let (slot_table, role) = (node.engine.slot_table(), node.engine.primary_role().clone());
     node.engine.resume(&node.keyspace, b.engine.replica_state(), at(2_100)).expect("its state");
     assert!(Arc::ptr_eq(&before.0, &node.engine.progress()));
     assert!(Arc::ptr_eq(&before.1, &node.engine.collected()));
     assert!(Arc::ptr_eq(&before.2, &node.engine.member_capabilities()));
     assert!(Arc::ptr_eq(&readiness, &node.engine.readiness()));
+    assert!(Arc::ptr_eq(&stalls, &node.engine.stalls()));
+    assert!(Arc::ptr_eq(&slot_table, &node.engine.slot_table()));
+    assert!(Arc::ptr_eq(&role, node.engine.primary_role()));
 }

@@ -218,6 +218,7 @@ impl ReplicationEngine {
         now: Now,
     ) -> ReplicationEngine {
         let mut engine = ReplicationEngine::restored(settings, replica_state, seed, now);
+        engine.report_collected();
         // The state lacks recent writes at most, as after a network partition.
         engine.gate.open("the data was loaded");
         engine
@@ -293,8 +294,10 @@ impl ReplicationEngine {
         );
         self.identity.continue_count(&before.identity);
         (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
+        self.stalls = before.stalls;
         self.peers.publish_capabilities_to(before.peers.capabilities());
         self.collector.replace(before.collector);
+        self.report_collected();
         self.gate.close(stale_since_ms.is_none(), now);
         self.gate.restart_wait(now);
         if self.view.others().next().is_none() {

@@ -148,6 +148,7 @@ impl ReplicationEngine {
             reported: Reported::default(),
         };
         engine.restart_move_step();
+        engine.report_collected();
         engine.open_if_alone(now);
         engine
     }
