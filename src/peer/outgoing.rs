@@ -52,8 +52,8 @@ async fn send(
     let (mut config, mut allows_stalls) = (CachedConfig::default(), false);
     loop {
         let config = config.get(&link.shared.node.config);
-        if allows_stalls != config.needs_primary() {
-            allows_stalls = config.needs_primary();
+        if allows_stalls != config.needs_keepalives() {
+            allows_stalls = config.needs_keepalives();
             allow_stalls(&writer.0.borrow(), config, allows_stalls);
         }
         // What the socket does not take stays with the engine, which bounds it.

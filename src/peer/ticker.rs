@@ -24,7 +24,7 @@ pub(crate) struct Ticker {
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
     identity: IdentitySaver,
-    /// It runs while a directive needs a primary.
+    /// It runs while a directive needs a primary or a recorder of events.
     keepalives: Option<KeepaliveThread>,
 }
 
@@ -40,7 +40,7 @@ impl Ticker {
             applied,
             keepalives: None,
         };
-        ticker.follow_need_for_primary();
+        ticker.follow_needed_roles();
         ticker
     }
 
@@ -107,16 +107,17 @@ impl Ticker {
                 let clients = announce::for_clients(config, &engine.settings().address);
                 engine.serve_clients_at(clients);
             });
-            self.follow_need_for_primary();
+            self.follow_needed_roles();
         }
     }
 
-    fn follow_need_for_primary(&mut self) {
-        let is_needed = self.applied.needs_primary();
-        self.shared.engine(|engine, _| engine.want_primary(is_needed));
-        if !is_needed {
+    fn follow_needed_roles(&mut self) {
+        self.shared.engine(|engine, _| engine.want_primary(self.applied.needs_primary()));
+        if !self.applied.needs_keepalives() {
             self.keepalives = None;
         } else if self.keepalives.is_none() {
+            // The thread finds the peers there, because the engine is locked during a stall.
+            self.shared.cluster.directory.note_used();
             self.keepalives = KeepaliveThread::start(self.shared.node.clone());
         }
     }

@@ -79,6 +79,14 @@ impl Cluster {
         self.end(node, Signal::TERM);
     }
 
+    /// Shuts a node down regularly, and starts it again with its files.
+    pub fn restart(&mut self, node: usize) {
+        let server = self.nodes[node].as_mut().expect("a node that runs");
+        server.send_signal(Signal::TERM);
+        server.start_again();
+        self.wait_for_links();
+    }
+
     fn end(&mut self, node: usize, signal: Signal) {
         self.nodes[node].take().expect("a node that runs").signal(signal);
         self.network.lead_to(node, 0);

@@ -5,7 +5,7 @@ use crate::clients::{ask, tell};
 use crate::groups::{give, start_with};
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::eventually;
+use crate::support::{eventually, show};
 use redis::Connection;
 use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,6 +81,26 @@ fn a_thousand_users_with_two_tabs_join_and_leave_once() {
             minutes(&mut clients[1], "online", "max").iter().any(|it| it.1 == 1_000)
         });
     }
+}
+
+#[test]
+fn a_long_command_on_a_restarted_recorder_repeats_no_event() {
+    let mut cluster = Cluster::with(3, &[RECORDED, &["--appendonly", "yes"]].concat());
+    (0..3).for_each(|node| cluster.restart(node));
+    let [recorder, other, _] = roles(&cluster);
+    let (mut busy, client) = (cluster.server(recorder).connect(), &mut cluster.connect(other));
+    // The stall begins when the first event is written, often before the peers have it.
+    let read = ["XREAD", "COUNT", "1", "BLOCK", "0", "STREAMS", EVENTS, "0"];
+    busy.send(&[&read[..], &["DEBUG", "STALL", "4"]]).expect("a connection");
+    let members: String = (0..500).map(|member| format!(" {member}")).collect();
+    tell(client, &[&format!("SADD online{members}")]);
+    busy.receive().expect("the first event");
+    assert_eq!(show(&busy.receive()), "OK");
+    await_all(client, EVENTS, 500, &["join"]);
+    cluster.converge();
+    await_all(client, EVENTS, 500, &["join"]);
+    let log = cluster.log(other);
+    assert!(!log.contains("the peer is silent"), "{log}");
 }
 
 /// Takes the recorder away while heartbeats expire on it that the majority has renewed.
