@@ -170,13 +170,15 @@ fn the_least_recently_used_and_the_next_to_expire_go_first() {
         std::thread::sleep(Duration::from_millis(500));
         send_all(&mut client, 0..KEYS / 2, |at| words(&format!("EXPIRE key:{at} 2000")));
         wait_for_disk(&server, &mut client);
-        // This removes about a third of the keys, because they take only a part of the memory.
+        // This removes about two in five keys, because they take only a part of the memory.
         let limit = counted(&server) * 85 / 100;
         set_maxmemory(&mut client, policy, limit);
         eventually("it is evicted", || {
             client.call(&["PING"]).expect("PING");
             counted(&server) <= limit
         });
+        // The long requests below take memory too, and would evict hundreds of further keys.
+        set_maxmemory(&mut client, policy, 0);
         let mut left = |from: usize, to: usize| {
             let names: Vec<String> = (from..to).map(|at| format!("key:{at}")).collect();
             let words = ["EXISTS"].into_iter().chain(names.iter().map(String::as_str));

@@ -7,7 +7,7 @@ use headcount_needs::needs;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -54,6 +54,14 @@ fn clients_that_hold_connections_do_not_starve_health_checks() {
         ("slow readers", &"GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(10)),
     ] {
         let held = hold(port, beginning);
+        if beginning.starts_with("GET") && beginning.ends_with("\r\n\r\n") {
+            // A client holds its connection once its response has begun. A debug build needs
+            // seconds of CPU time to get that far with all of them.
+            for stream in &held {
+                let peeked = stream.peek(&mut [0]).map_err(|error| error.kind());
+                assert_ne!(peeked, Err(ErrorKind::WouldBlock), "{what} get no response");
+            }
+        }
         assert_healthy(port, what);
         drop(held);
     }

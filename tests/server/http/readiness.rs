@@ -19,10 +19,8 @@ fn assert_refusing(port: u16, reason: &str) {
 fn a_node_without_memory_is_not_ready() {
     let (server, port) = server(&[]);
     let mut client = server.connect();
-    assert_eq!(
-        get(port, "/ready"),
-        (200, get(port, "/ready").1, "{\"status\":\"ready\"}".to_owned())
-    );
+    let (status, _, text) = get(port, "/ready");
+    assert_eq!((status, text.as_str()), (200, "{\"status\":\"ready\"}"));
     assert_eq!(show(&client.call(&["CONFIG", "SET", "maxmemory", "1"])), "OK");
     assert_refusing(port, "OOM command not allowed");
     // With nothing to evict, other policies refuse writes, too.
