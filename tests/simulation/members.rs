@@ -46,9 +46,9 @@ fn a_deadline_ends_the_write_of_a_node_that_joins_late() {
     replay(&MEMBERS, 10_100_212, &steps);
 }
 
-/// A node sets a deadline and leaves before one member has it. That member's write ends by it too.
+/// A node sets a deadline and leaves before one member has it. That member's write may end by it.
 #[test]
-fn a_deadline_of_a_node_that_has_left_ends_the_write_of_a_member_that_lacked_it() {
+fn the_oracle_accepts_a_write_that_ends_by_the_deadline_of_a_node_that_has_left() {
     let steps = [
         (533, Action::Fault(Fault::Cut { from: 0, to: 1 })),
         (875, Action::Command(0, Command::Set { key_id: 14, text: "7", ends: Deadline::At(702) })),
