@@ -172,7 +172,7 @@ impl Model {
                 if is_in && at_ms.is_some_and(|at_ms| at_ms <= now_ms) {
                     key.remove(write, &[*name]);
                 } else if is_in {
-                    key.insert(write, &[*name], MemberDeadline::Set(*at_ms));
+                    key.expire_member::<()>(write, &[*name], *at_ms);
                 }
                 Ok(Reply::Bool(is_in))
             }
@@ -447,6 +447,14 @@ proptest! {
     fn a_store_with_peers_shows_what_the_plain_states_show(steps in steps(true)) {
         check(&steps, ChangeHistory::Replicated)?;
     }
+}
+
+#[test]
+fn a_new_deadline_of_a_member_meets_a_deletion() -> Result<(), TestCaseError> {
+    let (key, run) = (0, |op| Step::Run { key: 0, op });
+    let add = [run(Op::Insert(2, MemberDeadline::Keep)), Step::ToPeer { key }];
+    let race = [Step::OnPeer { key, op: Op::Delete }, run(Op::MemberDeadline(2, None))];
+    check(&[&add[..], &race, &[Step::FromPeer { key }]].concat(), ChangeHistory::Replicated)
 }
 
 /// A deadline beyond the clock's range never passes.
