@@ -15,6 +15,7 @@ use crate::seeds::seeds;
 use crate::simulator::allowances::{Allowance, Series, Usage, census};
 use episodes::{Trouble, Trouble::*, play};
 
+const WITHOUT_CRASHES: &[Trouble] = &[Isolate, IsolateAtPeak, CutLink, Pause, Clock];
 const WITH_GROUPS: &[Trouble] = &[Move, Isolate, Pause, Kill, IsolateAndRestart];
 
 fn explore(test: &str, troubles: &[Trouble]) {
@@ -45,7 +46,14 @@ fn moves_repeat_no_event() {
 
 #[test]
 fn cuts_pauses_and_clocks_make_nobody_leave() {
-    explore("nobody_leave", &[Isolate, IsolateAtPeak, CutLink, Pause, Clock]);
+    explore("nobody_leave", WITHOUT_CRASHES);
+}
+
+/// All nodes were declared down in a partition. A later cut of one link outlasts
+/// `node-forget-after`, and its ends must not remove each other.
+#[test]
+fn nobody_leaves_when_a_link_is_cut_after_a_partition() {
+    assert_eq!(play(179_229_848, WITHOUT_CRASHES).err(), None);
 }
 
 #[test]

@@ -17,6 +17,9 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+/// Interval at which an idle detector announces its node.
+const IDLE_ANNOUNCE_MS: u64 = 1_000;
+
 /// A node as the failure detector knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Id {
@@ -49,6 +52,8 @@ struct PendingEvents {
     packets: Vec<(u32, Vec<u8>)>,
     timers: Vec<(Timer<Id>, Duration)>,
     came: Vec<Id>,
+    /// Whether foca has stopped its timers until it hears from a member that is up.
+    is_idle: bool,
 }
 
 impl Runtime<Id> for &mut PendingEvents {
@@ -56,6 +61,8 @@ impl Runtime<Id> for &mut PendingEvents {
         match notification {
             Notification::MemberUp(id) => self.came.push(id.clone()),
             Notification::Rename(_, id) => self.came.push(id.clone()),
+            Notification::Idle | Notification::Rejoin(_) => self.is_idle = true,
+            Notification::Active | Notification::Defunct => self.is_idle = false,
             _ => {}
         }
     }
@@ -77,6 +84,8 @@ pub(crate) struct FailureDetector {
     timer_count: u64,
     /// The duration of the shortest timer, which is the wait for the answer to a probe.
     shortest_ms: u64,
+    /// When an idle detector announces this node next (monotonic ms).
+    announce_ms: Option<u64>,
     events: PendingEvents,
 }
 
@@ -97,6 +106,7 @@ impl FailureDetector {
             timers: BTreeMap::new(),
             timer_count: 0,
             shortest_ms,
+            announce_ms: None,
             events: PendingEvents::default(),
         }
     }
@@ -126,6 +136,25 @@ impl FailureDetector {
             if let Some((_, timer)) = self.timers.pop_first() {
                 let _ = self.foca.handle_timer(timer, &mut self.events);
                 self.keep_timers(now);
+            }
+        }
+        self.announce_while_idle(now);
+    }
+
+    /// Asks all members for the answer that ends foca's idle state. A node that was declared down
+    /// takes a new [`Id`], and drops all packets for its old one but announcements. So nodes that
+    /// do this at the same time would otherwise wait for each other for ever.
+    fn announce_while_idle(&mut self, now: Now) {
+        if !self.events.is_idle {
+            self.announce_ms = None;
+            return;
+        }
+        let next_ms = now.mono_ms + IDLE_ANNOUNCE_MS;
+        if now.mono_ms >= *self.announce_ms.get_or_insert(next_ms) {
+            self.announce_ms = Some(next_ms);
+            let members = self.foca.iter_membership_state().map(|member| member.id().clone());
+            for member in members.collect::<Vec<_>>() {
+                let _ = self.foca.announce(member, &mut self.events);
             }
         }
     }
@@ -205,6 +234,41 @@ mod tests {
     use crate::identity::ReplicaIdentity;
     use crate::wire::message::ControlMessage;
     use crate::wire::{ClientAddress, Notice, Packet};
+
+    /// Runs nodes 1, 2 and so on for a minute, and returns their opinions of each other. Connected
+    /// nodes announce themselves first. Every packet takes 100 ms.
+    fn run(nodes: &mut [FailureDetector], minute: u64, are_connected: bool) -> Vec<Health> {
+        let at = |ms| Now { wall_ms: 1, mono_ms: minute * 60_000 + ms };
+        let ids = 1..=nodes.len() as u32;
+        let pairs = ids.clone().flat_map(|node| ids.clone().map(move |peer| (node, peer)));
+        let pairs = pairs.filter(|(node, peer)| node != peer);
+        for (node, peer) in pairs.clone().filter(|_| are_connected) {
+            let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(peer), 1);
+            let greeting = peer.greeting(ClientAddress::default(), Vec::new());
+            nodes[node as usize - 1].announce_to(&greeting, at(0));
+        }
+        for now in (0..60_000).step_by(100).map(at) {
+            let packets: Vec<_> = nodes.iter_mut().flat_map(|node| node.take().0).collect();
+            for (node, packet) in packets.into_iter().filter(|_| are_connected) {
+                nodes[node as usize - 1].receive(&packet, now);
+            }
+            nodes.iter_mut().for_each(|node| node.tick(now));
+        }
+        pairs.filter_map(|(node, peer)| nodes[node as usize - 1].health(peer)).collect()
+    }
+
+    #[test]
+    fn nodes_that_come_back_at_the_same_time_go_on_probing() {
+        for count in 2..=5 {
+            let start = |node| FailureDetector::new(&ReplicationSettings::for_tests(node), 1);
+            let mut nodes: Vec<_> = (1..=count).map(start).collect();
+            for (minute, health) in (0..6).zip([Health::Alive, Health::Down].into_iter().cycle()) {
+                let opinions = run(&mut nodes, minute, health == Health::Alive);
+                let expected = vec![health; (count * (count - 1)) as usize];
+                assert_eq!(opinions, expected, "{count} nodes in minute {minute}");
+            }
+        }
+    }
 
     #[test]
     fn a_notice_is_no_packet_of_the_failure_detector() {
