@@ -1,16 +1,18 @@
 //! Counters that consist only of increments, which are merged without building a [`Key`].
 
 use super::{Collections, Counter, DeadlineRegister, Key, PlainCell, Register};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
 /// The cells of a counter, ordered by replica. Most groups have only a few nodes.
 pub type PlainCells = SmallVec<[(Replica, PlainCell); 3]>;
 
-/// A counter in its first incarnation that was never set or reset, and whose cells each have an
+/// A counter with one incarnation that was never set or reset, and whose cells each have an
 /// increment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Count {
+    /// The id of the incarnation.
+    pub id: Tag,
     pub deadline: DeadlineRegister,
     /// The stamp at which the key became a string.
     pub created: Stamp,
@@ -18,29 +20,34 @@ pub struct Count {
 }
 
 impl Count {
-    /// The count of a key with this deadline and this counter; `None` if that holds anything else.
-    pub fn of(deadline: DeadlineRegister, counter: &Counter) -> Option<Count> {
+    /// The count of an incarnation with this counter; `None` if that holds anything else.
+    pub fn of(id: Tag, deadline: DeadlineRegister, counter: &Counter) -> Option<Count> {
         let has_base = *counter.base() != Register::default();
         if has_base || counter.has_floats() || counter.has_overlays() || counter.cells().len() == 0
         {
             return None;
         }
         let cells = counter.cells().map(|(replica, cell)| Some((replica, cell.plain()?)));
-        Some(Count { deadline, created: counter.created(), cells: cells.collect::<Option<_>>()? })
+        Some(Count {
+            id,
+            deadline,
+            created: counter.created(),
+            cells: cells.collect::<Option<_>>()?,
+        })
     }
 
     pub fn to_key(&self) -> Key {
         let cells = self.cells.iter().map(|(replica, cell)| (*replica, cell.to_cell()));
         let counter = Counter::merged(self.created, cells);
-        Key::first_incarnation(self.deadline, counter, Collections::default())
+        Key::single(self.id, self.deadline, counter, Collections::default())
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {
         let cells = self.cells.iter().map(|(_, cell)| cell.opened);
-        cells.fold(self.created.max(self.deadline.tag().stamp), Stamp::max)
+        cells.fold(self.created.max(self.deadline.tag().stamp).max(self.id.stamp), Stamp::max)
     }
 
-    /// Merges another state as [`Key::merge`] does. Returns whether anything has changed.
+    /// Merges another state of the same incarnation. Returns whether anything has changed.
     pub fn merge(&mut self, other: &Count) -> bool {
         let before = (self.deadline, self.created);
         self.deadline.merge(&other.deadline);

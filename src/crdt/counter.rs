@@ -42,6 +42,19 @@ impl Counter {
         counter
     }
 
+    /// Creates the counter that stands in a delta for an unchanged string with this stamp.
+    pub fn omitted(created: Stamp) -> Counter {
+        Counter { created, ..Counter::default() }
+    }
+
+    /// Leaves out the string, if the counter has nothing else.
+    pub(super) fn omit_string(&mut self) {
+        let has_cells = !self.cells.is_empty() || self.has_floats() || self.overlays.is_some();
+        if self.base.is_live() && !has_cells {
+            *self = Counter::omitted(self.created);
+        }
+    }
+
     /// Creates a counter with an optional base, and room for this many cells.
     pub(super) fn summed(created: Stamp, base: Option<(Tag, &[u8])>, cells: usize) -> Counter {
         let base = base.map(|(tag, string)| Register::written(tag, Some(string.into())));

@@ -127,15 +127,15 @@ impl Field {
     }
 
     fn plain(&self) -> Option<Plain<'_>> {
-        let deadline = DeadlineRegister::default();
+        let (id, deadline) = (Tag::NEVER, DeadlineRegister::default());
         match &self.0 {
             FieldForm::Written { tag, string } => {
                 let (replica, created) = (tag.replica, tag.stamp);
-                Some(Plain { deadline, replica, created, base: Some(string), counted: None })
+                Some(Plain { id, deadline, replica, created, base: Some(string), counted: None })
             }
             FieldForm::Count { replica, cell } => {
                 let (replica, created) = (*replica, cell.opened);
-                Some(Plain { deadline, replica, created, base: None, counted: Some(*cell) })
+                Some(Plain { id, deadline, replica, created, base: None, counted: Some(*cell) })
             }
             _ => None,
         }
@@ -356,7 +356,7 @@ impl Value for Field {
     fn decode(from: &mut Decoder<'_>) -> Result<Field, Malformed> {
         let start = from.checkpoint();
         // If the bytes are malformed, `Counter::decode` fails too, and says why.
-        if let Ok(Some(plain)) = from.plain_counter(DeadlineRegister::default()) {
+        if let Ok(Some(plain)) = from.plain_counter(Tag::NEVER, DeadlineRegister::default()) {
             return Ok(Field(match (plain.base, plain.counted) {
                 (Some(string), None) => FieldForm::Written {
                     tag: Tag::new(plain.created, plain.replica),

@@ -62,6 +62,16 @@ impl Incarnation {
             && self.collections.each().all(|(_, members)| members.reports_nothing())
     }
 
+    /// The stamp of the string that this incarnation of a delta leaves out
+    /// ([`Key::omit_strings`](crate::Key::omit_strings)).
+    pub fn omitted_string(&self) -> Option<Stamp> {
+        let created = self.counter.created();
+        let is_omitted = created != Stamp::NEVER
+            && self.counter == Counter::omitted(created)
+            && self.collections == Collections::default();
+        is_omitted.then_some(created)
+    }
+
     /// The live types, each with the stamp at which the key last became that type.
     pub(super) fn live_types(&self) -> impl Iterator<Item = (Stamp, Kind)> {
         let string = self.counter.has_value().then(|| (self.counter.created(), Kind::String));
@@ -82,7 +92,7 @@ impl Incarnation {
         self.collections.merge(&other.collections, tombstones)
     }
 
-    pub(super) fn has_value(&self) -> bool {
+    pub fn has_value(&self) -> bool {
         self.counter.has_value() || self.collections.each().any(|(_, members)| !members.is_empty())
     }
 

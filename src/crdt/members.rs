@@ -49,12 +49,12 @@ pub trait Members {
         !self.is_empty()
     }
 
-    /// The fingerprint of a key whose first incarnation holds this collection and nothing else.
-    fn fingerprint(&self, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
+    /// The fingerprint of a key whose only incarnation holds this collection and nothing else.
+    fn fingerprint(&self, id: Tag, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
         if !self.is_empty() && !deadline.is_past(now_ms) {
             let created = self.kind().rules().has_creation_stamp.then(|| self.created());
-            form.incarnation(Tag::NEVER, deadline, created);
+            form.incarnation(id, deadline, created);
             form.collection(self.kind(), self.created(), self.digest());
         }
         form.fingerprint(name)
@@ -149,7 +149,8 @@ pub trait FullMembers: Members {
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;
     fn reset(&mut self, tombstones: Tombstones);
-    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool;
+    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool;
+    fn restore_unexpired(&mut self, now_ms: u64);
     fn collect(&mut self, upto: GcEpoch, whole: bool);
     fn encode(&self, out: &mut Encoder);
 }

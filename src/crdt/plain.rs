@@ -3,10 +3,12 @@
 use super::{Collections, Counter, CounterCell, DeadlineRegister, Key};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// The commonest shape of a key: a string in its first incarnation, which a single replica has
+/// The commonest shape of a key: one incarnation with a string, which a single replica has
 /// written, incremented or both, and of which nothing is reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Plain<'a> {
+    /// The id of the incarnation.
+    pub id: Tag,
     /// The deadline, which any replica may have written.
     pub deadline: DeadlineRegister,
     /// The replica that wrote everything else.
@@ -28,7 +30,7 @@ pub struct PlainCell {
 
 impl Plain<'_> {
     pub fn to_key(&self) -> Key {
-        Key::first_incarnation(self.deadline, self.to_counter(), Collections::default())
+        Key::single(self.id, self.deadline, self.to_counter(), Collections::default())
     }
 
     /// Converts the key's string into a [`Counter`], without the deadline.
@@ -41,7 +43,7 @@ impl Plain<'_> {
 
     pub fn max_stamp(&self) -> Stamp {
         let counted = self.counted.map_or(Stamp::NEVER, |counted| counted.opened);
-        self.created.max(counted).max(self.deadline.tag().stamp)
+        self.created.max(counted).max(self.deadline.tag().stamp).max(self.id.stamp)
     }
 }
 

@@ -43,11 +43,14 @@ impl StringPatch<'_> {
     /// The string of `key` after the change, as a state that can be merged into `key`. Returns
     /// `None` if the patch does not apply.
     pub fn patched(&self, key: &Key) -> Option<Key> {
-        let first = key.incarnations().iter().find(|incarnation| incarnation.id() == Tag::NEVER)?;
-        let (_, string) = first.counter().base().get().filter(|(tag, _)| self.applies_to(*tag))?;
+        let (incarnation, string) = key.incarnations().iter().find_map(|incarnation| {
+            let (tag, string) = incarnation.counter().base().get()?;
+            self.applies_to(tag).then_some((incarnation, string))
+        })?;
         let mut string = string.to_vec();
         let plain = |string| Plain {
-            deadline: *first.deadline(),
+            id: incarnation.id(),
+            deadline: *incarnation.deadline(),
             replica: self.replica,
             created: self.stamp,
             base: Some(string),

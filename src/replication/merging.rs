@@ -23,7 +23,9 @@ pub(crate) struct Merger {
 /// The keys of a merged frame that need further work.
 #[derive(Debug, Default)]
 pub(crate) struct MergedFrame {
-    /// The keys whose deltas had a causal gap.
+    /// Whether a delta had a causal gap.
+    pub(crate) has_gap: bool,
+    /// The keys to pull, because their deltas had a causal gap or renewed a missing string.
     pub(crate) gap_keys: Vec<(u16, Vec<u8>)>,
     /// The keys that the digests had left out, and that are live now.
     pub(crate) revived: Vec<(u16, Name)>,
@@ -64,7 +66,8 @@ impl Merger {
                 let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
                 merged.has_ended |= outcome.has_ended;
-                if !outcome.whole {
+                merged.has_gap |= !outcome.whole;
+                if !outcome.whole || outcome.lacks_string {
                     merged.gap_keys.push((*db, name.to_vec()));
                 }
                 if outcome.revived {

@@ -162,7 +162,7 @@ impl<L: Held> Lists<L> {
         let (digest, bytes) = self.list.members(|list| {
             assert!(list.begin_delta(me, false));
             let mut out = Encoder::new(Stamp::at_ms(START_MS));
-            out.delta(&Delta::Members(DeadlineRegister::default(), list));
+            out.delta(&Delta::Members(Tag::NEVER, DeadlineRegister::default(), list));
             list.finish_delta();
             (list.digest(), out.finish())
         });

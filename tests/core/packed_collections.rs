@@ -173,10 +173,10 @@ impl<V: Edited> Nodes<V> {
                     assert!(other.merge(&part, tombstones));
                 }
                 let mut out = Encoder::new(write.stamp());
-                out.delta(&Delta::Members(DeadlineRegister::default(), &part));
+                out.delta(&Delta::Members(Tag::NEVER, DeadlineRegister::default(), &part));
                 let bytes = out.finish();
                 let decoded = Decoder::new(&bytes).expect("a batch").state();
-                let Ok(DecodedState::Members(_, delta)) = decoded else { panic!("{decoded:?}") };
+                let Ok(DecodedState::Members(.., delta)) = decoded else { panic!("{decoded:?}") };
                 // The second merge has nothing new.
                 for has_changed in [true, false] {
                     let merged = self.compact.merge_delta(&delta, tombstones, true);
@@ -279,7 +279,7 @@ fn logged<V: Value>(compact: &mut Compact<V>) -> Collection<V> {
         return *compact.take_delta(ME).take::<V>().expect("a delta");
     }
     let mut out = Encoder::new(Stamp::at_ms(START_MS));
-    out.delta(&Delta::Members(DeadlineRegister::default(), &*compact));
+    out.delta(&Delta::Members(Tag::NEVER, DeadlineRegister::default(), &*compact));
     compact.finish_delta();
     let bytes = out.finish();
     let key = Decoder::new(&bytes).expect("a batch").key().expect("a delta");

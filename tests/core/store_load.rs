@@ -356,7 +356,7 @@ fn plain_states() -> impl Strategy<Value = Vec<State>> {
             let created =
                 if base.is_some() { created } else { counted.map_or(created, |slot| slot.opened) };
             let base = base.map(str::as_bytes);
-            let plain = Plain { deadline, replica, created, base, counted };
+            let plain = Plain { id: Tag::NEVER, deadline, replica, created, base, counted };
             (db, Name::from_slice(NAMES[name]), plain.to_key())
         },
     );
@@ -392,7 +392,14 @@ proptest! {
 fn a_counter_that_expired_before_the_clock_was_set_back_is_queued_again() {
     let deadline = DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + 100));
     let counted = Some(PlainCell { opened: Stamp(5), added: 3, subtracted: 1 });
-    let plain = Plain { deadline, replica: replica(1), created: Stamp(5), base: None, counted };
+    let plain = Plain {
+        id: Tag::NEVER,
+        deadline,
+        replica: replica(1),
+        created: Stamp(5),
+        base: None,
+        counted,
+    };
     let state = (0, Name::from_slice(NAMES[0]), plain.to_key());
     let (loaded, merged) = (keyspace(1), keyspace(1));
     for now_ms in [START_MS + 200, START_MS] {

@@ -17,14 +17,22 @@ impl<V: Value> Collection<V> {
     /// another node changed its deadline, the dot of that change is live, and some peers would keep
     /// the member (see `compat`). And if an earlier dot has a later deadline, it would take
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
-    pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
+    ///
+    /// A member whose deadline is after `passed_ms` may still be live on another node. It moves to
+    /// the GC epoch `now` as it is.
+    pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.is_live(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let mut count = 0;
         for (name, tombstone) in &mut self.tombstones {
-            if tombstone.gc_epoch <= upto && has_live_part(&tombstone.member) {
+            if tombstone.gc_epoch > upto {
+                continue;
+            }
+            if tombstone.member.expires_after(passed_ms) {
+                tombstone.gc_epoch = now;
+            } else if has_live_part(&tombstone.member) {
                 tombstone.member.remove();
                 tombstone.gc_epoch = now;
                 count += 1;

@@ -28,6 +28,11 @@ impl<V: Value> Member<V> {
         self.dots.iter().any(Dot::is_addition) && self.value.has_value()
     }
 
+    /// Whether the member exists, and has a deadline that is later than `at_ms`.
+    pub(crate) fn expires_after(&self, at_ms: u64) -> bool {
+        self.is_live() && self.deadline_ms() > Some(at_ms)
+    }
+
     /// Whether the member was removed while another node changed its deadline.
     pub(crate) fn has_only_deadlines(&self) -> bool {
         self.has_live_dot() && !self.dots.iter().any(Dot::is_addition)

@@ -143,8 +143,12 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::reset(self, tombstones);
     }
 
-    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch) -> bool {
-        Collection::reset_expired(self, upto, now)
+    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool {
+        Collection::reset_expired(self, upto, now, passed_ms)
+    }
+
+    fn restore_unexpired(&mut self, now_ms: u64) {
+        Collection::restore_unexpired(self, now_ms);
     }
 
     fn collect(&mut self, upto: GcEpoch, whole: bool) {

@@ -68,6 +68,16 @@ impl<V: Value> Collection<V> {
         expired
     }
 
+    /// Brings back the members that had expired by a clock which was set back since.
+    pub(super) fn restore_unexpired(&mut self, now_ms: u64) {
+        let early = self.tombstones.iter().filter(|(_, it)| it.member.expires_after(now_ms));
+        for name in early.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            if let Some(Tombstone { member, gc_epoch }) = self.tombstones.remove(&name) {
+                self.add_member_or_tombstone(&name, member, gc_epoch);
+            }
+        }
+    }
+
     /// Removes all expired members in one pass.
     fn purge_in_one_pass(
         &mut self,

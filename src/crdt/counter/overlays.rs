@@ -98,6 +98,9 @@ impl Counter {
     /// The current state of the counter. If it has overlays, the result includes only those overlay
     /// cells, and the base, that `delta` has changed.
     pub(crate) fn part(&self, delta: &Counter) -> Counter {
+        if *delta == Counter::omitted(self.created) {
+            return delta.clone();
+        }
         let Some(overlays) = &self.overlays else { return self.clone() };
         let part = delta.overlays.as_ref().map(|delta| overlays.part(delta));
         let has_base = delta.base != Register::default();

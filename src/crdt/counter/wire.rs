@@ -180,11 +180,15 @@ impl Encoder {
 
 impl<'a> Decoder<'a> {
     /// Reads the counter of a [`Count`]. Returns `None` if the counter has another shape.
-    pub(crate) fn count(&mut self, deadline: DeadlineRegister) -> Result<Option<Count>, Malformed> {
+    pub(crate) fn count(
+        &mut self,
+        id: Tag,
+        deadline: DeadlineRegister,
+    ) -> Result<Option<Count>, Malformed> {
         if self.byte()? != CREATED | CELLS {
             return Ok(None);
         }
-        let mut count = Count { deadline, created: self.stamp()?, cells: PlainCells::new() };
+        let mut count = Count { id, deadline, created: self.stamp()?, cells: PlainCells::new() };
         loop {
             let (replica, flags) = self.replica_and(CELL_BITS)?;
             let cell = self.plain_cell(flags, count.created)?;
@@ -210,6 +214,7 @@ impl<'a> Decoder<'a> {
     /// Reads the counter of a [`Plain`] key. Returns `None` if the counter has another shape.
     pub(crate) fn plain_counter(
         &mut self,
+        id: Tag,
         deadline: DeadlineRegister,
     ) -> Result<Option<Plain<'a>>, Malformed> {
         let flags = self.byte()?;
@@ -232,7 +237,7 @@ impl<'a> Decoder<'a> {
             }
             (replica, counted) = (counter, Some(self.plain_cell(flags, created)?));
         }
-        Ok(Some(Plain { deadline, replica, created, base, counted }))
+        Ok(Some(Plain { id, deadline, replica, created, base, counted }))
     }
 }
 

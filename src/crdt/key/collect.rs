@@ -17,9 +17,22 @@ impl Key {
     /// Resets the values of members that expired up to the GC epoch `upto`, before their tombstones
     /// are dropped ([`Collection::reset_expired`]). Returns whether peers have to receive the
     /// change.
-    pub fn reset_expired(&mut self, now_ms: u64, upto: GcEpoch, now: GcEpoch) -> bool {
+    pub fn reset_expired(
+        &mut self,
+        now_ms: u64,
+        upto: GcEpoch,
+        now: GcEpoch,
+        passed_ms: u64,
+    ) -> bool {
         let members = self.present_mut(now_ms).flat_map(|it| it.collections.each_mut());
-        members.fold(false, |has_changed, members| has_changed | members.reset_expired(upto, now))
+        members.fold(false, |has_changed, members| {
+            has_changed | members.reset_expired(upto, now, passed_ms)
+        })
+    }
+
+    /// Brings back the members that had expired by a clock which was set back since.
+    pub fn restore_unexpired(&mut self, now_ms: u64) {
+        self.collections_mut().for_each(|members| members.restore_unexpired(now_ms));
     }
 
     /// Whether the key does not exist for users but still has a deadline in the future.

@@ -18,6 +18,20 @@ impl Key {
         Key { incarnations: self.incarnations.iter_mut().map(part).collect() }
     }
 
+    /// Leaves the strings out of a delta in which only deadlines have changed. Their stamps stay,
+    /// so that a receiver notices if it lacks one ([`Key::lacks_omitted_string`]).
+    pub fn omit_strings(&mut self) {
+        self.incarnations.iter_mut().for_each(|incarnation| incarnation.counter.omit_string());
+    }
+
+    /// Whether `delta` renews a string that this key has not received.
+    pub fn lacks_omitted_string(&self, delta: &Key, now_ms: u64) -> bool {
+        delta.incarnations.iter().filter(|theirs| theirs.expires_later(now_ms)).any(|theirs| {
+            let mine = self.incarnations.iter().find(|mine| mine.id == theirs.id);
+            theirs.omitted_string() > mine.map(|mine| mine.counter.created())
+        })
+    }
+
     /// The current state of everything that another node's `delta` has changed. Collections include
     /// only the members that the delta mentions.
     pub fn part(&self, delta: &Key) -> Key {

@@ -44,14 +44,14 @@ pub struct Key {
 }
 
 impl Key {
-    /// Creates a key that has only its first incarnation.
-    pub fn first_incarnation(
+    /// Creates a key that has only the incarnation `id`.
+    pub fn single(
+        id: Tag,
         deadline: DeadlineRegister,
         counter: Counter,
         collections: impl Into<Collections>,
     ) -> Key {
-        let incarnation =
-            Incarnation { id: Tag::NEVER, deadline, counter, collections: collections.into() };
+        let incarnation = Incarnation { id, deadline, counter, collections: collections.into() };
         Key { incarnations: SmallVec::from_iter([incarnation]) }
     }
 
@@ -59,10 +59,10 @@ impl Key {
         &self.incarnations
     }
 
-    /// The first incarnation, if the key has no other.
-    pub fn only_first_incarnation(&self) -> Option<&Incarnation> {
+    /// The incarnation of a key that has exactly one.
+    pub fn only_incarnation(&self) -> Option<&Incarnation> {
         match &self.incarnations[..] {
-            [only] if only.id == Tag::NEVER => Some(only),
+            [only] => Some(only),
             _ => None,
         }
     }

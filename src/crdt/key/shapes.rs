@@ -3,15 +3,16 @@
 use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{Count, Counter, DeadlineRegister, Members, MembersDelta, Plain, StringPatch};
-use headcount_base::Stamp;
+use headcount_base::{Stamp, Tag};
 use std::borrow::Cow;
 
 /// The changes of a key, in the form that is cheapest to encode.
 pub enum Delta<'a> {
     Plain(Plain<'a>),
     Count(&'a Count),
-    /// The changes of a key's only collection ([`Members::encode_delta`]), and the key's deadline.
-    Members(DeadlineRegister, &'a dyn Members),
+    /// The id and the deadline of a key's only incarnation, and the changes of its only collection
+    /// ([`Members::encode_delta`]).
+    Members(Tag, DeadlineRegister, &'a dyn Members),
     Key(&'a Key),
     /// A change within a long string. Only the log of a node without peers records it.
     Patch(StringPatch<'a>),
@@ -27,8 +28,8 @@ pub enum Delta<'a> {
 pub enum DecodedState<'a> {
     Plain(Plain<'a>),
     Count(Count),
-    /// The deadline and the only collection of a key that has only its first incarnation.
-    Members(DeadlineRegister, MembersDelta<'a>),
+    /// The id, the deadline and the only collection of a key's only incarnation.
+    Members(Tag, DeadlineRegister, MembersDelta<'a>),
     Key(Box<Key>),
 }
 
@@ -52,7 +53,7 @@ impl Delta<'_> {
     /// Visits the collections that may have baselines ([`Members::for_each_baseline`]).
     pub fn for_each_collection(&self, mut visit: impl FnMut(&dyn Members)) {
         match self {
-            Delta::Members(_, members) => visit(*members),
+            Delta::Members(.., members) => visit(*members),
             Delta::Key(key) => key.newest_collections().for_each(visit),
             _ => {}
         }
@@ -64,7 +65,9 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.max_stamp(),
             DecodedState::Count(count) => count.max_stamp(),
-            DecodedState::Members(deadline, delta) => delta.max_stamp().max(deadline.tag().stamp),
+            DecodedState::Members(id, deadline, delta) => {
+                delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
+            }
             DecodedState::Key(key) => key.max_stamp(),
         }
     }
@@ -80,8 +83,8 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.to_key(),
             DecodedState::Count(count) => count.to_key(),
-            DecodedState::Members(deadline, delta) => {
-                Key::first_incarnation(deadline, Counter::default(), delta.into_collections())
+            DecodedState::Members(id, deadline, delta) => {
+                Key::single(id, deadline, Counter::default(), delta.into_collections())
             }
             DecodedState::Key(key) => *key,
         }

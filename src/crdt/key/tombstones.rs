@@ -39,6 +39,27 @@ impl Key {
         self.incarnations.retain(|incarnation| !is_done(incarnation));
     }
 
+    /// Removes the expired incarnations that precede the newest one, and returns each as a key.
+    #[must_use]
+    pub fn take_superseded(&mut self, now_ms: u64) -> Vec<Key> {
+        let newest = self.newest().map(Incarnation::id);
+        let mut superseded = Vec::new();
+        for incarnation in std::mem::take(&mut self.incarnations) {
+            match incarnation.is_past(now_ms) && Some(incarnation.id) != newest {
+                true => superseded.push(Key { incarnations: [incarnation].into() }),
+                false => self.incarnations.push(incarnation),
+            }
+        }
+        superseded
+    }
+
+    /// Puts back what [`Key::take_superseded`] has removed.
+    pub fn put_back(&mut self, superseded: impl IntoIterator<Item = Key>) {
+        self.incarnations.extend(superseded.into_iter().flat_map(|key| key.incarnations));
+        self.incarnations.sort_by_key(Incarnation::id);
+        debug_assert!(self.incarnations.is_sorted_by(|one, next| one.id < next.id), "{self:?}");
+    }
+
     /// The ids of the expired incarnations.
     pub fn expired(&self, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let expired = self.incarnations.iter().filter(|incarnation| incarnation.is_past(now_ms));

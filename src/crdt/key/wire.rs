@@ -45,11 +45,11 @@ impl Encoder {
         match delta {
             Delta::Plain(plain) => self.plain(plain),
             Delta::Count(count) => {
-                self.byte(COUNTER | deadline_flags(&count.deadline));
-                self.deadline(&count.deadline);
+                self.byte(COUNTER | head_flags(count.id, &count.deadline));
+                self.head(count.id, &count.deadline);
                 self.count(count);
             }
-            Delta::Members(deadline, members) => self.members_alone(deadline, *members),
+            Delta::Members(id, deadline, members) => self.members_alone(*id, deadline, *members),
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
                 self.byte(PATCH);
@@ -63,20 +63,24 @@ impl Encoder {
         }
     }
 
-    /// Writes a key that has only its first incarnation and one collection in it.
-    fn members_alone(&mut self, deadline: &DeadlineRegister, members: &dyn Members) {
-        self.flags(deadline_flags(deadline), flag_of(members.kind()));
-        self.deadline(deadline);
+    /// Writes a key that has only one incarnation and one collection in it.
+    fn members_alone(&mut self, id: Tag, deadline: &DeadlineRegister, members: &dyn Members) {
+        self.flags(head_flags(id, deadline), flag_of(members.kind()));
+        self.head(id, deadline);
         members.encode_delta(self);
     }
 
     fn plain(&mut self, plain: &Plain<'_>) {
-        self.byte(COUNTER | deadline_flags(&plain.deadline));
-        self.deadline(&plain.deadline);
+        self.byte(COUNTER | head_flags(plain.id, &plain.deadline));
+        self.head(plain.id, &plain.deadline);
         self.plain_counter(plain);
     }
 
-    fn deadline(&mut self, deadline: &DeadlineRegister) {
+    /// Writes the id and the deadline of an incarnation.
+    fn head(&mut self, id: Tag, deadline: &DeadlineRegister) {
+        if id != Tag::NEVER {
+            self.tag(id);
+        }
         if *deadline != DeadlineRegister::default() {
             self.tag(deadline.tag());
         }
@@ -97,14 +101,10 @@ impl Encoder {
     fn incarnation(&mut self, incarnation: &Incarnation, more: u8) {
         let collections = incarnation.collections.each().map(|(kind, _)| flag_of(kind));
         let first = more
-            | flag_if(incarnation.id != Tag::NEVER, ID)
-            | deadline_flags(&incarnation.deadline)
+            | head_flags(incarnation.id, &incarnation.deadline)
             | flag_if(incarnation.counter != Counter::default(), COUNTER);
         self.flags(first, collections.fold(0, |all, flag| all | flag));
-        if incarnation.id != Tag::NEVER {
-            self.tag(incarnation.id);
-        }
-        self.deadline(&incarnation.deadline);
+        self.head(incarnation.id, &incarnation.deadline);
         if incarnation.counter != Counter::default() {
             incarnation.counter.encode(self);
         }
@@ -122,8 +122,9 @@ fn flag_of(kind: Kind) -> u16 {
     }
 }
 
-fn deadline_flags(deadline: &DeadlineRegister) -> u8 {
-    flag_if(*deadline != DeadlineRegister::default(), DEADLINE)
+fn head_flags(id: Tag, deadline: &DeadlineRegister) -> u8 {
+    flag_if(id != Tag::NEVER, ID)
+        | flag_if(*deadline != DeadlineRegister::default(), DEADLINE)
         | flag_if(deadline.at_ms().is_some(), AT)
 }
 
@@ -153,10 +154,10 @@ impl<'a> Decoder<'a> {
         Ok(DecodedState::Key(Box::new(self.key()?)))
     }
 
-    /// Reads a key that has only its first incarnation, and a single type in it.
+    /// Reads a key that has only one incarnation, and a single type in it.
     fn common_state(&mut self) -> Result<Option<DecodedState<'a>>, Malformed> {
         let flags = self.byte()?;
-        let kind = match flags & !(DEADLINE | AT) {
+        let kind = match flags & !(ID | DEADLINE | AT) {
             COUNTER => Some(Kind::String),
             SET => Some(Kind::Set),
             OTHERS => {
@@ -166,16 +167,20 @@ impl<'a> Decoder<'a> {
             _ => None,
         };
         let Some(kind) = kind else { return Ok(None) };
-        let deadline = self.deadline(flags)?;
+        let (id, deadline) = self.head(flags)?;
         if kind != Kind::String {
-            return Ok(Some(DecodedState::Members(deadline, MembersDelta::decode(self, kind)?)));
+            return Ok(Some(DecodedState::Members(
+                id,
+                deadline,
+                MembersDelta::decode(self, kind)?,
+            )));
         }
         let start = self.checkpoint();
-        if let Some(count) = self.count(deadline)? {
+        if let Some(count) = self.count(id, deadline)? {
             return Ok(Some(DecodedState::Count(count)));
         }
         self.roll_back(start);
-        Ok(self.plain_counter(deadline)?.map(DecodedState::Plain))
+        Ok(self.plain_counter(id, deadline)?.map(DecodedState::Plain))
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.
@@ -210,8 +215,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn incarnation(&mut self, flags: u8, others: u8) -> Result<Incarnation, Malformed> {
-        let id = if flags & ID != 0 { self.tag()? } else { Tag::NEVER };
-        let deadline = self.deadline(flags)?;
+        let (id, deadline) = self.head(flags)?;
         let counter = match flags & COUNTER {
             0 => Counter::default(),
             _ => Counter::decode(self)?,
@@ -221,9 +225,10 @@ impl<'a> Decoder<'a> {
         Ok(Incarnation { id, deadline, counter, collections })
     }
 
-    fn deadline(&mut self, flags: u8) -> Result<DeadlineRegister, Malformed> {
+    fn head(&mut self, flags: u8) -> Result<(Tag, DeadlineRegister), Malformed> {
+        let id = if flags & ID != 0 { self.tag()? } else { Tag::NEVER };
         let tag = if flags & DEADLINE != 0 { self.tag()? } else { Tag::NEVER };
         let at_ms = if flags & AT != 0 { Some(self.time(tag.stamp)?) } else { None };
-        Ok(DeadlineRegister::written(tag, at_ms))
+        Ok((id, DeadlineRegister::written(tag, at_ms)))
     }
 }

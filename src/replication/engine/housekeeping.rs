@@ -36,7 +36,7 @@ impl ReplicationEngine {
             self.plan_rounds(now);
         }
         self.peers.warn_of_clocks(self.settings().clock_warning_ms);
-        self.report_regularly(now);
+        self.report_regularly(keyspace, now);
     }
 
     /// Requests the anti-entropy rounds that no connection or gap has made due.
@@ -56,6 +56,10 @@ impl ReplicationEngine {
     /// Closes the current GC epoch. The drain puts all of its tombstones into the batch log, so the
     /// upper bound `may` that is kept with the GC epoch covers them.
     pub(super) fn close_gc_epoch(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.collector.follow_clock(keyspace, now) > self.settings().clock_slack_ms() {
+            // Limits leave no tombstones, so only peers have what has ended here too early.
+            self.peers.compare_with_all();
+        }
         // Peers wait until everything that has expired by now is causally stable here, so the GC
         // epoch has to list all of it. During CLIENT PAUSE it cannot.
         let is_swept = keyspace.expire_all(now.wall_ms);

@@ -142,11 +142,11 @@ impl ReplicationEngine {
         // This node's upper bound has to cover forwarded states before they enter the store.
         marks.iter().for_each(|marks| self.versions.expect(&marks.may));
         self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
-        let gap_keys = self.merge(keyspace, &deltas, now).gap_keys;
+        let MergedFrame { has_gap, gap_keys, .. } = self.merge(keyspace, &deltas, now);
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
         }
-        let is_missing = self.versions.received(sender, head.seq, !gap_keys.is_empty());
+        let is_missing = self.versions.received(sender, head.seq, has_gap);
         if let Some(peer) = self.peers.get_mut(&sender.node) {
             let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node));
             self.ticks.wake_by(peer.ack_batch(is_remote, now));

@@ -10,12 +10,13 @@ use crate::wire::message::{
     ControlMessage, EmptyStart, MoveProgress, TrailingField, VersionReport,
 };
 use crate::wire::{VersionVector, vector};
+use headcount_store::Keyspace;
 
 /// What this node has told its peers in version reports.
 #[derive(Debug, Default)]
 pub(super) struct Reported {
     standing: Standing,
-    /// The report at the last housekeeping, without `swept_ms`, which changes every second.
+    /// The report at the last housekeeping, without its times, which change every second.
     regular: Option<VersionReport>,
     is_at_rest: bool,
     /// The lower bounds, upper bounds and ends of the batch logs that have ended.
@@ -82,9 +83,14 @@ impl ReplicationEngine {
 
     /// Schedules the version report of this second. A report has an entry for every node, so if
     /// nothing has changed, peers at rest get only a heartbeat.
-    pub(super) fn report_regularly(&mut self, now: Now) {
-        self.reported.is_at_rest = self.is_at_rest();
-        let report = Some(VersionReport { swept_ms: 0, ..self.version_report() });
+    pub(super) fn report_regularly(&mut self, keyspace: &Keyspace, now: Now) {
+        // A key whose expiry has not passed on all clocks is noted again when it is collected.
+        self.reported.is_at_rest = self.is_at_rest() && !keyspace.has_noted_tombstones();
+        let report = Some(VersionReport {
+            swept_ms: 0,
+            passed_ms: TrailingField(None),
+            ..self.version_report()
+        });
         let has_changed = self.reported.regular != report;
         self.reported.regular = report;
         self.peers.report_regularly(has_changed, |node| self.view.is_in_my_group(node), now);
@@ -152,6 +158,7 @@ impl ReplicationEngine {
             move_progress: TrailingField(self.moves.progress(&self.move_facts())),
             empty_start: TrailingField(self.empty_start),
             is_at_rest: TrailingField(self.reported.is_at_rest),
+            passed_ms: TrailingField(Some(self.collector.passed_ms())),
         }
     }
 

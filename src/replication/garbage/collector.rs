@@ -8,10 +8,10 @@
 //!
 //! Expired incarnations of keys take two more steps. A node that has dropped one may create it
 //! again under the same id, and on a node that still had it, the old deadline would hide the new
-//! data. So a node waits for a grace period, longer than clocks may differ, and for another
-//! confirmation. Then it marks the incarnation as *causally stable*: from then on, an incarnation
-//! with that id and another deadline is known to be new. The incarnation is dropped when it is
-//! causally stable on all members.
+//! data. So a node waits until every member has reported that the deadline has passed on its
+//! clock, and can no longer be renewed there. Then it marks the incarnation as *causally stable*:
+//! from then on, an incarnation with that id and another deadline is known to be new. The
+//! incarnation is dropped when it is causally stable on all members.
 
 use super::collected::GcRecord;
 use crate::caller::Now;
@@ -63,6 +63,9 @@ struct ClosedGcEpoch {
 /// without bound.
 const WAITING_MAX: usize = 32;
 
+/// How long a command may usually take from reading the clock to writing its key.
+const COMMAND_MS: u64 = 100;
+
 /// What the other members have confirmed.
 pub(crate) trait Confirmations {
     /// Whether all members have confirmed `may` under this node's membership view, in version
@@ -71,6 +74,9 @@ pub(crate) trait Confirmations {
     /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are causally stable on all other members.
     fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool;
+    /// The Unix time before which this node has all that the other members have written, each by
+    /// its own clock. Members that report no such time are left out.
+    fn passed_ms(&self) -> u64;
     /// The latest version report of each other member, or `None` if it names another view. The
     /// collector asserts its rules on these.
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
@@ -98,6 +104,8 @@ pub(crate) struct Collector {
     stable_upto: GcEpoch,
     /// Whether dropping is suspended, because a snapshot is being taken.
     holds_drops: bool,
+    /// The Unix time at which the last GC epoch was closed.
+    closed_ms: u64,
 }
 
 impl Collector {
@@ -145,6 +153,23 @@ impl Collector {
         self.holds_drops = hold;
     }
 
+    /// The time for [`VersionReport::passed_ms`].
+    pub(crate) fn passed_ms(&self) -> u64 {
+        self.closed_ms.saturating_sub(COMMAND_MS)
+    }
+
+    /// Brings back what has expired too early, if the clock was set back since the last GC epoch.
+    /// Returns by how many milliseconds at least it was.
+    pub(crate) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) -> u64 {
+        for epoch in &mut self.gc_epochs {
+            if epoch.closed.wall_ms > now.wall_ms && epoch.phase != GcPhase::Stable {
+                epoch.keys = Arc::new(keyspace.restore_unexpired(&epoch.keys, now.wall_ms));
+                epoch.closed.wall_ms = now.wall_ms;
+            }
+        }
+        self.closed_ms.saturating_sub(now.wall_ms)
+    }
+
     /// Adds a closed GC epoch. The upper bound `may` covers all of its tombstones. `is_swept` means
     /// that everything that has expired by `now` is recorded; otherwise the GC epoch is not
     /// announced as causally stable, because a peer could drop an expired incarnation that is still
@@ -157,6 +182,7 @@ impl Collector {
         is_swept: bool,
         now: Now,
     ) {
+        self.closed_ms = now.wall_ms;
         if keys.is_empty() {
             // No earlier GC epoch is waiting to become causally stable, so everything that has
             // expired is.
@@ -199,9 +225,9 @@ impl Collector {
 
     /// Takes every step that the members' confirmations allow, and returns those that the journal
     /// has to record, in order. Nothing is collected while a backup is being merged. An expired
-    /// incarnation is kept for at least `grace_ms`, and until `is_durably_stable` says that a crash
-    /// cannot undo its causal stability here. That function takes the arguments of
-    /// [`Confirmations::stable`].
+    /// incarnation is kept until `is_durably_stable` says that a crash cannot undo its causal
+    /// stability here. That function takes the arguments of [`Confirmations::stable`]. If a member
+    /// does not report its time, the incarnation is kept for `grace_ms`, longer than clocks differ.
     #[must_use]
     pub(crate) fn advance(
         &mut self,
@@ -215,6 +241,8 @@ impl Collector {
         if self.record.is_merging(now) {
             return steps;
         }
+        let is_timed = members.reports().flatten().all(|report| report.passed_ms.0.is_some());
+        let grace_ms = if is_timed { 0 } else { grace_ms };
         for closed in &mut self.gc_epochs {
             if closed.phase == GcPhase::Noted && !self.holds_drops {
                 closed.collect(keyspace, members, &self.record, now);
@@ -287,7 +315,12 @@ impl ClosedGcEpoch {
             );
             let (upto, now_ms) = (self.gc_epoch, now.wall_ms);
             record.note(upto, &self.may);
-            self.keys = Arc::new(keyspace.collect(&self.keys, upto, now_ms));
+            self.keys = Arc::new(keyspace.collect(
+                &self.keys,
+                upto,
+                members.passed_ms().min(now_ms),
+                now_ms,
+            ));
             self.phase = GcPhase::Confirmed;
         }
     }
@@ -302,6 +335,7 @@ impl ClosedGcEpoch {
         let grace_over_ms = self.closed.mono_ms.saturating_add(grace_ms);
         let is_due = self.phase == GcPhase::Confirmed
             && now.mono_ms >= grace_over_ms
+            && members.passed_ms() >= self.closed.wall_ms
             && members.confirmed(&self.may, grace_over_ms);
         is_due.then(|| {
             keyspace.mark_stable(&self.keys, self.gc_epoch, now.wall_ms);
@@ -351,6 +385,10 @@ mod tests {
 
         fn stable(&self, _: &VersionVector, _: u64) -> bool {
             false
+        }
+
+        fn passed_ms(&self) -> u64 {
+            u64::MAX
         }
 
         fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {

@@ -200,7 +200,7 @@ impl PeerTable {
     }
 
     /// Schedules an anti-entropy round with every peer.
-    fn compare_with_all(&mut self) {
+    pub(crate) fn compare_with_all(&mut self) {
         self.values_mut().for_each(|peer| peer.sync.request_round());
     }
 

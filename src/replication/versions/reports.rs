@@ -237,6 +237,14 @@ impl Confirmations for VersionReports<'_> {
         }) || is_planted!(DroppedBeforeStable)
     }
 
+    fn passed_ms(&self) -> u64 {
+        let passed_ms = |node| match self.of(node) {
+            Some(it) if self.versions.has_all_from(node, &it.may) => it.passed_ms.0,
+            _ => Some(0),
+        };
+        self.others().filter_map(passed_ms).min().unwrap_or(u64::MAX)
+    }
+
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {
         self.others().map(|node| self.of(node).filter(|report| report.view == self.view.hash()))
     }

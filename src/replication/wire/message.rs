@@ -114,8 +114,10 @@ pub struct VersionReport {
     pub move_progress: TrailingField<MoveProgress>,
     /// When the sender's group started without any data; `None` if the group may have earlier data.
     pub(crate) empty_start: TrailingField<Option<EmptyStart>>,
-    /// Whether the sender needs no further report until it differs in more than `swept_ms`.
+    /// Whether the sender needs no further report until it differs in more than its times.
     pub(crate) is_at_rest: TrailingField<bool>,
+    /// The sender has drained all that it wrote before its clock showed this Unix time.
+    pub(crate) passed_ms: TrailingField<Option<u64>>,
 }
 
 /// Records that a group's first node has started without data, and has received none from its

@@ -198,6 +198,7 @@ impl Keys<'_> {
         let mut edit = Some(edit);
         let changed = self.change(key, |entry, write| {
             entry.kind(write.now_ms).filter(|kind| *kind == Kind::String)?;
+            entry.recall_values(write.replica(), write.now_ms);
             let edit = |string: &mut Vec<u8>| match edit.take() {
                 Some(edit) => {
                     let (result, change) = edit(string);

@@ -20,6 +20,7 @@ mod external;
 mod external_lists;
 mod external_names;
 mod hash;
+mod key_deadlines;
 mod limit;
 mod list;
 mod list_view;

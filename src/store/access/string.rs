@@ -5,7 +5,7 @@ use crate::forms::{
     StringValue, extend,
 };
 use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::scope::{Keys, Written};
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
@@ -21,7 +21,8 @@ impl Keys<'_> {
         let me = self.keyspace.me();
         let needs_no_tombstones = self.needs_no_tombstones();
         let replaces_string = deadline != Deadline::Keep && !needs_no_tombstones;
-        let is_set = self.change_or_replace(key, replaces_string, |entry, write| {
+        let written = if replaces_string { Written::String } else { Written::Anything };
+        let is_set = self.change_part(key, written, |entry, write| {
             // If no tombstones are needed, removing the old value is cheaper than resetting it.
             let is_removed_first = needs_no_tombstones && entry.state.only_string().is_none();
             if !is_removed_first {
@@ -150,6 +151,7 @@ impl Keys<'_> {
 
 fn set_string(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
     entry.encoding = StringEncoding::Plain;
+    entry.recall_values(me, write.now_ms);
     // A later SET replaces a plain string without a trace.
     let is_string = entry.state.only_string().is_some() && !entry.is_past(write.now_ms);
     if !is_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {

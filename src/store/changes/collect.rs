@@ -9,7 +9,7 @@ use crate::forms::{DIRTY, Entry, NEVER_EXPIRES};
 use crate::key::KeyRef;
 use crate::table::{EntrySummary, Garbage, Keyspace};
 use headcount_base::{Name, Replica, Tag};
-use headcount_crdt::GcEpoch;
+use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -19,13 +19,13 @@ use std::sync::atomic::Ordering;
 pub struct KeyTombstones {
     pub db: u16,
     pub name: Name,
-    /// The deadline tags of the key's expired incarnations.
+    /// The deadline tags of the key's expired incarnations, sorted.
     expired: SmallVec<[Tag; 1]>,
 }
 
 impl KeyTombstones {
     pub fn new(db: u16, name: Name, expired: impl IntoIterator<Item = Tag>) -> KeyTombstones {
-        KeyTombstones { db, name, expired: expired.into_iter().collect() }
+        KeyTombstones { db, name, expired: sorted(expired) }
     }
 
     /// The deadline tags of the key's expired incarnations.
@@ -37,16 +37,21 @@ impl KeyTombstones {
     pub fn join(older: &[KeyTombstones], newer: &[KeyTombstones]) -> Vec<KeyTombstones> {
         let mut all: BTreeMap<(u16, &Name), SmallVec<[Tag; 1]>> = BTreeMap::new();
         for KeyTombstones { db, name, expired } in older.iter().chain(newer) {
-            let known = all.entry((*db, name)).or_default();
-            let added = expired.iter().filter(|tag| !known.contains(tag));
-            let added: SmallVec<[Tag; 1]> = added.copied().collect();
-            known.extend(added);
+            all.entry((*db, name)).or_default().extend_from_slice(expired);
         }
         let key_tombstones = all.into_iter();
         key_tombstones
-            .map(|((db, name), expired)| KeyTombstones { db, name: name.clone(), expired })
+            .map(|((db, name), expired)| KeyTombstones::new(db, name.clone(), expired))
             .collect()
     }
+}
+
+/// Sorts tags, and removes duplicates.
+fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<[Tag; 1]> {
+    let mut tags: SmallVec<[Tag; 1]> = tags.into_iter().collect();
+    tags.sort();
+    tags.dedup();
+    tags
 }
 
 impl Keyspace {
@@ -62,42 +67,73 @@ impl Keyspace {
         let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms;
         let key_tombstones = keys.into_iter().map(|(db, name)| {
             let key = KeyRef::new(db, &name);
-            let expired = self.expired_of(key, now_ms);
-            if noted_ms > now_ms && self.expired_of(key, noted_ms) != expired {
-                match is_set_back {
-                    true => self.requeue_expiry(key, now_ms),
-                    // The key expired after the caller had read the clock, so it belongs to the
-                    // next epoch.
-                    false => {
-                        self.noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
-                        self.noted.lock().push((db, name.clone()));
-                    }
-                }
+            if is_set_back {
+                self.requeue_expiry(key, now_ms);
             }
+            let mut shard = self.shard(self.lock_of(key)).write();
+            let Some(entry) = shard.find_mut(key.hash, key.name) else {
+                return KeyTombstones::new(db, name, []);
+            };
+            let expired = entry.newly_expired(self.me(), now_ms);
+            // What has expired after the caller had read the clock belongs to the next epoch.
+            if !is_set_back
+                && noted_ms > now_ms
+                && entry.newly_expired(self.me(), noted_ms) != expired
+            {
+                self.noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
+                self.noted.lock().push((db, name.clone()));
+            }
+            entry.note_listed(now_ms);
             KeyTombstones { db, name, expired }
         });
         (gc_epoch, key_tombstones.collect())
     }
 
-    /// The deadline tags of a key's incarnations that have expired by `now_ms`.
-    fn expired_of(&self, key: KeyRef<'_>, now_ms: u64) -> SmallVec<[Tag; 1]> {
-        let shard = self.shard(self.lock_of(key)).read();
-        let entry = shard.find(key.hash, key.name);
-        entry.map(|entry| entry.expired_deadlines(self.me(), now_ms)).unwrap_or_default()
+    /// Brings back what had expired in these keys before the clock was set back to `now_ms`.
+    /// Returns the keys with those of their incarnations that have still expired.
+    pub fn restore_unexpired(&self, keys: &[KeyTombstones], now_ms: u64) -> Vec<KeyTombstones> {
+        let restore = |KeyTombstones { db, name, expired }: &KeyTombstones| {
+            let key = KeyRef::new(*db, name);
+            self.requeue_expiry(key, now_ms);
+            let shard = self.shard(self.lock_of(key)).read();
+            let entry = shard.find(key.hash, name).into_iter();
+            let held = entry.flat_map(|entry| entry.expired_deadlines(self.me(), now_ms));
+            KeyTombstones::new(
+                *db,
+                name.clone(),
+                held.filter(|it| expired.binary_search(it).is_ok()),
+            )
+        };
+        keys.iter().map(restore).collect()
     }
 
-    /// Queues an entry for expiry again, because it had expired before the clock was set back.
+    /// Brings back what had expired in a key before the clock was set back, and queues it for
+    /// expiry again.
     fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
         let mut shard = self.shard(self.lock_of(key)).write();
-        let Some(entry) = shard.find_mut(key.hash, key.name) else { return };
+        self.purge_expired(&mut shard, key, now_ms);
+        let Some(position) = shard.position(key.hash, key.name) else { return };
+        let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
-        let state = entry.take_key(self.me());
+        let mut state = entry.take_key(self.me());
+        entry.recall_unexpired(&mut state, now_ms);
+        state.restore_unexpired(now_ms);
         entry.set_key(state, self.me(), now_ms);
         self.account(key.db, entry, &before, now_ms);
         let after = EntrySummary::of(entry);
         // The expiry tree may have no time for the entry, whatever its state says.
         let before = EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before };
         shard.note_change(key, before, after, now_ms, &self.sweep);
+        if after.visible {
+            self.note_fingerprint(key.db, &mut shard, position, now_ms);
+            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
+            self.notify_change(&shard, key, 0);
+        }
+    }
+
+    /// Whether any key waits for the current GC epoch to be closed.
+    pub fn has_noted_tombstones(&self) -> bool {
+        !self.noted.lock().is_empty()
     }
 
     /// Number of keys that hold tombstones.
@@ -106,15 +142,17 @@ impl Keyspace {
     }
 
     /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
-    /// Returns the keys with expired incarnations, which have to become causally stable first.
+    /// Expired members stay unless their deadlines are at most `passed_ms`, which has passed on all
+    /// clocks. Returns the keys with expired incarnations, which have to become causally stable.
     pub fn collect(
         &self,
         keys: &[KeyTombstones],
         upto: GcEpoch,
+        passed_ms: u64,
         now_ms: u64,
     ) -> Vec<KeyTombstones> {
         for key_tombstones in keys {
-            self.collect_key(key_tombstones, upto, &[], now_ms);
+            self.collect_key(key_tombstones, upto, passed_ms, &[], now_ms);
         }
         keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
     }
@@ -127,22 +165,20 @@ impl Keyspace {
         for KeyTombstones { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
             let mut shard = self.shard(self.lock_of(key)).write();
-            let Some(entry) = shard.find(key.hash, name) else { continue };
-            let held = entry.expired_deadlines(self.me(), now_ms);
+            if shard.find(key.hash, name).is_none() {
+                continue;
+            }
             shard.collected = shard.collected.max(gc_epoch);
             let stable = shard.stable_deadlines.entry(key.hash).or_default();
-            let added = expired.iter().filter(|tag| held.contains(tag));
-            let added: SmallVec<[Tag; 1]> =
-                added.filter(|tag| !stable.contains(tag)).copied().collect();
-            stable.extend(added);
-            shard.retain_stable_deadlines(key.hash, &held);
+            *stable = sorted(stable.iter().chain(expired).copied());
+            shard.retain_stable_deadlines(key, self.me(), now_ms);
         }
     }
 
     /// Drops the incarnations that all members have marked as causally stable.
     pub fn drop_stable(&self, keys: &[KeyTombstones], now_ms: u64) {
         for key_tombstones in keys {
-            self.collect_key(key_tombstones, GcEpoch(0), &key_tombstones.expired, now_ms);
+            self.collect_key(key_tombstones, GcEpoch(0), 0, &key_tombstones.expired, now_ms);
         }
     }
 
@@ -150,6 +186,7 @@ impl Keyspace {
         &self,
         key_tombstones: &KeyTombstones,
         upto: GcEpoch,
+        passed_ms: u64,
         expired: &[Tag],
         now_ms: u64,
     ) {
@@ -164,10 +201,12 @@ impl Keyspace {
         let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
-        let mut resets = state.reset_expired(now_ms, upto, self.gc_epoch());
+        let mut resets = state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms);
         let is_confirmed = entry.renewed() <= upto.0;
         let had_member_tombstones = state.has_member_tombstones();
         state.collect(now_ms, upto, is_confirmed, expired);
+        entry.drop_superseded(expired);
+        entry.recall_newest(&mut state);
         let is_unused =
             is_confirmed && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
         // No batch announces that a collection member has expired, so peers may still have been
@@ -189,13 +228,12 @@ impl Keyspace {
         } else if waits {
             self.note_tombstones(key.db, entry, true);
         }
-        let held = entry.expired_deadlines(self.me(), now_ms);
         let after = EntrySummary::of(entry);
         if is_gone {
             self.put_fingerprint(key.db, shard, position, 0);
         }
         shard.note_change(key, before, after, now_ms, &self.sweep);
-        shard.retain_stable_deadlines(key.hash, &held);
+        shard.retain_stable_deadlines(key, self.me(), now_ms);
         shard.collected = shard.collected.max(upto);
         if is_gone {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
@@ -203,6 +241,8 @@ impl Keyspace {
         } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| resets) {
             self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
             self.gc_changes.fetch_add(self.has_peers().into(), Ordering::Relaxed);
+        } else {
+            self.set_aside_superseded(key.db, shard, position);
         }
     }
 
@@ -214,18 +254,21 @@ impl Keyspace {
 }
 
 impl Entry {
+    /// The deadlines of the incarnations that are not set aside.
+    fn deadlines(&self, me: Replica) -> impl Iterator<Item = DeadlineRegister> {
+        let whole = self.key().into_iter().flat_map(Key::incarnations);
+        whole.map(|it| *it.deadline()).chain(self.is_compact().then(|| self.deadline(me)))
+    }
+
     /// The deadline tags of the entry's expired incarnations.
-    pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
-        match self.key() {
-            Some(key) => {
-                let past =
-                    key.incarnations().iter().filter(|incarnation| incarnation.is_past(now_ms));
-                past.map(|incarnation| incarnation.deadline().tag()).collect()
-            }
-            None if self.is_past(now_ms) => {
-                SmallVec::from_iter([Tag::new(self.deadline_stamp(), self.deadline_writer(me))])
-            }
-            None => SmallVec::new(),
-        }
+    pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> impl Iterator<Item = Tag> {
+        let all = self.deadlines(me).chain(self.superseded_deadlines());
+        all.filter(move |it| it.is_past(now_ms)).map(|it| it.tag())
+    }
+
+    /// The sorted deadline tags of the expired incarnations that the next GC epoch has to list.
+    fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+        let all = self.deadlines(me).chain(self.unlisted_deadlines());
+        sorted(all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()))
     }
 }

@@ -11,7 +11,7 @@ impl Keyspace {
     pub fn claim_contested(&self, db: u16, name: &[u8], theirs: &DecodedState<'_>, now_ms: u64) {
         let may_contest = match theirs {
             DecodedState::Plain(plain) => plain.base.is_some(),
-            DecodedState::Members(_, delta) => matches!(delta, MembersDelta::Stream(_)),
+            DecodedState::Members(.., delta) => matches!(delta, MembersDelta::Stream(_)),
             DecodedState::Key(_) => true,
             DecodedState::Count(_) => false,
         };

@@ -9,11 +9,11 @@
 //! releases its shards only between two partial drains.
 
 use super::merge::is_stable;
-use crate::forms::{DIRTY, Entry, GROUPED};
+use crate::forms::{DIRTY, Entry, GROUPED, ONLY_DEADLINE};
 use crate::locks::sync::leave_to_others;
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
-use headcount_crdt::{DeadlineRegister, Delta, LocalContribution};
+use headcount_crdt::{Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution};
 use serde::{Deserialize, Serialize};
 
 /// Number of changed members of a large collection that are drained before others can lock its
@@ -224,6 +224,9 @@ impl Drain<'_> {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
         entry.state.shrink_emptied(0);
+        if !entry.is_compact() {
+            self.keyspace.set_aside_superseded(db, shard, position);
+        }
         self.keyspace.note_fingerprint(db, shard, position, now_ms);
     }
 
@@ -234,20 +237,22 @@ impl Drain<'_> {
             (self.sink)(Drained::for_log(db, name, delta));
         };
         let stable = shard.stable_deadlines_of(dirty.hash);
-        let position = shard.dirty_position(dirty.hash);
-        let Some(entry) = position.and_then(|position| shard.at_mut(position)) else { return true };
-        if stable.is_empty()
-            && let Some(part) = entry.take_part(me, max)
-        {
+        let Some(position) = shard.dirty_position(dirty.hash) else { return true };
+        let Some(entry) = shard.at_mut(position) else { return true };
+        let is_stable = entry.is_stable(&stable, me);
+        if !is_stable && let Some(part) = entry.take_part(me, max) {
             sink(&entry.name, &Delta::Key(&part));
             return false;
         }
-        if let Some((name, patches)) = entry.take_patches(me).filter(|_| stable.is_empty()) {
+        if let Some((name, patches)) = entry.take_patches(me).filter(|_| !is_stable) {
             patches.into_iter().for_each(|patch| sink(name, &Delta::Patch(patch)));
-            entry.flags.lower(DIRTY | GROUPED);
+            entry.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
             return true;
         }
         entry.drain(me, &stable, false, sink);
+        if !entry.is_compact() {
+            self.keyspace.set_aside_superseded(db, shard, position);
+        }
         true
     }
 }
@@ -271,18 +276,25 @@ impl Entry {
         has_peers: bool,
         sink: impl FnOnce(&[u8], &Delta<'_>),
     ) {
-        self.flags.lower(DIRTY | GROUPED);
-        if stable.is_empty() {
+        let omits_strings = self.flags.has(ONLY_DEADLINE);
+        self.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+        if !self.is_stable(stable, me) {
             if let Some(plain) = self.plain(me) {
+                if omits_strings && plain.counted.is_none() {
+                    let counter = Counter::omitted(plain.created);
+                    let renewal =
+                        Key::single(plain.id, plain.deadline, counter, Collections::default());
+                    return sink(&self.name, &Delta::Key(&renewal));
+                }
                 return sink(&self.name, &Delta::Plain(plain));
             }
-            let ends = self.deadline(me);
+            let (id, ends) = (self.id(), self.deadline(me));
             if let Some(members) = self.state.members_mut()
                 && members.begin_delta(me, has_peers)
             {
                 // The log has removed members by name, so removals alone leave nothing to report.
                 if has_peers || !members.reports_nothing() || ends != DeadlineRegister::default() {
-                    sink(&self.name, &Delta::Members(ends, members));
+                    sink(&self.name, &Delta::Members(id, ends, members));
                 }
                 return members.finish_delta();
             }
@@ -291,6 +303,9 @@ impl Entry {
             }
         }
         let mut state = self.take_delta(me);
+        if omits_strings {
+            state.omit_strings();
+        }
         if let Some(members) = self.state.members_mut() {
             members.shrink();
         }

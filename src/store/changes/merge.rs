@@ -1,19 +1,14 @@
-//! Merges the states of other replicas, and reads the states to send to them.
+//! Merges the states of other replicas.
 
-use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, STALE, State};
+use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, ONLY_DEADLINE, STALE, State};
 use crate::key::{KeyRef, TOKENS};
 use crate::locks::sync::RwLockWriteGuard;
-use crate::scope::Keys;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
     Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, Limit, ListElement,
     MembersDelta, Merged, Packed, Tombstones,
 };
-use std::sync::atomic::Ordering;
-
-/// Number of members of a large collection that are read under one lock.
-const MEMBERS_AT_ONCE: usize = 4096;
 
 /// The result of a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +26,8 @@ pub struct MergeOutcome {
     pub has_ended: bool,
     /// Whether the merge has changed a stream or a limit in a way that peers cannot reproduce.
     pub(crate) needs_forwarding: bool,
+    /// Whether the state renews a string that this node lacks.
+    pub lacks_string: bool,
 }
 
 impl MergeOutcome {
@@ -42,6 +39,7 @@ impl MergeOutcome {
         revived: false,
         has_ended: false,
         needs_forwarding: false,
+        lacks_string: false,
     };
 }
 
@@ -107,13 +105,14 @@ impl Keyspace {
         now_ms: u64,
     ) -> Option<MergeOutcome> {
         let needs_more = match theirs {
-            DecodedState::Members(_, MembersDelta::List(_)) => self.history.chunks_lists(),
-            DecodedState::Members(_, delta) => key.db == TOKENS || delta.has_tokens(),
-            DecodedState::Key(_) => true,
-            DecodedState::Plain(_) | DecodedState::Count(_) => false,
+            DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
+            DecodedState::Members(.., delta) => key.db == TOKENS || delta.has_tokens(),
+            DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
         };
-        let has_stable = shard.stable_deadlines.contains_key(&key.hash);
-        if needs_more || has_stable || !self.history.keeps_invisible_entries() {
+        let is_stable = shard.stable_deadlines.get(&key.hash).is_some_and(|stable| {
+            shard.find(key.hash, key.name).is_some_and(|entry| entry.is_stable(stable, self.me()))
+        });
+        if needs_more || is_stable || !self.history.keeps_invisible_entries() {
             return None;
         }
         let (position, mut new) = (shard.position(key.hash, key.name), None);
@@ -135,6 +134,9 @@ impl Keyspace {
         let Merged { is_contiguous, has_changed, needs_forwarding } =
             self.merge_and_note(entry, &key, theirs, &context)?;
         self.account(key.db, entry, &before, now_ms);
+        if has_changed {
+            self.note_merged_write(entry, &before, now_ms);
+        }
         let after = EntrySummary::of(entry);
         let revived = unused_deadline != Stamp::NEVER
             && after.visible
@@ -152,6 +154,14 @@ impl Keyspace {
         Some(MergeOutcome { whole: is_contiguous, has_changed, revived, ..MergeOutcome::USUAL })
     }
 
+    /// Counts a merged write as an access, as a replica of Redis does. Otherwise the keys that
+    /// clients write on other nodes would be evicted first.
+    #[inline]
+    fn note_merged_write(&self, entry: &Entry, before: &EntrySummary, now_ms: u64) {
+        let time = self.access_clock.time(now_ms);
+        if before.visible { entry.usage.note(time) } else { entry.usage.begin(time) }
+    }
+
     /// Merges a state into a compact form, and tells the recorder which members have changed.
     #[inline]
     fn merge_and_note(
@@ -161,7 +171,7 @@ impl Keyspace {
         theirs: &DecodedState<'_>,
         context: &MergeContext,
     ) -> Option<Merged> {
-        if let DecodedState::Members(_, delta) = theirs
+        if let DecodedState::Members(.., delta) = theirs
             && let Some(noted) = self.recording.noted(key)
         {
             let before =
@@ -188,19 +198,26 @@ impl Keyspace {
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
         // A deadline alone has revived a value here that peers may have dropped. Unless they get
         // the value, they take the deadline for that of a deleted key, and reset it on all nodes.
+        // They pull a string that a renewal has only left out.
         let has_value =
             || shard.find(key.hash, key.name).is_some_and(|it| it.kind(now_ms).is_some());
-        if merged.revived && self.has_peers() && theirs.kind(now_ms).is_none() && has_value() {
-            self.mark_merged(&shard, key);
+        let is_bare = || {
+            let has_string =
+                |it: &Incarnation| it.omitted_string().is_some() && it.deadline().at_ms().is_some();
+            theirs.kind(now_ms).is_none() && !theirs.incarnations().iter().any(has_string)
+        };
+        if merged.revived && self.has_peers() && is_bare() && has_value() {
+            self.mark_merged(&mut shard, key);
         }
         merged
     }
 
     /// Marks a key for the next drain, because a merge has changed it in a way that peers cannot
     /// reproduce.
-    fn mark_merged(&self, shard: &Shard, key: KeyRef<'_>) {
-        if let Some(entry) = shard.find(key.hash, key.name) {
-            self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
+    fn mark_merged(&self, shard: &mut Shard, key: KeyRef<'_>) {
+        if let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) {
+            entry.flags.lower(ONLY_DEADLINE);
+            self.mark(self.lock_of(key), dirty, key.hash, entry);
         }
     }
 
@@ -241,14 +258,15 @@ impl Keyspace {
         }
         self.account(db, entry, &before, now_ms);
         let (after, gone) = (EntrySummary::of(entry), self.is_gone(entry, now_ms));
-        let expired =
-            if stable.is_empty() { stable } else { entry.expired_deadlines(self.me(), now_ms) };
+        if after_merge != fingerprint {
+            self.note_merged_write(entry, &before, now_ms);
+        }
         if self.history.keeps_digests() {
             self.put_fingerprint(db, shard, position, after_merge);
         }
         merged.has_changed = shard.fingerprints.get(position) != fingerprint;
         shard.note_change(key, before, after, now_ms, &self.sweep);
-        shard.retain_stable_deadlines(key.hash, &expired);
+        shard.retain_stable_deadlines(key, self.me(), now_ms);
         if merged.has_changed {
             if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
@@ -259,6 +277,8 @@ impl Keyspace {
             shard.remove(key.hash, name);
         } else if merged.needs_forwarding {
             self.mark_merged(shard, key);
+        } else {
+            self.set_aside_superseded(db, shard, position);
         }
         merged
     }
@@ -282,6 +302,7 @@ impl Keyspace {
         }
         let removable = entry.state.removable();
         let mut key = entry.take_key(me);
+        entry.recall_for_merge(&mut key, theirs);
         let is_new = key.incarnations().is_empty();
         let (expired, unused_deadlines) = (key.expired(now_ms), key.unused_deadlines());
         key.drop_incarnations(|incarnation| {
@@ -290,6 +311,7 @@ impl Keyspace {
         });
         let mut ended = theirs.expired(now_ms);
         ended.retain(|id| key.has_any_present(&[*id], now_ms));
+        let lacks_string = key.lacks_omitted_string(theirs, now_ms);
         let whole = key.merge(theirs, tombstones);
         let has_ended = ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
         let needs_forwarding = self.has_peers()
@@ -313,99 +335,17 @@ impl Keyspace {
         }
         entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });
         let merged = MergeOutcome { whole, conflict, revived, has_ended, ..MergeOutcome::USUAL };
-        (MergeOutcome { needs_forwarding, ..merged }, fingerprint)
-    }
-
-    /// The whole state of a key, including undrained changes; `None` if the key has no state.
-    /// Causally stable incarnations are left out, because other members may have dropped them and
-    /// created them again.
-    pub fn state(&self, db: u16, name: &[u8]) -> Option<Key> {
-        self.for_peers(db, name, Entry::to_key)
-    }
-
-    /// Reads the same as [`Keyspace::state`], but splits a large collection into several states, so
-    /// that others can use the key in between. `sink` gets the states in the order in which they
-    /// have to be merged: only the last one has the causal context, which tells which members were
-    /// removed.
-    pub fn read_state(&self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
-        let key = KeyRef::new(db, name);
-        // The cursor of the next members; `None` once only the causal context is left.
-        let mut cursor = Some(0);
-        loop {
-            let (state, next) = {
-                let shard = self.shard(self.lock_of(key)).read();
-                let Some(entry) = shard.find(key.hash, name) else { return };
-                let part = match shard.stable_deadlines_of(key.hash).is_empty() {
-                    true => entry.part_from(cursor, MEMBERS_AT_ONCE, self.me()),
-                    false => None,
-                };
-                match part {
-                    Some((members, next)) => (Some(members), cursor.map(|_| next)),
-                    None => (without_stable(&shard, key, |entry| entry.to_key(self.me())), None),
-                }
-            };
-            state.iter().for_each(&mut sink);
-            let Some(next) = next else { return };
-            cursor = Some(next).filter(|next| *next > 0);
-        }
-    }
-
-    /// Returns the current state of those parts of a key that another node's `delta` has changed.
-    pub fn part(&self, db: u16, name: &[u8], delta: &Key) -> Option<Key> {
-        self.for_peers(db, name, |entry, me| entry.part(delta, me))
-    }
-
-    /// Returns only the tombstones of a key, for a peer that has the rest.
-    pub fn tombstones_of(&self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
-        // What had expired before the clock was set back is not in the digests, so it has to count
-        // as expired here too.
-        let now_ms = now_ms.max(self.ever_noted_ms.load(Ordering::Relaxed));
-        self.for_peers(db, name, |entry, me| entry.only_tombstones(me, now_ms))
-    }
-
-    fn for_peers(
-        &self,
-        db: u16,
-        name: &[u8],
-        state_of: impl FnOnce(&Entry, Replica) -> Key,
-    ) -> Option<Key> {
-        let key = KeyRef::new(db, name);
-        let shard = self.shard(self.lock_of(key)).read();
-        without_stable(&shard, key, |entry| state_of(entry, self.me()))
-    }
-}
-
-/// Returns the state that `state_of` takes from an entry, without causally stable incarnations.
-fn without_stable(
-    shard: &Shard,
-    key: KeyRef<'_>,
-    state_of: impl FnOnce(&Entry) -> Key,
-) -> Option<Key> {
-    let mut state = state_of(shard.find(key.hash, key.name)?);
-    let stable = shard.stable_deadlines_of(key.hash);
-    state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
-    (!state.incarnations().is_empty()).then_some(state)
-}
-
-impl Keys<'_> {
-    /// Returns the same as [`Keyspace::state`], for a key that the scope holds.
-    pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
-        let me = self.keyspace.me();
-        let state_of = |entry: &Entry| entry.to_key(me);
-        self.with_shard(self.keyspace.lock_of(key), |shard| without_stable(shard, key, state_of))
-    }
-
-    /// The whole state of a key, including causally stable incarnations, for COUNTER.INFO; `None`
-    /// if the key has no state.
-    pub fn state(&self, key: KeyRef<'_>) -> Option<Key> {
-        let me = self.keyspace.me();
-        self.with_shard(self.keyspace.lock_of(key), |shard| {
-            shard.find(key.hash, key.name).map(|entry| entry.to_key(me))
-        })
+        (MergeOutcome { needs_forwarding, lacks_string, ..merged }, fingerprint)
     }
 }
 
 impl Entry {
+    /// Whether the entry has a compact form whose deadline is among the causally `stable` ones.
+    #[inline]
+    pub(super) fn is_stable(&self, stable: &[Tag], me: Replica) -> bool {
+        !stable.is_empty() && stable.binary_search(&self.deadline(me).tag()).is_ok()
+    }
+
     /// Merges new elements into a long list without unpacking it. Returns false if they have a
     /// causal gap, and `None` if the delta needs a general merge.
     fn merge_list(
@@ -415,7 +355,8 @@ impl Entry {
         tombstones: Tombstones,
         now_ms: u64,
     ) -> Option<bool> {
-        let (theirs, ends) = (theirs.only_first_incarnation()?, self.deadline(me));
+        let (theirs, ends) =
+            (theirs.only_incarnation().filter(|it| it.id() == self.id())?, self.deadline(me));
         let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
         if has_new_deadline || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
             return None;
@@ -433,7 +374,7 @@ impl Entry {
 
 /// Whether the incarnation is causally stable: all members know that it has expired.
 pub(crate) fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
-    stable.contains(&incarnation.deadline().tag())
+    stable.binary_search(&incarnation.deadline().tag()).is_ok()
 }
 
 /// Whether `theirs` has the id of an incarnation that has `expired` here, but another deadline.

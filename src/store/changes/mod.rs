@@ -10,6 +10,7 @@ mod load;
 mod merge;
 mod restore;
 mod saving;
+mod states;
 
 pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;

@@ -78,11 +78,7 @@ impl Keys<'_> {
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
         });
-        let shard = self.shard_mut(key);
-        let entry = shard.find(key.hash, key.name);
-        let expired =
-            entry.map(|entry| entry.expired_deadlines(keyspace.me(), now_ms)).unwrap_or_default();
-        shard.retain_stable_deadlines(key.hash, &expired);
+        self.shard_mut(key).retain_stable_deadlines(key, keyspace.me(), now_ms);
     }
 }
 

@@ -37,7 +37,7 @@ impl Keyspace {
                     let Some(entry) = shard.find(key.hash, name) else { continue };
                     let (state, next) = match entry.part_from(None, MEMBERS_AT_ONCE, self.me()) {
                         Some((first, next)) => (first, Some(next)),
-                        None => (entry.to_key(self.me()), None),
+                        None => (entry.to_full_key(self.me()), None),
                     };
                     states.push((name, state, shard.stable_deadlines_of(key.hash), next));
                 }
@@ -69,7 +69,7 @@ impl Keyspace {
                 let Some(entry) = shard.find(key.hash, key.name) else { return Ok(()) };
                 entry
                     .part_from(Some(cursor), MEMBERS_AT_ONCE, self.me())
-                    .unwrap_or_else(|| (entry.to_key(self.me()), 0))
+                    .unwrap_or_else(|| (entry.to_full_key(self.me()), 0))
             };
             sink(&state)?;
             if next == 0 {

@@ -203,6 +203,7 @@ impl Entry {
     /// need the entry.
     pub(crate) fn is_fully_expired(&self) -> bool {
         self.expires_at_ms() == NEVER_EXPIRES
+            && !self.has_superseded()
             && self.state.members().is_some_and(|members| members.is_fully_expired())
     }
 
@@ -240,7 +241,7 @@ impl Entry {
 
     /// Whether the entry takes long to free.
     pub(crate) fn is_large(&self) -> bool {
-        with_form!(&*self.state, form => form.is_large())
+        self.has_superseded() || with_form!(&*self.state, form => form.is_large())
     }
 
     /// Bytes of heap that this entry holds, including the entry itself.

@@ -5,16 +5,40 @@ use super::flags::SHARES_STRING_STAMP;
 use super::smallest_form::named_writer;
 use super::stamped_string::StampedString;
 use super::state::State;
-use headcount_base::{Replica, ReplicaIndex, Stamp, prefetch};
+use super::superseded::Superseded;
+use headcount_base::{Replica, ReplicaIndex, Stamp, Tag, prefetch};
 use headcount_crdt::{Deadline, DeadlineRegister, Members};
 use std::ops::Deref;
 
-/// The optional parts of an entry: its deadline, and what garbage collection needs.
+/// The optional parts of an entry: its deadline, the id of its incarnation, and what garbage
+/// collection needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Extras {
     deadline: StampedDeadline,
     deadline_writer: DeadlineWriter,
     tombstones: TombstoneEpochs,
+    id: CompactId,
+}
+
+/// The id of the incarnation in a compact form. The default is that of a key's first one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CompactId {
+    /// The stamp, as bytes so that it needs no alignment.
+    stamp: [u8; 8],
+    replica: Option<ReplicaIndex>,
+}
+
+impl CompactId {
+    /// Returns `None` if the table of replica indexes is full.
+    pub(super) fn of(id: Tag) -> Option<CompactId> {
+        let replica = named_writer(id.replica, Replica::NOBODY)?;
+        Some(CompactId { stamp: id.stamp.0.to_le_bytes(), replica })
+    }
+
+    fn tag(self) -> Tag {
+        let replica = self.replica.map_or(Replica::NOBODY, ReplicaIndex::replica);
+        Tag::new(Stamp(u64::from_le_bytes(self.stamp)), replica)
+    }
 }
 
 /// The replica that wrote the deadline of a compact form.
@@ -48,8 +72,8 @@ impl Default for StampedDeadline {
 }
 
 /// The state of an entry and its [`Extras`]; dereferences to the state. If all extras have their
-/// default values, the state is stored inline. So is a [`State::String`] without tombstones, which
-/// has its deadline in its suffix. Otherwise, a box holds both.
+/// default values, the state is stored inline. So is a [`State::String`] that has only a deadline,
+/// which is in its suffix. Otherwise, a box holds both.
 #[derive(Debug)]
 pub(crate) struct StateAndExtras(StateStorage);
 
@@ -58,6 +82,7 @@ enum StateStorage {
     Inline(State),
     WithDeadline(Box<(StampedDeadline, State)>),
     WithAll(Box<(Extras, State)>),
+    WithSuperseded(Box<(Extras, State, Superseded)>),
 }
 
 impl Extras {
@@ -146,6 +171,7 @@ impl StateAndExtras {
             StateStorage::Inline(state) => Some(state),
             StateStorage::WithDeadline(boxed) => Some(&mut boxed.1),
             StateStorage::WithAll(boxed) => Some(&mut boxed.1),
+            StateStorage::WithSuperseded(boxed) => Some(&mut boxed.1),
         }
     }
 
@@ -164,6 +190,7 @@ impl StateAndExtras {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => &mut boxed.1,
             StateStorage::WithAll(boxed) => &mut boxed.1,
+            StateStorage::WithSuperseded(boxed) => &mut boxed.1,
         };
         std::mem::replace(state, State::NOTHING)
     }
@@ -172,11 +199,14 @@ impl StateAndExtras {
     fn put(&mut self, extras: Extras, mut state: State) {
         let mut rest = extras;
         if let State::String(string) = &mut state {
-            let is_inline = extras.tombstones == TombstoneEpochs::default();
+            let is_inline = extras.tombstones == TombstoneEpochs::default()
+                && extras.id == CompactId::default()
+                && self.superseded().is_none();
             let stored = if is_inline { std::mem::take(&mut rest) } else { Extras::default() };
             stored.store_in(string);
         }
         match (&mut self.0, rest.has_only_deadline()) {
+            (StateStorage::WithSuperseded(boxed), _) => (boxed.0, boxed.1) = (rest, state),
             (storage, _) if rest == Extras::default() => *storage = StateStorage::Inline(state),
             (StateStorage::WithDeadline(boxed), true) => **boxed = (rest.deadline, state),
             (StateStorage::WithAll(boxed), false) => **boxed = (rest, state),
@@ -193,15 +223,48 @@ impl StateAndExtras {
             StateStorage::Inline(_) => Extras::default(),
             StateStorage::WithDeadline(boxed) => Extras { deadline: boxed.0, ..Extras::default() },
             StateStorage::WithAll(boxed) => boxed.0,
+            StateStorage::WithSuperseded(boxed) => boxed.0,
         }
     }
 
-    /// A part of [`StateAndExtras::extras`] that does not read a string's suffix.
-    fn epochs(&self) -> TombstoneEpochs {
+    /// The extras, if the entry has more than a deadline. This does not read a string's suffix.
+    #[inline]
+    fn rare_extras(&self) -> Option<&Extras> {
         match &self.0 {
-            StateStorage::WithAll(boxed) => boxed.0.tombstones,
-            _ => TombstoneEpochs::default(),
+            StateStorage::WithAll(boxed) => Some(&boxed.0),
+            StateStorage::WithSuperseded(boxed) => Some(&boxed.0),
+            _ => None,
         }
+    }
+
+    fn epochs(&self) -> TombstoneEpochs {
+        self.rare_extras().map(|extras| extras.tombstones).unwrap_or_default()
+    }
+
+    #[inline]
+    pub(super) fn superseded(&self) -> Option<&Superseded> {
+        match &self.0 {
+            StateStorage::WithSuperseded(boxed) => Some(&boxed.2),
+            _ => None,
+        }
+    }
+
+    /// Changes the superseded incarnations. They take no room if there are none.
+    pub(super) fn edit_superseded<R>(&mut self, edit: impl FnOnce(&mut Superseded) -> R) -> R {
+        let mut new = Superseded::default();
+        let result = match &mut self.0 {
+            StateStorage::WithSuperseded(boxed) => edit(&mut boxed.2),
+            _ => edit(&mut new),
+        };
+        if !new.is_empty() || self.superseded().is_some_and(Superseded::is_empty) {
+            let (extras, state) = (self.extras(), self.take());
+            self.0 = match new.is_empty() {
+                true => StateStorage::Inline(State::NOTHING),
+                false => StateStorage::WithSuperseded(Box::new((extras, State::NOTHING, new))),
+            };
+            self.put(extras, state);
+        }
+        result
     }
 
     fn change(&mut self, change: impl FnOnce(&mut Extras)) {
@@ -221,6 +284,7 @@ impl StateAndExtras {
             StateStorage::Inline(_) => {}
             StateStorage::WithDeadline(boxed) => prefetch(&**boxed),
             StateStorage::WithAll(boxed) => prefetch(&**boxed),
+            StateStorage::WithSuperseded(boxed) => prefetch(&**boxed),
         }
     }
 
@@ -230,6 +294,7 @@ impl StateAndExtras {
             StateStorage::Inline(_) => 0,
             StateStorage::WithDeadline(_) => size_of::<(StampedDeadline, State)>(),
             StateStorage::WithAll(_) => size_of::<(Extras, State)>(),
+            StateStorage::WithSuperseded(boxed) => size_of_val(&**boxed) + boxed.2.heap_bytes(),
         }
     }
 }
@@ -242,6 +307,7 @@ impl Deref for StateAndExtras {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => &boxed.1,
             StateStorage::WithAll(boxed) => &boxed.1,
+            StateStorage::WithSuperseded(boxed) => &boxed.1,
         }
     }
 }
@@ -258,6 +324,20 @@ impl Entry {
             StateStorage::Inline(_) => NEVER_EXPIRES,
             StateStorage::WithDeadline(boxed) => boxed.0.ms,
             StateStorage::WithAll(boxed) => boxed.0.deadline.ms,
+            StateStorage::WithSuperseded(boxed) => boxed.0.deadline.ms,
+        }
+    }
+
+    /// The id of the incarnation in a compact form.
+    #[inline]
+    pub(crate) fn id(&self) -> Tag {
+        self.state.rare_extras().map_or(Tag::NEVER, |extras| extras.id.tag())
+    }
+
+    #[inline]
+    pub(super) fn set_id(&mut self, id: CompactId) {
+        if id != self.state.rare_extras().map(|extras| extras.id).unwrap_or_default() {
+            self.state.change(|extras| extras.id = id);
         }
     }
 
@@ -308,8 +388,9 @@ impl Entry {
         self.flags.put(SHARES_STRING_STAMP, shares_stamp);
         let stamp = if shares_stamp { Stamp::NEVER } else { stamp };
         let ms = expires_at_ms.unwrap_or(NEVER_EXPIRES);
-        let (deadline, tombstones) = (StampedDeadline { ms, stamp }, self.state.epochs());
-        self.state.put(Extras { deadline, deadline_writer: writer, tombstones }, state);
+        let rest = self.state.rare_extras().copied().unwrap_or_default();
+        let deadline = StampedDeadline { ms, stamp };
+        self.state.put(Extras { deadline, deadline_writer: writer, ..rest }, state);
     }
 
     /// Sets the deadline of a compact form, keeping the stamp and the writer of the given register.

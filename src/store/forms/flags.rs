@@ -24,6 +24,8 @@ pub(crate) const SHARES_STRING_STAMP: u8 = 32;
 /// The entry's fingerprint is stale. The shard has a bit that says the same, but that is in another
 /// cache line.
 pub(crate) const STALE: u8 = 64;
+/// The entry is dirty, but its string is as at the last drain, so the next delta leaves it out.
+pub(crate) const ONLY_DEADLINE: u8 = 128;
 
 impl EntryFlags {
     /// Whether a flag is set. If so, all writes to memory that preceded setting it are visible.

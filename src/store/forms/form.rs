@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
 use super::string_value::StringValue;
-use headcount_base::{Replica, Stamp, prefetch};
+use headcount_base::{Replica, Stamp, Tag, prefetch};
 use headcount_crdt::{
     Counter, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell, PlainCells,
 };
@@ -90,8 +90,8 @@ pub(crate) struct FormContext {
     pub(crate) created: Stamp,
 }
 
-/// Builds a plain state whose writer and deadline the entry still has to fill in.
+/// Builds a plain state whose id, writer and deadline the entry still has to fill in.
 pub(crate) fn plain(created: Stamp, base: Option<&[u8]>, counted: Option<PlainCell>) -> Plain<'_> {
     let (deadline, replica) = (DeadlineRegister::default(), Replica::default());
-    Plain { deadline, replica, created, base, counted }
+    Plain { id: Tag::NEVER, deadline, replica, created, base, counted }
 }

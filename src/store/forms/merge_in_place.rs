@@ -4,12 +4,14 @@
 //! checks. Nothing in the entry may have expired. A merge that returns `None` has changed nothing.
 
 use super::entry::Entry;
+use super::extras::{CompactId, DeadlineWriter};
 use super::merged_count::MergedRising;
 use super::smallest_form::{Compacted, named_deadline_writer};
 use super::state::State;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
-    Count, Deadline, DeadlineRegister, DecodedState, MembersDelta, Merged, Plain, Tombstones,
+    Count, Deadline, DeadlineRegister, DecodedState, Incarnation, MembersDelta, Merged, Plain,
+    Tombstones,
 };
 
 /// What a merge needs to know about the node and the entry.
@@ -30,19 +32,28 @@ impl Entry {
         theirs: &DecodedState<'_>,
         context: &MergeContext,
     ) -> Option<Merged> {
+        let is_same = |id: Tag| context.is_new || id == self.id();
         let has_changed = match theirs {
-            DecodedState::Count(count) => self.merge_count(count, context)?,
-            DecodedState::Plain(plain) => self.merge_string(plain, context)?,
-            DecodedState::Members(deadline, delta) => {
+            DecodedState::Count(count) if is_same(count.id) => self.merge_count(count, context)?,
+            DecodedState::Plain(plain) if is_same(plain.id) => self.merge_string(plain, context)?,
+            DecodedState::Members(id, deadline, delta) if is_same(*id) => {
+                if context.is_new {
+                    self.set_id(CompactId::of(*id)?);
+                }
                 return self.merge_members(deadline, delta, context);
             }
-            DecodedState::Key(_) => return None,
+            DecodedState::Key(key) => self.merge_renewal(key.only_incarnation()?, context)?,
+            _ => return None,
         };
         Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
     }
 
     fn merge_count(&mut self, theirs: &Count, context: &MergeContext) -> Option<bool> {
-        let mut count = if context.is_new { Count::default() } else { self.count(context.me)? };
+        let mut count = if context.is_new {
+            Count { id: theirs.id, ..Count::default() }
+        } else {
+            self.count(context.me)?
+        };
         let before = (count.deadline, count.created);
         if !count.merge(theirs) {
             return Some(false);
@@ -79,7 +90,33 @@ impl Entry {
         }
         let until = deadline.at_ms().map_or(Deadline::Keep, Deadline::At);
         let state = State::string_until(theirs.created, string, until);
-        self.set_compacted(Compacted::of_one(state, theirs.replica, deadline, context.me)?);
+        self.set_compacted(Compacted::of_one(
+            state,
+            theirs.replica,
+            CompactId::of(theirs.id)?,
+            deadline,
+            context.me,
+        )?);
+        Some(true)
+    }
+
+    /// Merges a new deadline of a string that the entry has, without copying the string.
+    fn merge_renewal(&mut self, theirs: &Incarnation, context: &MergeContext) -> Option<bool> {
+        let mine = self.plain(context.me).filter(|mine| mine.id == theirs.id())?;
+        theirs.omitted_string().filter(|stamp| *stamp <= mine.created)?;
+        let mut deadline = mine.deadline;
+        deadline.merge(theirs.deadline());
+        if deadline == mine.deadline {
+            return Some(false);
+        }
+        if deadline.is_past(context.now_ms) {
+            return None;
+        }
+        let writer = match named_deadline_writer(&deadline, context.me)? {
+            writer if writer == self.writer => DeadlineWriter::Writer,
+            writer => writer.map_or(DeadlineWriter::Me, DeadlineWriter::Other),
+        };
+        self.set_deadline_of(writer, deadline.tag().stamp, deadline.at_ms());
         Some(true)
     }
 

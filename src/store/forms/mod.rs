@@ -10,6 +10,7 @@
 //!
 //! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
 //! converts between a form and the whole state. `merge_in_place` merges without that conversion.
+//! `superseded` holds expired incarnations apart from the state.
 
 mod access_error;
 mod atomic_counter;
@@ -36,6 +37,7 @@ mod smallest_form;
 mod stamped_string;
 mod state;
 mod string_value;
+mod superseded;
 mod usage;
 mod whole;
 mod whole_key;
@@ -45,7 +47,7 @@ pub use atomic_counter::AtomicCounter;
 pub use entry::StringEncoding;
 pub(crate) use entry::{Entry, NEVER_EXPIRES};
 pub(crate) use extras::DeadlineWriter;
-pub(crate) use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, STALE, VISIBLE};
+pub(crate) use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, ONLY_DEADLINE, STALE, VISIBLE};
 pub(crate) use growing_string::{StringChange, extend};
 pub(crate) use merge_in_place::MergeContext;
 pub(crate) use smallest_form::named_writer;

@@ -4,7 +4,7 @@ use super::atomic_counter::AtomicCounter;
 use super::based_count::BasedCount;
 use super::deleted::{Deleted, DeletedString};
 use super::entry::NEVER_EXPIRES;
-use super::extras::DeadlineWriter;
+use super::extras::{CompactId, DeadlineWriter};
 use super::merged_count::{MergedAny, MergedRising};
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
@@ -17,6 +17,7 @@ use headcount_crdt::{Collections, Count, Counter, CounterCell, DeadlineRegister,
 /// A key in its smallest form, as entries hold it.
 pub(crate) struct Compacted {
     pub(crate) state: State,
+    pub(crate) id: CompactId,
     pub(crate) deadline: DeadlineRegister,
     pub(crate) writer: Option<ReplicaIndex>,
     pub(crate) deadline_writer: DeadlineWriter,
@@ -28,6 +29,7 @@ impl Compacted {
     pub(crate) fn of_one(
         state: State,
         writer: Replica,
+        id: CompactId,
         deadline: DeadlineRegister,
         me: Replica,
     ) -> Option<Compacted> {
@@ -37,23 +39,29 @@ impl Compacted {
             None => DeadlineWriter::Me,
             Some(other) => DeadlineWriter::Other(other),
         };
-        Some(Compacted { state, deadline, writer: named_writer(writer, me)?, deadline_writer })
+        Some(Compacted { state, id, deadline, writer: named_writer(writer, me)?, deadline_writer })
     }
 
     /// A state that names its writers itself.
-    fn of_several(state: State, deadline: DeadlineRegister, me: Replica) -> Option<Compacted> {
+    fn of_several(
+        state: State,
+        id: CompactId,
+        deadline: DeadlineRegister,
+        me: Replica,
+    ) -> Option<Compacted> {
         let writer = named_deadline_writer(&deadline, me)?;
-        Some(Compacted { state, deadline, writer, deadline_writer: DeadlineWriter::Writer })
+        Some(Compacted { state, id, deadline, writer, deadline_writer: DeadlineWriter::Writer })
     }
 
     /// The compact form of a counter, if it has one.
     pub(crate) fn of_count(count: &Count, me: Replica) -> Option<Compacted> {
-        let Count { deadline, created, ref cells } = *count;
+        let Count { id, deadline, created, ref cells } = *count;
+        let id = CompactId::of(id)?;
         if let [(writer, cell)] = cells[..]
             && cell.opened == created
             && let Some(counter) = atomic_counter_of(cell.added.into(), cell.subtracted.into(), 0)
         {
-            return Compacted::of_one(State::counted(counter, created), writer, deadline, me);
+            return Compacted::of_one(State::counted(counter, created), writer, id, deadline, me);
         }
         let short = ShortStamp::new(created)?;
         let state = match MergedRising::of(created, cells, me) {
@@ -63,32 +71,33 @@ impl Compacted {
                 created: short,
             },
         };
-        Compacted::of_several(state, deadline, me)
+        Compacted::of_several(state, id, deadline, me)
     }
 
     /// Converts a key to its compact form, if it has one. In that case its collections are moved
     /// out.
     pub(crate) fn of_key(key: &mut Key, me: Replica) -> Option<Compacted> {
-        let incarnation = key.only_first_incarnation()?;
+        let incarnation = key.only_incarnation()?;
+        let id = CompactId::of(incarnation.id())?;
         let (deadline, counter) = (*incarnation.deadline(), incarnation.counter());
         if *incarnation.collections() != Collections::default() {
             named_deadline_writer(&deadline, me).filter(|_| *counter == Counter::default())?;
             let kind = incarnation.collections().only()?.kind();
             let state = State::of_members(kind, key.take_collections())?;
-            return Compacted::of_several(state, deadline, me);
+            return Compacted::of_several(state, id, deadline, me);
         }
         let writer = writer_of(counter).unwrap_or(me);
         let of_one = compact_counter(counter, writer)
             .or_else(|| Deleted::of(counter, writer).map(State::Deleted));
         if let Some(state) = of_one {
-            return Compacted::of_one(state, writer, deadline, me);
+            return Compacted::of_one(state, writer, id, deadline, me);
         }
-        if let Some(count) = Count::of(deadline, counter) {
+        if let Some(count) = Count::of(incarnation.id(), deadline, counter) {
             return Compacted::of_count(&count, me);
         }
         let number = PackedNumber::of(counter, me).map(State::Packed);
         let state = number.or_else(|| DeletedString::of(counter).map(State::DeletedString))?;
-        Compacted::of_several(state, deadline, me)
+        Compacted::of_several(state, id, deadline, me)
     }
 }
 

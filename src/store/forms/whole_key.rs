@@ -2,8 +2,8 @@
 
 use super::counted::{Counted, countable};
 use super::entry::{Entry, NEVER_EXPIRES};
-use super::extras::DeadlineWriter;
-use super::flags::{DIRTY, GROUPED};
+use super::extras::{CompactId, DeadlineWriter};
+use super::flags::{DIRTY, GROUPED, ONLY_DEADLINE};
 use super::form::{Form, FormContext};
 use super::smallest_form::Compacted;
 use super::state::{State, with_form};
@@ -14,26 +14,38 @@ use headcount_crdt::{
     Tombstones, Write,
 };
 
-impl Entry {
-    /// The whole state of the key, as it is sent to peers.
-    pub(crate) fn to_key(&self, me: Replica) -> Key {
-        match &*self.state {
-            State::Counted(counted) => counted.to_key(me),
+impl State {
+    /// The key that the state encodes. A compact form needs the id and the deadline.
+    pub(super) fn to_key(&self, context: &FormContext, id: Tag, deadline: DeadlineRegister) -> Key {
+        match self {
+            State::Counted(counted) => counted.to_key(context.me),
             State::Whole(whole) => whole.key.clone(),
             state => {
-                if let Some(plain) = self.plain(me) {
-                    return plain.to_key();
+                if let Some(plain) = with_form!(state, form => form.plain(context.created)) {
+                    return Plain { id, deadline, replica: context.writer, ..plain }.to_key();
                 }
-                let counter = with_form!(state, form => form.to_counter(&self.context(me)));
+                let counter = with_form!(state, form => form.to_counter(context));
                 let collections = state.members().map(Members::to_collections).unwrap_or_default();
-                Key::first_incarnation(self.deadline(me), counter, collections)
+                Key::single(id, deadline, counter, collections)
             }
         }
+    }
+}
+
+impl Entry {
+    /// The state of the key, without the incarnations that were set aside.
+    pub(crate) fn to_key(&self, me: Replica) -> Key {
+        self.state.to_key(&self.context(me), self.id(), self.deadline(me))
+    }
+
+    /// The state of the key with all its incarnations, as it is saved and sent to peers.
+    pub(crate) fn to_full_key(&self, me: Replica) -> Key {
+        self.with_superseded(self.to_key(me))
     }
 
     /// A key with the entry's deadline, which has only these collections.
     fn key_of(&self, me: Replica, collections: Collections) -> Key {
-        Key::first_incarnation(self.deadline(me), Counter::default(), collections)
+        Key::single(self.id(), self.deadline(me), Counter::default(), collections)
     }
 
     fn context(&self, me: Replica) -> FormContext {
@@ -60,26 +72,36 @@ impl Entry {
     /// The state, borrowed without allocation; `None` unless its form is one of the commonest.
     pub(crate) fn plain(&self, me: Replica) -> Option<Plain<'_>> {
         let plain = with_form!(&*self.state, form => form.plain(self.state.created()))?;
-        Some(Plain { deadline: self.deadline(me), replica: self.writer(me), ..plain })
+        Some(Plain {
+            id: self.id(),
+            deadline: self.deadline(me),
+            replica: self.writer(me),
+            ..plain
+        })
     }
 
     /// The state of a counter that consists only of increments.
     pub(crate) fn count(&self, me: Replica) -> Option<Count> {
         let context = self.context(me);
         if let Some(cells) = with_form!(&*self.state, form => form.plain_cells(&context)) {
-            return Some(Count { deadline: self.deadline(me), created: context.created, cells });
+            return Some(Count {
+                id: self.id(),
+                deadline: self.deadline(me),
+                created: context.created,
+                cells,
+            });
         }
-        let Plain { deadline, replica, created, counted, .. } = self.plain(me)?;
+        let Plain { id, deadline, replica, created, counted, .. } = self.plain(me)?;
         let cell = counted?.to_cell().plain()?;
-        Some(Count { deadline, created, cells: [(replica, cell)].into_iter().collect() })
+        Some(Count { id, deadline, created, cells: [(replica, cell)].into_iter().collect() })
     }
 
     /// Takes the delta for the next batch. Of a collection, it has only the members that this node
     /// has changed since the last call.
     pub(crate) fn take_delta(&mut self, me: Replica) -> Key {
-        let deadline = self.deadline(me);
         if let Some(members) = self.state.members_mut() {
-            return Key::first_incarnation(deadline, Counter::default(), members.take_delta(me));
+            let delta = members.take_delta(me);
+            return self.key_of(me, delta);
         }
         match self.state.in_place() {
             Some(State::Counted(counted)) => {
@@ -108,20 +130,23 @@ impl Entry {
     ) -> Option<(Key, u64)> {
         let members = self.state.members().filter(|members| members.len() > count)?;
         let (part, next) = members.part_from(cursor, count)?;
-        Some((self.key_of(me, part), next))
+        let part = self.key_of(me, part);
+        Some((if cursor.is_none() { self.with_superseded(part) } else { part }, next))
     }
 
     /// The current state of those parts of the key that `delta` has changed ([`Key::part`]).
     pub(crate) fn part(&self, delta: &Key, me: Replica) -> Key {
-        if let Some(members) = self.state.members() {
-            let first = delta.incarnations().iter().find(|delta| delta.id() == Tag::NEVER);
-            let part = first.map(|delta| members.part(delta.collections()));
-            return part.map_or_else(Key::default, |part| self.key_of(me, part));
-        }
-        match &*self.state {
-            State::Whole(whole) => whole.key.part(delta),
-            _ => self.to_key(me).part(delta),
-        }
+        let mut part = match (self.state.members(), &*self.state) {
+            (Some(members), _) => {
+                let same = delta.incarnations().iter().find(|delta| delta.id() == self.id());
+                let part = same.map(|delta| members.part(delta.collections()));
+                part.map_or_else(Key::default, |part| self.key_of(me, part))
+            }
+            (None, State::Whole(whole)) => whole.key.part(delta),
+            (None, _) => self.to_key(me).part(delta),
+        };
+        part.put_back(self.superseded_parts(delta));
+        part
     }
 
     /// This replica's increments of the key.
@@ -141,10 +166,12 @@ impl Entry {
 
     /// A copy of the key's tombstones, without its live state.
     pub(crate) fn only_tombstones(&self, me: Replica, now_ms: u64) -> Key {
-        match self.key() {
+        let mut tombstones = match self.key() {
             Some(key) => key.only_tombstones(now_ms),
             None => self.to_key(me).only_tombstones(now_ms),
-        }
+        };
+        tombstones.put_back([self.with_superseded(Key::default()).only_tombstones(u64::MAX)]);
+        tombstones
     }
 
     /// The whole key, if the entry holds one. It may lack this replica's latest increments.
@@ -163,6 +190,7 @@ impl Entry {
 
     /// DEL: resets everything that this node has seen of the key.
     pub(crate) fn delete(&mut self, me: Replica, write: &Write) {
+        self.recall_values(me, write.now_ms);
         // The inline tombstones can only keep a deadline that this replica has written.
         let is_own = !self.is_past(write.now_ms) && self.deadline_writer(me) == me;
         if let Some(state) = self.state.deleted().filter(|_| is_own) {
@@ -179,7 +207,8 @@ impl Entry {
     /// key.
     pub(crate) fn rename(&mut self, name: &[u8], tombstones: Tombstones) {
         self.name = Name::from_slice(name);
-        self.flags.lower(DIRTY | GROUPED);
+        self.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+        self.state.edit_superseded(std::mem::take);
         self.set_noted(0);
         self.set_renewed(0);
         if let Some(State::Growing(growing)) = self.state.in_place() {
@@ -215,9 +244,10 @@ impl Entry {
     }
 
     pub(super) fn set_compacted(&mut self, compacted: Compacted) {
-        let Compacted { state, deadline, writer, deadline_writer } = compacted;
+        let Compacted { state, id, deadline, writer, deadline_writer } = compacted;
         self.writer = writer;
         self.set_state(state, deadline_writer, deadline.tag().stamp, deadline.at_ms());
+        self.set_id(id);
     }
 
     /// Prepares an entry for a change by this replica. A compact form that another replica has
@@ -232,7 +262,7 @@ impl Entry {
     }
 
     /// Replaces the state by a whole key, without looking for a compact form.
-    fn set_whole(&mut self, key: Key, me: Replica, now_ms: u64) {
+    pub(super) fn set_whole(&mut self, key: Key, me: Replica, now_ms: u64) {
         self.writer = None;
         let expires_at_ms = key.deadline_ms(now_ms);
         let (start, first_expiry_ms) = (countable(&key, me, now_ms), key.next_expiry_ms(now_ms));
@@ -242,6 +272,7 @@ impl Entry {
             None => State::Whole(Box::new(whole)),
         };
         self.set_state(state, DeadlineWriter::Writer, Stamp::NEVER, expires_at_ms);
+        self.set_id(CompactId::default());
     }
 
     /// Runs `edit` on the state as a whole key, and then stores it in the smallest form. The key

@@ -7,7 +7,7 @@
 
 use super::guards::{Guard, Guards};
 use super::outcome::ChangeOutcome;
-use crate::forms::{AccessError, Entry, State, VISIBLE};
+use crate::forms::{AccessError, Entry, ONLY_DEADLINE, State, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
 use crate::locks::sync::RwLockReadGuard;
@@ -28,6 +28,16 @@ pub enum Mode {
 pub(super) enum Afterwards {
     StaysDeleted,
     IsWritten,
+}
+
+/// What a change writes, as far as that saves work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Written {
+    Anything,
+    /// A new string and its deadline, which replace a plain string of any replica.
+    String,
+    /// Only the key's deadline.
+    Deadline,
 }
 
 /// Locked access to keys.
@@ -150,28 +160,6 @@ impl<'k> Keys<'k> {
     /// Bytes of heap that the key's entry holds (MEMORY USAGE).
     pub fn memory_bytes(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
         Ok(self.entry(key)?.map(|entry| entry.heap_bytes() + size_of::<usize>()))
-    }
-
-    /// EXPIRE, PERSIST: sets or removes the deadline; one that has passed removes the key. Returns
-    /// false if the key does not exist, or if its type takes no deadline.
-    pub fn set_deadline(&mut self, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
-        let me = self.keyspace.me();
-        self.skips_recorder = at_ms.is_none_or(|at_ms| at_ms > self.now_ms);
-        let visible = self.change(key, |entry, write| {
-            let kind = entry.kind(write.now_ms);
-            let visible = kind.is_some_and(|kind| kind.rules().takes_deadline);
-            if visible && entry.is_compact() {
-                entry.writer = None;
-                entry.set_deadline(write.stamp(), at_ms);
-            } else if visible {
-                let mut whole = entry.take_key(me);
-                whole.set_deadline(write, at_ms);
-                entry.set_key(whole, me, write.now_ms);
-            }
-            visible
-        });
-        self.skips_recorder = false;
-        visible.unwrap_or(false)
     }
 
     /// Leaves large values that this scope removes to a background thread (UNLINK, ASYNC).
@@ -298,15 +286,15 @@ impl<'k> Keys<'k> {
         key: KeyRef<'_>,
         change: impl FnOnce(&mut Entry, &Write) -> R,
     ) -> Option<R> {
-        self.change_or_replace(key, false, change)
+        self.change_part(key, Written::Anything, change)
     }
 
-    /// As [`Keys::change`]. If the change `replaces_string`, with its deadline, a plain string of
-    /// another replica is not converted to a whole key first.
-    pub(crate) fn change_or_replace<R: ChangeOutcome>(
+    /// As [`Keys::change`]. A compact form of another replica is converted to a whole key
+    /// first, unless it can hold what is `written`.
+    pub(crate) fn change_part<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
-        replaces_string: bool,
+        written: Written,
         change: impl FnOnce(&mut Entry, &Write) -> R,
     ) -> Option<R> {
         let (keyspace, now_ms, no_touch) = (self.keyspace, self.now_ms, self.no_touch);
@@ -324,12 +312,17 @@ impl<'k> Keys<'k> {
                 entry.note_parts();
             }
             keyspace.mark(lock, dirty, key.hash, entry);
+            entry.flags.put(ONLY_DEADLINE, true);
         }
         if is_grouped {
             keyspace.group(lock, key.hash, entry);
         }
-        if !replaces_string || entry.state.only_string().is_none() || entry.is_past(now_ms) {
-            entry.make_changeable(keyspace.me(), now_ms);
+        if written != Written::Deadline {
+            entry.flags.lower(ONLY_DEADLINE);
+            let replaces = written == Written::String && entry.state.only_string().is_some();
+            if !replaces || entry.is_past(now_ms) {
+                entry.make_changeable(keyspace.me(), now_ms);
+            }
         }
         let before = EntrySummary::of(entry);
         let had_members = noted.is_some() && entry.has_members(now_ms);

@@ -10,6 +10,7 @@ mod removal;
 mod watching;
 
 pub(crate) use guards::{Guard, Guards};
+pub(crate) use keys::Written;
 pub use keys::{Keys, Mode};
 pub use open::Scope;
 pub(crate) use outcome::{ChangeOutcome, Edited};

@@ -1,8 +1,8 @@
 //! Bookkeeping of every change to an entry: its write stamp, its visibility, and its tombstones.
 
 use super::keyspace::Keyspace;
-use super::shard::EntrySummary;
-use crate::forms::{EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
+use super::shard::{EntrySummary, Shard};
+use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
 use crate::key::{KeyRef, TOKENS};
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
@@ -50,12 +50,27 @@ impl Keyspace {
         entry.mark_tombstones(now_ms);
         let (tombstones, has_member_tombstones) =
             (entry.tombstones_noted(), entry.has_member_tombstones());
-        entry.flags.put(HAS_TOMBSTONES, tombstones != 0 || has_member_tombstones);
+        entry.flags.put(
+            HAS_TOMBSTONES,
+            tombstones != 0 || has_member_tombstones || entry.has_superseded(),
+        );
         let is_new = tombstones != 0 && tombstones != before.tombstones;
         if is_new || has_member_tombstones {
             self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
             self.note_tombstones(db, entry, is_new);
         }
+    }
+
+    /// Sets aside the superseded incarnations of the entry at a position in its shard, unless the
+    /// next drain may need them.
+    pub(crate) fn set_aside_superseded(&self, db: u16, shard: &mut Shard, position: usize) {
+        let Some(entry) = shard.at_mut(position) else { return };
+        let Some(expired_ms) = entry.last_accounted_expiry_ms() else { return };
+        let (name, before) = (entry.name.clone(), EntrySummary::of(entry));
+        entry.set_aside(self.me(), expired_ms);
+        self.account(db, entry, &before, expired_ms);
+        let after = EntrySummary::of(entry);
+        shard.note_change(KeyRef::new(db, &name), before, after, expired_ms, &self.sweep);
     }
 
     /// Queues the key for garbage collection after the current GC epoch. `is_new` means that it has
@@ -73,6 +88,16 @@ impl Keyspace {
 }
 
 impl Entry {
+    /// The latest deadline that had passed at the last [`Keyspace::account`]. Returns `None` unless
+    /// the entry is drained and has several incarnations.
+    fn last_accounted_expiry_ms(&self) -> Option<u64> {
+        let whole =
+            self.state.as_whole().filter(|it| it.tombstones != 0 && !self.flags.has(DIRTY))?;
+        let incarnations = Some(whole.key.incarnations()).filter(|all| all.len() > 1)?;
+        let deadlines = incarnations.iter().filter_map(|it| it.deadline().at_ms());
+        deadlines.filter(|at_ms| *at_ms < whole.first_expiry_ms).max()
+    }
+
     /// A digest of the entry's tombstones and expired state, as of the last [`Keyspace::account`];
     /// 0 if it has none. Tombstones of members are left out, because they carry their own GC
     /// epochs.

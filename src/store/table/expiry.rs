@@ -265,6 +265,7 @@ impl Keyspace {
             self.note_fingerprint(key.db, shard, position, now_ms);
         }
         shard.note_change(key, before, after, now_ms, &self.sweep);
+        self.set_aside_superseded(key.db, shard, position);
         RemovalCounts::add(&self.counts.expired_members, expired);
         RemovalCounts::add(&self.counts.expired_keys, usize::from(gone && before.visible));
         let key_expired = gone && before.visible;

@@ -174,7 +174,7 @@ impl Entry {
         }
         let ends = self.deadline(me);
         if let Some(members) = self.state.members() {
-            return members.fingerprint(&ends, &self.name, now_ms);
+            return members.fingerprint(self.id(), &ends, &self.name, now_ms);
         }
         match self.state.in_place() {
             Some(State::Counted(counted)) => {

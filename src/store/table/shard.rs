@@ -10,12 +10,12 @@ use super::removals::Removal;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::KeyRef;
 use crate::watchers::WatchTable;
-use headcount_base::Tag;
 use headcount_base::hash::hash_name;
 use headcount_base::name_table::NameTable;
+use headcount_base::{Replica, Tag};
 use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The entries whose hashes map to this shard, under one lock. Frequent operations on existing
 /// counters need the lock only shared.
@@ -40,7 +40,7 @@ pub(crate) struct Shard {
     /// The former contents of the shard, once for each FLUSHDB since the last drain.
     pub(crate) flushed: Vec<Shard>,
     /// The deadlines of incarnations whose expiry is causally stable (known to all nodes), by the
-    /// hash of the key's name.
+    /// hash of the key's name. Each list is sorted.
     pub(crate) stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
     /// Clients that watch keys of this shard or are blocked on them; see
     /// `watchers::watch`.
@@ -122,14 +122,22 @@ impl Shard {
         self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
     }
 
-    /// Drops those of a key's causally stable deadlines that are not in `held`, because their
-    /// incarnations are gone.
-    pub(crate) fn retain_stable_deadlines(&mut self, hash: u64, held: &[Tag]) {
-        if let Some(stable_deadlines) = self.stable_deadlines.get_mut(&hash) {
-            stable_deadlines.retain(|tag| held.contains(tag));
-            if stable_deadlines.is_empty() {
-                self.stable_deadlines.remove(&hash);
+    /// Drops those of a key's causally stable deadlines whose incarnations are gone, or have not
+    /// expired at `now_ms`.
+    pub(crate) fn retain_stable_deadlines(&mut self, key: KeyRef<'_>, me: Replica, now_ms: u64) {
+        let Some(stable) = self.stable_deadlines.get_mut(&key.hash) else { return };
+        let mut held = BTreeSet::new();
+        let entry = self.table.find(key.hash, key.name);
+        // The stable incarnations are the oldest, so the search usually ends early.
+        for tag in entry.into_iter().flat_map(|entry| entry.expired_deadlines(me, now_ms)) {
+            if stable.binary_search(&tag).is_ok() && held.insert(tag) && held.len() == stable.len()
+            {
+                return;
             }
+        }
+        *stable = held.into_iter().collect();
+        if stable.is_empty() {
+            self.stable_deadlines.remove(&key.hash);
         }
     }
 

@@ -484,7 +484,7 @@ fn fingerprints_tell_names_and_values_apart_and_stay_the_same_between_versions()
     let mut set = Key::default();
     set.insert(&write(0, 1, 0), b"x", MemberDeadline::Keep);
     let (print, only) = (set.fingerprint(b"a", START_MS), &set.incarnations()[0]);
-    let alone = only.set().expect("a set").fingerprint(only.deadline(), b"a", START_MS);
+    let alone = only.set().expect("a set").fingerprint(only.id(), only.deadline(), b"a", START_MS);
     assert_eq!(print, alone, "the short way for a key that is a set alone");
     assert_eq!((first, print), (PRINT_OF_COUNTER, PRINT_OF_SET));
 }

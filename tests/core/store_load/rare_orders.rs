@@ -29,8 +29,14 @@ fn a_string_keeps_the_first_of_two_deadlines_with_one_tag() {
         let deadline =
             DeadlineRegister::written(Tag::new(Stamp(9), replica(1)), Some(START_MS + nth));
         let base = Some(&b"5"[..]);
-        let plain =
-            Plain { deadline, replica: replica(1), created: Stamp(nth), base, counted: None };
+        let plain = Plain {
+            id: Tag::NEVER,
+            deadline,
+            replica: replica(1),
+            created: Stamp(nth),
+            base,
+            counted: None,
+        };
         (0, Name::from_slice(NAMES[0]), plain.to_key())
     });
     check_in_order(&states, &[], START_MS);

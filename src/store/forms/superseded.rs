@@ -1,0 +1,213 @@
+//! The expired incarnations of a key that was written again.
+//!
+//! They have to stay until all members have confirmed their expiry, because a renewal may still be
+//! on its way. A rate limiter leaves one for each window. So an entry holds them apart from its
+//! state, where writes and deltas do not visit them, and where they do not keep the rest of the key
+//! from taking a compact form. Whatever changes one of them *recalls* it into the key first.
+
+use super::entry::Entry;
+use super::form::{Form, FormContext};
+use super::smallest_form::Compacted;
+use super::state::{State, with_form};
+use headcount_base::{Replica, ReplicaIndex, Tag};
+use headcount_crdt::{Counter, DeadlineRegister, Incarnation, Key};
+
+/// The superseded incarnations of a key.
+#[derive(Debug, Default)]
+pub(crate) struct Superseded {
+    /// The incarnations, ordered by id.
+    all: Vec<ExpiredIncarnation>,
+    /// The number of incarnations at the start of `all` that closed GC epochs have listed.
+    listed: u32,
+    /// Whether a DEL or SET may find anything to reset in them.
+    may_have_values: bool,
+}
+
+/// An incarnation in its smallest form. It names all its writers, so that it stays valid if the
+/// node changes its replica id.
+#[derive(Debug)]
+struct ExpiredIncarnation {
+    id: Tag,
+    deadline_tag: Tag,
+    expired_at_ms: u64,
+    writer: Option<ReplicaIndex>,
+    has_value: bool,
+    state: State,
+}
+
+impl ExpiredIncarnation {
+    fn of(mut key: Key) -> Option<ExpiredIncarnation> {
+        let only = key.only_incarnation()?;
+        let (id, has_value) = (only.id(), only.has_value());
+        let (deadline_tag, expired_at_ms) = (only.deadline().tag(), only.deadline().at_ms()?);
+        let (mut state, writer) = match Compacted::of_key(&mut key, Replica::NOBODY) {
+            Some(Compacted { state, writer, .. }) => (state, writer),
+            None => (State::whole(key), None),
+        };
+        state.members_mut().into_iter().for_each(|members| members.shrink());
+        Some(ExpiredIncarnation { id, deadline_tag, expired_at_ms, writer, has_value, state })
+    }
+
+    fn deadline(&self) -> DeadlineRegister {
+        DeadlineRegister::written(self.deadline_tag, Some(self.expired_at_ms))
+    }
+
+    fn to_key(&self) -> Key {
+        let writer = self.writer.map_or(Replica::NOBODY, ReplicaIndex::replica);
+        let context = FormContext { me: Replica::NOBODY, writer, created: self.state.created() };
+        self.state.to_key(&context, self.id, self.deadline())
+    }
+
+    /// As [`ExpiredIncarnation::to_key`], but moves members instead of copying them.
+    fn into_key(self) -> Key {
+        let deadline = self.deadline();
+        match self.state.into_members() {
+            Ok(members) => Key::single(self.id, deadline, Counter::default(), members),
+            Err(State::Whole(whole)) => whole.key,
+            Err(state) => ExpiredIncarnation { state, ..self }.to_key(),
+        }
+    }
+}
+
+impl Superseded {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub(super) fn heap_bytes(&self) -> usize {
+        let forms = self.all.iter().map(|it| with_form!(&it.state, form => form.heap_bytes()));
+        self.all.capacity() * size_of::<ExpiredIncarnation>() + forms.sum::<usize>()
+    }
+
+    fn position(&self, id: Tag) -> Option<usize> {
+        self.all.binary_search_by_key(&id, |it| it.id).ok()
+    }
+
+    fn insert(&mut self, incarnation: ExpiredIncarnation) {
+        if self.all.len() == self.all.capacity() {
+            self.all.reserve_exact(1 + self.all.len() / 4);
+        }
+        let at = self.all.partition_point(|it| it.id < incarnation.id);
+        self.listed = self.listed.min(at as u32);
+        self.may_have_values |= incarnation.has_value;
+        self.all.insert(at, incarnation);
+    }
+
+    /// Removes and returns the wanted incarnations from the position `from` on.
+    fn extract(
+        &mut self,
+        from: usize,
+        is_wanted: impl Fn(&ExpiredIncarnation) -> bool,
+    ) -> Vec<ExpiredIncarnation> {
+        let listed = self.all.get(from..self.listed as usize).unwrap_or_default();
+        self.listed -= listed.iter().filter(|it| is_wanted(it)).count() as u32;
+        let extracted = self.all.extract_if(from.., |it| is_wanted(it)).collect();
+        if self.all.len() < self.all.capacity() / 2 {
+            self.all.shrink_to_fit();
+        }
+        extracted
+    }
+}
+
+impl Entry {
+    pub(crate) fn has_superseded(&self) -> bool {
+        self.state.superseded().is_some()
+    }
+
+    fn superseded(&self) -> &[ExpiredIncarnation] {
+        self.state.superseded().map_or(&[], |superseded| &superseded.all)
+    }
+
+    /// Moves the superseded incarnations out of a whole key. The entry must have no undrained
+    /// changes.
+    pub(crate) fn set_aside(&mut self, me: Replica, now_ms: u64) {
+        let mut key = self.take_key(me);
+        let taken = key.take_superseded(now_ms).into_iter().filter_map(ExpiredIncarnation::of);
+        self.state.edit_superseded(|superseded| taken.for_each(|it| superseded.insert(it)));
+        self.set_key(key, me, now_ms);
+    }
+
+    /// Adds copies of the superseded incarnations to a state of the rest of the key.
+    pub(super) fn with_superseded(&self, mut key: Key) -> Key {
+        key.put_back(self.superseded().iter().map(ExpiredIncarnation::to_key));
+        key
+    }
+
+    /// The parts of the superseded incarnations that `delta` has changed ([`Key::part`]).
+    pub(super) fn superseded_parts(&self, delta: &Key) -> impl Iterator<Item = Key> {
+        let position = |theirs: &Incarnation| self.state.superseded()?.position(theirs.id());
+        let positions = delta.incarnations().iter().filter_map(position);
+        positions.map(|at| self.superseded()[at].to_key().part(delta))
+    }
+
+    /// Moves the wanted incarnations from the position `from` on into `key`, which was taken from
+    /// this entry.
+    fn recall(&mut self, key: &mut Key, from: usize, wanted: impl Fn(&ExpiredIncarnation) -> bool) {
+        if from < self.superseded().len() {
+            let recalled = self.state.edit_superseded(|all| all.extract(from, wanted));
+            key.put_back(recalled.into_iter().map(ExpiredIncarnation::into_key));
+        }
+    }
+
+    /// Recalls the incarnations into which `theirs` is about to be merged.
+    pub(crate) fn recall_for_merge(&mut self, key: &mut Key, theirs: &Key) {
+        let theirs = theirs.incarnations();
+        if let Some(from) = theirs.iter().find_map(|it| self.state.superseded()?.position(it.id()))
+        {
+            self.recall(key, from, |it| {
+                theirs.binary_search_by_key(&it.id, Incarnation::id).is_ok()
+            });
+        }
+    }
+
+    /// Recalls the incarnations that had expired by a clock which was set back since.
+    pub(crate) fn recall_unexpired(&mut self, key: &mut Key, now_ms: u64) {
+        self.recall(key, 0, |it| it.expired_at_ms > now_ms);
+    }
+
+    /// Recalls the incarnations whose successors were collected. The next write needs the newest
+    /// one to choose an id.
+    pub(crate) fn recall_newest(&mut self, key: &mut Key) {
+        let newest = key.newest().map(Incarnation::id);
+        self.recall(key, self.superseded().partition_point(|it| Some(it.id) < newest), |_| true);
+    }
+
+    /// Recalls the incarnations that have values, before a DEL or SET. It has to reset these, too,
+    /// because a renewal may revive them.
+    #[inline]
+    pub(crate) fn recall_values(&mut self, me: Replica, now_ms: u64) {
+        if self.state.superseded().is_some_and(|superseded| superseded.may_have_values) {
+            let mut key = self.take_key(me);
+            self.state.edit_superseded(|superseded| superseded.may_have_values = false);
+            self.recall(&mut key, 0, |it| it.has_value);
+            self.set_whole(key, me, now_ms);
+        }
+    }
+
+    /// Drops the superseded incarnations whose deadlines have one of these sorted tags.
+    pub(crate) fn drop_superseded(&mut self, tags: &[Tag]) {
+        if self.has_superseded() && !tags.is_empty() {
+            let is_done = |it: &ExpiredIncarnation| tags.binary_search(&it.deadline_tag).is_ok();
+            self.state.edit_superseded(|superseded| superseded.extract(0, is_done));
+        }
+    }
+
+    /// The deadlines of the superseded incarnations, oldest first.
+    pub(crate) fn superseded_deadlines(&self) -> impl Iterator<Item = DeadlineRegister> {
+        self.superseded().iter().map(ExpiredIncarnation::deadline)
+    }
+
+    /// The deadlines of the superseded incarnations that no closed GC epoch may have listed.
+    pub(crate) fn unlisted_deadlines(&self) -> impl Iterator<Item = DeadlineRegister> {
+        let listed = self.state.superseded().map_or(0, |superseded| superseded.listed);
+        self.superseded()[listed as usize..].iter().map(ExpiredIncarnation::deadline)
+    }
+
+    /// Records that a GC epoch lists the superseded incarnations that had expired by `now_ms`.
+    pub(crate) fn note_listed(&mut self, now_ms: u64) {
+        let count = self.unlisted_deadlines().take_while(|it| it.is_past(now_ms)).count();
+        if count > 0 {
+            self.state.edit_superseded(|superseded| superseded.listed += count as u32);
+        }
+    }
+}
