@@ -113,6 +113,12 @@ pub struct CheckedClock {
 
 impl Default for CheckedClock {
     fn default() -> CheckedClock {
+        CheckedClock::new()
+    }
+}
+
+impl CheckedClock {
+    pub const fn new() -> CheckedClock {
         CheckedClock {
             low_ms: AtomicU64::new(0),
             high_ms: AtomicU64::new(0),
@@ -120,9 +126,13 @@ impl Default for CheckedClock {
             lags_since_ms: AtomicU64::new(u64::MAX),
         }
     }
-}
 
-impl CheckedClock {
+    /// Whether a median is known. Without one, [`CheckedClock::check`] accepts any time.
+    #[inline]
+    pub fn has_median(&self) -> bool {
+        self.slack_ms.load(Ordering::Acquire) != u64::MAX
+    }
+
     /// Updates the median. Only one thread may call this.
     pub fn follow(&self, median: Option<MedianClock>, slack_ms: u64, elapsed_ms: u64) {
         let Some(median) = median else {
@@ -141,7 +151,7 @@ impl CheckedClock {
         self.lags_since_ms.store(u64::MAX, Ordering::Relaxed);
         self.low_ms.store(median.low_ms.saturating_sub(elapsed_ms), Ordering::Relaxed);
         self.high_ms.store(median.high_ms.saturating_sub(elapsed_ms), Ordering::Relaxed);
-        self.slack_ms.store(slack_ms, Ordering::Relaxed);
+        self.slack_ms.store(slack_ms, Ordering::Release);
     }
 
     /// Returns `wall_ms`, the time of the wall clock, or the median if the two differ too much.

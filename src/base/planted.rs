@@ -22,6 +22,10 @@ pub enum Bug {
     DelWritesBase,
     /// A key has a single incarnation, whatever its deadlines.
     SingleIncarnation,
+    /// An incarnation never takes the deadline of an offer, or of another incarnation.
+    DeadlineNotAdopted,
+    /// An expired incarnation is merged with one of the same id that was created later.
+    ExpiredKeyJoinsNew,
     /// A batch is acknowledged before it is merged.
     AckBeforeMerge,
     /// A change of a set member's deadline counts as an addition of the member.

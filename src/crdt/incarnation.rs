@@ -62,6 +62,10 @@ impl Incarnation {
             && self.collections.each().all(|(_, members)| members.reports_nothing())
     }
 
+    pub(super) fn has_only_deadline(&self) -> bool {
+        self.counter == Counter::default() && self.collections == Collections::default()
+    }
+
     /// The stamp of the string that this incarnation of a delta leaves out
     /// ([`Key::omit_strings`](crate::Key::omit_strings)).
     pub fn omitted_string(&self) -> Option<Stamp> {

@@ -65,7 +65,7 @@ pub use delivered::{DeliveredWrites, MissingWrites};
 pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
 pub use incarnation::Incarnation;
-pub use key::{Deadline, DecodedState, Delta, ExternalWrite, Key, KeyDelta};
+pub use key::{Adoption, Deadline, DecodedState, Delta, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub(crate) use local_contribution::LocalScore;

@@ -1,16 +1,49 @@
 //! The wall clock, and a clock that never jumps.
 
+use headcount_base::clock::{CheckedClock, MedianClock};
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The time since the Unix epoch; zero if the clock is set to an earlier time.
+/// The check of the machine's clock against those of the other nodes. A process has one wall clock,
+/// so that deadlines, stamps and TIME agree.
+static CHECKED: CheckedClock = CheckedClock::new();
+
+/// The time since the Unix epoch, by the clock that [`unix_ms`] uses.
 pub fn since_epoch() -> Duration {
+    let system = system_time();
+    match checked_ms(as_ms(system)) {
+        ms if ms == as_ms(system) => system,
+        ms => Duration::from_millis(ms),
+    }
+}
+
+/// Unix time in milliseconds: the machine's clock, or the median of the cluster's clocks if the two
+/// differ too much.
+pub fn unix_ms() -> u64 {
+    checked_ms(system_ms())
+}
+
+/// Unix time in milliseconds by the machine's own clock; zero if that is set to an earlier time.
+pub(crate) fn system_ms() -> u64 {
+    as_ms(system_time())
+}
+
+/// Returns [`unix_ms`] for a time that the machine's clock has just shown.
+pub(crate) fn checked_ms(system_ms: u64) -> u64 {
+    if CHECKED.has_median() { CHECKED.check(system_ms, as_ms(since_boot())) } else { system_ms }
+}
+
+/// Updates the median of the cluster's clocks and the tolerated deviation from it.
+pub fn follow_clocks(median: Option<MedianClock>, slack_ms: u64) {
+    CHECKED.follow(median, slack_ms, as_ms(since_boot()));
+}
+
+fn system_time() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// The time since the Unix epoch in milliseconds.
-pub fn unix_ms() -> u64 {
-    u64::try_from(since_epoch().as_millis()).unwrap_or(u64::MAX)
+fn as_ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The time since the machine started, including the time that it was suspended (`CLOCK_BOOTTIME`).

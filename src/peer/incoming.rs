@@ -218,7 +218,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_turn_takes_several_small_frames_but_not_all() {
-        let now = Now { wall_ms: 1, mono_ms: 0 };
+        let now = Now::new(1, 0);
         let mut mine = engine(1, now);
         mine.accept(1, engine(2, now).greeting(), now).expect("admission");
         let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);

@@ -25,7 +25,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     if is_standalone && !config.keeps_data() {
         return Ok(None);
     }
-    let now = Now { wall_ms: unix_ms(), mono_ms: 0 };
+    let now = Now::new(unix_ms(), 0);
     let StoredIdentity { node, incarnation } = identity(config, has_files, now.wall_ms)?;
     let address = if is_standalone { String::new() } else { announce::address(config) };
     if !is_standalone {
@@ -47,7 +47,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
 /// Creates the replication engine of a node without a `cluster-port` that begins to keep its data
 /// on disk while it runs. `me` is the replica as which the node has written in memory so far.
 pub fn make_standalone_cluster(config: &Config, me: Replica) -> Cluster {
-    let now = Now { wall_ms: unix_ms(), mono_ms: 0 };
+    let now = Now::new(unix_ms(), 0);
     let Replica { node, epoch } = me;
     let (incarnation, address) = (now.wall_ms, String::new());
     let id = NodeIdentity { node, epoch, incarnation, address, survives: true };

@@ -4,6 +4,7 @@
 use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
 use headcount_config::Config;
+use headcount_node::clock::follow_clocks;
 use headcount_node::{Cluster, InternalConnector, Node};
 use headcount_replication::{EncodedFrame, InputFault, LinkId, Now, ReplicationEngine};
 use headcount_store::{Keyspace, ScriptsBlocked};
@@ -188,12 +189,9 @@ impl PeerContext {
             }),
             None => self.engine(|engine, now| engine.tick_beside_script(keyspace, now)),
         }
-        if let Some(consensus) = &self.node.consensus {
-            self.engine(|engine, now| {
-                consensus
-                    .follow_clocks(engine.median_clock(now), engine.settings().clock_slack_ms());
-            });
-        }
+        self.engine(|engine, now| {
+            follow_clocks(engine.median_clock(now), engine.settings().clock_slack_ms());
+        });
     }
 
     /// Wakes those that a tick or a frame may have given something to do: connections that have
@@ -377,7 +375,7 @@ pub(crate) mod tests {
     /// `-LOADING` for that long, because a node tells a new member nothing before its log names it.
     #[test]
     fn a_new_member_wakes_the_disk_thread() {
-        let now = Now { wall_ms: 1, mono_ms: 0 };
+        let now = Now::new(1, 0);
         let (mut mine, mut other) = (engine(1, now), engine(2, now));
         mine.keep_journal();
         let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);

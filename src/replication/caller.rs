@@ -1,13 +1,23 @@
 //! The types that the engine and its caller exchange besides messages: the time, connection ids,
 //! and addresses to dial.
 
-/// The two clocks of a node, in milliseconds.
+/// The clocks of a node, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
-    /// Unix time, which may jump.
+    /// Unix time, which may jump. It is `system_ms` unless most clocks of the cluster disagree with
+    /// that ([`CheckedClock`](headcount_base::clock::CheckedClock)).
     pub wall_ms: u64,
+    /// Unix time by the machine's own clock, which nodes tell each other.
+    pub system_ms: u64,
     /// Monotonic time since an arbitrary start. All timers use this clock.
     pub mono_ms: u64,
+}
+
+impl Now {
+    /// The time on a node that goes by its machine's clock.
+    pub const fn new(wall_ms: u64, mono_ms: u64) -> Now {
+        Now { wall_ms, system_ms: wall_ms, mono_ms }
+    }
 }
 
 /// Identifies a connection. The owner of the sockets assigns the numbers, and uses none twice.

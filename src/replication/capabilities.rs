@@ -6,7 +6,8 @@
 
 use headcount_crdt::Kind;
 
-/// A part of the peer protocol that not every node knows.
+/// A part of the peer protocol that not every node knows. The positions are stored on disk, so a
+/// new one comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Capability {
     /// The node merges stamps that are far ahead, once the clock of their sender is right again.
@@ -21,13 +22,19 @@ pub enum Capability {
     QuietGroups,
     /// The node answers the bids of a new primary.
     Consent,
+    /// The node tells the offer of a deadline from an incarnation that can be written to.
+    DeadlineOffers,
 }
 
 impl Capability {
     /// The capabilities that have a flag in the notice, in the order of the flags. A new one comes
     /// last. `compat::with_implied` derives those that have no flag.
-    pub(crate) const FLAGS: &[Capability] =
-        &[Capability::AckRequests, Capability::QuietGroups, Capability::Consent];
+    pub(crate) const FLAGS: &[Capability] = &[
+        Capability::AckRequests,
+        Capability::QuietGroups,
+        Capability::Consent,
+        Capability::DeadlineOffers,
+    ];
 }
 
 /// A set of capabilities and data types.
@@ -41,9 +48,24 @@ pub struct Capabilities {
 
 impl Capabilities {
     /// What a peer is taken to know until it has said otherwise, so that clients are not refused
-    /// just because a member is away. Everything else has to be announced by each boot of a peer.
+    /// just because a member is away.
     pub(crate) const PRESUMED: Capabilities =
         Capabilities::of_types(u8::MAX).with(Capability::Forwarding, true);
+
+    /// What a peer keeps when it restarts. Besides what is presumed, these are encodings of data:
+    /// a node cannot go back to a release that lacks them. Each boot has to announce the rest.
+    pub(crate) const LASTING: Capabilities =
+        Capabilities::PRESUMED.with(Capability::DeadlineOffers, true);
+
+    /// The lasting capabilities that are not presumed, as they are stored on disk.
+    pub(crate) fn to_stored(self) -> u64 {
+        self.named & Capabilities::LASTING.named & !Capabilities::PRESUMED.named
+    }
+
+    /// Adds what [`Capabilities::to_stored`] has returned.
+    pub(crate) fn with_stored(self, stored: u64) -> Capabilities {
+        Capabilities { named: self.named | stored & Capabilities::LASTING.named, ..self }
+    }
 
     /// Returns the set of the first `types` data types.
     pub(crate) const fn of_types(types: u8) -> Capabilities {

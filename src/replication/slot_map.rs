@@ -317,10 +317,15 @@ impl SlotMap {
 
     /// Decodes a map; `None` if the bytes are not one. Later releases may append fields.
     pub(crate) fn read(bytes: &[u8]) -> Option<SlotMap> {
-        let (mut map, _) = postcard::take_from_bytes::<SlotMap>(bytes).ok()?;
+        SlotMap::take(bytes).map(|(map, _)| map)
+    }
+
+    /// As [`SlotMap::read`], and returns the bytes after the map.
+    pub(crate) fn take(bytes: &[u8]) -> Option<(SlotMap, &[u8])> {
+        let (mut map, rest) = postcard::take_from_bytes::<SlotMap>(bytes).ok()?;
         map.assignments.retain(|slot, _| usize::from(*slot) < KEY_SLOTS);
         map.rehash();
-        Some(map)
+        Some((map, rest))
     }
 }
 

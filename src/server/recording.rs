@@ -31,7 +31,7 @@ pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
         if !keyspace.has_peers()
             && let Some(_beside_scripts) = keyspace.locks.block_scripts_for(PAUSE)
         {
-            let now = Now { wall_ms: unix_ms(), mono_ms: mono_ms() };
+            let now = Now::new(unix_ms(), mono_ms());
             recorder.advance_alone(keyspace, now);
             if now.mono_ms >= sums_ms || recorder.is_idle(keyspace) {
                 keyspace.write_all_sums();

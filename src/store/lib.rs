@@ -28,8 +28,8 @@ pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
 pub use table::{
-    Allowance, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS, MINUTE_MS,
-    PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet, use_few_shards,
+    Allowance, Amendment, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS,
+    MINUTE_MS, PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

@@ -26,7 +26,7 @@ impl Clocked {
     }
 
     fn now(&self, ms: u64) -> Now {
-        Now { wall_ms: at(ms).wall_ms + self.ahead_ms, ..at(ms) }
+        Now::new(at(ms).wall_ms + self.ahead_ms, at(ms).mono_ms)
     }
 
     fn tick(&mut self, ms: u64) {

@@ -18,7 +18,7 @@ const DATABASES: u16 = 16;
 const WINDOW_BYTES: usize = 64 << 20;
 
 fn at(ms: u64) -> Now {
-    Now { wall_ms: 1_000_000 + ms, mono_ms: ms }
+    Now::new(1_000_000 + ms, ms)
 }
 
 fn node(node: u32) -> (ReplicationEngine, Keyspace) {

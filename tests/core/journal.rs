@@ -23,7 +23,7 @@ struct Node {
 }
 
 fn at(ms: u64) -> Now {
-    Now { wall_ms: START_MS + ms, mono_ms: ms }
+    Now::new(START_MS + ms, ms)
 }
 
 fn settings(epoch: u32) -> ReplicationSettings {

@@ -36,6 +36,7 @@ mod script_locks;
 mod store_collect;
 mod store_deadlines;
 mod store_drains;
+mod store_expiry;
 mod store_forms;
 mod store_large;
 mod store_lists;

@@ -19,7 +19,7 @@ struct Node {
 }
 
 fn at(ms: u64) -> Now {
-    Now { wall_ms: 1_000_000 + ms, mono_ms: ms }
+    Now::new(1_000_000 + ms, ms)
 }
 
 fn node(id: u32) -> Node {

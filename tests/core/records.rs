@@ -33,7 +33,7 @@ const OWN: u8 = 32;
 const COMPRESSED: u8 = 64;
 
 fn at(ms: u64) -> Now {
-    Now { wall_ms: NOW_MS - 100_000 + ms, mono_ms: ms }
+    Now::new(NOW_MS - 100_000 + ms, ms)
 }
 
 fn settings() -> ReplicationSettings {

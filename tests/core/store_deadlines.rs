@@ -8,22 +8,22 @@ use headcount_store::{
     ChangeHistory, End, EntryId, KeyRef, Keys, Keyspace, MemberDeadline, Missing, Mode, Readers,
 };
 
-const DEADLINE_MS: u64 = START_MS + 60_000;
+pub const DEADLINE_MS: u64 = START_MS + 60_000;
 
-fn key() -> KeyRef<'static> {
+pub fn key() -> KeyRef<'static> {
     KeyRef::new(0, b"window")
 }
 
-fn open(mesh: &Mesh, node: usize) -> Keys<'_> {
+pub fn open(mesh: &Mesh, node: usize) -> Keys<'_> {
     mesh.nodes[node].open(key(), Mode::Exclusive, mesh.now_ms)
 }
 
-fn deadlines(mesh: &Mesh) -> [Option<Option<u64>>; 3] {
+pub fn deadlines(mesh: &Mesh) -> [Option<Option<u64>>; 3] {
     [0, 1, 2].map(|node| open(mesh, node).deadline(key()).expect("a key that has not expired"))
 }
 
 /// A write of each type, which the number makes different from the others. None sets a deadline.
-const WRITES: [fn(&mut Keys<'_>, u8); 7] = [
+pub const WRITES: [fn(&mut Keys<'_>, u8); 7] = [
     |keys, _| _ = keys.add(key(), 1),
     |keys, number| keys.set_string(key(), &[number], Deadline::Keep),
     |keys, number| {

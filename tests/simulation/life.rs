@@ -5,9 +5,9 @@
 //! chosen to provoke races.
 
 mod ceilings;
-mod clock;
-mod cluster;
-mod commands;
+pub mod clock;
+pub mod cluster;
+pub mod commands;
 mod instruments;
 pub mod memory;
 mod network;
@@ -15,7 +15,7 @@ mod process;
 
 use crate::simulator::runner::fix_hash_seed;
 use clock::Clock;
-use cluster::SimulatedCluster;
+use cluster::{Conditions, SimulatedCluster};
 use headcount_testkit::life::{self, MIXED, PhaseReport, Size, WORKLOADS, Workload};
 
 /// The requests of a burst share their acknowledgements, which saves much of the time to simulate.
@@ -24,7 +24,8 @@ const SIZE: Size =
 
 fn simulate(workload: &Workload, clock: Clock, size: Size) -> Vec<PhaseReport> {
     fix_hash_seed();
-    let reports = life::run(&mut SimulatedCluster::start(clock), workload, size);
+    let reports =
+        life::run(&mut SimulatedCluster::start(clock, Conditions::default()), workload, size);
     reports.unwrap_or_else(|error| panic!("{} over {}: {error}", workload.name, clock.name))
 }
 

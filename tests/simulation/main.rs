@@ -7,6 +7,7 @@ mod simulator;
 
 mod add_wins;
 mod allowances;
+mod applications;
 mod comeback;
 mod comeback_races;
 mod confirmed;

@@ -6,7 +6,9 @@ use crate::simulator::allowances::Tolerance;
 use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
 use crate::simulator::keys::{DATABASES, KEY_IDS, key_of, show};
-use crate::simulator::oracle::{Author, Choice, FirstIncarnation, History, Origin, expect};
+use crate::simulator::oracle::{
+    Author, Choice, FirstIncarnation, History, Origin, expect, record_amendment,
+};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
 use headcount_base::Replica;
@@ -18,12 +20,20 @@ const TTL_MAX_MS: u64 = 400;
 /// Time after which every deadline within reach has passed.
 const LATER_MS: u64 = 10_000;
 
-fn merge(from: &Keyspace, to: &Keyspace, from_ms: u64, to_ms: u64) {
+fn merge(
+    nodes: &[Keyspace],
+    [from, to]: [usize; 2],
+    clocks_ms: [u64; 2],
+    history: &mut History,
+) -> Result<(), String> {
+    nodes[to].amendments.take();
     for key_id in 0..KEY_IDS {
-        let told = state(from, key_id, from_ms);
+        let told = state(&nodes[from], key_id, clocks_ms[0]);
         let key = key_of(key_id);
-        to.merge_delta(key.db, key.name, &told, to_ms);
+        nodes[to].merge_delta(key.db, key.name, &told, clocks_ms[1]);
     }
+    let origin = Origin { process: to, epoch: 1, drain: 0 };
+    nodes[to].amendments.take().iter().try_for_each(|it| record_amendment(history, origin, it))
 }
 
 fn run(seed: u64) -> Result<(), String> {
@@ -43,7 +53,7 @@ fn run(seed: u64) -> Result<(), String> {
         let node = random.index(NODES);
         if random.chance(400) {
             let to = random.index(NODES);
-            merge(&nodes[node], &nodes[to], now_ms + skew_ms[node], now_ms + skew_ms[to]);
+            merge(&nodes, [node, to], [node, to].map(|it| now_ms + skew_ms[it]), &mut history)?;
             continue;
         }
         let author = Author {
@@ -67,7 +77,7 @@ fn run(seed: u64) -> Result<(), String> {
     }
     for _ in 0..2 {
         for (from, to) in [(0, 1), (1, 2), (2, 0), (1, 0), (2, 1), (0, 2)] {
-            merge(&nodes[from], &nodes[to], now_ms, now_ms);
+            merge(&nodes, [from, to], [now_ms; 2], &mut history)?;
         }
     }
     for at_ms in [now_ms + 200, now_ms + LATER_MS] {

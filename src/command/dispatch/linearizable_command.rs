@@ -35,8 +35,7 @@ impl Batch<'_, '_> {
         let ResolvedRequest { entry, args, .. } = *request;
         self.stopwatch.before(entry, false, self.recorder);
         let silent = take_silence(session);
-        let now_ms =
-            self.node.consensus.as_ref().map_or(self.now_ms, |consensus| consensus.unix_ms());
+        let now_ms = headcount_node::clock::unix_ms();
         // Another node may have to run the command.
         let run = nested_command(entry.command, args).unwrap_or(entry);
         let is_known = match run.command.group {

@@ -143,7 +143,7 @@ fn cluster() -> Cluster {
         databases: 16,
         survives: false,
     };
-    Cluster::new(ReplicationEngine::new(settings, 1, Now { wall_ms: NOW_MS, mono_ms: 0 }))
+    Cluster::new(ReplicationEngine::new(settings, 1, Now::new(NOW_MS, 0)))
 }
 
 /// Otherwise all clients of a worker thread would wait with the one that asks.

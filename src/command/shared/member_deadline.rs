@@ -14,7 +14,7 @@ const NEGATIVE: CommandError = CommandError::fixed("ERR invalid expire time, mus
 
 /// Latest deadline of a field or member that Redis accepts, in Unix milliseconds. Using the same
 /// limit everywhere keeps all nodes in agreement.
-const LATEST_MS: u64 = 0xffff_ffff_fffe >> 2;
+pub const LATEST_MS: u64 = 0xffff_ffff_fffe >> 2;
 
 // Replies in place of a time.
 const NO_DEADLINE: i64 = -1;

@@ -38,14 +38,16 @@ impl Key {
     /// Whether the key does not exist for users but still has a deadline in the future.
     pub fn has_unused_deadlines(&self, now_ms: u64) -> bool {
         self.kind(now_ms).is_none()
-            && self.incarnations.iter().any(|incarnation| incarnation.expires_later(now_ms))
+            && self.present(now_ms).any(|incarnation| incarnation.expires_later(now_ms))
     }
 
     /// Resets the deadlines of a key that does not exist for users. The deletion of its data must
     /// be causally stable, so that no write is in flight to which the deadlines apply. Peers have
     /// to receive the change.
     pub fn reset_unused_deadlines(&mut self, now_ms: u64) {
-        self.clear_deadlines_if_missing(now_ms);
+        if self.kind(now_ms).is_none() {
+            self.present_mut(now_ms).for_each(|incarnation| incarnation.deadline.reset());
+        }
     }
 
     /// Drops tombstones. They must be causally stable, so that nothing can bring back what they
@@ -59,10 +61,11 @@ impl Key {
     /// newest one is needed because its deadline is the id of the next incarnation, and older ones
     /// because peers may still consider them live. An incarnation with a deadline in the future
     /// stays even if it is empty: peers have that deadline too, and it applies to whatever they
-    /// write.
+    /// write. Offers stay until [`Key::drop_old_offers`].
     pub fn collect(&mut self, now_ms: u64, upto: GcEpoch, whole: bool, ended: &[Tag]) {
         self.incarnations.retain(|incarnation| match incarnation.is_past(now_ms) {
             true => !ended.contains(&incarnation.deadline.tag()),
+            false if incarnation.is_offer() => true,
             false => incarnation.collect(upto, whole) || incarnation.expires_later(now_ms),
         });
     }

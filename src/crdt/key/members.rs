@@ -169,7 +169,7 @@ impl Key {
         &mut self,
         write: &Write,
     ) -> impl Iterator<Item = &mut Collection<V>> {
-        let older = self.incarnations.split_last_mut().map_or(&mut [][..], |(_, older)| older);
+        let older = self.split_newest().map_or(&mut [][..], |(_, older)| older);
         let present = older.iter_mut().filter(|incarnation| !incarnation.is_past(write.now_ms));
         present.filter_map(|incarnation| incarnation.collections.get_mut())
     }

@@ -4,7 +4,9 @@ mod collect;
 mod delta;
 mod external;
 mod fingerprint;
+mod late_creation;
 mod members;
+mod offers;
 mod overlays;
 mod repeats;
 mod scores;
@@ -14,6 +16,7 @@ mod undelivered;
 mod wire;
 
 pub use external::ExternalWrite;
+pub use offers::Adoption;
 pub use shapes::{DecodedState, Delta, KeyDelta};
 
 use super::{
@@ -79,13 +82,19 @@ impl Key {
 
     /// The newest incarnation, which receives all writes until it expires.
     pub fn newest(&self) -> Option<&Incarnation> {
-        self.incarnations.last()
+        self.incarnations.iter().rfind(|incarnation| !incarnation.is_offer())
+    }
+
+    /// The newest incarnation, and those before it.
+    fn split_newest(&mut self) -> Option<(&mut Incarnation, &mut [Incarnation])> {
+        let newest = self.incarnations.iter().rposition(|incarnation| !incarnation.is_offer())?;
+        self.incarnations[..=newest].split_last_mut()
     }
 
     /// Adds increments that the store has accumulated outside of the key to a replica's live
     /// counter cell in the newest incarnation.
     pub fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
-        if let Some(incarnation) = self.incarnations.last_mut() {
+        if let Some((incarnation, _)) = self.split_newest() {
             incarnation.counter.count(replica, added, subtracted);
         }
     }
@@ -135,7 +144,7 @@ impl Key {
     /// The earliest time at which an incarnation or a member may expire.
     pub fn next_expiry_ms(&self, now_ms: u64) -> Option<u64> {
         let incarnations =
-            self.present(now_ms).filter_map(|incarnation| incarnation.deadline.at_ms());
+            self.incarnations.iter().filter_map(|it| it.deadline.at_ms()).filter(|at| *at > now_ms);
         let members = self.present(now_ms).flat_map(|incarnation| incarnation.collections.each());
         incarnations.chain(members.filter_map(|(_, members)| members.next_expiry_ms())).min()
     }
@@ -222,6 +231,7 @@ impl Key {
     /// Sets or clears the deadline of every incarnation that has not expired (EXPIRE, PERSIST).
     pub fn set_deadline(&mut self, write: &Write, at_ms: Option<u64>) {
         self.present_mut(write.now_ms).for_each(|it| it.deadline.write(write.tag, at_ms));
+        self.withdraw_offers(write.now_ms);
     }
 
     /// Runs an edit that may leave the key without members for a moment, as when the only element
@@ -285,13 +295,13 @@ impl Key {
         spilled * size_of::<Incarnation>() + parts.sum::<usize>()
     }
 
-    /// The incarnations that have not expired.
+    /// The incarnations that have not expired, without offers.
     fn present(&self, now_ms: u64) -> impl Iterator<Item = &Incarnation> {
-        self.incarnations.iter().filter(move |incarnation| !incarnation.is_past(now_ms))
+        self.incarnations.iter().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
     }
 
     fn present_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
-        self.incarnations.iter_mut().filter(move |incarnation| !incarnation.is_past(now_ms))
+        self.incarnations.iter_mut().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
     }
 
     /// The collections of all incarnations, expired ones included.
@@ -303,6 +313,7 @@ impl Key {
     fn clear_deadlines_if_missing(&mut self, now_ms: u64) {
         if self.kind(now_ms).is_none() {
             self.present_mut(now_ms).for_each(|incarnation| incarnation.deadline.reset());
+            self.withdraw_offers(now_ms);
         }
     }
 
@@ -313,7 +324,7 @@ impl Key {
         if is_planted!(SingleIncarnation) {
             return self.writable_again(write);
         }
-        let id = match self.incarnations.last() {
+        let id = match self.newest() {
             None => Some(Tag::NEVER),
             Some(newest) if newest.is_past(write.now_ms) => Some(newest.deadline.tag()),
             Some(_) => None,
@@ -332,8 +343,8 @@ impl Key {
                 Err(at) => self.incarnations.insert(at, incarnation),
             }
         }
-        let newest = self.incarnations.len() - 1;
-        &mut self.incarnations[newest]
+        let newest = self.incarnations.iter().rposition(|incarnation| !incarnation.is_offer());
+        &mut self.incarnations[newest.unwrap_or(0)]
     }
 
     /// [`Key::writable`] with the planted defect `SingleIncarnation`, which empties an expired

@@ -34,7 +34,7 @@ impl Key {
         self.clear_deadlines_if_missing(write.now_ms);
         self.flatten_if(write, Incarnation::blocks_bits);
         self.writable(write);
-        let Some((newest, older)) = self.incarnations.split_last_mut() else { return };
+        let Some((newest, older)) = self.split_newest() else { return };
         for (position, bit) in bits {
             newest.counter.put_bit(write, position, bit);
             let is_set = |old: &&mut Incarnation| {

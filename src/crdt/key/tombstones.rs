@@ -18,6 +18,7 @@ impl Key {
             let mark = match incarnation.is_past(now_ms) {
                 // A later deadline may revive the incarnation, so its deletions count, too.
                 true => hash_of(incarnation.deadline.tag()) ^ incarnation.tombstones_hash(),
+                false if incarnation.is_offer() => hash_of(incarnation.deadline.tag()),
                 false => incarnation.tombstones_hash(),
             };
             any |= mark != 0;
@@ -39,7 +40,7 @@ impl Key {
         self.incarnations.retain(|incarnation| !is_done(incarnation));
     }
 
-    /// Removes the expired incarnations that precede the newest one, and returns each as a key.
+    /// Removes the expired incarnations other than the newest one, and returns each as a key.
     #[must_use]
     pub fn take_superseded(&mut self, now_ms: u64) -> Vec<Key> {
         let newest = self.newest().map(Incarnation::id);

@@ -1,9 +1,7 @@
 //! The interface between the consensus thread and the threads of clients and peers: operations go
 //! in, outcomes come out.
 
-use crate::clock::{since_boot, unix_ms};
 use headcount_base::Name;
-use headcount_base::clock::{CheckedClock, MedianClock};
 use headcount_paxos::operation::Request;
 use headcount_paxos::router::{MembershipChange, MembershipChangeError, PeerId, Voter};
 use headcount_paxos::{EngineCounts, Outcome, Times};
@@ -104,7 +102,6 @@ pub struct Consensus {
     pub queued: Notify,
     stats: Mutex<ConsensusStats>,
     pub envelopes_dropped: AtomicU64,
-    clock: CheckedClock,
 }
 
 impl Consensus {
@@ -115,17 +112,6 @@ impl Consensus {
     /// Returns the prefix that makes a key linearizable, if any.
     pub fn prefix_of(&self, name: &[u8]) -> Option<&[u8]> {
         self.prefixes.iter().map(Vec::as_slice).find(|prefix| name.starts_with(prefix))
-    }
-
-    /// Unix time by which linearizable keys expire: this node's clock, or the cluster's median if
-    /// the two differ too much.
-    pub fn unix_ms(&self) -> u64 {
-        self.clock.check(unix_ms(), since_boot().as_millis() as u64)
-    }
-
-    /// Updates the median of the cluster's clocks and the tolerated deviation from it.
-    pub fn follow_clocks(&self, median: Option<MedianClock>, slack_ms: u64) {
-        self.clock.follow(median, slack_ms, since_boot().as_millis() as u64);
     }
 
     /// Queues operations for the consensus thread. Returns false if the queue is full or the thread

@@ -8,7 +8,7 @@ pub(crate) mod meetings;
 mod posts;
 pub(crate) mod sentinel;
 
-use crate::clock::unix_ms;
+use crate::clock::{checked_ms, system_ms};
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
@@ -252,9 +252,10 @@ impl Cluster {
         self.started + Duration::from_millis(mono_ms)
     }
 
-    /// The current time on both clocks that the engine needs.
+    /// The current time on the clocks that the engine needs.
     pub fn now(&self) -> Now {
-        Now { wall_ms: unix_ms(), mono_ms: self.mono_ms() }
+        let system_ms = system_ms();
+        Now { wall_ms: checked_ms(system_ms), system_ms, mono_ms: self.mono_ms() }
     }
 
     /// Whether this node may begin a command as the primary of its group.

@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn keys_that_a_round_brings_are_not_requested_by_name() {
-        let (mut sync, now) = (PeerSync::default(), Now { wall_ms: 1, mono_ms: 1 });
+        let (mut sync, now) = (PeerSync::default(), Now::new(1, 1));
         let gap_keys = [b"one", b"two"].map(|name| (0, name.to_vec()));
         sync.begin_round(1, VersionVector::new(), now);
         sync.batch_merged(gap_keys.to_vec(), true, now);

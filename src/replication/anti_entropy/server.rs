@@ -421,7 +421,7 @@ mod tests {
             assert!(keyspace.open(key, Mode::Exclusive, ms).delete(key));
             keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
             let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
-            let (may, now) = (VersionVector::from([(me, ms)]), Now { wall_ms: ms, mono_ms: ms });
+            let (may, now) = (VersionVector::from([(me, ms)]), Now::new(ms, ms));
             state.collector.close(gc_epoch, keys, (&may, &may), true, now);
         }
         let mut server = SyncServer::default();

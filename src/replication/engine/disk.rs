@@ -199,6 +199,7 @@ impl ReplicationEngine {
             reserved: self.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: self.identity.epochs().clone(),
             record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
+            common_encodings: self.peers.common_encodings(),
             stale_since_ms: None,
         }
     }
@@ -233,6 +234,7 @@ impl ReplicationEngine {
         let mut engine =
             ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
         replica_state.view.iter().for_each(|entry| engine.admit(entry, now));
+        engine.peers.restore_encodings(replica_state.common_encodings);
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();
         engine.versions = Versions::restored(

@@ -149,7 +149,9 @@ impl ReplicationEngine {
         let is_missing = self.versions.received(sender, head.seq, has_gap);
         if let Some(peer) = self.peers.get_mut(&sender.node) {
             let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node));
-            self.ticks.wake_by(peer.ack_batch(is_remote, now));
+            // A node with a disk reports when the batch is durable.
+            let needs_report = !is_remote && !self.identity.settings().survives;
+            self.ticks.wake_by(peer.ack_batch(needs_report, now));
             peer.sync.batch_merged(gap_keys, is_missing, now);
         }
         if is_missing {

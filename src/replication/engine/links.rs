@@ -370,7 +370,7 @@ mod tests {
     /// peer may not know that yet.
     #[test]
     fn a_peer_is_asked_once_it_has_spoken() -> Result<(), Box<dyn std::error::Error>> {
-        let now = Now { wall_ms: 1_700_000_000_000, mono_ms: 1_000 };
+        let now = Now::new(1_700_000_000_000, 1_000);
         let mut engine = ReplicationEngine::new(ReplicationSettings::for_tests(1), 1, now);
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms);

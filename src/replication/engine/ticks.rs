@@ -175,7 +175,7 @@ mod tests {
         let mut drain = || {
             let pause_ms = ticks.drain_ms().saturating_sub(now_ms);
             now_ms += pause_ms;
-            ticks.begin(Now { wall_ms: 0, mono_ms: now_ms });
+            ticks.begin(Now::new(0, now_ms));
             ticks.pace_drain(5);
             pause_ms
         };
@@ -186,17 +186,17 @@ mod tests {
     fn heartbeats_meet_the_wall_clock_and_are_never_late() {
         for wall_ms in 7_000..9_000 {
             for interval_ms in [200, 300, 500, HOUSEKEEPING_MS] {
-                let wait_ms = next_round_ms(interval_ms, Now { wall_ms, mono_ms: 0 });
+                let wait_ms = next_round_ms(interval_ms, Now::new(wall_ms, 0));
                 assert!((AHEAD_MS + 1..=interval_ms).contains(&wait_ms));
             }
         }
-        let next_ms = |wall_ms| next_round_ms(500, Now { wall_ms, mono_ms: 40 });
+        let next_ms = |wall_ms| next_round_ms(500, Now::new(wall_ms, 40));
         assert_eq!([7_000, 7_003, 7_320, 7_499].map(next_ms), [540, 537, 220, 540]);
     }
 
     #[test]
     fn an_idle_node_drains_at_once_and_a_busy_one_pauses() {
-        let mut ticks = Ticks::new(Now { wall_ms: 0, mono_ms: 0 });
+        let mut ticks = Ticks::new(Now::new(0, 0));
         for rested_ms in [1_000, 2_000] {
             assert_eq!(pauses_ms(&mut ticks, rested_ms), [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]);
         }

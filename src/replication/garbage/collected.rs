@@ -201,7 +201,7 @@ mod tests {
     }
 
     fn at(mono_ms: u64) -> Now {
-        Now { wall_ms: 1, mono_ms }
+        Now::new(1, mono_ms)
     }
 
     #[test]

@@ -404,7 +404,7 @@ mod tests {
         let name = Name::from_slice(b"expired");
         let expired = KeyTombstones::new(0, name, [Tag::new(Stamp::at_ms(1), me)]);
         for (gc_epoch, keys) in [(1, vec![expired]), (2, Vec::new()), (3, Vec::new())] {
-            let now = Now { wall_ms: gc_epoch * 1_000, mono_ms: gc_epoch * 1_000 };
+            let now = Now::new(gc_epoch * 1_000, gc_epoch * 1_000);
             let may = VersionVector::from([(me, gc_epoch)]);
             collector.close(GcEpoch(gc_epoch as u32), keys, (&may, &may), true, now);
             let _ =
@@ -421,7 +421,7 @@ mod tests {
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let mut collector = Collector::default();
         for ms in 1..=1_000 {
-            let now = Now { wall_ms: ms, mono_ms: ms };
+            let now = Now::new(ms, ms);
             for name in [&b"same"[..], &ms.to_le_bytes()] {
                 let key = KeyRef::new(0, name);
                 let mut keys = keyspace.open(key, Mode::Exclusive, ms);
@@ -453,13 +453,7 @@ mod tests {
         let batch_log = headcount_base::Replica { node: 2, epoch: 1 };
         let [holds, may] = [3, 7].map(|seq| VersionVector::from([(batch_log, seq)]));
         let mut collector = Collector::default();
-        collector.close(
-            GcEpoch(1),
-            Vec::new(),
-            (&holds, &may),
-            true,
-            Now { wall_ms: 9, mono_ms: 9 },
-        );
+        collector.close(GcEpoch(1), Vec::new(), (&holds, &may), true, Now::new(9, 9));
         assert_eq!(collector.stable(), (&holds, 9));
     }
 }

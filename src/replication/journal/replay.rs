@@ -188,14 +188,14 @@ impl JournalReplay {
                 let start = payload.len() - bytes.len();
                 ReplayStep::Merge(self.states(payload, start, count))
             }
-            REPLICA_STATE => self.take_replica_state(keyspace, read(&payload)?),
-            DIVIDED_STATE => {
-                let replica_state = ReplicaState::read_divided(&payload).ok_or(INVALID)?;
+            whole @ (REPLICA_STATE | DIVIDED_STATE) => {
+                let replica_state = ReplicaState::read(whole, &payload).ok_or(INVALID)?;
                 self.take_replica_state(keyspace, replica_state)
             }
             same @ (STATE_IN_SAME_GROUPS | STATE_WITH_SAME_WRITES) => {
                 let before = self.replica_state.as_ref().ok_or(INVALID)?;
-                let replica_state = read::<ReplicaState>(&payload)?.completed(same, before);
+                let replica_state =
+                    ReplicaState::read(same, &payload).ok_or(INVALID)?.completed(same, before);
                 self.take_replica_state(keyspace, replica_state)
             }
             SUSPENDED => {

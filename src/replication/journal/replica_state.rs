@@ -39,6 +39,10 @@ pub struct ReplicaState {
     pub(crate) in_sync_replicas: InSyncReplicas,
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
+    /// The encodings that all members have announced, so that a node which restarts while one is
+    /// away goes on using them. This number ends each record, unless it is 0.
+    #[serde(skip)]
+    pub(crate) common_encodings: u64,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
@@ -70,11 +74,11 @@ impl ReplicaState {
     pub(crate) fn record(&self) -> JournalRecord {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
-            return JournalRecord { kind: REPLICA_STATE, payload };
+            return self.finish(REPLICA_STATE, payload);
         }
         payload.extend(postcard::to_stdvec(&self.in_sync_replicas).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
-        JournalRecord { kind: DIVIDED_STATE, payload }
+        self.finish(DIVIDED_STATE, payload)
     }
 
     /// Encodes this state as a journal record that may omit what has not changed since `before`,
@@ -89,13 +93,20 @@ impl ReplicaState {
         if !self.unreplicated.is_empty() && self.unreplicated == before.unreplicated {
             let rest = ReplicaState { unreplicated: UnreplicatedKeys::default(), ..self.clone() };
             let payload = postcard::to_stdvec(&rest).unwrap_or_default();
-            return JournalRecord { kind: STATE_WITH_SAME_WRITES, payload };
+            return self.finish(STATE_WITH_SAME_WRITES, payload);
         }
         if !self.slot_map.is_divided() {
             return self.record();
         }
         let payload = postcard::to_stdvec(self).unwrap_or_default();
-        JournalRecord { kind: STATE_IN_SAME_GROUPS, payload }
+        self.finish(STATE_IN_SAME_GROUPS, payload)
+    }
+
+    fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
+        if self.common_encodings != 0 {
+            payload.extend(postcard::to_stdvec(&self.common_encodings).unwrap_or_default());
+        }
+        JournalRecord { kind, payload }
     }
 
     /// Fills in from `before` the fields that a record of this `kind` omits.
@@ -117,11 +128,14 @@ impl ReplicaState {
         self.slot_map.join_group(self.node, self.incarnation, group);
     }
 
-    /// Reads the payload of a record of the kind [`DIVIDED_STATE`].
-    pub(crate) fn read_divided(payload: &[u8]) -> Option<ReplicaState> {
-        let ((state, in_sync_replicas), slot_map): ((ReplicaState, InSyncReplicas), _) =
-            postcard::take_from_bytes(payload).ok()?;
-        Some(ReplicaState { in_sync_replicas, slot_map: SlotMap::read(slot_map)?, ..state })
+    /// Reads the payload of a record of any `kind` that holds such a state.
+    pub(crate) fn read(kind: u8, payload: &[u8]) -> Option<ReplicaState> {
+        let (mut state, mut rest): (ReplicaState, _) = postcard::take_from_bytes(payload).ok()?;
+        if kind == DIVIDED_STATE {
+            (state.in_sync_replicas, rest) = postcard::take_from_bytes(rest).ok()?;
+            (state.slot_map, rest) = SlotMap::take(rest)?;
+        }
+        Some(ReplicaState { common_encodings: postcard::from_bytes(rest).unwrap_or(0), ..state })
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
@@ -135,6 +149,7 @@ impl ReplicaState {
             && self.view == later.view
             && self.slot_map == later.slot_map
             && self.in_sync_replicas == later.in_sync_replicas
+            && self.common_encodings == later.common_encodings
             && self.quorum == later.quorum
             && self.epochs.are_like(&later.epochs)
     }
@@ -161,6 +176,7 @@ impl ReplicaState {
         (self.view, self.quorum) = (later.view, later.quorum);
         (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
+        self.common_encodings = later.common_encodings;
     }
 
     /// Records that states were pulled, whose upper bound is `may`.

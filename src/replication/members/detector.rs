@@ -238,7 +238,7 @@ mod tests {
     /// Runs nodes 1, 2 and so on for a minute, and returns their opinions of each other. Connected
     /// nodes announce themselves first. Every packet takes 100 ms.
     fn run(nodes: &mut [FailureDetector], minute: u64, are_connected: bool) -> Vec<Health> {
-        let at = |ms| Now { wall_ms: 1, mono_ms: minute * 60_000 + ms };
+        let at = |ms| Now::new(1, minute * 60_000 + ms);
         let ids = 1..=nodes.len() as u32;
         let pairs = ids.clone().flat_map(|node| ids.clone().map(move |peer| (node, peer)));
         let pairs = pairs.filter(|(node, peer)| node != peer);
@@ -276,7 +276,7 @@ mod tests {
         let Some(ControlMessage::Gossip(packet)) = ControlMessage::read(frame.payload()) else {
             panic!("a notice is gossip")
         };
-        let now = Now { wall_ms: 1, mono_ms: 1 };
+        let now = Now::new(1, 1);
         let mut detector = FailureDetector::new(&ReplicationSettings::for_tests(u32::MAX), 1);
         let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(1), 1);
         detector.announce_to(&peer.greeting(ClientAddress::default(), Vec::new()), now);

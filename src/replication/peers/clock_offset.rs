@@ -30,7 +30,7 @@ impl ClockOffset {
     pub fn note(&mut self, ack: &Ack, now: Now) {
         self.last = Some((ack.wall_ms, now));
         let round_trip_ms = now
-            .wall_ms
+            .system_ms
             .checked_sub(ack.echo_wall_ms)
             .and_then(|ms| ms.checked_sub(ack.echo_age_ms))
             .filter(|_| ack.echo_wall_ms != 0);
@@ -39,7 +39,7 @@ impl ClockOffset {
             // The peer had received no ack from this node yet, or a clock has jumped meanwhile.
             return;
         };
-        let here_ms = now.wall_ms - round_trip_ms / 2;
+        let here_ms = now.system_ms - round_trip_ms / 2;
         let offset_ms = ack.wall_ms.wrapping_sub(here_ms) as i64;
         // If two samples contradict each other, one of the clocks was set in between.
         if self.best().is_some_and(|(best_trip_ms, best_ms)| {
@@ -115,10 +115,10 @@ mod tests {
         };
         // This node's ack left at 1000 and took 50 ms. The peer answered 20 ms later, at 1070 by
         // this node's clock and 5060 by its own, and its ack took another 50 ms.
-        offset.note(&ack, Now { wall_ms: 1_120, mono_ms: 0 });
+        offset.note(&ack, Now::new(1_120, 0));
         assert_eq!(offset.offset_ms(), Some(3_990));
         assert_eq!(offset.surely_off_ms(), Some(3_940));
-        assert_eq!(offset.peer_ms(Now { wall_ms: 0, mono_ms: 30 }), Some(5_090));
+        assert_eq!(offset.peer_ms(Now::new(0, 30)), Some(5_090));
     }
 
     #[test]
@@ -128,7 +128,7 @@ mod tests {
             let (epoch, delivered, held, echo_age_ms) = (0, 0, 0, 0);
             let durable = TrailingField(0);
             let ack = Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable };
-            let now = Now { wall_ms: here_ms, mono_ms: here_ms };
+            let now = Now::new(here_ms, here_ms);
             offset.note(&ack, now);
             offset.peer_ms(now)
         };
@@ -136,7 +136,7 @@ mod tests {
         assert_eq!(heard_ms(2_001, 2_000, 7_000), Some(6_999), "this process stood still");
         assert_eq!(heard_ms(1_500, 7_500, 7_502), Some(1_500), "it was set");
         assert_eq!(heard_ms(9_500, 8_000, 8_002), Some(9_500), "again");
-        let ten_minutes = Now { wall_ms: 0, mono_ms: 8_002 + REMEMBERED_MS };
+        let ten_minutes = Now::new(0, 8_002 + REMEMBERED_MS);
         assert!(offset.peer_ms(ten_minutes).is_some());
         assert_eq!(offset.peer_ms(Now { mono_ms: ten_minutes.mono_ms + 1, ..ten_minutes }), None);
     }
@@ -150,7 +150,7 @@ mod tests {
             let (echo_wall_ms, echo_age_ms) = (sent_ms, 0);
             let durable = TrailingField(0);
             let ack = Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable };
-            offset.note(&ack, Now { wall_ms: sent_ms + trip_ms, mono_ms: sent_ms });
+            offset.note(&ack, Now::new(sent_ms + trip_ms, sent_ms));
             offset.offset_ms()
         };
         assert_eq!(heard(0, 1_000, 2), Some(0));

@@ -55,7 +55,7 @@ impl PeerTable {
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// recently.
     pub(crate) fn median_clock(&self, now: Now) -> Option<MedianClock> {
-        MedianClock::of(self.clocks_ms(now).chain([now.wall_ms]).collect())
+        MedianClock::of(self.clocks_ms(now).chain([now.system_ms]).collect())
     }
 
     /// Refuses states of a peer whose latest stamp would take this node's clock more than

@@ -69,7 +69,7 @@ mod tests {
         let mut greeting = identity.greeting(ClientAddress::default(), Vec::new());
         let mut boot = |peers: &mut PeerTable| {
             greeting.boot_id.start += 1;
-            peers.greeted(&greeting, Now { wall_ms: 1, mono_ms: 1 });
+            peers.greeted(&greeting, Now::new(1, 1));
         };
         boot(&mut peers);
         assert_eq!(lacking(), [None, Some(7)]);

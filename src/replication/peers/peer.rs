@@ -217,7 +217,7 @@ impl PeerState {
         (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
         self.connection = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
-        self.capabilities = self.capabilities.intersection(Capabilities::PRESUMED);
+        self.capabilities = self.capabilities.intersection(Capabilities::LASTING);
         self.standings = Standings::default();
         self.position.note_restart();
         let links = self.hang_up();

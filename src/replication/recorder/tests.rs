@@ -74,7 +74,7 @@ impl Recorder {
             hold: None,
             clock_slack_ms: 500,
             silent_ms: 1_000,
-            now: Now { wall_ms: ms + self.ahead_ms, mono_ms: ms },
+            now: Now::new(ms + self.ahead_ms, ms),
         };
         call(&mut self.recorder, &self.keyspace, &facts)
     }

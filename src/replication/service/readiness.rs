@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_node_that_could_become_a_primary_waits_the_whole_timeout() {
-        let at = |mono_ms| Now { wall_ms: 1, mono_ms };
+        let at = |mono_ms| Now::new(1, mono_ms);
         for (is_patient, wait_ms) in [(false, 1_000), (true, 5_000)] {
             let mut gate = Gate { is_patient, has_state: true, ..Gate::closed(at(0)) };
             gate.open_without_peers(false, false, 5_000, at(wait_ms - 1));

@@ -8,7 +8,7 @@ use envelope_batch::EnvelopeBatch;
 use headcount_base::Name;
 use headcount_config::Config;
 use headcount_consensus::{FOLDER, Runtime, VoterLog, run_effects};
-use headcount_node::clock::since_boot;
+use headcount_node::clock::{since_boot, unix_ms};
 use headcount_node::{Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations};
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::message::VoterRecord;
@@ -155,7 +155,7 @@ impl ConsensusThread {
         let process = ProcessId { node: NodeId(store.voter.node), start: rand::random() };
         let identity = RouterIdentity { process, address, rules };
         let mut router = Router::new(identity, bootstrap_config, settings(config), rand::random());
-        router.restore(records, now(&consensus));
+        router.restore(records, now());
         let mut work = Work::new(consensus.clone(), router, store);
         // INFO names the voter before the thread's first update.
         consensus.set_stats(work.stats());
@@ -233,7 +233,7 @@ impl Work {
             if inbox.is_ending {
                 break;
             }
-            let arrived = now(&self.consensus);
+            let arrived = now();
             for (from, frame) in inbox.envelopes {
                 self.handle(from, &frame, arrived);
             }
@@ -245,9 +245,9 @@ impl Work {
             }
             let must_tick = Instant::now() >= next_tick;
             if must_tick {
-                self.router.tick(now(&self.consensus));
+                self.router.tick(now());
             }
-            self.router.flush(now(&self.consensus));
+            self.router.flush(now());
             self.publish_configuration();
             self.run_effects();
             self.answer_changes();
@@ -260,11 +260,7 @@ impl Work {
     /// Maximum time until the next tick.
     fn pause(&self) -> Duration {
         let is_saving = !self.has_failed && self.store.as_ref().is_some_and(VoterLog::is_saving);
-        Duration::from_millis(if is_saving {
-            1
-        } else {
-            self.router.tick_in_ms(now(&self.consensus))
-        })
+        Duration::from_millis(if is_saving { 1 } else { self.router.tick_in_ms(now()) })
     }
 
     fn handle(&mut self, from: PeerId, frame: &[u8], now: Now) {
@@ -287,7 +283,7 @@ impl Work {
     fn change(&mut self, requested_change: RequestedMembershipChange) {
         let RequestedMembershipChange { change, timeout, done } = requested_change;
         self.last_batch += 1;
-        let (batch, now) = (BatchId(self.last_batch), now(&self.consensus));
+        let (batch, now) = (BatchId(self.last_batch), now());
         self.changes_pending.insert(batch, done);
         let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         self.router.change(batch, &change, now.elapsed_ms.saturating_add(timeout_ms), now);
@@ -366,7 +362,7 @@ impl Work {
             let (configuration, me) = (engine.configuration(), NodeId(self.node));
             stats.configuration = configuration.number;
             stats.voters = configuration.voters().len();
-            stats.members = self.router.voters(configuration, now(&self.consensus));
+            stats.members = self.router.voters(configuration, now());
             stats.read_quorum = configuration.current.read();
             stats.write_quorum = configuration.current.write();
             stats.is_voter = configuration.is_voter(me);
@@ -377,8 +373,8 @@ impl Work {
             stats.counts = engine.counts();
             stats.times = engine.times();
             stats.tokens = engine.tokens();
-            (stats.leases_held, stats.leases_granted) = engine.leases(now(&self.consensus));
-            stats.proposers = self.router.proposers(now(&self.consensus));
+            (stats.leases_held, stats.leases_granted) = engine.leases(now());
+            stats.proposers = self.router.proposers(now());
         }
         stats
     }
@@ -401,7 +397,7 @@ struct RouterEffects<'w> {
 
 impl Runtime for RouterEffects<'_> {
     fn now(&mut self) -> Now {
-        now(self.consensus)
+        now()
     }
 
     fn send(&mut self, to: Option<PeerId>, envelope: &Envelope) {
@@ -422,10 +418,10 @@ impl Runtime for RouterEffects<'_> {
 
 /// The current time: Unix time checked against the cluster's clocks, and time since boot, which
 /// keeps counting while the machine is suspended.
-fn now(consensus: &Consensus) -> Now {
+fn now() -> Now {
     let elapsed = since_boot();
     Now {
-        unix_ms: consensus.unix_ms(),
+        unix_ms: unix_ms(),
         elapsed_ms: elapsed.as_millis() as u64,
         elapsed_us: elapsed.as_micros() as u64,
     }

@@ -1,6 +1,6 @@
 //! Writes the deadlines of keys.
 
-use crate::forms::DeadlineWriter;
+use crate::forms::{DeadlineWriter, Entry};
 use crate::key::KeyRef;
 use crate::scope::{Keys, Written};
 
@@ -28,5 +28,21 @@ impl Keys<'_> {
         });
         self.skips_recorder = false;
         visible.unwrap_or(false)
+    }
+
+    /// Leaves the deadline of an EXPIRE that has found no key, for a write of another node that is
+    /// still on its way. Users see no change. All members must know such offers.
+    pub fn offer_deadline(&mut self, key: KeyRef<'_>, at_ms: u64) {
+        if !self.keyspace.has_peers() || at_ms <= self.now_ms {
+            return;
+        }
+        let was_quiet = std::mem::replace(&mut self.is_quiet, true);
+        if self.shard_mut(key).find(key.hash, key.name).is_none() {
+            self.insert(key, Entry::empty(key.name));
+        }
+        self.change_part(key, Written::Deadline, |entry, write| {
+            entry.edit_key(write.replica(), write, |whole| whole.offer_deadline(write, at_ms));
+        });
+        self.is_quiet = was_quiet;
     }
 }

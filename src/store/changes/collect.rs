@@ -9,7 +9,7 @@ use crate::forms::{DIRTY, Entry, NEVER_EXPIRES};
 use crate::key::KeyRef;
 use crate::table::{EntrySummary, Garbage, Keyspace};
 use headcount_base::{Name, Replica, Tag};
-use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
+use headcount_crdt::{Adoption, DeadlineRegister, GcEpoch, Key};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -44,6 +44,25 @@ impl KeyTombstones {
             .map(|((db, name), expired)| KeyTombstones::new(db, name.clone(), expired))
             .collect()
     }
+}
+
+/// What all members have confirmed of a key.
+struct Confirmed<'a> {
+    upto: GcEpoch,
+    /// The Unix time that has passed on all clocks.
+    passed_ms: u64,
+    /// Whether the key's latest tombstone is confirmed, too.
+    is_whole: bool,
+    /// The deadline tags of the incarnations that are causally stable on all members.
+    expired: &'a [Tag],
+}
+
+/// What is left to do for a key after its collection.
+struct Collected {
+    /// Whether peers have to receive the key.
+    resets: bool,
+    /// Whether an unused deadline waits for one more confirmation.
+    waits: bool,
 }
 
 /// Sorts tags, and removes duplicates.
@@ -197,36 +216,24 @@ impl Keyspace {
         // Data whose expiry is noticed only now is not confirmed yet, so it becomes a new
         // tombstone.
         self.purge_expired(shard, key, now_ms);
+        self.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
-        let mut resets = state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms);
-        let is_confirmed = entry.renewed() <= upto.0;
-        let had_member_tombstones = state.has_member_tombstones();
-        state.collect(now_ms, upto, is_confirmed, expired);
+        let confirmed = Confirmed { upto, passed_ms, is_whole: entry.renewed() <= upto.0, expired };
+        let Collected { resets, waits } = self.collect_state(&mut state, &confirmed, now_ms);
         entry.drop_superseded(expired);
         entry.recall_newest(&mut state);
-        let is_unused =
-            is_confirmed && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
-        // No batch announces that a collection member has expired, so peers may still have been
-        // writing to the key when they confirmed this GC epoch. The deadline stays until they have
-        // confirmed one more batch.
-        let waits = is_unused && had_member_tombstones && self.has_peers();
-        if is_unused && !waits {
-            state.reset_unused_deadlines(now_ms);
-        }
-        resets |= is_unused;
+        let has_offers = state.has_offers(now_ms);
         let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
         entry.set_key(state, self.me(), now_ms);
         entry.state.shrink_emptied(usize::MAX);
         self.account(key.db, entry, &before, now_ms);
-        if is_empty && !is_gone {
+        if waits || has_offers || is_empty && !is_gone {
             // A dirty entry is removed in a later GC epoch, once it has been drained.
-            self.note_tombstones(key.db, entry, false);
-        } else if waits {
-            self.note_tombstones(key.db, entry, true);
+            self.note_tombstones(key.db, entry, waits);
         }
         let after = EntrySummary::of(entry);
         if is_gone {
@@ -246,6 +253,24 @@ impl Keyspace {
         }
     }
 
+    fn collect_state(&self, state: &mut Key, confirmed: &Confirmed<'_>, now_ms: u64) -> Collected {
+        let Confirmed { upto, passed_ms, is_whole, expired } = *confirmed;
+        let resets = state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms);
+        let had_member_tombstones = state.has_member_tombstones();
+        state.collect(now_ms, upto, is_whole, expired);
+        state.drop_old_offers(passed_ms);
+        let is_unused =
+            is_whole && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
+        // No batch announces that a collection member has expired, so peers may still have been
+        // writing to the key when they confirmed this GC epoch. The deadline stays until they have
+        // confirmed one more batch.
+        let waits = is_unused && had_member_tombstones && self.has_peers();
+        if is_unused && !waits {
+            state.reset_unused_deadlines(now_ms);
+        }
+        Collected { resets: resets || is_unused, waits }
+    }
+
     /// Number of changes that garbage collection has made and that peers have to receive. The
     /// changed keys are dropped only once these changes are on disk too.
     pub fn gc_changes(&self) -> u64 {
@@ -262,7 +287,7 @@ impl Entry {
 
     /// The deadline tags of the entry's expired incarnations.
     pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> impl Iterator<Item = Tag> {
-        let all = self.deadlines(me).chain(self.superseded_deadlines());
+        let all = self.deadlines(me).chain(self.superseded_deadlines().map(|(_, it)| it));
         all.filter(move |it| it.is_past(now_ms)).map(|it| it.tag())
     }
 

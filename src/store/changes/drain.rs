@@ -220,7 +220,7 @@ impl Drain<'_> {
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
         let mut baseline = Some(Baseline { own: dirty.baseline, since: dirty.since });
-        entry.drain(self.keyspace.me(), &stable, true, |name, delta| {
+        entry.drain(self.keyspace.me(), &stable, dirty.since, true, |name, delta| {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
         entry.state.shrink_emptied(0);
@@ -249,7 +249,7 @@ impl Drain<'_> {
             entry.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
             return true;
         }
-        entry.drain(me, &stable, false, sink);
+        entry.drain(me, &stable, dirty.since, false, sink);
         if !entry.is_compact() {
             self.keyspace.set_aside_superseded(db, shard, position);
         }
@@ -268,11 +268,13 @@ fn sorted_locks<T>(keys: &[(u32, T)]) -> Vec<u32> {
 impl Entry {
     /// Passes the entry's name and its delta to `sink`, unless nothing has to be reported. The
     /// common forms are not copied. `stable` are the deadlines of causally stable incarnations,
-    /// which are left out.
+    /// which are left out. So are offers that no write after the stamp `since` can adopt: peers
+    /// that have dropped them would get them back.
     fn drain(
         &mut self,
         me: Replica,
         stable: &[Tag],
+        since: Stamp,
         has_peers: bool,
         sink: impl FnOnce(&[u8], &Delta<'_>),
     ) {
@@ -303,6 +305,7 @@ impl Entry {
             }
         }
         let mut state = self.take_delta(me);
+        state.drop_old_offers(since.ms());
         if omits_strings {
             state.omit_strings();
         }

@@ -6,8 +6,8 @@ use crate::locks::sync::RwLockWriteGuard;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, Limit, ListElement,
-    MembersDelta, Merged, Packed, Tombstones,
+    Adoption, Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, Limit,
+    ListElement, MembersDelta, Merged, Packed, Tombstones,
 };
 
 /// The result of a merge.
@@ -195,7 +195,9 @@ impl Keyspace {
     ) -> MergeOutcome {
         self.purge_in_steps(key, now_ms);
         let mut shard = self.shard(self.lock_of(key)).write();
+        self.delete_outlived(&mut shard, key, theirs, now_ms);
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
+        self.adopt_deadlines(&mut shard, key, Adoption::Cautious, now_ms);
         // A deadline alone has revived a value here that peers may have dropped. Unless they get
         // the value, they take the deadline for that of a deleted key, and reset it on all nodes.
         // They pull a string that a renewal has only left out.

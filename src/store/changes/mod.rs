@@ -5,6 +5,7 @@
 mod change_replica_id;
 mod collect;
 mod contests;
+mod deadline_rules;
 mod drain;
 mod load;
 mod merge;

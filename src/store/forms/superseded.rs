@@ -192,9 +192,23 @@ impl Entry {
         }
     }
 
-    /// The deadlines of the superseded incarnations, oldest first.
-    pub(crate) fn superseded_deadlines(&self) -> impl Iterator<Item = DeadlineRegister> {
-        self.superseded().iter().map(ExpiredIncarnation::deadline)
+    /// The ids and deadlines of the superseded incarnations, oldest first.
+    pub(crate) fn superseded_deadlines(
+        &self,
+    ) -> impl Iterator<Item = (Tag, DeadlineRegister)> + Clone {
+        self.superseded().iter().map(|it| (it.id, it.deadline()))
+    }
+
+    /// The deadline of an incarnation, whether it is set aside or not.
+    pub(crate) fn deadline_of(&self, id: Tag, me: Replica) -> Option<DeadlineRegister> {
+        let current = match self.key() {
+            Some(key) => {
+                key.incarnations().iter().find(|it| it.id() == id).map(|it| *it.deadline())
+            }
+            None => (self.id() == id).then(|| self.deadline(me)),
+        };
+        current
+            .or_else(|| Some(self.superseded()[self.state.superseded()?.position(id)?].deadline()))
     }
 
     /// The deadlines of the superseded incarnations that no closed GC epoch may have listed.

@@ -69,6 +69,8 @@ pub struct Keys<'k> {
     pub(crate) multi_key: Option<RwLockReadGuard<'k, ()>>,
     /// The script lock, held by a scope that may lock several shards. It is released last.
     pub(crate) script_guard: Option<ScriptLockGuard<'k>>,
+    /// The lock number and the hash of the first key that a script has written.
+    pub(super) first_written: Option<(u32, u64)>,
     /// Large removed values, freed after the locks are released.
     pub(crate) trash: Vec<Garbage>,
     /// Whether a background thread frees `trash`.
@@ -100,6 +102,7 @@ impl<'k> Keys<'k> {
             guards,
             multi_key: None,
             script_guard,
+            first_written: None,
             trash: Vec::new(),
             frees_later: false,
             needs_purge: false,
@@ -300,7 +303,8 @@ impl<'k> Keys<'k> {
         let (keyspace, now_ms, no_touch) = (self.keyspace, self.now_ms, self.no_touch);
         let (by, is_quiet) = (self.by, self.is_quiet);
         let noted = if self.skips_recorder { None } else { keyspace.recording.noted(&key) };
-        let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
+        let lock = keyspace.lock_of(key);
+        let is_grouped = self.groups_write(lock, key.hash);
         let shard = self.shard_by_lock(lock);
         let (mut entry, mut dirty) = shard.find_to_change(key.hash, key.name)?;
         if entry.first_expiry_ms() <= now_ms {
@@ -356,11 +360,6 @@ impl<'k> Keys<'k> {
         Some(result)
     }
 
-    /// Whether the writes of this scope have to be drained together.
-    pub(crate) fn groups_writes(&self) -> bool {
-        self.multi_key.is_some() || self.is_of_script() && self.keyspace.history.tracks_changes()
-    }
-
     /// Inserts an entry for a key that has none.
     pub(crate) fn put_new(
         &mut self,
@@ -382,7 +381,8 @@ impl<'k> Keys<'k> {
     pub(crate) fn insert(&mut self, key: KeyRef<'_>, mut entry: Entry) {
         self.note_for_recorder(&key, &entry);
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        let (lock, is_grouped) = (keyspace.lock_of(key), self.groups_writes());
+        let lock = keyspace.lock_of(key);
+        let is_grouped = self.groups_write(lock, key.hash);
         let shard = self.shard_by_lock(lock);
         keyspace.mark_new(lock, shard.dirty(), key.hash, &entry);
         if is_grouped {

@@ -232,6 +232,30 @@ impl Keys<'_> {
         matches!(self.script_guard, Some(ScriptLockGuard::Exclusive { .. }))
     }
 
+    /// Whether a write to the key with this lock number and hash has to be drained together with
+    /// others. The hash is 0 for a removal.
+    #[inline]
+    pub(crate) fn groups_write(&mut self, lock: u32, hash: u64) -> bool {
+        self.multi_key.is_some() || self.is_of_script() && self.groups_script_write(lock, hash)
+    }
+
+    /// Most scripts write one key, which peers need not forward with others. So the first key is
+    /// grouped only when a second one is written. No drain can take it before.
+    fn groups_script_write(&mut self, lock: u32, hash: u64) -> bool {
+        let keyspace = self.keyspace;
+        let (first_lock, first) = *self.first_written.get_or_insert((lock, hash));
+        if !keyspace.history.tracks_changes() || hash != 0 && (first_lock, first) == (lock, hash) {
+            return false;
+        }
+        let shard = self.shard_by_lock(first_lock);
+        if let Some(entry) = shard.dirty_position(first).and_then(|position| shard.at(position)) {
+            keyspace.group(first_lock, first, entry);
+        }
+        // The first key may get its entry only later, so all further writes are grouped.
+        self.first_written = Some((lock, 0));
+        true
+    }
+
     /// Adds keys to the scope of a script. They stay locked until the script ends or calls
     /// [`Keys::unlock_all`].
     pub fn lock<'n>(&mut self, scope: impl Into<Scope<'n>>) {
@@ -275,6 +299,7 @@ impl Keys<'_> {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
         self.guards.release();
+        self.first_written = None;
         if is_last {
             keyspace.locks.end_script();
         }

@@ -71,7 +71,7 @@ impl<'k> Keys<'k> {
         let shard = self.shard_by_lock(lock);
         shard.collected = shard.collected.max(gc_epoch);
         keyspace.removals.note_deletion(gc_epoch);
-        if self.groups_writes() {
+        if self.groups_write(lock, 0) {
             // One drain has to take the removal and the other writes of the command.
             keyspace.grouped.lock().push((lock, 0));
         }

@@ -1,5 +1,6 @@
 //! All databases of a node.
 
+use super::amendments::Amendments;
 use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
 use super::eviction_pool::EvictionState;
@@ -71,6 +72,7 @@ pub struct Keyspace {
     pub large_replies: LargeReplies,
     /// What this node has given to clients that no other node should give too.
     pub claims: CachePadded<Claims>,
+    pub amendments: Amendments,
     /// When the last GC epoch was closed.
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
@@ -122,6 +124,7 @@ impl Keyspace {
             retried: Mutex::default(),
             large_replies: LargeReplies::default(),
             claims: CachePadded::default(),
+            amendments: Amendments::default(),
             closed_ms: AtomicU64::new(0),
             gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),

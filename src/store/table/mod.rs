@@ -4,6 +4,7 @@
 //! of that a node needs.
 
 mod account;
+mod amendments;
 mod claims;
 mod deferred_frees;
 mod dropped_slots;
@@ -27,6 +28,7 @@ mod stats;
 mod watched;
 mod write_signal;
 
+pub use amendments::Amendment;
 pub use claims::{Claim, ClaimKind, Claims, Conflict};
 pub(crate) use claims::{Contestable, Created, RING_CLAIMS};
 pub(crate) use deferred_frees::Garbage;

@@ -10,7 +10,7 @@ use crate::remote::{RemoteError, call, scan_all};
 use headcount_base::key_slot;
 use headcount_base::number::parse_u64;
 use headcount_command::LocalClient;
-use headcount_command::{Args, find_keys, registry};
+use headcount_command::{Args, LATEST_MEMBER_DEADLINE_MS, find_keys, registry};
 use headcount_resp::Words;
 use headcount_store::KeyRef;
 use std::ops::RangeInclusive;
@@ -48,6 +48,8 @@ pub(crate) fn run_replicated(
     let args = absolute.as_ref().map_or(args, Args::of);
     let plain = without_option(name, args);
     let args = plain.as_ref().map_or(args, Args::of);
+    let capped = with_storable_deadline(name, args);
+    let args = capped.as_ref().map_or(args, Args::of);
     let result = match registry::named(args) {
         None => Err(UNKNOWN.to_owned()),
         Some(_) if lacks_first_key(name, args, copy) => Err(LACKING.to_owned()),
@@ -134,6 +136,22 @@ fn without_option(name: &str, args: Args<'_>) -> Option<Words> {
     };
     let kept = args.iter().enumerate().filter(|(at, _)| !left_out.contains(at));
     (!left_out.is_empty()).then(|| Words::new(kept.map(|(_, word)| word)))
+}
+
+/// Returns the command with the latest deadline that a field can have here, if it has a later one.
+/// Valkey accepts those, and programs use them for "never".
+fn with_storable_deadline(name: &str, args: Args<'_>) -> Option<Words> {
+    let mut options = (2..args.len()).take_while(|at| !is(args, *at, "fields"));
+    let at = match name {
+        "hpexpireat" => 2,
+        "hsetex" | "hgetex" => options.find(|at| is(args, *at, "pxat"))? + 1,
+        _ => return None,
+    };
+    parse_u64(args.get(at)?).filter(|at_ms| *at_ms > LATEST_MEMBER_DEADLINE_MS)?;
+    let (latest, mut all) =
+        (LATEST_MEMBER_DEADLINE_MS.to_string(), args.iter().collect::<Vec<_>>());
+    all[at] = latest.as_bytes();
+    Some(words(&all))
 }
 
 /// Returns the indexes of XX among the options of SET or MSETEX, which begin at `at`.
@@ -223,6 +241,11 @@ mod tests {
             ("XTRIM s MAXLEN ~ 5 LIMIT 2", "XTRIM s MAXLEN ~ 5 LIMIT 2"),
             ("HSETEX h EX 1 PXAT 5 FIELDS 1 ex 1", "HSETEX h PXAT 5 FIELDS 1 ex 1"),
             ("HSETEX h KEEPTTL keepttl FIELDS 1 a 1", "HSETEX h keepttl FIELDS 1 a 1"),
+            (
+                "HSETEX h PXAT 99999999999999 FIELDS 1 a 1",
+                "HSETEX h PXAT 70368744177663 FIELDS 1 a 1",
+            ),
+            ("HPEXPIREAT h 99999999999999 FIELDS 1 a", "HPEXPIREAT h 70368744177663 FIELDS 1 a"),
             ("MSETEX 1 px 1 PX 1 XX PXAT 5", "MSETEX 1 px 1 PXAT 5"),
             ("SET xx xx XX EX 1", "SET xx xx PXAT 2000"),
             ("SET xx a IFEQ xx", "SET xx a IFEQ xx"),

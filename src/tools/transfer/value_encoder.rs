@@ -128,8 +128,9 @@ impl ExpiryCommands {
         KeyCommand::new(self.get, head.into_iter().chain(members))
     }
 
-    /// Returns the command that gives members an expiry time.
+    /// Returns the command that gives members an expiry time, at most the latest that Redis takes.
     pub(crate) fn set(self, at_ms: i64, members: &[Vec<u8>]) -> KeyCommand {
+        let at_ms = at_ms.min(headcount_command::LATEST_MEMBER_DEADLINE_MS.cast_signed());
         let mut command = KeyCommand { name: self.set, ..self.get(members.iter().cloned()) };
         command.args.insert(0, at_ms.to_string().into());
         command

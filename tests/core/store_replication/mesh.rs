@@ -63,6 +63,10 @@ impl Mesh {
         for (from, to) in (0..NODES).flat_map(|from| (0..NODES).map(move |to| (from, to))) {
             self.deliver(from, to, usize::MAX);
         }
+        // A merge may have left something to forward.
+        if self.nodes.iter().any(Keyspace::has_dirty) {
+            self.spread();
+        }
     }
 
     /// Collects what is causally stable: every node has it, and every node knows that it has
@@ -178,9 +182,7 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     let mut expected = held().unwrap_or_default();
     let has_stable = node.state(key.db, key.name).unwrap_or_default() != expected;
     let before = expected.fingerprint(key.name, now_ms);
-    let is_whole = expected.merge(theirs, Tombstones::KEEP);
-    expected.remove_repeated_entries(theirs, Tombstones::KEEP);
-    expected.purge_expired(now_ms, Tombstones::KEEP);
+    node.amendments.take();
 
     let mut batch = Encoder::new(Stamp::at_ms(now_ms));
     batch.key(theirs);
@@ -188,10 +190,23 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     let decoded = Decoder::new(&bytes).expect("a batch").state().expect("a state");
     node.observe(decoded.max_stamp());
     let merged = node.merge_state(key, &decoded, Readers::Possible, now_ms);
+    // Before the merge the node may delete what has expired, and after it adopt a deadline.
+    let mut amendments = node.amendments.take().into_iter().peekable();
+    let is_amended = amendments.peek().is_some();
+    let mut amend = |state: &mut Key| {
+        amendments.next_if(|it| it.before == *state).into_iter().for_each(|it| *state = it.after);
+    };
+    amend(&mut expected);
+    let is_whole = expected.merge(theirs, Tombstones::KEEP);
+    expected.remove_repeated_entries(theirs, Tombstones::KEEP);
+    expected.purge_expired(now_ms, Tombstones::KEEP);
+    amend(&mut expected);
     // The store replaces a causally stable incarnation that a peer has created again.
     if !has_stable {
         assert_eq!((held().unwrap_or_default(), merged.whole), (expected.clone(), is_whole));
-        assert!(merged.has_changed || expected.fingerprint(key.name, now_ms) == before);
+        assert!(
+            merged.has_changed || is_amended || expected.fingerprint(key.name, now_ms) == before
+        );
     }
     merged.whole
 }

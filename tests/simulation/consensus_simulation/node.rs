@@ -81,7 +81,7 @@ impl Clock {
     /// The clocks as replication sees them, with the wall clock unchecked.
     fn unchecked(&self, now_ms: u64) -> headcount_replication::Now {
         let wall_ms = unix_ms(now_ms, self.wall_offset_ms);
-        headcount_replication::Now { wall_ms, mono_ms: self.now(now_ms).elapsed_ms }
+        headcount_replication::Now::new(wall_ms, self.now(now_ms).elapsed_ms)
     }
 }
 

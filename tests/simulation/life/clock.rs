@@ -24,7 +24,7 @@ impl Clock {
 
     pub fn now(self, at_ms: u64) -> Now {
         let mono_ms = at_ms / 1_000 * self.second_ms + at_ms % 1_000;
-        Now { wall_ms: START_MS + mono_ms, mono_ms }
+        Now::new(START_MS + mono_ms, mono_ms)
     }
 
     /// Returns the first time at which the nodes' monotonic clocks have reached `mono_ms`.

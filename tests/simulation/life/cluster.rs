@@ -5,8 +5,9 @@ use super::commands::execute;
 use super::network::Connection;
 use super::process::{Process, address_of};
 use headcount_base::Replica;
+use headcount_base::clock::CheckedClock;
 use headcount_replication::{JournalRecord, LinkId, Now};
-use headcount_store::{KeyRef, Mode};
+use headcount_store::{KeyRef, Keys, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -31,8 +32,19 @@ enum State {
     StartsAt(u64),
 }
 
+/// What differs between the runs of one workload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Conditions {
+    pub seed: u64,
+    /// What a message from one node to another takes beyond a millisecond.
+    pub delays_ms: [[u64; NODES]; NODES],
+    /// How far the clock of each machine is ahead.
+    pub offsets_ms: [i64; NODES],
+}
+
 #[derive(Default)]
 struct Machine {
+    checked: CheckedClock,
     id: u32,
     process: Option<Process>,
     state: State,
@@ -43,6 +55,11 @@ struct Machine {
 }
 
 impl Machine {
+    fn serving(&mut self) -> Option<&mut Process> {
+        let process = self.process.as_mut().filter(|_| self.state == State::Running);
+        process.filter(|it| it.engine().readiness().is_ready())
+    }
+
     fn awake(&mut self) -> Option<&mut Process> {
         self.process.as_mut().filter(|_| self.state != State::Paused)
     }
@@ -50,6 +67,7 @@ impl Machine {
 
 pub struct SimulatedCluster {
     clock: Clock,
+    pub conditions: Conditions,
     now_ms: u64,
     machines: [Machine; NODES],
     connections: BTreeMap<LinkId, Connection>,
@@ -61,11 +79,12 @@ pub struct SimulatedCluster {
 }
 
 impl SimulatedCluster {
-    pub fn start(clock: Clock) -> SimulatedCluster {
-        let mut random = Random::new(1, 1);
+    pub fn start(clock: Clock, conditions: Conditions) -> SimulatedCluster {
+        let mut random = Random::new(conditions.seed + 1, 1);
         let machine = |_| Machine { id: random.next() as u32, ..Machine::default() };
         let mut cluster = SimulatedCluster {
             clock,
+            conditions,
             now_ms: 0,
             machines: std::array::from_fn(machine),
             connections: BTreeMap::new(),
@@ -79,13 +98,29 @@ impl SimulatedCluster {
         cluster
     }
 
-    fn now(&self) -> Now {
-        self.clock.now(self.now_ms)
+    fn now(&self, node: usize) -> Now {
+        let Now { wall_ms, mono_ms, .. } = self.clock.now(self.now_ms);
+        let system_ms = wall_ms.saturating_add_signed(self.conditions.offsets_ms[node]);
+        Now { wall_ms: self.machines[node].checked.check(system_ms, mono_ms), system_ms, mono_ms }
+    }
+
+    /// Runs a command on a key. Returns `None` if the node does not serve clients.
+    pub fn with_key<R: Clone>(
+        &mut self,
+        node: usize,
+        name: &str,
+        command: impl FnOnce(&mut Keys<'_>, KeyRef<'_>) -> R,
+    ) -> Option<R> {
+        let (now, key) = (self.now(node), KeyRef::new(0, name.as_bytes()));
+        Some(self.machines[node].serving()?.run(|_, keyspace| {
+            keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
+            command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms), key)
+        }))
     }
 
     fn start_process(&mut self, node: usize) {
         let seeds = [address_of(self.machines[if node == 0 { 2 } else { 0 }].id)];
-        let (now, machine) = (self.now(), &mut self.machines[node]);
+        let (now, machine) = (self.now(node), &mut self.machines[node]);
         let replica = Replica { node: machine.id, epoch: self.random.next() as u32 };
         machine.process = Some(Process::start(replica, &seeds, &machine.log, now));
         machine.state = State::Running;
@@ -95,6 +130,7 @@ impl SimulatedCluster {
 
     fn end_process(&mut self, node: usize) {
         self.disconnect(node);
+        self.machines[node].checked = CheckedClock::new();
         self.machines[node].process.take().expect("a running node").end();
     }
 
@@ -111,8 +147,8 @@ impl SimulatedCluster {
         }
     }
 
-    fn sync(&mut self, node: usize) {
-        let (now, machine) = (self.now(), &mut self.machines[node]);
+    pub fn sync(&mut self, node: usize) {
+        let (now, machine) = (self.now(node), &mut self.machines[node]);
         let records = machine.awake().map(|process| process.sync(now)).unwrap_or_default();
         self.totals.disk_bytes += records.iter().map(|it| it.payload.len() as u64).sum::<u64>();
         machine.log.extend(records);
@@ -158,7 +194,7 @@ impl SimulatedCluster {
     }
 
     fn receive(&mut self, node: usize) -> io::Result<()> {
-        let (now, closed) = (self.now(), take(&mut self.machines[node].closed));
+        let (now, closed) = (self.now(node), take(&mut self.machines[node].closed));
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
         process.run(|engine, _| closed.iter().for_each(|link| engine.closed(*link, now)));
         let mut blocked_senders = Vec::new();
@@ -181,7 +217,7 @@ impl SimulatedCluster {
     }
 
     fn tick(&mut self, node: usize) {
-        let now = self.now();
+        let now = self.now(node);
         let Some(process) = self.machines[node].awake() else { return };
         let is_due = process.due_ms() <= now.mono_ms;
         let (dials, closings) = process.run(|engine, keyspace| {
@@ -192,6 +228,11 @@ impl SimulatedCluster {
             });
             (dials, engine.take_closings())
         });
+        if is_due {
+            let (median, slack_ms) = process
+                .run(|engine, _| (engine.median_clock(now), engine.settings().clock_slack_ms()));
+            self.machines[node].checked.follow(median, slack_ms, now.mono_ms);
+        }
         closings.into_iter().for_each(|(link, _)| self.close(link));
         dials.iter().flatten().for_each(|dial| self.dial(node, &dial.address));
     }
@@ -199,17 +240,19 @@ impl SimulatedCluster {
     /// Connects to an address. The handshake takes no time.
     fn dial(&mut self, from: usize, address: &str) {
         self.last_link += 1;
-        let (now, link) = (self.now(), self.last_link);
+        let (now, link) = (self.now(from), self.last_link);
         let Some(dialler) = self.machines[from].awake() else { return };
         let greeting = dialler.run(|engine, _| engine.greeting());
         let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
         let to = to.filter(|to| self.cut_off.is_none_or(|node| node != from && node != *to));
+        let then = self.now(to.unwrap_or(from));
         let answer = to.and_then(|to| self.machines[to].awake()).map(|acceptor| {
             acceptor
-                .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), now)))
+                .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), then)))
         });
         if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
-            self.connections.insert(link, Connection::new(from, to));
+            self.connections
+                .insert(link, Connection::new(from, to, 1 + self.conditions.delays_ms[from][to]));
         }
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, keyspace| match answer.clone() {
@@ -268,17 +311,13 @@ impl Cluster for SimulatedCluster {
     }
 
     fn call(&mut self, node: usize, commands: &[(&str, Command<'_>)]) -> io::Result<Answer> {
-        let (now, second_ms, machine) =
-            (self.now(), self.clock.second_ms, &mut self.machines[node]);
-        let process = machine.process.as_mut().filter(|_| machine.state == State::Running);
-        let Some(process) = process.filter(|it| it.engine().readiness().is_ready()) else {
+        if self.machines[node].serving().is_none() {
             return Ok(Answer::Unavailable);
-        };
-        let replies = commands.iter().map(|(name, command)| {
-            process.run(|_, keyspace| {
-                let key = KeyRef::new(0, name.as_bytes());
-                let mut keys = keyspace.open(key, Mode::Exclusive, now.wall_ms);
-                execute(&mut keys, key, *command, second_ms).map_err(|error| format!("{error:?}"))
+        }
+        let second_ms = self.clock.second_ms;
+        let replies = commands.iter().filter_map(|(name, command)| {
+            self.with_key(node, name, |keys, key| {
+                execute(keys, key, *command, second_ms).map_err(|error| format!("{error:?}"))
             })
         });
         let replies: Result<Vec<_>, String> = replies.collect();

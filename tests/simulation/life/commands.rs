@@ -16,8 +16,12 @@ pub fn execute(
     let after = |ttl_s: u64| now_ms + ttl_s * second_ms;
     Ok(match command {
         Command::Incr => Reply::Integer(keys.add(key, 1)?),
+        Command::Expire { ttl_s } if !keys.exists(key)? => {
+            keys.offer_deadline(key, after(ttl_s));
+            Reply::Integer(0)
+        }
         Command::Expire { ttl_s } => {
-            Reply::Integer((keys.exists(key)? && keys.set_deadline(key, Some(after(ttl_s)))).into())
+            Reply::Integer(keys.set_deadline(key, Some(after(ttl_s))).into())
         }
         Command::Ttl => match keys.deadline(key)? {
             None => Reply::NO_KEY,

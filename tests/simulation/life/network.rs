@@ -3,7 +3,6 @@
 use headcount_replication::FrameReader;
 use std::collections::VecDeque;
 
-const DELAY_MS: u64 = 1;
 /// 4 Mbit/s, so that catching up takes seconds although there is little data.
 const BYTES_PER_MS: u64 = 500;
 /// The sockets take no further frame while they hold this much.
@@ -15,6 +14,7 @@ const SEGMENT_BYTES: usize = 16 << 10;
 pub struct Connection {
     pub from: usize,
     pub to: usize,
+    delay_ms: u64,
     pub frames_sent: u32,
     pub reader: FrameReader,
     /// The segments in transit, each with the time of its arrival.
@@ -25,9 +25,18 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(from: usize, to: usize) -> Connection {
+    pub fn new(from: usize, to: usize, delay_ms: u64) -> Connection {
         let (reader, segments) = (FrameReader::new(1 << 30), VecDeque::new());
-        Connection { from, to, frames_sent: 0, reader, segments, buffered_bytes: 0, busy_until: 0 }
+        Connection {
+            from,
+            to,
+            delay_ms,
+            frames_sent: 0,
+            reader,
+            segments,
+            buffered_bytes: 0,
+            busy_until: 0,
+        }
     }
 
     pub fn has_room(&self) -> bool {
@@ -39,7 +48,8 @@ impl Connection {
         self.buffered_bytes += frame.len();
         for segment in frame.chunks(SEGMENT_BYTES) {
             self.busy_until = self.busy_until.max(now_ms * BYTES_PER_MS) + segment.len() as u64;
-            self.segments.push_back((self.busy_until / BYTES_PER_MS + DELAY_MS, segment.to_vec()));
+            self.segments
+                .push_back((self.busy_until / BYTES_PER_MS + self.delay_ms, segment.to_vec()));
         }
     }
 

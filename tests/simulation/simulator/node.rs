@@ -92,11 +92,9 @@ impl Node {
     }
 
     pub fn now(&self, now_ms: u64) -> Now {
-        Now {
-            wall_ms: (START_MS + now_ms).saturating_add_signed(self.offset_ms),
-            // Monotonic clocks start at a different value on each machine.
-            mono_ms: now_ms + self.mono_start_ms(),
-        }
+        let wall_ms = (START_MS + now_ms).saturating_add_signed(self.offset_ms);
+        // Monotonic clocks start at a different value on each machine.
+        Now::new(wall_ms, now_ms + self.mono_start_ms())
     }
 
     /// Converts a time of the node's monotonic clock to virtual time.

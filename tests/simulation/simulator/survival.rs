@@ -7,7 +7,7 @@
 
 use super::allowances::Allowance;
 use super::keys::is_typed;
-use super::oracle::{EventId, KeyContents};
+use super::oracle::{EventId, KeyContents, Origin, record_amendment};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
@@ -122,6 +122,21 @@ impl World<'_> {
         let Some(process) = &self.nodes[node].process else { return };
         let last_batch = process.engine.status_without_keys(self.now(node)).stream_batches;
         self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
+    }
+
+    /// Records the writes that the nodes have made by themselves, as if clients had.
+    pub fn record_amendments(&mut self) -> Result<(), String> {
+        for node in 0..self.nodes.len() {
+            let Some(process) = &self.nodes[node].process else { continue };
+            let (epoch, drain) =
+                (process.engine.settings().epoch, process.engine.progress().ticket());
+            let origin = Origin { process: process.number, epoch, drain };
+            for amendment in process.keyspace.amendments.take() {
+                record_amendment(&mut self.history, origin, &amendment)?;
+                self.note_acknowledged(node);
+            }
+        }
+        Ok(())
     }
 
     /// Records which other nodes have the events that a node has acknowledged. To be called before

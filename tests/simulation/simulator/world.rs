@@ -201,7 +201,7 @@ impl<'p> World<'p> {
                 self.postpone(node, event);
                 continue;
             }
-            let happened = self.happen(event);
+            let happened = self.happen(event).and_then(|()| self.record_amendments());
             self.note_changes();
             let broken = self.broken.take().map_or(Ok(()), Err);
             happened.and(broken).map_err(|error| format!("at {at_ms} ms: {error}"))?;

@@ -127,7 +127,7 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
 }
 
 pub fn at(ms: u64) -> Now {
-    Now { wall_ms: 1_000_000 + ms, mono_ms: ms }
+    Now::new(1_000_000 + ms, ms)
 }
 
 pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {

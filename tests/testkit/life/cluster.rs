@@ -69,7 +69,7 @@ impl Reply {
     pub const NO_EXPIRY: Reply = Reply::Integer(-1);
 
     /// Reads the reply as a count, which is 0 for a missing key.
-    pub(super) fn count(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         match self {
             Reply::Integer(count) => u64::try_from(*count).unwrap_or(0),
             Reply::String(digits) => digits.parse().unwrap_or(0),

@@ -111,12 +111,12 @@ impl PeerState {
 
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
     /// A peer that does not say when somebody waits always gets it at once. A version
-    /// report goes with it, unless the peer `is_remote`.
-    pub(crate) fn ack_batch(&mut self, is_remote: bool, now: Now) -> u64 {
+    /// report goes with it, if the peer `needs_report`.
+    pub(crate) fn ack_batch(&mut self, needs_report: bool, now: Now) -> u64 {
         let due_ms =
             now.mono_ms + if self.knows(Capability::AckRequests) { ACK_DELAY_MS } else { 0 };
         match &mut self.out {
-            Some(out) if is_remote => out.ack_by(due_ms),
+            Some(out) if !needs_report => out.ack_by(due_ms),
             Some(out) => out.report_by(due_ms),
             None => {}
         }
@@ -151,7 +151,7 @@ impl PeerState {
         let (Some(out), Some(replica)) = (&mut self.out, self.replica) else { return };
         let ack = || {
             let (echo_wall_ms, echo_age_ms) = self.clock.offset.echo(now);
-            let ([delivered, held, durable], wall_ms) = (arrived(replica), now.wall_ms);
+            let ([delivered, held, durable], wall_ms) = (arrived(replica), now.system_ms);
             let (epoch, durable) = (replica.epoch, TrailingField(durable));
             Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable }
         };

@@ -1,0 +1,117 @@
+//! Gives a deadline to an incarnation that its EXPIRE has not reached (rules D1 and D3 in
+//! docs/design/expiry.md).
+//!
+//! An EXPIRE that finds no key may have overtaken the write that creates it. It leaves an *offer*:
+//! an incarnation that has only the deadline, and that is never written to. An incarnation with a
+//! value and no deadline *adopts* the deadline of an offer, or of another incarnation.
+
+use super::Key;
+use crate::{DeadlineRegister, Incarnation, Write};
+use headcount_base::{Stamp, Tag, is_planted};
+
+/// How much later than an offer a key may be stamped as created, and still adopt it. Clocks differ
+/// by less, so a later key cannot be the one that the EXPIRE was meant for.
+const REACH_MS: u64 = 2_000;
+
+/// Which deadlines an incarnation may adopt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Adoption {
+    /// The incarnation's own EXPIRE may still be on its way. It adopts only a future deadline, and
+    /// only if it would not have expired with the same time to live before that deadline was set.
+    Cautious,
+    /// The node has the writes of all members, so any deadline applies.
+    Confirmed,
+}
+
+impl Incarnation {
+    pub(super) fn is_offer(&self) -> bool {
+        self.id.replica.is_for_deadlines() && self.has_only_deadline()
+    }
+
+    /// Whether this is an offer that no key which is created from `now_ms` on can adopt.
+    fn is_old_offer(&self, now_ms: u64) -> bool {
+        self.is_offer() && self.deadline.tag().stamp.ms() + REACH_MS < now_ms
+    }
+
+    /// Whether the `deadline` of the incarnation `of` applies to this one, which has none.
+    fn may_adopt(&self, of: Tag, deadline: DeadlineRegister, created: Stamp) -> bool {
+        let (tag, own) = (deadline.tag(), self.deadline.tag());
+        let is_in_time = created < tag.stamp || !deadline.is_past(created.ms());
+        if !of.replica.is_for_deadlines() {
+            return is_in_time && tag > self.id.max(own);
+        }
+        // A write withdraws the offers that it has seen, so the others are concurrent with it. Only
+        // a SET or PERSIST of a later millisecond wins over them.
+        let is_cleared = own.stamp >= created && own.stamp.ms() > tag.stamp.ms();
+        is_in_time && !is_cleared && created.ms() <= tag.stamp.ms() + REACH_MS
+    }
+}
+
+impl Key {
+    /// Leaves the deadline of an EXPIRE that has found no key. It replaces this replica's last one.
+    pub fn offer_deadline(&mut self, write: &Write, at_ms: u64) {
+        let replica = write.replica().for_deadlines();
+        let own = self.offers_mut(write.now_ms).find(|offer| offer.id.replica == replica);
+        if let Some(offer) = own {
+            return offer.deadline.write(write.tag, Some(at_ms));
+        }
+        // The tag of a deadline has to exceed the id of its incarnation.
+        let mut offer = Incarnation::new(Tag::new(Stamp(write.stamp().0 - 1), replica));
+        offer.deadline.write(write.tag, Some(at_ms));
+        self.put_back([Key { incarnations: [offer].into() }]);
+    }
+
+    /// Withdraws the offers, because a later command decides the deadline.
+    pub(super) fn withdraw_offers(&mut self, now_ms: u64) {
+        self.offers_mut(now_ms).for_each(|offer| offer.deadline.reset());
+    }
+
+    /// Whether the key has an offer that has not expired.
+    pub fn has_offers(&self, now_ms: u64) -> bool {
+        self.incarnations.iter().any(|it| it.is_offer() && !it.is_past(now_ms))
+    }
+
+    /// Drops the offers that no key which is created from `from_ms` on can adopt.
+    pub fn drop_old_offers(&mut self, from_ms: u64) {
+        self.incarnations.retain(|incarnation| !incarnation.is_old_offer(from_ms));
+    }
+
+    /// Gives each incarnation that has a value and no deadline the latest one that it may adopt.
+    /// `set_aside` has the ids and deadlines of further incarnations of the key. Returns whether
+    /// peers have to receive a change.
+    pub fn adopt_deadlines(
+        &mut self,
+        write: &Write,
+        adoption: Adoption,
+        set_aside: impl Iterator<Item = (Tag, DeadlineRegister)> + Clone,
+    ) -> bool {
+        let mut has_changed = false;
+        for at in (0..self.incarnations.len()).filter(|_| !is_planted!(DeadlineNotAdopted)) {
+            let mine = &self.incarnations[at];
+            let types = mine.live_types().filter(|(_, kind)| kind.rules().takes_deadline);
+            let (Some((created, _)), None) = (types.max(), mine.deadline.at_ms()) else { continue };
+            let applies = |(of, deadline): &(Tag, DeadlineRegister)| {
+                let Some(at_ms) = deadline.at_ms() else { return false };
+                let set_ms = deadline.tag().stamp.ms();
+                let is_near = set_ms.saturating_sub(created.ms()) <= at_ms.saturating_sub(set_ms);
+                (adoption == Adoption::Confirmed || is_near && at_ms > write.now_ms)
+                    && mine.may_adopt(*of, *deadline, created)
+            };
+            let all = self.incarnations.iter().map(|it| (it.id, it.deadline));
+            let deadlines = all.chain(set_aside.clone()).filter(applies).map(|(_, it)| it);
+            let Some(latest) = deadlines.max_by_key(DeadlineRegister::tag) else { continue };
+            // With the deadline's own tag all nodes get the same result. But that of an expired
+            // one may be marked as causally stable already.
+            let keeps_tag =
+                latest.tag() > mine.id.max(mine.deadline.tag()) && !latest.is_past(write.now_ms);
+            let tag = if keeps_tag { latest.tag() } else { write.tag };
+            self.incarnations[at].deadline.write(tag, latest.at_ms());
+            has_changed = true;
+        }
+        has_changed
+    }
+
+    fn offers_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
+        self.incarnations.iter_mut().filter(move |it| it.is_offer() && !it.is_past(now_ms))
+    }
+}

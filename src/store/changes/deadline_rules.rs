@@ -1,0 +1,89 @@
+//! The writes by which a node settles races of deadlines that a merge alone would get wrong
+//! (docs/design/expiry.md). They enter the node's batch log, so a replay need not repeat them.
+
+use crate::forms::{Entry, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
+use crate::key::KeyRef;
+use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
+use headcount_base::Tag;
+use headcount_crdt::{Adoption, Incarnation, Key, Write};
+
+impl Keyspace {
+    /// Deletes the expired incarnations that `theirs` has created again, before it is merged. Only
+    /// the node that wrote a deadline does so. Another one may be replaying old batches, and get a
+    /// renewal next.
+    pub(super) fn delete_outlived(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        theirs: &Key,
+        now_ms: u64,
+    ) {
+        let Some(entry) = shard.find(key.hash, key.name) else { return };
+        let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash));
+        let decides = |tag: Tag| tag.replica.node == me.node && stable.binary_search(&tag).is_err();
+        let is_later = |theirs: &Incarnation| {
+            let mine = entry.deadline_of(theirs.id(), me);
+            mine.is_some_and(|mine| decides(mine.tag()) && theirs.is_created_after(&mine))
+        };
+        if self.has_peers() && theirs.incarnations().iter().any(is_later) {
+            self.amend(shard, key, now_ms, |entry, state, write| {
+                entry.recall_for_merge(state, theirs);
+                state.delete_outlived(write, theirs, decides)
+            });
+        }
+    }
+
+    /// Lets the incarnations of a key that have no deadline adopt one.
+    pub(super) fn adopt_deadlines(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        adoption: Adoption,
+        now_ms: u64,
+    ) {
+        let Some(entry) = shard.find(key.hash, key.name) else { return };
+        let all = entry.key().map_or(&[][..], Key::incarnations);
+        let lacks_deadline = entry.expires_at_ms() == NEVER_EXPIRES
+            || all.iter().any(|it| it.deadline().at_ms().is_none());
+        let takes_expired = adoption == Adoption::Confirmed;
+        let has_others = all.len() > 1 || takes_expired && entry.has_superseded();
+        if self.has_peers() && entry.flags.has(VISIBLE) && lacks_deadline && has_others {
+            self.amend(shard, key, now_ms, |entry, state, write| {
+                let set_aside = entry.superseded_deadlines().take_while(|_| takes_expired);
+                state.adopt_deadlines(write, adoption, set_aside)
+            });
+        }
+    }
+
+    /// Edits the state of a key. If `edit` returns true, the change is sent to peers.
+    fn amend(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry, &mut Key, &Write) -> bool,
+    ) {
+        self.purge_expired(shard, key, now_ms);
+        let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) else { return };
+        let before = EntrySummary::of(entry);
+        let recorded = self.amendments.are_recorded().then(|| entry.to_full_key(self.me()));
+        let mut state = entry.take_key(self.me());
+        let has_changed = edit(entry, &mut state, &self.write(now_ms));
+        entry.set_key(state, self.me(), now_ms);
+        self.account(key.db, entry, &before, now_ms);
+        if has_changed {
+            entry.flags.lower(ONLY_DEADLINE);
+            self.mark(self.lock_of(key), dirty, key.hash, entry);
+        }
+        if let Some(before) = recorded.filter(|_| has_changed) {
+            let (name, after) = (entry.name.clone(), entry.to_full_key(self.me()));
+            self.amendments.record(Amendment { db: key.db, name, before, after });
+        }
+        let after = EntrySummary::of(entry);
+        shard.note_change(key, before, after, now_ms, &self.sweep);
+        if has_changed {
+            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
+            self.notify_change(shard, key, 0);
+        }
+    }
+}

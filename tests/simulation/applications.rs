@@ -1,0 +1,43 @@
+//! Applications whose keys expire, on three nodes with at most one fault. They judge by the replies
+//! alone, and know nothing of incarnations or merges.
+
+mod limiter;
+mod long_lived;
+mod scenario;
+mod session;
+
+use crate::seeds::seeds;
+use scenario::{Scenario, User};
+
+const SEEDS: u64 = 40;
+
+fn run(seed: u64) -> Result<(), String> {
+    let mut scenario = Scenario::new(seed);
+    let mut users: Vec<Box<dyn User>> = Vec::new();
+    for number in 0..8 {
+        users.push(Box::new(limiter::Limiter::new(number, &mut scenario.random)));
+    }
+    users.extend((0..3).map(|number| Box::new(session::Session::new(number)) as _));
+    users.push(Box::new(long_lived::LongLived));
+    scenario.run(&mut users)
+}
+
+#[test]
+fn limiters_and_sessions_get_what_they_would_from_one_server() {
+    let failure = |seed| run(seed).err().map(|error| format!("HEADCOUNT_SEED={seed}: {error}"));
+    let failures: Vec<String> = seeds(SEEDS).filter_map(failure).take(20).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[cfg(debug_assertions)]
+#[test]
+fn each_rule_of_expiry_is_needed() {
+    use headcount_base::planted::{Bug, plant};
+    for bug in [Bug::DeadlineNotAdopted, Bug::ExpiredKeyJoinsNew, Bug::ClockNotChecked] {
+        plant(Some(bug));
+        let found = (0..400).find(|seed| run(*seed).is_err());
+        plant(None);
+        let seed = found.unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+        assert_eq!(run(seed), Ok(()), "seed {seed} fails without {bug:?}, too");
+    }
+}

@@ -1,0 +1,62 @@
+//! Checks the writes that a node makes by itself, and records them in the history. Each has to be
+//! what one server would do with the clients' commands in the order of their stamps.
+
+use super::super::keys::{KEY_IDS, key_of, show};
+use super::contents::{IncarnationContents, KeyContents};
+use super::history::{DeadlineWrite, Effect, Event, History, Origin};
+use headcount_store::Amendment;
+
+/// Records an amendment. The keys of the other types have no deadlines in the history.
+pub fn record_amendment(
+    history: &mut History,
+    origin: Origin,
+    amendment: &Amendment,
+) -> Result<(), String> {
+    let is_it =
+        |key_id: &_| (key_of(*key_id).db, key_of(*key_id).name) == (amendment.db, &amendment.name);
+    let Some(key_id) = (0..KEY_IDS).find(is_it) else { return Ok(()) };
+    let before = KeyContents::of(history, key_id, &amendment.before)?;
+    let mut event = Event::new(origin, key_id, Effect::Other);
+    for (known, after) in before.incarnations.iter().zip(amendment.after.incarnations()) {
+        let deadline = DeadlineWrite {
+            write_id: after.deadline().tag().into(),
+            at_ms: after.deadline().at_ms(),
+        };
+        let mut commands = history.of(key_id).map(|(_, event)| event);
+        let is_right = match (known.deadline.at_ms, deadline.at_ms) {
+            _ if known.deadline == deadline => continue,
+            (None, Some(_)) => {
+                event.set_deadlines.push((known.id, deadline));
+                commands.any(|command| covers(command, deadline, known))
+            }
+            (Some(at_ms), None) => {
+                event.resets.extend(known.events().map(|id| (known.id, id)));
+                event.cleared_deadlines.push((known.id, known.deadline.write_id));
+                commands
+                    .any(|command| command.births.iter().any(|(.., stamp)| stamp >> 16 >= at_ms))
+            }
+            _ => false,
+        };
+        if !is_right {
+            return Err(format!(
+                "{}: no command explains {deadline:?} for {known:?}",
+                show(key_id)
+            ));
+        }
+        event.is_loose |= known.events().any(|id| history.is_loose(id));
+    }
+    history.record(event);
+    Ok(())
+}
+
+/// Whether a command has set this time after any SET or PERSIST of an incarnation, and the
+/// incarnation existed before that command or that time.
+fn covers(command: &Event, adopted: DeadlineWrite, incarnation: &IncarnationContents) -> bool {
+    let created = incarnation.created.values().copied().filter(|stamp| *stamp > 0).min();
+    command.set_deadlines.iter().any(|(_, set)| {
+        let is_in_time = |stamp: u64| stamp < set.write_id.stamp || Some(stamp >> 16) < set.at_ms;
+        set.at_ms == adopted.at_ms
+            && set.write_id > incarnation.deadline.write_id
+            && created.is_some_and(is_in_time)
+    })
+}
