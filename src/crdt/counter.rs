@@ -147,6 +147,11 @@ impl Counter {
         self.base.write(tag, value.into());
     }
 
+    /// Makes the base an update of the string with this origin (see [`Register`]).
+    pub fn set_origin(&mut self, origin: Tag) {
+        self.base.set_origin(origin);
+    }
+
     /// Changes the writer of the base from `from` to `to`. No other node may have received the base
     /// yet.
     pub(super) fn attribute_base(&mut self, from: Replica, to: Replica) {

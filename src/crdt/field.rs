@@ -370,6 +370,9 @@ impl Value for Field {
         if counter.has_overlays() {
             return Err(Malformed("a field with bits"));
         }
+        if counter.base().is_update() {
+            return Err(Malformed("a field with an origin"));
+        }
         Ok(Field::of_counter(counter))
     }
 }

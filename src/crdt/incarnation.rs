@@ -96,7 +96,13 @@ impl Incarnation {
         self.collections.merge(&other.collections, tombstones)
     }
 
-    pub fn has_value(&self) -> bool {
+    /// Whether a DEL would change anything. Expired members count, because they may be renewed.
+    pub fn is_deletable(&self) -> bool {
+        self.has_value()
+            || self.collections.each().any(|(_, members)| members.has_live_tombstones())
+    }
+
+    pub(super) fn has_value(&self) -> bool {
         self.counter.has_value() || self.collections.each().any(|(_, members)| !members.is_empty())
     }
 

@@ -78,7 +78,7 @@ pub use reading::{LayeredBase, StringParts, Visible};
 pub use register::Register;
 pub use repeats::{Cancel, RepeatedCell, RepeatedCounts};
 pub(crate) use replica_map::ReplicaMap;
-pub use score::{Score, SortedSet};
+pub use score::{Score, ScoreRule, SortedSet};
 pub use set::Set;
 pub use stream::{
     ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryId, GroupProgress, Ledger,

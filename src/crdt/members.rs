@@ -150,6 +150,8 @@ pub trait FullMembers: Members {
     fn max_stamp(&self) -> Stamp;
     fn reset(&mut self, tombstones: Tombstones);
     fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool;
+    /// Whether an expired or removed member still has a live dot.
+    fn has_live_tombstones(&self) -> bool;
     fn restore_unexpired(&mut self, now_ms: u64);
     fn collect(&mut self, upto: GcEpoch, whole: bool);
     fn encode(&self, out: &mut Encoder);

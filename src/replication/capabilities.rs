@@ -24,6 +24,8 @@ pub enum Capability {
     Consent,
     /// The node tells the offer of a deadline from an incarnation that can be written to.
     DeadlineOffers,
+    /// The node reads the origins of strings (SET with XX) and the rules of scores (ZADD with GT).
+    ConditionalWrites,
 }
 
 impl Capability {
@@ -34,6 +36,7 @@ impl Capability {
         Capability::QuietGroups,
         Capability::Consent,
         Capability::DeadlineOffers,
+        Capability::ConditionalWrites,
     ];
 }
 
@@ -54,8 +57,9 @@ impl Capabilities {
 
     /// What a peer keeps when it restarts. Besides what is presumed, these are encodings of data:
     /// a node cannot go back to a release that lacks them. Each boot has to announce the rest.
-    pub(crate) const LASTING: Capabilities =
-        Capabilities::PRESUMED.with(Capability::DeadlineOffers, true);
+    pub(crate) const LASTING: Capabilities = Capabilities::PRESUMED
+        .with(Capability::DeadlineOffers, true)
+        .with(Capability::ConditionalWrites, true);
 
     /// The lasting capabilities that are not presumed, as they are stored on disk.
     pub(crate) fn to_stored(self) -> u64 {

@@ -37,4 +37,4 @@ pub use watchers::{
 };
 
 pub use headcount_config::EventClasses;
-pub use headcount_crdt::{Deadline, End, EntryId, Kind, MemberDeadline, Side};
+pub use headcount_crdt::{Deadline, End, EntryId, Kind, MemberDeadline, ScoreRule, Side};

@@ -81,10 +81,15 @@ impl Cluster {
 
     /// Shuts a node down regularly, and starts it again with its files.
     pub fn restart(&mut self, node: usize) {
+        self.restart_unconnected(node);
+        self.wait_for_links();
+    }
+
+    /// As [`Cluster::restart`], without waiting for the node's links.
+    pub fn restart_unconnected(&mut self, node: usize) {
         let server = self.nodes[node].as_mut().expect("a node that runs");
         server.send_signal(Signal::TERM);
         server.start_again();
-        self.wait_for_links();
     }
 
     fn end(&mut self, node: usize, signal: Signal) {

@@ -131,6 +131,28 @@ fn an_expire_that_found_nothing_spares_a_key_that_is_created_later() {
 }
 
 #[test]
+fn a_write_to_a_key_whose_deadline_is_delayed_ends_with_it() {
+    let mut mesh = Mesh::new();
+    for node in [0, 1] {
+        open(&mesh, node).add(key(), 1).expect("a counter");
+    }
+    expire_in(&mesh, 0, 10);
+    mesh.now_ms += 20;
+    open(&mesh, 0).add(key(), 1).expect("a counter");
+    expire_in(&mesh, 0, 10);
+    expire_in(&mesh, 1, 60_000);
+    mesh.now_ms += 20;
+    assert!(open(&mesh, 1).set_deadline(key(), None));
+    mesh.spread();
+    // The newest incarnation has expired, and the first one has no deadline.
+    expire_in(&mesh, 2, 10);
+    mesh.now_ms += 20;
+    assert_eq!(open(&mesh, 0).add(key(), 1), Ok(3));
+    mesh.collect(&[true; 3]);
+    assert_eq!(deadlines(&mesh), [None; 3]);
+}
+
+#[test]
 fn a_key_that_is_created_after_an_unseen_one_has_expired_is_new() {
     for (nth, write) in WRITES.into_iter().enumerate() {
         for has_deadline in [false, true] {
@@ -183,5 +205,16 @@ fn a_script_that_writes_one_key_is_no_multi_key_command() {
         mesh.nodes[0]
             .drain(target, DrainExtent::Whole, &mut |it| marked += u8::from(it.is_multi_key));
         assert_eq!(marked, expected, "{names}");
+    }
+}
+
+#[test]
+fn a_write_of_a_peer_counts_as_an_access() {
+    let mut mesh = Mesh::new();
+    for _ in 0..2 {
+        mesh.now_ms += 600_000;
+        open(&mesh, 0).add(key(), 1).expect("a counter");
+        mesh.spread();
+        assert_eq!(open(&mesh, 1).idle_ms(key()), Ok(Some(0)));
     }
 }

@@ -29,6 +29,11 @@ fn limiters_and_sessions_get_what_they_would_from_one_server() {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
+#[test]
+fn a_node_that_catches_up_gives_no_old_window_the_deadline_of_a_new_one() {
+    assert_eq!([45, 301, 393].map(run), [Ok(()), Ok(()), Ok(())]);
+}
+
 #[cfg(debug_assertions)]
 #[test]
 fn each_rule_of_expiry_is_needed() {

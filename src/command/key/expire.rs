@@ -3,6 +3,7 @@
 use super::expire_condition::ExpireCondition;
 use super::{FIRST, linearizable};
 use crate::shared::key_deadline::end_at;
+use crate::shared::known_types::uses_encoding;
 use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
@@ -71,7 +72,9 @@ fn set_deadline(
         Some(current_ms) if condition.allows(current_ms, at_ms) => {
             end_at(call.keys, key, Some(u64::try_from(at_ms).unwrap_or(0)))
         }
-        None if condition.allows(None, at_ms) && may_be_on_its_way(call, key.name) => {
+        None if condition.allows(None, at_ms)
+            && uses_encoding(call.node, Capability::DeadlineOffers, key.name) =>
+        {
             call.keys.offer_deadline(key, u64::try_from(at_ms).unwrap_or(0));
             false
         }
@@ -79,10 +82,4 @@ fn set_deadline(
     };
     call.reply.integer(i64::from(done));
     Ok(())
-}
-
-/// Whether another node may have created a key that is missing here, and would adopt its deadline.
-fn may_be_on_its_way(call: &Call<'_, '_>, name: &[u8]) -> bool {
-    let cluster = call.node.cluster.as_ref().filter(|_| !call.node.config().is_on_primary(name));
-    cluster.is_some_and(|it| it.capabilities.lacking(Capability::DeadlineOffers).is_none())
 }

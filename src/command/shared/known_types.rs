@@ -1,7 +1,8 @@
-//! Refuses data types that some members of the cluster do not know yet.
+//! Keeps commands from writing what some members of the cluster do not know yet.
 
 use crate::CommandError;
 use headcount_node::Node;
+use headcount_replication::Capability;
 use headcount_store::Kind;
 
 /// Refuses to create a key of a type while a member of the cluster runs a release that lacks the
@@ -15,4 +16,11 @@ pub(crate) fn check_type(node: &Node, kind: Kind) -> Result<(), CommandError> {
             kind.name()
         ))),
     }
+}
+
+/// Whether a write uses an encoding that settles races between nodes. It does if all members know
+/// the encoding, and several nodes write the key.
+pub(crate) fn uses_encoding(node: &Node, encoding: Capability, name: &[u8]) -> bool {
+    node.cluster.as_ref().is_some_and(|cluster| cluster.capabilities.all_read(encoding))
+        && !node.config().is_on_primary(name)
 }

@@ -1,9 +1,11 @@
 //! ZADD and ZINCRBY.
 
 use super::reply::reply_count;
+use crate::shared::known_types::uses_encoding;
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
-use headcount_store::{EventClasses, Missing, SortedEdit};
+use headcount_replication::Capability;
+use headcount_store::{EventClasses, Missing, ScoreRule, SortedEdit};
 use smallvec::SmallVec;
 
 const NX_AND_XX: CommandError =
@@ -22,6 +24,8 @@ pub(super) struct ZaddOptions {
     less: bool,
     pub(crate) count_changed: bool,
     increment: bool,
+    /// How the scores merge with those that other nodes write.
+    rule: ScoreRule,
 }
 
 /// The outcome for one member.
@@ -42,7 +46,12 @@ pub(super) fn zincrby(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn add(call: &mut Call<'_, '_>, preset: ZaddOptions) -> Result<(), CommandError> {
-    let (options, pairs) = ZaddOptions::parse(call.args.from(2), preset)?;
+    let (mut options, pairs) = ZaddOptions::parse(call.args.from(2), preset)?;
+    if (options.greater || options.less)
+        && uses_encoding(call.node, Capability::ConditionalWrites, &call.args[1])
+    {
+        options.rule = if options.greater { ScoreRule::Highest } else { ScoreRule::Lowest };
+    }
     let scores = parse_scores(pairs)?;
     add_members(call, options, pairs.iter().skip(1).step_by(2).zip(scores))
 }
@@ -116,7 +125,7 @@ fn put_score(set: &mut SortedEdit<'_>, member: &[u8], score: f64, options: ZaddO
     if options.increment {
         set.count_to(member, score);
     } else {
-        set.write(member, score);
+        set.write_by(options.rule, member, score);
     }
 }
 

@@ -40,6 +40,16 @@ impl<'a> SetCondition<'a> {
         Ok(Some(SetCondition::IfValue(Comparison { relation, expected })))
     }
 
+    /// Whether the condition holds only for a key that exists.
+    pub(super) fn needs_key(self) -> bool {
+        match self {
+            SetCondition::IfValue(it) => {
+                matches!(it.relation, Relation::Equal | Relation::DigestEqual)
+            }
+            other => other == SetCondition::IfPresent,
+        }
+    }
+
     /// Whether both are the same option. Only such options may be used together, and then the last
     /// one counts, as in Redis.
     pub(super) fn has_option_of(&self, other: &SetCondition<'_>) -> bool {

@@ -1,7 +1,7 @@
 //! MGET, MSET, MSETNX and MSETEX.
 
 use super::condition::SetCondition;
-use super::set::{SetOptions, write};
+use super::set::{SetOptions, update, write};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_store::{AccessError, Deadline, EventClasses};
@@ -60,7 +60,10 @@ pub(super) fn msetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     for index in indices {
         let key = call.key(index);
-        write(call.keys, key, &call.args[index + 1], deadline);
+        match options.condition.needs_key() {
+            true => update(call, key, index + 1, deadline),
+            false => write(call.keys, key, &call.args[index + 1], deadline),
+        }
     }
     call.reply.integer(1);
     Ok(())

@@ -3,10 +3,12 @@
 use super::condition::SetCondition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
 use super::value::reply_string;
+use crate::shared::known_types::uses_encoding;
 use crate::shared::time_unit::TimeOption;
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
 use headcount_paxos::comparison::Relation;
+use headcount_replication::Capability;
 use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 
 /// The options after the value.
@@ -77,6 +79,7 @@ pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match options.condition {
         _ if !holds => {}
         SetCondition::IfMissing => write_missing(call.keys, key, &call.args[2], deadline),
+        condition if condition.needs_key() => update(call, key, 2, deadline),
         _ => write(call.keys, key, &call.args[2], deadline),
     }
     match (options.get, holds) {
@@ -95,10 +98,24 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
         keys.notify(EventClasses::NEW, "new", key);
     }
     keys.set_string(key, value, deadline);
+    notify_set(keys, key, deadline);
+}
+
+/// As [`write()`], for a key that has to exist. The value is the argument at `index`.
+pub(super) fn update(call: &mut Call<'_, '_>, key: KeyRef, index: usize, deadline: Deadline) {
+    if !uses_encoding(call.node, Capability::ConditionalWrites, key.name) {
+        return write(call.keys, key, &call.args[index], deadline);
+    }
+    call.keys.update_string(key, &call.args[index], deadline);
+    notify_set(call.keys, key, deadline);
+}
+
+#[inline]
+fn notify_set(keys: &Keys<'_>, key: KeyRef, deadline: Deadline) {
     keys.notify(EventClasses::STRING, "set", key);
-    if let Deadline::At(_) = deadline {
+    if let Deadline::At(at_ms) = deadline {
         keys.notify(EventClasses::GENERIC, "expire", key);
-        if is_past {
+        if at_ms <= keys.now_ms() {
             keys.notify(EventClasses::EXPIRED, "expired", key);
         }
     }

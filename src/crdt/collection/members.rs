@@ -147,6 +147,10 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::reset_expired(self, upto, now, passed_ms)
     }
 
+    fn has_live_tombstones(&self) -> bool {
+        self.tombstones.values().any(|it| it.member.has_live_dot())
+    }
+
     fn restore_unexpired(&mut self, now_ms: u64) {
         Collection::restore_unexpired(self, now_ms);
     }

@@ -20,6 +20,8 @@ const BASE_AT_CREATION: u8 = 8;
 const CELLS: u8 = 16;
 const FLOATS: u8 = 32;
 const OVERLAYS: u8 = 64;
+/// The base is an update, and the tag of its origin follows it.
+const ORIGIN: u8 = 128;
 /// The flags of a string that was written once.
 const WRITTEN: u8 = CREATED | BASE | BASE_AT_CREATION;
 
@@ -54,7 +56,8 @@ impl Counter {
                 | flag_if(is_base_first, BASE_AT_CREATION)
                 | flag_if(!self.cells.is_empty(), CELLS)
                 | flag_if(!self.floats.is_empty(), FLOATS)
-                | flag_if(self.overlays.is_some(), OVERLAYS),
+                | flag_if(self.overlays.is_some(), OVERLAYS)
+                | flag_if(self.base.is_update(), ORIGIN),
         );
         if self.created != Stamp::NEVER {
             out.stamp(self.created);
@@ -68,6 +71,9 @@ impl Counter {
         if let Some((_, value)) = self.base.get() {
             out.bytes(value);
         }
+        if self.base.is_update() {
+            out.tag(self.base.origin());
+        }
         for (left, (replica, cell)) in (0..self.cells.len()).rev().zip(self.cells.iter()) {
             encode_cell(out, replica, cell, self.created, flag_if(left > 0, MORE));
         }
@@ -79,8 +85,7 @@ impl Counter {
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Counter, Malformed> {
         let flags = from.byte()?;
-        if flags & !(CREATED | BASE | NO_VALUE | BASE_AT_CREATION | CELLS | FLOATS | OVERLAYS) != 0
-        {
+        if flags & (BASE | ORIGIN) == ORIGIN {
             return Err(Malformed("an unknown kind of counter"));
         }
         let mut counter = Counter::default();
@@ -92,6 +97,10 @@ impl Counter {
             let stamp = if flags & BASE_AT_CREATION != 0 { counter.created } else { from.stamp()? };
             let value = if flags & NO_VALUE != 0 { None } else { Some(from.bytes()?.into()) };
             counter.base = Register::written(Tag::new(stamp, replica), value);
+        }
+        if flags & ORIGIN != 0 {
+            let origin = Some(from.tag()?).filter(|origin| *origin < counter.base.tag());
+            counter.base.set_origin(origin.ok_or(Malformed("an update before its origin"))?);
         }
         if flags & CELLS != 0 {
             counter.cells = decode_cells(from, counter.created, decode_cell)?;

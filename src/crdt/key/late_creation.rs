@@ -18,11 +18,12 @@ impl Incarnation {
     }
 
     /// Whether the stamp of creation may only be that of a write to an existing string, such as
-    /// APPEND or SET with KEEPTTL.
+    /// APPEND or SET with XX or KEEPTTL.
     fn may_continue_string(&self) -> bool {
         let created = self.counter.created();
         let keeps_deadline = self.deadline.at_ms().is_some() && self.deadline.tag().stamp < created;
         keeps_deadline && self.counter.base().tag().stamp == created
+            || self.counter.base().is_update()
             || self.omitted_string().is_some()
     }
 }

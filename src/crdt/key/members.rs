@@ -74,7 +74,7 @@ impl Key {
 
     /// Replaces the value of a member by `edit`. Returns true if the member is new. It is removed
     /// from older incarnations, whose increments would otherwise be added to the new value.
-    pub(super) fn replace_member<V: Value>(
+    pub fn replace_member<V: Value>(
         &mut self,
         write: &Write,
         name: &[u8],

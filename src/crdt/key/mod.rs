@@ -215,6 +215,18 @@ impl Key {
         }
     }
 
+    /// Writes the string of a key that has to exist (SET with XX). A concurrent deletion of the old
+    /// string removes the new one, too.
+    pub fn update_string(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
+        let newest = self.newest().filter(|newest| !newest.is_past(write.now_ms));
+        let base = newest.map(|newest| newest.counter.base()).filter(|base| base.is_live());
+        let origin = base.map(|base| base.origin());
+        self.set_string(write, value, deadline);
+        if let Some((origin, (newest, _))) = origin.zip(self.split_newest()) {
+            newest.counter.set_origin(origin);
+        }
+    }
+
     /// Adds a member to a set (SADD and its variants). Returns true if the member is new.
     ///
     /// The member is also written in older incarnations that have it. Otherwise it would outlive
@@ -335,6 +347,10 @@ impl Key {
             let mut incarnation = Incarnation::new(id);
             if let Some(at_ms) = self.deadline_ms(write.now_ms) {
                 incarnation.deadline.write(write.tag, Some(at_ms));
+            } else if let Some(older) =
+                self.present(write.now_ms).filter(|it| it.has_value()).last()
+            {
+                incarnation.share_deadline_of(older.id, write);
             }
             match self.incarnations.binary_search_by_key(&id, |incarnation| incarnation.id) {
                 // This case cannot occur, because the deadline of the newest incarnation is later

@@ -7,7 +7,7 @@
 
 use super::Key;
 use crate::{DeadlineRegister, Incarnation, Write};
-use headcount_base::{Stamp, Tag, is_planted};
+use headcount_base::{Replica, Stamp, Tag, is_planted};
 
 /// How much later than an offer a key may be stamped as created, and still adopt it. Clocks differ
 /// by less, so a later key cannot be the one that the EXPIRE was meant for.
@@ -18,6 +18,7 @@ const REACH_MS: u64 = 2_000;
 pub enum Adoption {
     /// The incarnation's own EXPIRE may still be on its way. It adopts only a future deadline, and
     /// only if it would not have expired with the same time to live before that deadline was set.
+    /// Nor does it adopt from an incarnation whose id may be the tag of its own deadline.
     Cautious,
     /// The node has the writes of all members, so any deadline applies.
     Confirmed,
@@ -31,6 +32,21 @@ impl Incarnation {
     /// Whether this is an offer that no key which is created from `now_ms` on can adopt.
     fn is_old_offer(&self, now_ms: u64) -> bool {
         self.is_offer() && self.deadline.tag().stamp.ms() + REACH_MS < now_ms
+    }
+
+    /// Makes a new incarnation adopt whichever deadline an older one gets. Its writer has found the
+    /// key, so it will send no EXPIRE. The mark is a register that any deadline wins over.
+    pub(super) fn share_deadline_of(&mut self, older: Tag, write: &Write) {
+        let mark = Tag::new(Stamp(older.stamp.0 + 1), write.replica().for_deadlines());
+        if mark < self.id {
+            self.deadline.write(mark, None);
+        }
+    }
+
+    /// The stamp in the id of the older incarnation whose deadline this one waits for.
+    pub fn shares_deadline_of(&self) -> Option<Stamp> {
+        let mark = self.deadline.tag();
+        mark.stamp.0.checked_sub(1).filter(|_| mark.replica.is_for_deadlines()).map(Stamp)
     }
 
     /// Whether the `deadline` of the incarnation `of` applies to this one, which has none.
@@ -92,9 +108,14 @@ impl Key {
             let (Some((created, _)), None) = (types.max(), mine.deadline.at_ms()) else { continue };
             let applies = |(of, deadline): &(Tag, DeadlineRegister)| {
                 let Some(at_ms) = deadline.at_ms() else { return false };
+                if mine.shares_deadline_of() == Some(of.stamp) {
+                    return true;
+                }
                 let set_ms = deadline.tag().stamp.ms();
                 let is_near = set_ms.saturating_sub(created.ms()) <= at_ms.saturating_sub(set_ms);
-                (adoption == Adoption::Confirmed || is_near && at_ms > write.now_ms)
+                let is_successor = of.stamp > created && !of.replica.is_for_deadlines();
+                (adoption == Adoption::Confirmed
+                    || is_near && !is_successor && at_ms > write.now_ms)
                     && mine.may_adopt(*of, *deadline, created)
             };
             let all = self.incarnations.iter().map(|it| (it.id, it.deadline));
@@ -102,9 +123,13 @@ impl Key {
             let Some(latest) = deadlines.max_by_key(DeadlineRegister::tag) else { continue };
             // With the deadline's own tag all nodes get the same result. But that of an expired
             // one may be marked as causally stable already.
-            let keeps_tag =
-                latest.tag() > mine.id.max(mine.deadline.tag()) && !latest.is_past(write.now_ms);
-            let tag = if keeps_tag { latest.tag() } else { write.tag };
+            let own = mine.id.max(mine.deadline.tag());
+            let keeps_tag = latest.tag() > own && !latest.is_past(write.now_ms);
+            let tag = if keeps_tag {
+                latest.tag()
+            } else {
+                just_after(own.max(latest.tag()), write.replica())
+            };
             self.incarnations[at].deadline.write(tag, latest.at_ms());
             has_changed = true;
         }
@@ -114,4 +139,10 @@ impl Key {
     fn offers_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
         self.incarnations.iter_mut().filter(move |it| it.is_offer() && !it.is_past(now_ms))
     }
+}
+
+/// A tag of this node that wins over `tag`, and that none of its commands has. A new stamp would
+/// make an old deadline apply to what was created since.
+fn just_after(tag: Tag, me: Replica) -> Tag {
+    Tag::new(Stamp(tag.stamp.0 + 1), Replica { node: me.node, ..me.for_deadlines() })
 }

@@ -12,6 +12,7 @@ mod wire;
 use super::{ReplicaMap, Value};
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
+pub use share::ScoreRule;
 use share::{ScoreBase, ScoreCell, ScoreShare};
 use smallvec::SmallVec;
 pub(crate) use sum::DoubleDouble;
@@ -76,16 +77,21 @@ impl Score {
     /// Writes a score and resets what this node has seen of the old one (ZADD). `score` must not be
     /// NaN.
     pub fn write(&mut self, tag: Tag, score: f64) {
-        if self.is_blank()
-            || matches!(&self.0, ScoreForm::Written { tag: before, .. } if before.replica == tag.replica)
-        {
+        self.write_by(ScoreRule::Replace, tag, score);
+    }
+
+    /// As [`Score::write`], with a rule for concurrent writes.
+    pub fn write_by(&mut self, rule: ScoreRule, tag: Tag, score: f64) {
+        let is_own = self.is_blank()
+            || matches!(&self.0, ScoreForm::Written { tag: before, .. } if before.replica == tag.replica);
+        if is_own && rule == ScoreRule::Replace {
             self.0 = ScoreForm::Written { tag, score };
             return;
         }
         self.change(|shares| {
             shares.values_mut().for_each(ScoreShare::reset);
             let share = shares.get_or_insert_with(tag.replica, ScoreShare::default);
-            share.base = ScoreBase { stamp: tag.stamp, score: Some(score) };
+            share.base = ScoreBase { stamp: tag.stamp, score: Some(score), rule };
         });
     }
 
@@ -178,7 +184,7 @@ impl Score {
 impl ScoreForm {
     fn narrow(replica: Replica, share: &ScoreShare) -> Option<ScoreForm> {
         let ScoreShare { base, cell } = share;
-        if let (Some(score), false) = (base.score, cell.exists()) {
+        if let (Some(score), ScoreRule::Replace, false) = (base.score, base.rule, cell.exists()) {
             return Some(ScoreForm::Written { tag: Tag::new(base.stamp, replica), score });
         }
         let (sum, low) = cell.sum.parts();
@@ -197,7 +203,8 @@ impl ScoreForm {
         match self {
             ScoreForm::Shared(_) => None,
             ScoreForm::Written { tag, score } => {
-                let base = ScoreBase { stamp: tag.stamp, score: Some(*score) };
+                let base =
+                    ScoreBase { stamp: tag.stamp, score: Some(*score), rule: ScoreRule::Replace };
                 Some((tag.replica, ScoreShare { base, ..ScoreShare::default() }))
             }
             ScoreForm::Counted { replica, opened, sum, seq } => {
@@ -237,14 +244,20 @@ fn is_sum(score: f64) -> bool {
     score.is_finite() && score.to_bits() != (-0.0f64).to_bits()
 }
 
-/// The latest live base plus all live increments, or `None` if nothing is live.
+/// The result of writing the live bases in the order of their tags, plus all live increments, or
+/// `None` if nothing is live.
 fn total<'s>(
     shares: impl Iterator<Item = (Replica, &'s ScoreShare)> + Clone,
 ) -> Option<DoubleDouble> {
-    let bases = shares.clone().filter_map(|(replica, share)| {
-        share.base.score.map(|score| ((share.base.stamp, replica), DoubleDouble::of(score)))
+    let bases = shares.clone().filter_map(|(replica, ScoreShare { base, .. })| {
+        base.score.map(|score| (Tag::new(base.stamp, replica), base.rule, score))
     });
-    let base = bases.max_by_key(|(at, _)| *at).map(|(_, score)| score);
+    let mut bases: SmallVec<[_; 3]> = bases.collect();
+    bases.sort_unstable_by_key(|(tag, ..)| *tag);
+    let base = bases.into_iter().fold(None, |before: Option<f64>, (_, rule, score)| {
+        before.filter(|before| !rule.replaces(*before, score)).or(Some(score))
+    });
+    let base = base.map(DoubleDouble::of);
     let mut cells = shares.filter(|(_, share)| !share.cell.is_reset()).peekable();
     if cells.peek().is_none() {
         return base;

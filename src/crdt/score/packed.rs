@@ -1,7 +1,7 @@
 //! Scores as bytes in a packed sorted set.
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
-use super::{DoubleDouble, Score, ScoreForm, total};
+use super::{DoubleDouble, Score, ScoreForm, ScoreRule, total};
 use crate::wire::flag_if;
 use crate::{PackedValue, Packer, ReplicaMap, Unpacker};
 use either::Either;
@@ -22,6 +22,8 @@ const BASE: u8 = 1;
 const CELL: u8 = 2;
 /// The sum of the counter cell has a rounding error.
 const LOW: u8 = 4;
+/// The bits from this one on have the base's rule.
+const RULE_SHIFT: u32 = 3;
 
 impl Score {
     pub(super) fn pack_form(&self, out: &mut Packer<'_>) -> Option<u8> {
@@ -93,7 +95,8 @@ fn pack_shares(shares: &ReplicaMap<ScoreShare>, out: &mut Packer<'_>) -> Option<
         let has_low = low.to_bits() != 0;
         out.bytes(&[flag_if(base.score.is_some(), BASE)
             | flag_if(cell.exists(), CELL)
-            | flag_if(has_low, LOW)]);
+            | flag_if(has_low, LOW)
+            | (base.rule as u8) << RULE_SHIFT]);
         if let Some(score) = base.score {
             out.tag(Tag::new(base.stamp, replica))?;
             out.number_with_len(score);
@@ -120,7 +123,8 @@ fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
         if flags & BASE != 0 {
             let tag = from.tag(&mut reader);
             replica = tag.replica;
-            share.base = ScoreBase { stamp: tag.stamp, score: Some(read_part(&mut reader)) };
+            let rule = ScoreRule::numbered((flags >> RULE_SHIFT).into()).unwrap_or_default();
+            share.base = ScoreBase { stamp: tag.stamp, rule, score: Some(read_part(&mut reader)) };
         }
         if flags & CELL != 0 {
             let tag = from.tag(&mut reader);

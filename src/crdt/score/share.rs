@@ -19,6 +19,36 @@ pub(super) struct ScoreBase {
     /// The stamp of the write, or `Stamp::NEVER` if the replica has written no score.
     pub(crate) stamp: Stamp,
     pub(crate) score: Option<f64>,
+    /// How the score merges with concurrent ones. It means nothing once the score is reset.
+    pub(crate) rule: ScoreRule,
+}
+
+/// What a written score does to an earlier one that its node had not seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ScoreRule {
+    #[default]
+    Replace,
+    /// The higher one remains (ZADD with GT).
+    Highest,
+    /// The lower one remains (ZADD with LT).
+    Lowest,
+}
+
+impl ScoreRule {
+    /// The rule whose discriminant is `number`.
+    pub(super) fn numbered(number: u64) -> Option<ScoreRule> {
+        let all = [ScoreRule::Replace, ScoreRule::Highest, ScoreRule::Lowest];
+        all.into_iter().find(|rule| *rule as u64 == number)
+    }
+
+    /// Whether `later`, which was written by this rule, takes the place of `earlier`.
+    pub(super) fn replaces(self, earlier: f64, later: f64) -> bool {
+        match self {
+            ScoreRule::Replace => true,
+            ScoreRule::Highest => later > earlier,
+            ScoreRule::Lowest => later < earlier,
+        }
+    }
 }
 
 /// One replica's increments of a score: their sum, their number `seq`, and how much of both is

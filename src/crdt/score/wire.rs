@@ -1,7 +1,7 @@
 //! Binary encoding of scores, for peers and for the disk.
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
-use super::{DoubleDouble, Score};
+use super::{DoubleDouble, Score, ScoreRule};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Stamp;
@@ -60,6 +60,9 @@ fn encode_share(out: &mut Encoder, share: &ScoreShare, flags: u8) {
         out.stamp(base.stamp);
     }
     if let Some(score) = base.score {
+        if base.rule != ScoreRule::Replace {
+            out.varint((base.rule as u64) << 1 | 1);
+        }
         encode_double(out, score);
     }
     if flags & CELL != 0 {
@@ -77,8 +80,9 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
     let mut share = ScoreShare::default();
     if flags & BASE != 0 {
         let stamp = from.stamp()?;
+        let rule = if flags & NO_SCORE != 0 { ScoreRule::Replace } else { decode_rule(from)? };
         let score = if flags & NO_SCORE != 0 { None } else { Some(decode_double(from)?) };
-        share.base = ScoreBase { stamp, score };
+        share.base = ScoreBase { stamp, score, rule };
     }
     if flags & CELL != 0 {
         let (opened, seq) = (from.stamp()?, from.varint()?);
@@ -105,6 +109,16 @@ fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malform
         return Err(OUT_OF_RANGE);
     }
     Ok(share)
+}
+
+/// Reads the rule that may precede a base. It is an odd number with which no double begins.
+fn decode_rule(from: &mut Decoder<'_>) -> Result<ScoreRule, Malformed> {
+    let (start, word) = (from.checkpoint(), from.varint()?);
+    if word & 1 == 1 && word != ANY_DOUBLE {
+        return ScoreRule::numbered(word >> 1).ok_or(OUT_OF_RANGE);
+    }
+    from.roll_back(start);
+    Ok(ScoreRule::Replace)
 }
 
 /// The upper bound of decoded numbers of increments: more than a replica can reach at one request

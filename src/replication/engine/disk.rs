@@ -199,7 +199,7 @@ impl ReplicationEngine {
             reserved: self.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: self.identity.epochs().clone(),
             record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
-            common_encodings: self.peers.common_encodings(),
+            common_encodings: self.peers.capabilities().common_encodings(),
             stale_since_ms: None,
         }
     }

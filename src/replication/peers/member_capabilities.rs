@@ -1,8 +1,8 @@
 //! Answers whether all members know a capability or a data type.
 
-use crate::capabilities::Capabilities;
+use crate::capabilities::{Capabilities, Capability};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 /// The capabilities of the other members, which commands read without the engine's lock.
 #[derive(Debug)]
@@ -11,11 +11,17 @@ pub struct MemberCapabilities {
     of_nodes: Mutex<Vec<(u32, Capabilities)>>,
     /// Number of data types that all members know. Commands ask for these without a lock.
     common_types: AtomicU8,
+    /// The encodings that all members know ([`Capabilities::to_stored`]); 0 if there is no member.
+    common_encodings: AtomicU64,
 }
 
 impl Default for MemberCapabilities {
     fn default() -> MemberCapabilities {
-        MemberCapabilities { of_nodes: Mutex::default(), common_types: AtomicU8::new(u8::MAX) }
+        MemberCapabilities {
+            of_nodes: Mutex::default(),
+            common_types: AtomicU8::new(u8::MAX),
+            common_encodings: AtomicU64::new(0),
+        }
     }
 }
 
@@ -31,8 +37,19 @@ impl MemberCapabilities {
         self.of_nodes.lock().iter().find(|(_, has)| !has.contains(needed)).map(|(node, _)| *node)
     }
 
+    /// Whether there are other members, and all of them have announced an encoding of data.
+    pub fn all_read(&self, encoding: Capability) -> bool {
+        Capabilities::default().with_stored(self.common_encodings()).contains(encoding)
+    }
+
+    pub(crate) fn common_encodings(&self) -> u64 {
+        self.common_encodings.load(Ordering::Relaxed)
+    }
+
     pub(super) fn publish(&self, of_nodes: Vec<(u32, Capabilities)>) {
         let common_types = of_nodes.iter().map(|(_, has)| has.types()).min();
+        let encodings = of_nodes.iter().map(|(_, has)| has.to_stored()).reduce(|all, it| all & it);
+        self.common_encodings.store(encodings.unwrap_or(0), Ordering::Relaxed);
         *self.of_nodes.lock() = of_nodes;
         self.common_types.store(common_types.unwrap_or(u8::MAX), Ordering::Relaxed);
     }
@@ -42,7 +59,6 @@ impl MemberCapabilities {
 mod tests {
     use super::*;
     use crate::caller::Now;
-    use crate::capabilities::Capability;
     use crate::identity::ReplicaIdentity;
     use crate::peers::PeerTable;
     use crate::settings::ReplicationSettings;

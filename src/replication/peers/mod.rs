@@ -150,13 +150,7 @@ impl PeerTable {
             .publish(self.iter().map(|(node, peer)| (*node, peer.capabilities)).collect());
     }
 
-    /// The encodings that all peers know ([`Capabilities::to_stored`](crate::Capabilities)).
-    pub(crate) fn common_encodings(&self) -> u64 {
-        let each = self.values().map(|peer| peer.capabilities.to_stored());
-        each.reduce(|all, next| all & next).unwrap_or(0)
-    }
-
-    /// Takes over what [`PeerTable::common_encodings`] has returned in an earlier boot.
+    /// Takes over what [`MemberCapabilities::common_encodings`] has returned in an earlier boot.
     pub(crate) fn restore_encodings(&mut self, stored: u64) {
         self.values_mut().for_each(|it| it.capabilities = it.capabilities.with_stored(stored));
         self.publish_capabilities();

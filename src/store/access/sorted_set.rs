@@ -11,7 +11,7 @@ use crate::scope::Keys;
 use either::{Left, Right};
 use headcount_base::Replica;
 use headcount_base::double::format_f64_long;
-use headcount_crdt::{Kind, MemberDeadline, Score};
+use headcount_crdt::{Kind, MemberDeadline, Score, ScoreRule};
 use std::ops::Range;
 
 /// A sorted set as a reader sees it.
@@ -150,18 +150,26 @@ impl SortedEdit<'_> {
         self.write_until(member, score, MemberDeadline::Keep);
     }
 
+    /// As [`SortedEdit::write`], with a rule for concurrent writes. All members must know it.
+    pub fn write_by(&mut self, rule: ScoreRule, member: &[u8], score: f64) {
+        self.put_score(rule, member, score, MemberDeadline::Keep);
+    }
+
     pub(super) fn write_until(&mut self, member: &[u8], score: f64, deadline: MemberDeadline) {
+        self.put_score(ScoreRule::Replace, member, score, deadline);
+    }
+
+    fn put_score(&mut self, rule: ScoreRule, member: &[u8], score: f64, deadline: MemberDeadline) {
         let known = self.score(member);
         self.note_if(known.is_none(), member);
         self.changed |= known != Some(score);
         let deadline = self.drop_counts(member, deadline).unwrap_or(deadline);
         let write = &self.write;
+        let edit = |value: &mut Score| value.write_by(rule, write.tag, score);
         match &mut self.target {
-            EditTarget::Members(set) => {
-                set.change(write, member, deadline, |value| value.write(write.tag, score));
-            }
-            EditTarget::Whole(key) => key.write_score(write, member, score, deadline),
-        }
+            EditTarget::Members(set) => set.change(write, member, deadline, edit),
+            EditTarget::Whole(key) => key.replace_member(write, member, deadline, edit),
+        };
     }
 
     /// ZINCRBY: moves the score to `to` by an increment, which merges with concurrent ones. An

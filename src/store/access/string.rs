@@ -41,6 +41,16 @@ impl Keys<'_> {
         }
     }
 
+    /// SET with XX, on a key that exists: a concurrent DEL removes the new string, too. All members
+    /// must know such updates.
+    pub fn update_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
+        self.change(key, |entry, write| {
+            entry.encoding = StringEncoding::Plain;
+            entry.recall_values(write.replica(), write.now_ms);
+            entry.edit_key(write.replica(), write, |it| it.update_string(write, value, deadline));
+        });
+    }
+
     /// As [`Keys::set_string`], but first removes the old entry, without a tombstone.
     fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();

@@ -2,7 +2,7 @@
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
 //! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
-//! - strings: `stamped_string`, `growing_string`;
+//! - strings: `stamped_string`, `growing_string`, `updated_string`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
 //! - tombstones of collections: `emptied`;
@@ -38,6 +38,7 @@ mod stamped_string;
 mod state;
 mod string_value;
 mod superseded;
+mod updated_string;
 mod usage;
 mod whole;
 mod whole_key;

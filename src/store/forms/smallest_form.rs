@@ -10,6 +10,7 @@ use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::state::State;
+use super::updated_string::UpdatedString;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, ReplicaIndex, ShortStamp, Stamp, Tag};
 use headcount_crdt::{Collections, Count, Counter, CounterCell, DeadlineRegister, Key};
@@ -96,7 +97,9 @@ impl Compacted {
             return Compacted::of_count(&count, me);
         }
         let number = PackedNumber::of(counter, me).map(State::Packed);
-        let state = number.or_else(|| DeletedString::of(counter).map(State::DeletedString))?;
+        let state = number
+            .or_else(|| UpdatedString::of(counter).map(|it| State::Updated(Box::new(it))))
+            .or_else(|| DeletedString::of(counter).map(State::DeletedString))?;
         Compacted::of_several(state, id, deadline, me)
     }
 }
@@ -153,7 +156,8 @@ fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
             cell.filter(|cell| written == Tag::NEVER && counter.created() == cell.opened())?;
         return Some(State::counted(whole_atomic_counter(cell, 0)?, cell.opened()));
     };
-    if written.replica != writer || counter.created() != written.stamp {
+    if written.replica != writer || counter.base().is_update() || counter.created() != written.stamp
+    {
         return None;
     }
     let Some(cell) = cell else {

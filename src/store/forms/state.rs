@@ -12,6 +12,7 @@ use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::stamped_string::StampedString;
+use super::updated_string::UpdatedString;
 use super::whole::Whole;
 use headcount_base::{ShortStamp, Stamp};
 use headcount_crdt::{
@@ -47,6 +48,7 @@ macro_rules! state {
             String(StampedString),
             /// A string that is long or being appended to, with spare capacity.
             Growing(Box<GrowingString>),
+            Updated(Box<UpdatedString>),
             Deleted(Deleted),
             DeletedString(DeletedString),
             $($(#[$only])* $kind(Compact<$value>),)*
@@ -69,6 +71,7 @@ macro_rules! state {
                     State::Packed($form) => $result,
                     State::String($form) => $result,
                     State::Growing($form) => $result,
+                    State::Updated($form) => $result,
                     State::Deleted($form) => $result,
                     State::DeletedString($form) => $result,
                     $($(#[$only])* State::$kind($form) => $result,)*

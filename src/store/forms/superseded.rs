@@ -38,7 +38,7 @@ struct ExpiredIncarnation {
 impl ExpiredIncarnation {
     fn of(mut key: Key) -> Option<ExpiredIncarnation> {
         let only = key.only_incarnation()?;
-        let (id, has_value) = (only.id(), only.has_value());
+        let (id, has_value) = (only.id(), only.is_deletable());
         let (deadline_tag, expired_at_ms) = (only.deadline().tag(), only.deadline().at_ms()?);
         let (mut state, writer) = match Compacted::of_key(&mut key, Replica::NOBODY) {
             Some(Compacted { state, writer, .. }) => (state, writer),

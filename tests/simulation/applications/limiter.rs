@@ -5,6 +5,8 @@ use headcount_testkit::life::{Command, NODES, Reply};
 use headcount_testkit::random::Random;
 use std::collections::BTreeSet;
 
+const WINDOWS_MS: [u64; 4] = [300, 1_000, 3_000, 9_000];
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Burst,
@@ -18,6 +20,8 @@ pub struct Limiter {
     window_ms: u64,
     /// Whether EXPIRE takes any connection of a pool, and not that of its INCR.
     has_pool: bool,
+    /// The node that gets all requests until all windows have ended, as behind a sticky balancer.
+    sticky_node: Option<usize>,
     steps: BTreeSet<(u64, Step)>,
     /// The times of the requests since all windows had last ended.
     requests_ms: Vec<u64>,
@@ -31,7 +35,8 @@ impl Limiter {
     pub fn new(number: usize, random: &mut Random) -> Limiter {
         Limiter {
             key: format!("rate:{number}"),
-            window_ms: random.pick(&[300, 1_000, 3_000, 7_000]),
+            window_ms: random.pick(&WINDOWS_MS),
+            sticky_node: None,
             has_pool: random.chance(500),
             steps: BTreeSet::from([(0, Step::Burst)]),
             requests_ms: Vec::new(),
@@ -61,9 +66,12 @@ impl Limiter {
         self.is_split &= scenario.was_divided(now_ms);
         if now_ms > self.ended_ms && !self.is_split {
             self.requests_ms.clear();
+            self.window_ms = scenario.random.pick(&WINDOWS_MS);
+            self.sticky_node = scenario.random.chance(500).then_some(node);
         }
         self.requests_ms.push(now_ms);
-        let (node, reply) = scenario.call(node, &self.key, Command::Incr);
+        let (node, reply) =
+            scenario.call(self.sticky_node.unwrap_or(node), &self.key, Command::Incr);
         let count = reply.count() as usize;
         if count == 1 {
             self.steps.insert((now_ms + scenario.random.below(4), Step::Expire(node)));

@@ -4,6 +4,7 @@ use crate::life::clock::Clock;
 use crate::life::cluster::{Conditions, SimulatedCluster};
 use crate::life::commands::execute;
 use crate::simulator::runner::fix_hash_seed;
+use crate::simulator::world::brief;
 use headcount_testkit::life::{Cluster, Command, Fault, NODES, Reply};
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -45,6 +46,8 @@ pub struct Scenario {
     during_ms: Range<u64>,
     /// The commands and replies of each key.
     transcripts: BTreeMap<String, Vec<String>>,
+    /// Whether transcripts have the state after each command, as when one seed is run.
+    shows_states: bool,
 }
 
 impl Scenario {
@@ -70,7 +73,9 @@ impl Scenario {
         let from_ms = cluster.now_ms() + random.between(1_000, 8_000);
         let (troubled, during_ms) =
             (random.index(NODES), from_ms..from_ms + random.between(100, 16_000));
-        Scenario { cluster, random, trouble, troubled, during_ms, transcripts: BTreeMap::new() }
+        let (transcripts, shows_states) =
+            (BTreeMap::new(), std::env::var_os("HEADCOUNT_SEED").is_some());
+        Scenario { cluster, random, trouble, troubled, during_ms, transcripts, shows_states }
     }
 
     pub fn run(&mut self, users: &mut [Box<dyn User>]) -> Result<(), String> {
@@ -153,7 +158,10 @@ impl Scenario {
             return self.call((node + 1) % NODES, name, command);
         };
         let reply = reply.expect("a key of the right type");
-        let line = format!("{} on {node}: {command:?} = {reply:?}", self.now_ms());
+        let mut line = format!("{} on {node}: {command:?} = {reply:?}", self.now_ms());
+        if self.shows_states {
+            line.extend(self.cluster.state(node, name).map(|it| format!("\n    {}", brief(&it))));
+        }
         self.transcripts.entry(name.to_owned()).or_default().push(line);
         (node, reply)
     }

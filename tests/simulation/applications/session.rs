@@ -1,4 +1,4 @@
-//! Sessions that are renewed by GETEX or EXPIRE, and logged out while a renewal is running.
+//! Sessions that are renewed by GETEX or EXPIRE, changed by SET with XX, and logged out meanwhile.
 
 use super::scenario::{END_MS, SLACK_MS, Scenario, User};
 use headcount_testkit::life::{Command, NODES, Reply};
@@ -34,12 +34,16 @@ impl User for Session {
             }
             Some(key) if scenario.random.chance(100) => {
                 scenario.call(node, &key, Command::Del);
+                scenario.call(any, &key, Command::Update { value: &key });
                 scenario.call(any, &key, Command::Expire { ttl_s: LAST_TTL_MS });
                 self.logged_out.push(key);
             }
             Some(key) => {
                 let (_, reply) = scenario.call(node, &key, Command::GetEx { ttl_s });
                 scenario.demand(reply == Reply::String(key.clone()), &key, "is lost")?;
+                if scenario.random.chance(300) {
+                    scenario.call(any, &key, Command::Update { value: &key });
+                }
                 scenario.call(any, &key, Command::Expire { ttl_s });
                 self.current = Some(key);
             }

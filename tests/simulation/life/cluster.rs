@@ -118,6 +118,11 @@ impl SimulatedCluster {
         }))
     }
 
+    /// The replicated state of a key, if the node serves clients and has one.
+    pub fn state(&mut self, node: usize, name: &str) -> Option<headcount_crdt::Key> {
+        self.machines[node].serving()?.run(|_, keyspace| keyspace.state(0, name.as_bytes()))
+    }
+
     fn start_process(&mut self, node: usize) {
         let seeds = [address_of(self.machines[if node == 0 { 2 } else { 0 }].id)];
         let (now, machine) = (self.now(node), &mut self.machines[node]);

@@ -43,7 +43,7 @@ pub fn execute(
         }
         Command::Update { .. } if !keys.exists(key)? => Reply::Null,
         Command::Update { value } => {
-            keys.set_string(key, value.as_bytes(), Deadline::Keep);
+            keys.update_string(key, value.as_bytes(), Deadline::Keep);
             Reply::Ok
         }
         Command::Del => Reply::Integer(keys.delete(key).into()),

@@ -397,7 +397,7 @@ impl<'p> World<'p> {
 
 /// Formats the state of a key on one line: the id, the deadline and the content of each
 /// incarnation.
-fn brief(key: &Key) -> String {
+pub fn brief(key: &Key) -> String {
     let tag = |tag: Tag| format!("{}@{}", tag.stamp.0 % 100_000_000_000, tag.replica.node);
     let lives = key.incarnations().iter().map(|life| {
         let (end, counter) = (life.deadline(), life.counter());

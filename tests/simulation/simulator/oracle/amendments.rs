@@ -2,7 +2,7 @@
 //! what one server would do with the clients' commands in the order of their stamps.
 
 use super::super::keys::{KEY_IDS, key_of, show};
-use super::contents::{IncarnationContents, KeyContents};
+use super::contents::{IncarnationContents, KeyContents, deadline_of};
 use super::history::{DeadlineWrite, Effect, Event, History, Origin};
 use headcount_store::Amendment;
 
@@ -17,17 +17,20 @@ pub fn record_amendment(
     let Some(key_id) = (0..KEY_IDS).find(is_it) else { return Ok(()) };
     let before = KeyContents::of(history, key_id, &amendment.before)?;
     let mut event = Event::new(origin, key_id, Effect::Other);
-    for (known, after) in before.incarnations.iter().zip(amendment.after.incarnations()) {
-        let deadline = DeadlineWrite {
-            write_id: after.deadline().tag().into(),
-            at_ms: after.deadline().at_ms(),
-        };
+    let changes = amendment.before.incarnations().iter().zip(amendment.after.incarnations());
+    for (known, (was, after)) in before.incarnations.iter().zip(changes) {
+        let deadline = deadline_of(after);
         let mut commands = history.of(key_id).map(|(_, event)| event);
         let is_right = match (known.deadline.at_ms, deadline.at_ms) {
             _ if known.deadline == deadline => continue,
             (None, Some(_)) => {
                 event.set_deadlines.push((known.id, deadline));
-                commands.any(|command| covers(command, deadline, known))
+                // A write that has found the key ends with the incarnation that it has found.
+                let found = was.shares_deadline_of();
+                let mut older = amendment.after.incarnations().iter();
+                older.any(|it| {
+                    Some(it.id().stamp) == found && it.deadline().at_ms() == deadline.at_ms
+                }) || commands.any(|command| covers(command, deadline, known))
             }
             (Some(at_ms), None) => {
                 event.resets.extend(known.events().map(|id| (known.id, id)));

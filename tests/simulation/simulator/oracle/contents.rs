@@ -182,10 +182,7 @@ fn read_incarnation(
     incarnation: &Incarnation,
 ) -> Result<IncarnationContents, String> {
     let mut seen = IncarnationContents {
-        deadline: DeadlineWrite {
-            write_id: incarnation.deadline().tag().into(),
-            at_ms: incarnation.deadline().at_ms(),
-        },
+        deadline: deadline_of(incarnation),
         ..IncarnationContents::default()
     };
     let counter = counter_of(key_id, incarnation);
@@ -292,5 +289,14 @@ fn which_incarnation(
             Ok(sure.into_iter().next().unwrap_or_default())
         }
         _ => Err(format!("events of different incarnations are in one: {seen:?}")),
+    }
+}
+
+/// The last write of an incarnation's deadline. To wait for that of another one is no write.
+pub fn deadline_of(incarnation: &Incarnation) -> DeadlineWrite {
+    let deadline = incarnation.deadline();
+    match incarnation.shares_deadline_of() {
+        Some(_) => DeadlineWrite::default(),
+        None => DeadlineWrite { write_id: deadline.tag().into(), at_ms: deadline.at_ms() },
     }
 }
