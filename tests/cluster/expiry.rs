@@ -24,3 +24,21 @@ fn races_end_well_on_a_node_that_has_restarted_while_it_is_cut_off() {
         assert_eq!(ask::<i64>(client, "ZSCORE best ann"), 900);
     }
 }
+
+#[test]
+fn commands_on_a_key_that_has_not_arrived_apply_in_their_order() {
+    let cluster = Cluster::start(2);
+    cluster.wait_for_links();
+    cluster.converge();
+    cluster.between(&[0], &[1], Way::Reset);
+    let [near, far] = &mut [0, 1].map(|node| cluster.connect(node));
+    tell(near, &["INCR gt", "INCR nx", "INCR persist"]);
+    tell(far, &["EXPIREAT gt 4000000000 NX", "EXPIREAT gt 4100000000 GT"]);
+    tell(far, &["EXPIREAT nx 4100000000", "EXPIREAT nx 4000000000 NX"]);
+    // A batch with the first of these alone would give the key a deadline.
+    tell(far, &["MULTI", "EXPIREAT persist 4000000000", "PERSIST persist", "EXEC"]);
+    cluster.heal().converge();
+    let deadlines =
+        ["gt", "nx", "persist"].map(|key| ask::<i64>(near, &format!("EXPIRETIME {key}")));
+    assert_eq!(deadlines, [4_100_000_000, 4_100_000_000, -1]);
+}

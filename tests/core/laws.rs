@@ -37,4 +37,5 @@ mod planted;
 mod sorted_sets;
 mod streams;
 mod undelivered;
+mod updates;
 mod wire;

@@ -131,6 +131,58 @@ fn an_expire_that_found_nothing_spares_a_key_that_is_created_later() {
 }
 
 #[test]
+fn an_offer_that_arrives_late_ends_the_key_at_once_and_spares_later_writes() {
+    let mut mesh = Mesh::new();
+    assert_eq!(open(&mesh, 0).add(key(), 100), Ok(100));
+    open(&mesh, 1).offer_deadline(key(), START_MS + 1_000);
+    mesh.now_ms += 1_500;
+    mesh.spread();
+    assert_eq!(open(&mesh, 0).add(key(), 1), Ok(1));
+    mesh.collect(&[true; 3]);
+    assert_eq!(deadlines(&mesh), [Some(None); 3]);
+}
+
+#[test]
+fn a_renewal_that_overtakes_its_key_applies_unless_the_key_had_expired() {
+    for (after_ms, expected) in [(5, Some(Some(DEADLINE_MS))), (15, None)] {
+        let mut mesh = Mesh::new();
+        open(&mesh, 0).set_string(key(), b"ann", Deadline::At(START_MS + 10));
+        mesh.now_ms += after_ms;
+        open(&mesh, 1).offer_deadline(key(), DEADLINE_MS);
+        mesh.now_ms += 20;
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [expected; 3]);
+    }
+}
+
+#[test]
+fn an_update_that_loses_to_a_set_leaves_its_deadline_alone() {
+    for (set, update) in [(None, Some(DEADLINE_MS)), (Some(DEADLINE_MS), None)] {
+        let deadline = |at_ms: Option<u64>| at_ms.map_or(Deadline::Clear, Deadline::At);
+        let mut mesh = Mesh::new();
+        open(&mesh, 2).set_string(key(), b"old", Deadline::Clear);
+        mesh.spread();
+        open(&mesh, 0).set_string(key(), b"7", deadline(set));
+        mesh.now_ms += 1;
+        open(&mesh, 1).update_string(key(), b"8", deadline(update));
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(set); 3]);
+        assert_eq!(open(&mesh, 1).add(key(), 0), Ok(7));
+    }
+}
+
+#[test]
+fn a_field_comes_back_if_the_clock_is_set_right_within_a_gc_epoch() {
+    let mut mesh = Mesh::new();
+    let deadline = MemberDeadline::Set(Some(DEADLINE_MS));
+    _ = open(&mesh, 0).edit_hash(key(), Missing::Create, |it| it.set(b"f", b"v", deadline));
+    mesh.spread();
+    assert!(mesh.nodes[2].expire_all(START_MS + 7_200_000));
+    mesh.collect(&[true; 3]);
+    assert_eq!(deadlines(&mesh), [Some(None); 3]);
+}
+
+#[test]
 fn a_write_to_a_key_whose_deadline_is_delayed_ends_with_it() {
     let mut mesh = Mesh::new();
     for node in [0, 1] {

@@ -146,12 +146,8 @@ fn load(keyspace: &Keyspace, states: &[&State], parts: u32, now_ms: u64) -> bool
 
 /// Merges a state as a whole key. Returns false if it has a causal gap.
 fn merge_whole(keyspace: &Keyspace, (db, name, state): &State, now_ms: u64) -> bool {
-    if state.kind(now_ms).is_some() {
-        return keyspace.merge_delta(*db, name, state, now_ms).whole;
-    }
-    // `merge_delta` would also forward a key that this state revives, which loading must not do.
-    let delta = KeyDelta::State(state.clone().into());
-    assert!(matches!(delta, KeyDelta::State(DecodedState::Key(_))), "it takes no fast path");
+    // `merge_delta` would also forward revived keys and adopt deadlines, which a log has already.
+    let delta = KeyDelta::State(DecodedState::Key(Box::new(state.clone())));
     !keyspace.load(&[LoadedState { key: KeyRef::new(*db, name), delta }], now_ms)
 }
 

@@ -72,10 +72,15 @@ fn set_deadline(
         Some(current_ms) if condition.allows(current_ms, at_ms) => {
             end_at(call.keys, key, Some(u64::try_from(at_ms).unwrap_or(0)))
         }
-        None if condition.allows(None, at_ms)
-            && uses_encoding(call.node, Capability::DeadlineOffers, key.name) =>
-        {
-            call.keys.offer_deadline(key, u64::try_from(at_ms).unwrap_or(0));
+        None if uses_encoding(call.node, Capability::DeadlineOffers, key.name) => {
+            let (offered_ms, asked_ms) =
+                (call.keys.offered_deadline(key), u64::try_from(at_ms).unwrap_or(0));
+            if condition.allows(offered_ms, at_ms) {
+                call.keys.offer_deadline(key, asked_ms);
+            } else if condition.allows(None, at_ms) {
+                // The earlier offer may or may not apply to the key that this one is meant for.
+                call.keys.offer_deadline(key, asked_ms.max(offered_ms.unwrap_or(0)));
+            }
             false
         }
         _ => false,

@@ -102,7 +102,11 @@ fn persist(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let removed = match call.keys.deadline(key)? {
         Some(Some(_)) => end_at(call.keys, key, None),
-        Some(None) | None => false,
+        Some(None) => false,
+        None => {
+            call.keys.withdraw_offers(key);
+            false
+        }
     };
     call.reply.integer(i64::from(removed));
     Ok(())

@@ -1,5 +1,5 @@
-//! Keeps a key that was created after a deadline apart from the one that had expired (rule D5 in
-//! docs/design/expiry.md).
+//! Keeps a key that was created after a deadline apart from the one that had expired
+//! (docs/design/expiry.md).
 //!
 //! A node that has never heard of a key creates it under the same id as the others did. If it has
 //! expired there meanwhile, a merge would revive the old value, or end the new one. So the node

@@ -11,6 +11,7 @@ mod overlays;
 mod repeats;
 mod scores;
 mod shapes;
+mod stale_update;
 mod tombstones;
 mod undelivered;
 mod wire;

@@ -1,5 +1,4 @@
-//! Gives a deadline to an incarnation that its EXPIRE has not reached (rules D1 and D3 in
-//! docs/design/expiry.md).
+//! Gives a deadline to an incarnation that its EXPIRE has not reached (docs/design/expiry.md).
 //!
 //! An EXPIRE that finds no key may have overtaken the write that creates it. It leaves an *offer*:
 //! an incarnation that has only the deadline, and that is never written to. An incarnation with a
@@ -12,13 +11,14 @@ use headcount_base::{Replica, Stamp, Tag, is_planted};
 /// How much later than an offer a key may be stamped as created, and still adopt it. Clocks differ
 /// by less, so a later key cannot be the one that the EXPIRE was meant for.
 const REACH_MS: u64 = 2_000;
+/// How soon after the creation of a key a deadline is taken to be meant for it.
+const SAME_REQUEST_MS: u64 = 100;
 
 /// Which deadlines an incarnation may adopt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Adoption {
-    /// The incarnation's own EXPIRE may still be on its way. It adopts only a future deadline, and
-    /// only if it would not have expired with the same time to live before that deadline was set.
-    /// Nor does it adopt from an incarnation whose id may be the tag of its own deadline.
+    /// The incarnation's own EXPIRE may still be on its way. It adopts an expired deadline only
+    /// from an offer.
     Cautious,
     /// The node has the writes of all members, so any deadline applies.
     Confirmed,
@@ -47,6 +47,28 @@ impl Incarnation {
     pub fn shares_deadline_of(&self) -> Option<Stamp> {
         let mark = self.deadline.tag();
         mark.stamp.0.checked_sub(1).filter(|_| mark.replica.is_for_deadlines()).map(Stamp)
+    }
+
+    /// The tag with which this incarnation, which was `created` at that stamp, adopts a deadline.
+    fn tag_for_adopted(&self, deadline: DeadlineRegister, created: Stamp, write: &Write) -> Tag {
+        let (own, tag) = (self.id.max(self.deadline.tag()), deadline.tag());
+        if self.deadline.at_ms().is_none() && tag.stamp.ms() > created.ms() + SAME_REQUEST_MS {
+            // The deadline may be that of a later window, so any EXPIRE of this one has to win.
+            just_after(own.stamp.max(Stamp(created.0.saturating_sub(1))), write.replica())
+        } else if tag > own && !deadline.is_past(write.now_ms) {
+            // All nodes get the same result. The tag of an expired deadline may be causally stable.
+            tag
+        } else {
+            just_after(own.max(tag).stamp, write.replica())
+        }
+    }
+
+    /// Whether the `deadline` of the incarnation `of` is an offer that has renewed this one in time.
+    fn is_renewed_by(&self, of: Tag, deadline: DeadlineRegister) -> bool {
+        of.replica.is_for_deadlines()
+            && deadline.tag() > self.deadline.tag()
+            && deadline.at_ms() > self.deadline.at_ms()
+            && !self.is_past(deadline.tag().stamp.ms())
     }
 
     /// Whether the `deadline` of the incarnation `of` applies to this one, which has none.
@@ -78,8 +100,14 @@ impl Key {
     }
 
     /// Withdraws the offers, because a later command decides the deadline.
-    pub(super) fn withdraw_offers(&mut self, now_ms: u64) {
+    pub fn withdraw_offers(&mut self, now_ms: u64) {
         self.offers_mut(now_ms).for_each(|offer| offer.deadline.reset());
+    }
+
+    /// The highest deadline of the offers, unless all have expired or were withdrawn.
+    pub fn offered_ms(&self, now_ms: u64) -> Option<u64> {
+        let offers = self.incarnations.iter().filter(|it| it.is_offer() && !it.is_past(now_ms));
+        offers.filter_map(|offer| offer.deadline.at_ms()).max()
     }
 
     /// Whether the key has an offer that has not expired.
@@ -92,7 +120,7 @@ impl Key {
         self.incarnations.retain(|incarnation| !incarnation.is_old_offer(from_ms));
     }
 
-    /// Gives each incarnation that has a value and no deadline the latest one that it may adopt.
+    /// Gives each incarnation that has a value the latest deadline that it may adopt.
     /// `set_aside` has the ids and deadlines of further incarnations of the key. Returns whether
     /// peers have to receive a change.
     pub fn adopt_deadlines(
@@ -105,31 +133,22 @@ impl Key {
         for at in (0..self.incarnations.len()).filter(|_| !is_planted!(DeadlineNotAdopted)) {
             let mine = &self.incarnations[at];
             let types = mine.live_types().filter(|(_, kind)| kind.rules().takes_deadline);
-            let (Some((created, _)), None) = (types.max(), mine.deadline.at_ms()) else { continue };
-            let applies = |(of, deadline): &(Tag, DeadlineRegister)| {
-                let Some(at_ms) = deadline.at_ms() else { return false };
-                if mine.shares_deadline_of() == Some(of.stamp) {
-                    return true;
+            let Some((created, _)) = types.max() else { continue };
+            let applies = |&(of, deadline): &(Tag, DeadlineRegister)| match mine.deadline.at_ms() {
+                _ if deadline.at_ms().is_none() => false,
+                Some(_) => adoption == Adoption::Cautious && mine.is_renewed_by(of, deadline),
+                None if mine.shares_deadline_of() == Some(of.stamp) => true,
+                None => {
+                    (adoption == Adoption::Confirmed
+                        || of.replica.is_for_deadlines()
+                        || !deadline.is_past(write.now_ms))
+                        && mine.may_adopt(of, deadline, created)
                 }
-                let set_ms = deadline.tag().stamp.ms();
-                let is_near = set_ms.saturating_sub(created.ms()) <= at_ms.saturating_sub(set_ms);
-                let is_successor = of.stamp > created && !of.replica.is_for_deadlines();
-                (adoption == Adoption::Confirmed
-                    || is_near && !is_successor && at_ms > write.now_ms)
-                    && mine.may_adopt(*of, *deadline, created)
             };
             let all = self.incarnations.iter().map(|it| (it.id, it.deadline));
             let deadlines = all.chain(set_aside.clone()).filter(applies).map(|(_, it)| it);
             let Some(latest) = deadlines.max_by_key(DeadlineRegister::tag) else { continue };
-            // With the deadline's own tag all nodes get the same result. But that of an expired
-            // one may be marked as causally stable already.
-            let own = mine.id.max(mine.deadline.tag());
-            let keeps_tag = latest.tag() > own && !latest.is_past(write.now_ms);
-            let tag = if keeps_tag {
-                latest.tag()
-            } else {
-                just_after(own.max(latest.tag()), write.replica())
-            };
+            let tag = mine.tag_for_adopted(latest, created, write);
             self.incarnations[at].deadline.write(tag, latest.at_ms());
             has_changed = true;
         }
@@ -141,8 +160,8 @@ impl Key {
     }
 }
 
-/// A tag of this node that wins over `tag`, and that none of its commands has. A new stamp would
-/// make an old deadline apply to what was created since.
-fn just_after(tag: Tag, me: Replica) -> Tag {
-    Tag::new(Stamp(tag.stamp.0 + 1), Replica { node: me.node, ..me.for_deadlines() })
+/// A tag of this node that is later than `stamp`, and that none of its commands has. A new stamp
+/// would make an old deadline apply to what was created since.
+pub(super) fn just_after(stamp: Stamp, me: Replica) -> Tag {
+    Tag::new(Stamp(stamp.0 + 1), Replica { node: me.node, ..me.for_deadlines() })
 }

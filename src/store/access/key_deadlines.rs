@@ -3,6 +3,7 @@
 use crate::forms::{DeadlineWriter, Entry};
 use crate::key::KeyRef;
 use crate::scope::{Keys, Written};
+use headcount_crdt::{Key, Write};
 
 impl Keys<'_> {
     /// EXPIRE, PERSIST: sets or removes the deadline; one that has passed removes the key. Returns
@@ -36,12 +37,36 @@ impl Keys<'_> {
         if !self.keyspace.has_peers() || at_ms <= self.now_ms {
             return;
         }
+        self.edit_offers(key, |whole, write| whole.offer_deadline(write, at_ms));
+    }
+
+    /// The deadline that a missing key would get from the offers that this node knows.
+    pub fn offered_deadline(&mut self, key: KeyRef<'_>) -> Option<u64> {
+        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
+        let entry = self.shard_mut(key).find(key.hash, key.name)?;
+        match entry.key() {
+            Some(whole) => whole.offered_ms(now_ms),
+            None if entry.id().replica.is_for_deadlines() => {
+                entry.deadline(me).at_ms().filter(|at_ms| *at_ms > now_ms)
+            }
+            None => None,
+        }
+    }
+
+    /// Withdraws the offers for a missing key (PERSIST).
+    pub fn withdraw_offers(&mut self, key: KeyRef<'_>) {
+        if self.offered_deadline(key).is_some() {
+            self.edit_offers(key, |whole, write| whole.withdraw_offers(write.now_ms));
+        }
+    }
+
+    fn edit_offers(&mut self, key: KeyRef<'_>, edit: impl FnOnce(&mut Key, &Write)) {
         let was_quiet = std::mem::replace(&mut self.is_quiet, true);
         if self.shard_mut(key).find(key.hash, key.name).is_none() {
             self.insert(key, Entry::empty(key.name));
         }
         self.change_part(key, Written::Deadline, |entry, write| {
-            entry.edit_key(write.replica(), write, |whole| whole.offer_deadline(write, at_ms));
+            entry.edit_key(write.replica(), write, |whole| edit(whole, write));
         });
         self.is_quiet = was_quiet;
     }

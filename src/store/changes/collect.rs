@@ -57,6 +57,10 @@ struct Confirmed<'a> {
     expired: &'a [Tag],
 }
 
+/// The time that a caller is expected to take at most from reading the clock to closing a GC epoch.
+/// A tombstone from further ahead shows that the clock was set back.
+const CLOSING_MAX_MS: u64 = 2_000;
+
 /// What is left to do for a key after its collection.
 struct Collected {
     /// Whether peers have to receive the key.
@@ -83,7 +87,8 @@ impl Keyspace {
         let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
         let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
         self.ever_noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
-        let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms;
+        let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms
+            || noted_ms > now_ms + CLOSING_MAX_MS;
         let key_tombstones = keys.into_iter().map(|(db, name)| {
             let key = KeyRef::new(db, &name);
             if is_set_back {

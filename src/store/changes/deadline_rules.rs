@@ -7,6 +7,9 @@ use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
 use headcount_base::Tag;
 use headcount_crdt::{Adoption, Incarnation, Key, Write};
 
+/// How many of the incarnations that were set aside last a merge searches for an expired offer.
+const RECENT_MAX: usize = 16;
+
 impl Keyspace {
     /// Deletes the expired incarnations that `theirs` has created again, before it is merged. Only
     /// the node that wrote a deadline does so. Another one may be replaying old batches, and get a
@@ -33,7 +36,24 @@ impl Keyspace {
         }
     }
 
-    /// Lets the incarnations of a key that have no deadline adopt one.
+    /// Keeps the deadline of a string from an update in `theirs` that loses to it.
+    pub(super) fn overrule_stale_updates(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        theirs: &Key,
+        now_ms: u64,
+    ) {
+        if self.has_peers() && theirs.incarnations().iter().any(Incarnation::has_deadline_of_update)
+        {
+            self.amend(shard, key, now_ms, |entry, state, write| {
+                entry.recall_for_merge(state, theirs);
+                state.overrule_stale_updates(write, theirs)
+            });
+        }
+    }
+
+    /// Lets the incarnations of a key adopt the deadlines that have missed them.
     pub(super) fn adopt_deadlines(
         &self,
         shard: &mut Shard,
@@ -45,11 +65,17 @@ impl Keyspace {
         let all = entry.key().map_or(&[][..], Key::incarnations);
         let lacks_deadline = entry.expires_at_ms() == NEVER_EXPIRES
             || all.iter().any(|it| it.deadline().at_ms().is_none());
-        let takes_expired = adoption == Adoption::Confirmed;
-        let has_others = all.len() > 1 || takes_expired && entry.has_superseded();
-        if self.has_peers() && entry.flags.has(VISIBLE) && lacks_deadline && has_others {
+        let is_confirmed = adoption == Adoption::Confirmed;
+        let has_others = all.len() > 1 || is_confirmed && entry.has_superseded();
+        let recent = entry.superseded_deadlines().rev().take(RECENT_MAX).map(|(id, _)| id);
+        let has_offer =
+            all.iter().map(Incarnation::id).chain(recent).any(|id| id.replica.is_for_deadlines());
+        if self.has_peers()
+            && (has_offer || entry.flags.has(VISIBLE) && lacks_deadline && has_others)
+        {
             self.amend(shard, key, now_ms, |entry, state, write| {
-                let set_aside = entry.superseded_deadlines().take_while(|_| takes_expired);
+                let most = if is_confirmed { usize::MAX } else { RECENT_MAX };
+                let set_aside = entry.superseded_deadlines().rev().take(most);
                 state.adopt_deadlines(write, adoption, set_aside)
             });
         }

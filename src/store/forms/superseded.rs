@@ -195,7 +195,7 @@ impl Entry {
     /// The ids and deadlines of the superseded incarnations, oldest first.
     pub(crate) fn superseded_deadlines(
         &self,
-    ) -> impl Iterator<Item = (Tag, DeadlineRegister)> + Clone {
+    ) -> impl DoubleEndedIterator<Item = (Tag, DeadlineRegister)> + Clone {
         self.superseded().iter().map(|it| (it.id, it.deadline()))
     }
 

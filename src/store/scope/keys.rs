@@ -40,6 +40,20 @@ pub(crate) enum Written {
     Deadline,
 }
 
+impl Written {
+    /// Gives an entry a form that can hold what is written.
+    #[inline]
+    fn prepare(self, entry: &mut Entry, keyspace: &Keyspace, now_ms: u64) {
+        if self != Written::Deadline {
+            entry.flags.lower(ONLY_DEADLINE);
+            let replaces = self == Written::String && entry.state.only_string().is_some();
+            if !replaces || entry.is_past(now_ms) {
+                entry.make_changeable(keyspace.me(), now_ms);
+            }
+        }
+    }
+}
+
 /// Locked access to keys.
 pub struct Keys<'k> {
     pub(crate) keyspace: &'k Keyspace,
@@ -321,13 +335,7 @@ impl<'k> Keys<'k> {
         if is_grouped {
             keyspace.group(lock, key.hash, entry);
         }
-        if written != Written::Deadline {
-            entry.flags.lower(ONLY_DEADLINE);
-            let replaces = written == Written::String && entry.state.only_string().is_some();
-            if !replaces || entry.is_past(now_ms) {
-                entry.make_changeable(keyspace.me(), now_ms);
-            }
-        }
+        written.prepare(entry, keyspace, now_ms);
         let before = EntrySummary::of(entry);
         let had_members = noted.is_some() && entry.has_members(now_ms);
         let result = change(entry, &keyspace.write(now_ms));

@@ -5,13 +5,14 @@ use crate::laws::cluster::{Cluster, START_MS, Subject, schedules};
 use crate::laws::lattices::member_deadlines;
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    FullMembers, Key, MemberDeadline, Score, SortedSet, Tombstones, Value, Write,
+    FullMembers, Key, MemberDeadline, Score, ScoreRule, SortedSet, Tombstones, Value, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug)]
 pub enum ScoreOp {
+    WriteBy(ScoreRule, f64),
     Write(f64),
     Count(f64),
     Reset,
@@ -36,6 +37,8 @@ impl Subject for Score {
         prop_oneof![
             4 => finite().prop_map(ScoreOp::Count),
             3 => scores().prop_map(ScoreOp::Write),
+            1 => scores().prop_map(|score| ScoreOp::WriteBy(ScoreRule::Highest, score)),
+            1 => scores().prop_map(|score| ScoreOp::WriteBy(ScoreRule::Lowest, score)),
             1 => Just(ScoreOp::Reset),
         ]
         .boxed()
@@ -47,10 +50,13 @@ impl Subject for Score {
         let to = match (op, self.get()) {
             (ScoreOp::Reset, _) => return self.reset(),
             (ScoreOp::Count(by), Some(seen)) => seen + by,
-            (ScoreOp::Count(score) | ScoreOp::Write(score), _) => *score,
+            (ScoreOp::Count(score) | ScoreOp::Write(score) | ScoreOp::WriteBy(_, score), _) => {
+                *score
+            }
         };
         match op {
             ScoreOp::Count(_) if !to.is_nan() => self.count_to(write.tag, to),
+            ScoreOp::WriteBy(rule, _) => self.write_by(*rule, write.tag, to),
             ScoreOp::Write(_) => Score::write(self, write.tag, to),
             _ => return,
         }
