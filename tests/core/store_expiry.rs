@@ -157,7 +157,10 @@ fn a_renewal_that_overtakes_its_key_applies_unless_the_key_had_expired() {
 
 #[test]
 fn an_update_that_loses_to_a_set_leaves_its_deadline_alone() {
-    for (set, update) in [(None, Some(DEADLINE_MS)), (Some(DEADLINE_MS), None)] {
+    let cases = [(None, Some(DEADLINE_MS)), (Some(DEADLINE_MS), None)];
+    for ((set, update), is_merged_first) in
+        cases.into_iter().flat_map(|it| [(it, false), (it, true)])
+    {
         let deadline = |at_ms: Option<u64>| at_ms.map_or(Deadline::Clear, Deadline::At);
         let mut mesh = Mesh::new();
         open(&mesh, 2).set_string(key(), b"old", Deadline::Clear);
@@ -165,6 +168,9 @@ fn an_update_that_loses_to_a_set_leaves_its_deadline_alone() {
         open(&mesh, 0).set_string(key(), b"7", deadline(set));
         mesh.now_ms += 1;
         open(&mesh, 1).update_string(key(), b"8", deadline(update));
+        if let Some(state) = mesh.nodes[0].state(0, key().name).filter(|_| is_merged_first) {
+            mesh.nodes[1].merge_delta(0, key().name, &state, mesh.now_ms);
+        }
         mesh.spread();
         assert_eq!(deadlines(&mesh), [Some(set); 3]);
         assert_eq!(open(&mesh, 1).add(key(), 0), Ok(7));

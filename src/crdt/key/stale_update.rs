@@ -3,32 +3,44 @@
 use super::Key;
 use super::offers::just_after;
 use crate::{Incarnation, Write};
+use headcount_base::{Stamp, Tag};
 
 impl Incarnation {
     /// Whether one SET with XX has written both the string and the deadline.
     pub fn has_deadline_of_update(&self) -> bool {
         self.counter.base().is_update() && self.counter.base().tag() == self.deadline.tag()
     }
+
+    /// Whether a merge would give the deadline of this update to the string of `other`.
+    fn is_stale_beside(&self, other: &Incarnation) -> bool {
+        let origin = other.counter.base().origin();
+        self.has_deadline_of_update()
+            && origin > self.counter.base().origin()
+            && (origin..self.deadline.tag()).contains(&other.deadline.tag())
+    }
 }
 
 impl Key {
-    /// Writes the deadline of this node's string again, if `theirs` has a later one from an update
-    /// of an older string. Other nodes may lack a renewal. Returns whether anything has changed.
+    /// Writes the deadline of the winning string again before a merge with `theirs`, if this node
+    /// has written one of the two. The winner's node may get them already merged. If it does not,
+    /// its write prevails, because the other may lack a renewal. Returns whether it has written.
     pub fn overrule_stale_updates(&mut self, write: &Write, theirs: &Key) -> bool {
-        let mut has_changed = false;
-        for theirs in theirs.incarnations.iter().filter(|it| it.has_deadline_of_update()) {
+        let (mut has_changed, is_own) =
+            (false, |tag: Tag| tag.replica.node == write.replica().node);
+        for theirs in &theirs.incarnations {
             let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id) else {
                 continue;
             };
-            let (origin, stale) = (mine.counter.base().origin(), theirs.deadline.tag());
-            if origin.replica.node == write.replica().node
-                && origin > theirs.counter.base().origin()
-                && (origin..stale).contains(&mine.deadline.tag())
-            {
-                mine.deadline
-                    .write(just_after(stale.stamp, write.replica()), mine.deadline.at_ms());
-                has_changed = true;
-            }
+            let (stale, at_ms) =
+                if theirs.is_stale_beside(mine) && is_own(mine.counter.base().origin()) {
+                    (Stamp(theirs.deadline.tag().stamp.0 + 1), mine.deadline.at_ms())
+                } else if mine.is_stale_beside(theirs) && is_own(mine.deadline.tag()) {
+                    (mine.deadline.tag().stamp, theirs.deadline.at_ms())
+                } else {
+                    continue;
+                };
+            mine.deadline.write(just_after(stale, write.replica()), at_ms);
+            has_changed = true;
         }
         has_changed
     }

@@ -36,7 +36,7 @@ impl Keyspace {
         }
     }
 
-    /// Keeps the deadline of a string from an update in `theirs` that loses to it.
+    /// Keeps the deadline of a string from an update that loses to it in the merge of `theirs`.
     pub(super) fn overrule_stale_updates(
         &self,
         shard: &mut Shard,
@@ -44,8 +44,13 @@ impl Keyspace {
         theirs: &Key,
         now_ms: u64,
     ) {
-        if self.has_peers() && theirs.incarnations().iter().any(Incarnation::has_deadline_of_update)
-        {
+        let Some(entry) = shard.find(key.hash, key.name) else { return };
+        let may_conflict = |theirs: &Incarnation| {
+            let mine = || entry.deadline_of(theirs.id(), self.me()).map(|mine| mine.tag());
+            theirs.has_deadline_of_update()
+                || theirs.counter().base().get().is_some() && mine() > Some(theirs.deadline().tag())
+        };
+        if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
             self.amend(shard, key, now_ms, |entry, state, write| {
                 entry.recall_for_merge(state, theirs);
                 state.overrule_stale_updates(write, theirs)
@@ -95,6 +100,8 @@ impl Keyspace {
         let recorded = self.amendments.are_recorded().then(|| entry.to_full_key(self.me()));
         let mut state = entry.take_key(self.me());
         let has_changed = edit(entry, &mut state, &self.write(now_ms));
+        // The next command has to win over the tags that `edit` has derived from others.
+        state.incarnations().iter().for_each(|it| self.observe(it.deadline().tag().stamp));
         entry.set_key(state, self.me(), now_ms);
         self.account(key.db, entry, &before, now_ms);
         if has_changed {
