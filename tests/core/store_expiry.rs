@@ -4,7 +4,7 @@ use crate::store_deadlines::{DEADLINE_MS, WRITES, deadlines, key, open};
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::Stamp;
 use headcount_crdt::wire::Encoder;
-use headcount_crdt::{Deadline, Key};
+use headcount_crdt::{Adoption, Deadline, Key, Write};
 use headcount_store::{
     DrainExtent, DrainTarget, KeyRef, Keyspace, MemberDeadline, Missing, Mode, Scope,
 };
@@ -17,6 +17,15 @@ fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) {
         delta = drained.delta.to_key();
     });
     (delta.expect("a delta"), batch.len())
+}
+
+/// Merges whole keys, with the writes that a node makes by itself before and after a merge.
+pub fn merge_and_amend(mine: &mut Key, theirs: &Key, write: &Write) {
+    mine.purge_expired(write.now_ms, write.tombstones);
+    mine.delete_outlived(write, theirs, |tag| tag.replica.node == write.tag.replica.node);
+    mine.merge(theirs, write.tombstones);
+    mine.purge_expired(write.now_ms, write.tombstones);
+    mine.adopt_deadlines(write, Adoption::Cautious, std::iter::empty());
 }
 
 fn expire_in(mesh: &Mesh, node: usize, ms: u64) {

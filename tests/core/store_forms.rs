@@ -4,13 +4,12 @@
 
 mod ops;
 
+use crate::store_expiry::merge_and_amend;
 use headcount_base::clock::Clock;
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{
-    Adoption, Deadline, Key, Kind, MemberDeadline, Score, Tombstones, Visible, Write,
-};
+use headcount_crdt::{Deadline, Key, Kind, MemberDeadline, Score, Tombstones, Visible, Write};
 use headcount_store::{AccessError, ChangeHistory, KeyRef, Keys, Keyspace, Missing, Mode, Scope};
 use ops::{Op, ops};
 use proptest::prelude::*;
@@ -373,12 +372,7 @@ impl Bench {
                 let theirs = &self.peers[0][*key].key;
                 self.keyspace.merge_delta(0, NAMES[*key], theirs, now_ms);
                 let (mine, theirs) = (&mut self.models[*key].key, &self.peers[1][*key].key);
-                let write = write(ME, Tombstones::KEEP);
-                mine.purge_expired(now_ms, Tombstones::KEEP);
-                mine.delete_outlived(&write, theirs, |tag| tag.replica.node == ME.node);
-                mine.merge(theirs, Tombstones::KEEP);
-                mine.purge_expired(now_ms, Tombstones::KEEP);
-                mine.adopt_deadlines(&write, Adoption::Cautious, std::iter::empty());
+                merge_and_amend(mine, theirs, &write(ME, Tombstones::KEEP));
             }
             Step::ToPeer { key } => {
                 let name = KeyRef::new(0, NAMES[*key]);
