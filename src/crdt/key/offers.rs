@@ -63,7 +63,7 @@ impl Incarnation {
         }
     }
 
-    /// Whether the `deadline` of the incarnation `of` is an offer that has renewed this one in time.
+    /// Whether the `deadline` of the incarnation `of` is an offer that renews this one in time.
     fn is_renewed_by(&self, of: Tag, deadline: DeadlineRegister) -> bool {
         of.replica.is_for_deadlines()
             && deadline.tag() > self.deadline.tag()
