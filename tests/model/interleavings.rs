@@ -211,7 +211,8 @@ impl Peer {
         keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
             let known = self.0.entry((drained.db, drained.name.to_vec())).or_default();
             assert_eq!(drained.baseline.map(|it| it.own), Some(known.own(ME)));
-            *known = drained.delta.to_key().expect("peers get states");
+            let delta = drained.delta.to_key().expect("peers get states");
+            known.merge(&delta, headcount_crdt::Tombstones::KEEP);
         });
     }
 
