@@ -42,7 +42,7 @@ impl Counter {
         counter
     }
 
-    /// Creates the counter that stands in a delta for an unchanged string with this stamp.
+    /// Creates the counter that replaces an unchanged string with this stamp in a delta.
     pub fn omitted(created: Stamp) -> Counter {
         Counter { created, ..Counter::default() }
     }

@@ -84,7 +84,7 @@ impl ReplicationEngine {
     /// Schedules the version report of this second. A report has an entry for every node, so if
     /// nothing has changed, peers at rest get only a heartbeat.
     pub(super) fn report_regularly(&mut self, keyspace: &Keyspace, now: Now) {
-        // A key whose expiry has not passed on all clocks is noted again when it is collected.
+        // A key whose expiry is not past by all clocks is noted again when it is collected.
         self.reported.is_at_rest = self.is_at_rest() && !keyspace.has_noted_tombstones();
         let report = Some(VersionReport {
             swept_ms: 0,

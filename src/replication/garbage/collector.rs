@@ -8,7 +8,7 @@
 //!
 //! Expired incarnations of keys take two more steps. A node that has dropped one may create it
 //! again under the same id, and on a node that still had it, the old deadline would hide the new
-//! data. So a node waits until every member has reported that the deadline has passed on its
+//! data. So a node waits until every member has reported that the deadline is past by its
 //! clock, and can no longer be renewed there. Then it marks the incarnation as *causally stable*:
 //! from then on, an incarnation with that id and another deadline is known to be new. The
 //! incarnation is dropped when it is causally stable on all members.

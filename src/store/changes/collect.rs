@@ -49,7 +49,7 @@ impl KeyTombstones {
 /// What all members have confirmed of a key.
 struct Confirmed<'a> {
     upto: GcEpoch,
-    /// The Unix time that has passed on all clocks.
+    /// The Unix time that all clocks have reached.
     passed_ms: u64,
     /// Whether the key's latest tombstone is confirmed, too.
     is_whole: bool,
@@ -166,7 +166,7 @@ impl Keyspace {
     }
 
     /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
-    /// Expired members stay unless their deadlines are at most `passed_ms`, which has passed on all
+    /// Expired members stay unless their deadlines are at most `passed_ms`, which is past by all
     /// clocks. Returns the keys with expired incarnations, which have to become causally stable.
     pub fn collect(
         &self,
