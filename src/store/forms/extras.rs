@@ -2,6 +2,7 @@
 
 use super::entry::{Entry, NEVER_EXPIRES};
 use super::flags::SHARES_STRING_STAMP;
+use super::later_window::{LaterWindow, Window};
 use super::smallest_form::named_writer;
 use super::stamped_string::StampedString;
 use super::state::State;
@@ -81,6 +82,7 @@ pub(crate) struct StateAndExtras(StateStorage);
 enum StateStorage {
     Inline(State),
     WithDeadline(Box<(StampedDeadline, State)>),
+    WithWindow(Box<(LaterWindow, State)>),
     WithAll(Box<(Extras, State)>),
     WithSuperseded(Box<(Extras, State, Superseded)>),
 }
@@ -88,6 +90,20 @@ enum StateStorage {
 impl Extras {
     fn has_only_deadline(&self) -> bool {
         *self == Extras { deadline: self.deadline, ..Extras::default() }
+    }
+
+    /// The extras in less room, if they are only the id and the deadline of a later incarnation.
+    fn window(&self) -> Option<LaterWindow> {
+        let Extras { deadline, id, .. } = *self;
+        let is_all = id.replica.is_some() && *self == Extras { deadline, id, ..Extras::default() };
+        let id = is_all.then_some((Stamp(u64::from_le_bytes(id.stamp)), id.replica))?;
+        LaterWindow::of(Window { id, set_at: deadline.stamp, expires_at_ms: deadline.ms })
+    }
+
+    fn of_window(window: LaterWindow) -> Extras {
+        let Window { id: (stamp, replica), set_at, expires_at_ms: ms } = window.get();
+        let id = CompactId { stamp: stamp.0.to_le_bytes(), replica };
+        Extras { deadline: StampedDeadline { ms, stamp: set_at }, id, ..Extras::default() }
     }
 
     /// Stores the deadline in the suffix of a string: its time, its stamp and its writer. The
@@ -170,6 +186,7 @@ impl StateAndExtras {
             StateStorage::Inline(State::String(_)) => None,
             StateStorage::Inline(state) => Some(state),
             StateStorage::WithDeadline(boxed) => Some(&mut boxed.1),
+            StateStorage::WithWindow(boxed) => Some(&mut boxed.1),
             StateStorage::WithAll(boxed) => Some(&mut boxed.1),
             StateStorage::WithSuperseded(boxed) => Some(&mut boxed.1),
         }
@@ -189,6 +206,7 @@ impl StateAndExtras {
         let state = match &mut self.0 {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => &mut boxed.1,
+            StateStorage::WithWindow(boxed) => &mut boxed.1,
             StateStorage::WithAll(boxed) => &mut boxed.1,
             StateStorage::WithSuperseded(boxed) => &mut boxed.1,
         };
@@ -209,11 +227,14 @@ impl StateAndExtras {
             (StateStorage::WithSuperseded(boxed), _) => (boxed.0, boxed.1) = (rest, state),
             (storage, _) if rest == Extras::default() => *storage = StateStorage::Inline(state),
             (StateStorage::WithDeadline(boxed), true) => **boxed = (rest.deadline, state),
-            (StateStorage::WithAll(boxed), false) => **boxed = (rest, state),
             (storage, true) => {
                 *storage = StateStorage::WithDeadline(Box::new((rest.deadline, state)));
             }
-            (storage, false) => *storage = StateStorage::WithAll(Box::new((rest, state))),
+            (storage, false) => match (storage, rest.window()) {
+                (StateStorage::WithAll(boxed), None) => **boxed = (rest, state),
+                (storage, None) => *storage = StateStorage::WithAll(Box::new((rest, state))),
+                (storage, Some(it)) => *storage = StateStorage::WithWindow(Box::new((it, state))),
+            },
         }
     }
 
@@ -222,6 +243,7 @@ impl StateAndExtras {
             StateStorage::Inline(State::String(string)) => Extras::of(string),
             StateStorage::Inline(_) => Extras::default(),
             StateStorage::WithDeadline(boxed) => Extras { deadline: boxed.0, ..Extras::default() },
+            StateStorage::WithWindow(boxed) => Extras::of_window(boxed.0),
             StateStorage::WithAll(boxed) => boxed.0,
             StateStorage::WithSuperseded(boxed) => boxed.0,
         }
@@ -229,10 +251,11 @@ impl StateAndExtras {
 
     /// The extras, if the entry has more than a deadline. This does not read a string's suffix.
     #[inline]
-    fn rare_extras(&self) -> Option<&Extras> {
+    fn rare_extras(&self) -> Option<Extras> {
         match &self.0 {
-            StateStorage::WithAll(boxed) => Some(&boxed.0),
-            StateStorage::WithSuperseded(boxed) => Some(&boxed.0),
+            StateStorage::WithWindow(boxed) => Some(Extras::of_window(boxed.0)),
+            StateStorage::WithAll(boxed) => Some(boxed.0),
+            StateStorage::WithSuperseded(boxed) => Some(boxed.0),
             _ => None,
         }
     }
@@ -283,6 +306,7 @@ impl StateAndExtras {
         match &self.0 {
             StateStorage::Inline(_) => {}
             StateStorage::WithDeadline(boxed) => prefetch(&**boxed),
+            StateStorage::WithWindow(boxed) => prefetch(&**boxed),
             StateStorage::WithAll(boxed) => prefetch(&**boxed),
             StateStorage::WithSuperseded(boxed) => prefetch(&**boxed),
         }
@@ -293,6 +317,7 @@ impl StateAndExtras {
         match &self.0 {
             StateStorage::Inline(_) => 0,
             StateStorage::WithDeadline(_) => size_of::<(StampedDeadline, State)>(),
+            StateStorage::WithWindow(_) => size_of::<(LaterWindow, State)>(),
             StateStorage::WithAll(_) => size_of::<(Extras, State)>(),
             StateStorage::WithSuperseded(boxed) => size_of_val(&**boxed) + boxed.2.heap_bytes(),
         }
@@ -306,6 +331,7 @@ impl Deref for StateAndExtras {
         match &self.0 {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => &boxed.1,
+            StateStorage::WithWindow(boxed) => &boxed.1,
             StateStorage::WithAll(boxed) => &boxed.1,
             StateStorage::WithSuperseded(boxed) => &boxed.1,
         }
@@ -323,6 +349,7 @@ impl Entry {
             }
             StateStorage::Inline(_) => NEVER_EXPIRES,
             StateStorage::WithDeadline(boxed) => boxed.0.ms,
+            StateStorage::WithWindow(boxed) => boxed.0.expires_at_ms(),
             StateStorage::WithAll(boxed) => boxed.0.deadline.ms,
             StateStorage::WithSuperseded(boxed) => boxed.0.deadline.ms,
         }
@@ -388,7 +415,7 @@ impl Entry {
         self.flags.put(SHARES_STRING_STAMP, shares_stamp);
         let stamp = if shares_stamp { Stamp::NEVER } else { stamp };
         let ms = expires_at_ms.unwrap_or(NEVER_EXPIRES);
-        let rest = self.state.rare_extras().copied().unwrap_or_default();
+        let rest = self.state.rare_extras().unwrap_or_default();
         let deadline = StampedDeadline { ms, stamp };
         self.state.put(Extras { deadline, deadline_writer: writer, ..rest }, state);
     }
@@ -432,6 +459,11 @@ impl Entry {
     /// The GC epoch of the key's latest tombstone, not counting the tombstones of members.
     pub(crate) fn renewed(&self) -> u32 {
         self.state.epochs().renewed
+    }
+
+    /// Frees the room of the GC epochs, which an entry without tombstones does not need.
+    pub(crate) fn clear_gc_epochs(&mut self) {
+        self.state.change(|extras| extras.tombstones = TombstoneEpochs::default());
     }
 
     pub(crate) fn set_renewed(&mut self, gc_epoch: u32) {

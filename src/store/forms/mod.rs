@@ -27,6 +27,7 @@ mod extras;
 mod flags;
 mod form;
 mod growing_string;
+mod later_window;
 mod long_list;
 mod merge_in_place;
 mod merged_count;

@@ -209,8 +209,7 @@ impl Entry {
         self.name = Name::from_slice(name);
         self.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
         self.state.edit_superseded(std::mem::take);
-        self.set_noted(0);
-        self.set_renewed(0);
+        self.clear_gc_epochs();
         if let Some(State::Growing(growing)) = self.state.in_place() {
             growing.log_whole();
         }
