@@ -26,6 +26,14 @@ pub enum Bug {
     DeadlineNotAdopted,
     /// An expired incarnation is merged with one of the same id that was created later.
     ExpiredKeyJoinsNew,
+    /// A write that keeps the deadline of a member counts as setting it.
+    KeptDeadlineRestamped,
+    /// A member does not take the deadline of a command that has overtaken its creation.
+    MemberOfferIgnored,
+    /// An expired field or score is merged with one that was created after its deadline.
+    ExpiredMemberJoinsNew,
+    /// A field or score that was renewed stays reset by a node on which it had expired.
+    RenewedMemberReset,
     /// A batch is acknowledged before it is merged.
     AckBeforeMerge,
     /// A change of a set member's deadline counts as an addition of the member.

@@ -37,6 +37,23 @@ impl Replica {
         self.of_guest(DEADLINES)
     }
 
+    /// The replica as which this one offers deadlines to members that it has not found.
+    pub fn for_offers(self) -> Replica {
+        self.for_deadlines().for_deadlines()
+    }
+
+    /// A replica whose dots add no member, and that is the same on all nodes.
+    pub const fn reserved(number: u32) -> Replica {
+        Replica { node: DEADLINES, epoch: number }
+    }
+
+    /// The replica under which any node restores the base or counter cell that this one has begun
+    /// at a stamp.
+    pub fn for_restored(self, begun: crate::Stamp) -> Replica {
+        let seed = (u128::from(begun.0) << 64 | u128::from(self.epoch)).to_le_bytes();
+        Replica { epoch: xxh3_64(&seed) as u32, ..self }
+    }
+
     /// Whether this is a replica that only changes deadlines.
     pub fn is_for_deadlines(self) -> bool {
         self.node == DEADLINES

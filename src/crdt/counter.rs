@@ -1,6 +1,7 @@
 //! Strings and counters: a base register, and each replica's increments on top of it.
 
 mod overlays;
+mod restored;
 mod undelivered;
 mod wire;
 

@@ -1,7 +1,7 @@
 //! Hashes: collections whose members, the fields, each carry a counter.
 
 use super::canonical::CanonicalForm;
-use super::collection::{Packer, Unpacker, Value};
+use super::collection::{Ages, Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, Plain};
@@ -13,6 +13,8 @@ use headcount_base::{Name, Replica, Stamp, Tag};
 /// The maximum length of a value that is packed. No record has room for a longer one, and checking
 /// first saves a copy.
 const PACKED_BYTES_MAX: usize = 1 << 10;
+/// The length from which a new deadline is sent without the value.
+const LONG_BYTES: usize = 64;
 
 /// A hash. HSET writes a field, HINCRBY increments it, and HDEL resets what it has observed of it.
 pub type Hash = Collection<Field>;
@@ -173,6 +175,7 @@ impl FieldForm {
 
 impl Value for Field {
     const COUNTS: bool = true;
+    const STAMPS_DEADLINES: bool = true;
 
     type Index = ();
     type Series = ();
@@ -266,6 +269,35 @@ impl Value for Field {
             FieldForm::Count { cell, .. } => cell.opened,
             FieldForm::Whole(counter) => counter.max_stamp(),
         }
+    }
+
+    fn ages(&self) -> Option<Ages> {
+        let (oldest, has_base) = match &self.0 {
+            FieldForm::Nothing | FieldForm::Reset { .. } => return None,
+            FieldForm::Written { tag, .. } => (tag.stamp, true),
+            FieldForm::Count { cell, .. } => (cell.opened, false),
+            FieldForm::Whole(counter) => return counter.ages(),
+        };
+        Some(Ages { oldest, created_from: oldest, created_by: oldest, has_base })
+    }
+
+    fn clearing_write(&self) -> Option<Tag> {
+        match &self.0 {
+            FieldForm::Written { tag, .. } => Some(*tag),
+            FieldForm::Whole(counter) => counter.base().get().map(|(tag, _)| tag),
+            _ => None,
+        }
+    }
+
+    fn long_write(&self) -> Option<Tag> {
+        match &self.0 {
+            FieldForm::Written { tag, string } if string.len() >= LONG_BYTES => Some(*tag),
+            _ => None,
+        }
+    }
+
+    fn restored(&self, theirs: &Field, after: Stamp) -> Field {
+        Field::of_counter(self.to_counter().restored(&theirs.to_counter(), after))
     }
 
     fn own(&self, me: Replica) -> LocalContribution {

@@ -52,8 +52,8 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Chunked, Packer, Series, Unpacker};
 pub use collection::{
-    Collection, CollectionDelta, Compact, Emptied, Index, MemberDeadline, MemberRemoval, Merged,
-    Ordered, Packed, PackedValue, Sequence, Value,
+    Collection, CollectionDelta, Compact, Emptied, Expiry, Index, MemberDeadline, MemberRemoval,
+    Merged, Ordered, Packed, PackedValue, Sequence, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -128,9 +128,16 @@ pub struct Write {
     /// The stamp and the replica of the write. The stamp exceeds every stamp in the written key.
     pub tag: Tag,
     pub tombstones: Tombstones,
+    /// Whether dots say when their deadlines were set. All members must be able to read that.
+    pub stamps_deadlines: bool,
 }
 
 impl Write {
+    /// Creates a write that uses all encodings.
+    pub fn new(now_ms: u64, tag: Tag, tombstones: Tombstones) -> Write {
+        Write { now_ms, tag, tombstones, stamps_deadlines: true }
+    }
+
     pub fn replica(&self) -> Replica {
         self.tag.replica
     }

@@ -112,6 +112,12 @@ pub trait Members {
         None
     }
 
+    /// Whether [`Key::amend_recreated`](crate::Key::amend_recreated) may have to run before
+    /// [`Members::merge_delta`].
+    fn may_need_amendment(&self, _delta: &MembersDelta<'_>) -> bool {
+        false
+    }
+
     /// Prepares to encode the next delta directly, which is cheaper than [`Members::take_delta`].
     /// Returns false if this form cannot do that.
     fn begin_delta(&mut self, _me: Replica, _has_peers: bool) -> bool {

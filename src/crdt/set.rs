@@ -16,6 +16,8 @@ impl Set {
 }
 
 impl Value for () {
+    const STAMPS_DEADLINES: bool = true;
+
     type Index = ();
     type Series = ();
 

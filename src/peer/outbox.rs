@@ -1,7 +1,7 @@
 //! The frames that are being written to a socket.
 
 use bytes::{Buf, Bytes};
-use headcount_replication::EncodedFrame;
+use headcount_replication::{EncodedFrame, FrameWriter};
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
@@ -11,15 +11,12 @@ pub(crate) struct WriteBuffer {
     /// The headers and payloads of the frames. None of these is empty.
     pieces: VecDeque<Bytes>,
     remaining: usize,
-    /// The number of the next frame of this connection.
-    number: u32,
+    pub(crate) writer: FrameWriter,
 }
 
 impl WriteBuffer {
     pub(crate) fn push(&mut self, frame: &EncodedFrame) {
-        let header = Bytes::copy_from_slice(&frame.header(self.number));
-        self.number = self.number.wrapping_add(1);
-        for piece in [header, frame.payload().clone()] {
+        for piece in self.writer.write(frame) {
             if !piece.is_empty() {
                 self.remaining += piece.len();
                 self.pieces.push_back(piece);

@@ -6,7 +6,9 @@ use super::outbox::WriteBuffer;
 use super::shared::PeerLink;
 use super::wire::{FramedSocket, LinkError};
 use bytes::Buf;
+use headcount_net::Stream;
 use headcount_node::CachedConfig;
+use headcount_replication::Capability;
 use std::cell::RefCell;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::yield_now;
@@ -50,6 +52,8 @@ async fn send(
     mut outbox: WriteBuffer,
 ) -> std::io::Result<()> {
     let (mut config, mut allows_stalls) = (CachedConfig::default(), false);
+    // The lengths of short frames would show how much of a secret another write has guessed.
+    let may_shorten = !matches!(*writer.0.borrow(), Stream::Tls(_));
     loop {
         let config = config.get(&link.shared.node.config);
         if allows_stalls != config.needs_keepalives() {
@@ -58,7 +62,7 @@ async fn send(
         }
         // What the socket does not take stays with the engine, which bounds it.
         writer.writable().await?;
-        pull(link, &mut outbox);
+        pull(link, &mut outbox, may_shorten);
         let written = outbox.remaining();
         if written > 0 {
             writer.write_all_buf(&mut outbox).await?;
@@ -75,9 +79,11 @@ async fn send(
     }
 }
 
-fn pull(link: &PeerLink, outbox: &mut WriteBuffer) {
+fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
     let of_view = link.shared.node.view.take_frames(link.peer, link.id);
     link.shared.engine(|engine, now| {
+        outbox.writer.shortens =
+            may_shorten && engine.peer_knows(link.peer, Capability::ShortFrames);
         for _ in 0..BATCH_FRAMES {
             match engine.next_frame(link.id) {
                 Some(frame) => outbox.push(&frame),

@@ -26,6 +26,10 @@ pub enum Capability {
     DeadlineOffers,
     /// The node reads the origins of strings (SET with XX) and the rules of scores (ZADD with GT).
     ConditionalWrites,
+    /// The node reads when the deadline of a member was set, and the offers of such deadlines.
+    MemberDeadlines,
+    /// The node reads frames that are compressed against earlier ones.
+    ShortFrames,
 }
 
 impl Capability {
@@ -37,6 +41,8 @@ impl Capability {
         Capability::Consent,
         Capability::DeadlineOffers,
         Capability::ConditionalWrites,
+        Capability::MemberDeadlines,
+        Capability::ShortFrames,
     ];
 }
 
@@ -59,7 +65,8 @@ impl Capabilities {
     /// a node cannot go back to a release that lacks them. Each boot has to announce the rest.
     pub(crate) const LASTING: Capabilities = Capabilities::PRESUMED
         .with(Capability::DeadlineOffers, true)
-        .with(Capability::ConditionalWrites, true);
+        .with(Capability::ConditionalWrites, true)
+        .with(Capability::MemberDeadlines, true);
 
     /// The lasting capabilities that are not presumed, as they are stored on disk.
     pub(crate) fn to_stored(self) -> u64 {

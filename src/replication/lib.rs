@@ -48,10 +48,10 @@ pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
 pub use settings::ReplicationSettings;
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
-    BootId, ClientAddress, EncodedFrame, FrameError, FrameReader, Greeting, HEADER_BYTES,
-    HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload, PayloadError,
-    PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume, Service,
-    WorstProblem,
+    BootId, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
+    HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,
+    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume,
+    Service, WorstProblem,
 };
 pub use wire::{Packet, ViewMessage, ViewPacket, batch, handshake, message};
 pub use wire::{SharedSettings, UserDigest, UserDigests};

@@ -42,3 +42,19 @@ fn commands_on_a_key_that_has_not_arrived_apply_in_their_order() {
         ["gt", "nx", "persist"].map(|key| ask::<i64>(near, &format!("EXPIRETIME {key}")));
     assert_eq!(deadlines, [4_100_000_000, 4_100_000_000, -1]);
 }
+
+#[test]
+fn members_get_the_deadlines_that_have_overtaken_them() {
+    let cluster = Cluster::start(2);
+    cluster.wait_for_links();
+    cluster.converge();
+    cluster.between(&[0], &[1], Way::Reset);
+    let [near, far] = &mut [0, 1].map(|node| cluster.connect(node));
+    tell(near, &["HINCRBY hash ann 1", "SADD set ann", "ZINCRBY board 1 ann", "HSET xx ann 1"]);
+    tell(far, &["HEXPIRE hash 3600 NX FIELDS 1 ann", "SEXPIRE set 3600 MEMBERS 1 ann"]);
+    tell(far, &["EXPIREMEMBER board ann 3600", "HEXPIRE xx 3600 XX FIELDS 1 ann"]);
+    assert_eq!(ask::<i64>(far, "DBSIZE"), 0);
+    cluster.heal().converge();
+    let expires = |key| ask::<i64>(near, &format!("TTL {key} ann")) > 0;
+    assert_eq!(["hash", "set", "board", "xx"].map(expires), [true, true, true, false]);
+}

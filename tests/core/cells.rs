@@ -243,5 +243,5 @@ fn what_a_string_hides_is_not_lost_without_log_or_peers() {
 fn write(ms: u64, node: u32) -> Write {
     let now_ms = 1_000_000 + ms;
     let tag = Tag::new(Stamp::at_ms(now_ms), Replica { node, epoch: 1 });
-    Write { now_ms, tag, tombstones: Tombstones::KEEP }
+    Write::new(now_ms, tag, Tombstones::KEEP)
 }

@@ -73,7 +73,7 @@ impl<L: Held> Lists<L> {
     fn write(&mut self) -> Write {
         self.seq += 1;
         let stamp = Stamp::new(START_MS + self.seq / 3, self.seq % 3).expect("a stamp");
-        Write { now_ms: START_MS, tag: Tag::new(stamp, self.me), tombstones: Tombstones::KEEP }
+        Write::new(START_MS, Tag::new(stamp, self.me), Tombstones::KEEP)
     }
 
     fn put(&mut self, writer: &mut ListWriter, index: usize, side: Option<Side>) {

@@ -17,6 +17,7 @@ mod linearizability;
 mod log;
 mod long_lists;
 mod member_expiry;
+mod member_races;
 mod merging;
 mod packed_collections;
 mod payloads;

@@ -70,7 +70,7 @@ impl Edited for () {
 
 impl Edited for StreamPart {
     fn edit(&mut self, tag: Tag, by: i8) {
-        let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+        let write = Write::new(START_MS, tag, Tombstones::KEEP);
         self.write(&write, &by.to_le_bytes());
     }
 }
@@ -144,7 +144,7 @@ impl<V: Edited> Nodes<V> {
         let tombstones = self.tombstones;
         let by = |replica| {
             let stamp = Stamp::new(now_ms, seq).expect("a stamp");
-            Write { now_ms, tag: Tag::new(stamp, replica), tombstones }
+            Write::new(now_ms, Tag::new(stamp, replica), tombstones)
         };
         let _ = self.compact.purge_expired(now_ms, tombstones);
         self.full.purge_expired(now_ms, tombstones);
@@ -294,14 +294,14 @@ fn restate<V: Edited>(ops: &[(u64, Op)], is_full: bool) {
     let mut compact = Compact::<V>::default();
     let tag = Tag::new(Stamp::at_ms(START_MS), ME);
     let tombstones = if is_full { Tombstones::KEEP } else { Tombstones::Drop };
-    let write = Write { now_ms: START_MS, tag, tombstones };
+    let write = Write::new(START_MS, tag, tombstones);
     for name in 0..4 {
         compact.change(&write, &[name], MemberDeadline::Keep, |value| value.edit(tag, 0));
     }
     let mut replayed = *compact.clone().into_full();
     for (seq, (_, op)) in (1u64..).zip(ops) {
         let tag = Tag::new(Stamp::new(START_MS, seq).expect("a stamp"), ME);
-        let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+        let write = Write::new(START_MS, tag, Tombstones::KEEP);
         if is_full {
             compact.full_mut();
         }
@@ -355,7 +355,7 @@ fn what_was_there_before_the_log_is_written_anew_each_time() {
 fn a_session_takes_little_memory() {
     let mut session = Compact::<Field>::default();
     let stamp = Stamp::at_ms(START_MS);
-    let write = Write { now_ms: START_MS, tag: Tag::new(stamp, ME), tombstones: Tombstones::KEEP };
+    let write = Write::new(START_MS, Tag::new(stamp, ME), Tombstones::KEEP);
     for field in 0..10u8 {
         let (name, text) = (format!("field{field}"), format!("value{field}"));
         session.change(&write, name.as_bytes(), MemberDeadline::Keep, |value| {

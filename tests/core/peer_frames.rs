@@ -1,6 +1,6 @@
 //! Frames of a peer connection either arrive as they were sent, or end the connection.
 
-use headcount_replication::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES};
+use headcount_replication::{EncodedFrame, FrameError, FrameReader, FrameWriter, HEADER_BYTES};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use headcount_testkit::properties::peer_frame::{
@@ -196,4 +196,42 @@ fn a_buffer_does_not_stay_as_large_as_its_largest_frame() {
     assert_eq!((frame.kind, &frame.payload[..]), (8, &b"small"[..]));
     reader.buffer().reserve(1_000);
     assert!(reader.buffer().capacity() < 100_000, "{}", reader.buffer().capacity());
+}
+
+/// Encodes messages as on a connection whose reader has announced short frames by the second one.
+fn shortened(messages: &[Message]) -> Vec<Vec<u8>> {
+    let mut writer = FrameWriter::default();
+    let write = |(kind, payload): &Message| {
+        let frame = writer.write(&EncodedFrame::new(*kind, payload.clone())).concat();
+        writer.shortens = true;
+        frame
+    };
+    messages.iter().map(write).collect()
+}
+
+proptest! {
+    #[test]
+    fn short_and_long_frames_are_read_as_they_were_written(
+        messages in vec((1u8..4, prop_oneof![vec(0u8..2, 0..600), vec(any::<u8>(), 0..300), Just(vec![7; 5_000])]), 0..30),
+        pieces in vec(any::<u8>(), 1..4),
+    ) {
+        let bytes = shortened(&messages).concat();
+        prop_assert_eq!(read_in_pieces(&bytes, &pieces), read_in_pieces(&bytes, &[]));
+        prop_assert_eq!(read(&bytes), (messages, None));
+    }
+}
+
+#[test]
+fn a_short_frame_that_is_damaged_or_out_of_order_gives_no_wrong_message() {
+    let messages = [1, 2, 3].map(|first| (2, [first].into_iter().chain(0..80).collect()));
+    let frames = shortened(&messages);
+    assert!(frames[1].len() < 25, "{frames:?}");
+    for order in [[0, 1, 1], [0, 2, 1]] {
+        assert_eq!(read(&order.map(|at| &frames[at][..]).concat()).1, Some(FrameError::Damaged));
+    }
+    for bit in 8 * frames[0].len()..8 * frames.concat().len() {
+        let mut bytes = frames.concat();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        assert!(messages.starts_with(&read(&bytes).0), "bit {bit}");
+    }
 }

@@ -4,13 +4,13 @@ use crate::store_deadlines::{DEADLINE_MS, WRITES, deadlines, key, open};
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::Stamp;
 use headcount_crdt::wire::Encoder;
-use headcount_crdt::{Adoption, Deadline, Key, Write};
+use headcount_crdt::{Adoption, Deadline, Field, Key, Score, Write};
 use headcount_store::{
     DrainExtent, DrainTarget, KeyRef, Keyspace, MemberDeadline, Missing, Mode, Scope,
 };
 
 /// Drains the only changed key of a node, and returns its delta with the encoded length.
-fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) {
+pub fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) {
     let (mut batch, mut delta) = (Encoder::new(Stamp::at_ms(now_ms)), None);
     node.drain(target, DrainExtent::Whole, &mut |drained| {
         batch.delta(drained.delta);
@@ -23,6 +23,8 @@ fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) {
 pub fn merge_and_amend(mine: &mut Key, theirs: &Key, write: &Write) {
     mine.purge_expired(write.now_ms, write.tombstones);
     mine.delete_outlived(write, theirs, |tag| tag.replica.node == write.tag.replica.node);
+    mine.amend_recreated::<Field>(write, theirs);
+    mine.amend_recreated::<Score>(write, theirs);
     mine.merge(theirs, write.tombstones);
     mine.purge_expired(write.now_ms, write.tombstones);
     mine.adopt_deadlines(write, Adoption::Cautious, std::iter::empty());
@@ -64,6 +66,22 @@ fn a_key_that_is_used_again_is_compact_again() {
         });
         assert!(bytes[2] <= bytes[0] + 56, "write {nth}: {bytes:?}");
     }
+}
+
+#[test]
+fn a_counter_of_three_nodes_takes_no_more_in_later_windows() {
+    let mut mesh = Mesh::new();
+    let bytes = [(); 3].map(|()| {
+        mesh.now_ms += 61_000;
+        for node in 0..3 {
+            assert_eq!(open(&mesh, node).add(key(), 1), Ok(1));
+        }
+        expire_in(&mesh, 0, 60_000);
+        mesh.collect(&[true; 3]);
+        mesh.collect(&[true; 3]);
+        memory(&mesh)
+    });
+    assert!(bytes == [bytes[0]; 3] && bytes[0] <= 120, "{bytes:?}");
 }
 
 #[test]

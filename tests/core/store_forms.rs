@@ -351,7 +351,7 @@ impl Bench {
         let now_ms = self.now_ms;
         let write = |replica, tombstones| {
             let tag = Tag::new(self.clock.stamp(now_ms), replica);
-            Write { now_ms, tag, tombstones }
+            Write::new(now_ms, tag, tombstones)
         };
         match step {
             Step::Run { key, op } => {
@@ -487,7 +487,7 @@ fn the_first_set_of_a_key_also_says_that_it_does_not_end() {
     let key = KeyRef::new(0, b"k");
     let mut theirs = Key::default();
     let tag = Tag::new(Stamp::at_ms(START_MS), PEER);
-    let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+    let write = Write::new(START_MS, tag, Tombstones::KEEP);
     theirs.set_string(&write, b"1", Deadline::At(START_MS + 500));
     let mut keys = keyspace.open(key, Mode::Exclusive, START_MS + 20);
     keys.set_string(key, b"2", Deadline::Clear);

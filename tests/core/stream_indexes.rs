@@ -272,7 +272,7 @@ fn a_part_has_the_digest_that_released_nodes_compute() {
         released.update(&99u64.to_le_bytes());
         for (stamp, node, epoch) in [(9u64, 1u32, 2u32), (8, 3, 4)] {
             let tag = Tag::new(Stamp(stamp), Replica { node, epoch });
-            part.write(&Write { now_ms: 0, tag, tombstones: Tombstones::KEEP }, &body);
+            part.write(&Write::new(0, tag, Tombstones::KEEP), &body);
             let pieces =
                 [&stamp.to_le_bytes()[..], &node.to_le_bytes(), &epoch.to_le_bytes(), &body];
             pieces.iter().for_each(|piece| released.update(piece));

@@ -154,7 +154,7 @@ fn a_merge_does_not_tear_a_reader() {
             let stamp = Stamp::at_ms(START_MS + 10 * round);
             for (count, part) in [(round as i128, 0), (1_000 * round as i128, 1)] {
                 let tag = Tag::new(Stamp(stamp.0 + part), Replica { node: 2, epoch: 1 });
-                let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+                let write = Write::new(START_MS, tag, Tombstones::KEEP);
                 match part {
                     0 => theirs.set_string(&write, count.to_string().as_bytes(), Deadline::Clear),
                     _ => theirs.add(&write, count),

@@ -50,7 +50,7 @@ fn a_batch_takes_a_small_multiple_of_its_bytes() {
 fn many_members() -> Vec<u8> {
     let mut set = Key::default();
     let tag = Tag::new(Stamp::at_ms(1), Replica { node: 1, epoch: 1 });
-    let write = Write { now_ms: 1, tag, tombstones: Tombstones::KEEP };
+    let write = Write::new(1, tag, Tombstones::KEEP);
     for name in 0..u16::MAX {
         set.insert(&write, &name.to_le_bytes(), MemberDeadline::Keep);
     }

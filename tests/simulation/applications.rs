@@ -1,10 +1,12 @@
 //! Applications whose keys expire, on three nodes with at most one fault. They judge by the replies
 //! alone, and know nothing of incarnations or merges.
 
+mod counted;
 mod limiter;
 mod long_lived;
 mod scenario;
 mod session;
+mod sliding;
 
 use crate::seeds::seeds;
 use scenario::{Scenario, User};
@@ -12,10 +14,24 @@ use scenario::{Scenario, User};
 const SEEDS: u64 = 40;
 
 fn run(seed: u64) -> Result<(), String> {
+    run_keys(seed).and_then(|()| run_members(seed))
+}
+
+fn run_members(seed: u64) -> Result<(), String> {
+    let mut scenario = Scenario::new(seed);
+    let mut users: Vec<Box<dyn User>> = Vec::new();
+    for number in [1, 2, 4, 5, 10, 11] {
+        users.push(Box::new(limiter::Limiter::new(number, &mut scenario.random)));
+    }
+    users.extend((0..3).map(|number| Box::new(sliding::Sliding::new(number)) as _));
+    scenario.run(&mut users)
+}
+
+fn run_keys(seed: u64) -> Result<(), String> {
     let mut scenario = Scenario::new(seed);
     let mut users: Vec<Box<dyn User>> = Vec::new();
     for number in 0..8 {
-        users.push(Box::new(limiter::Limiter::new(number, &mut scenario.random)));
+        users.push(Box::new(limiter::Limiter::new(3 * number, &mut scenario.random)));
     }
     users.extend((0..3).map(|number| Box::new(session::Session::new(number)) as _));
     users.push(Box::new(long_lived::LongLived));
@@ -39,13 +55,20 @@ fn a_node_that_catches_up_gives_no_old_window_the_deadline_of_a_new_one() {
 fn each_rule_of_expiry_is_needed() {
     use headcount_base::planted::{Bug, plant};
     // The search begins at a seed that has found the defect before.
-    for (bug, first) in
-        [(Bug::DeadlineNotAdopted, 0), (Bug::ExpiredKeyJoinsNew, 198), (Bug::ClockNotChecked, 0)]
-    {
+    for (bug, first) in [
+        (Bug::DeadlineNotAdopted, 0),
+        (Bug::ExpiredKeyJoinsNew, 198),
+        (Bug::ClockNotChecked, 0),
+        (Bug::KeptDeadlineRestamped, 0),
+        (Bug::MemberOfferIgnored, 0),
+        (Bug::ExpiredMemberJoinsNew, 217),
+        (Bug::RenewedMemberReset, 5),
+    ] {
         plant(Some(bug));
         let found = (first..1_000).find(|seed| run(*seed).is_err());
         plant(None);
         let seed = found.unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+        println!("seed {seed} finds {bug:?}");
         assert_eq!(run(seed), Ok(()), "seed {seed} fails without {bug:?}, too");
     }
 }

@@ -1,7 +1,7 @@
 //! Schedules for the documented limits that random ones seldom reach. Each shows that the oracle
 //! still needs an allowance. When a limit is mended, its allowance goes.
 
-use crate::simulator::allowances::{Allowance, census};
+use crate::simulator::allowances::{Allowance, Cause, census};
 use crate::simulator::keys::{KeyId, PAIR_KEY_IDS};
 use crate::simulator::plan::Fault::*;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, NodeIndex, Plan, Setting};
@@ -91,6 +91,19 @@ fn assert_needed(allowance: Allowance, setting: Setting, parts: &[&[Step]]) {
     assert!(is_needed, "the schedule no longer needs {allowance}");
 }
 
+/// Checks a schedule without faults whose result one server could have, too.
+fn assert_exact(steps: &[Step]) {
+    for seed in 0..3 {
+        let outcome = run(&Plan::fixed(plain(), seed, steps));
+        let usage = outcome.unwrap_or_else(|error| panic!("seed {seed}: {error}")).usage;
+        assert!(
+            usage.uses.keys().all(|it| matches!(it.row().cause, Cause::Oracle)),
+            "{:?}",
+            usage.uses
+        );
+    }
+}
+
 #[test]
 fn a_field_outlasts_its_deadline_in_a_key_that_was_created_again() {
     let steps = [
@@ -100,7 +113,7 @@ fn a_field_outlasts_its_deadline_in_a_key_that_was_created_again() {
         typed(2_500, 0, EXPIRING_HASH, dice::DEL),
         typed(2_500, 0, EXPIRING_HASH, dice::HINCRBY),
     ];
-    assert_needed(Allowance::OutlivedDeadline, plain(), &[&steps]);
+    assert_exact(&steps);
 }
 
 #[test]
@@ -112,7 +125,7 @@ fn an_expired_addition_takes_an_earlier_one_with_it() {
         on(15_000, 1, add(None)),
         on(15_100, 1, Command::Remove { key_id: 7, member: 0 }),
     ];
-    assert_needed(Allowance::SpentMember, plain(), &[&steps]);
+    assert_exact(&steps);
 }
 
 #[test]

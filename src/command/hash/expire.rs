@@ -5,6 +5,7 @@ use crate::shared::member_deadline::{self, MemberCondition, deadline_of, reply_t
 use crate::shared::time_unit::TimeOption;
 use crate::table::{Command, Flags};
 use crate::{Args, Call, CommandError};
+use headcount_store::Kind;
 
 const NO_NUMBER: CommandError =
     CommandError::fixed("ERR Parameter `numFields` should be greater than 0");
@@ -113,7 +114,7 @@ fn set_deadlines(
     call.keys.hash(call.key(1))?;
     let at_ms = deadline_of(time, &call.args[2], command, call.now_ms())?;
     let (names, condition) = parse_options(call.args.from(3))?;
-    member_deadline::set_if(call, names, at_ms, condition)
+    member_deadline::set_if(call, Kind::Hash, names, at_ms, condition)
 }
 
 /// Parses the fields and the condition, which may precede or follow them.

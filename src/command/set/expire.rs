@@ -6,6 +6,7 @@ use crate::shared::member_deadline::{self, MemberCondition, counted, deadline_of
 use crate::shared::time_unit::TimeOption;
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
+use headcount_store::Kind;
 
 pub(crate) const SEXPIRE: Command = Command {
     name: "sexpire",
@@ -118,7 +119,7 @@ fn set_deadlines(
     call.keys.set(call.key(1))?;
     let at_ms = deadline_of(time, &call.args[2], command, call.now_ms())?;
     let (condition, names) = parse(call.args)?;
-    member_deadline::set_if(call, names, at_ms, condition)
+    member_deadline::set_if(call, Kind::Set, names, at_ms, condition)
 }
 
 fn times(call: &mut Call<'_, '_>, time: TimeOption) -> Result<(), CommandError> {

@@ -2,9 +2,11 @@
 //! (HEXPIRE, HTTL, SEXPIRE, STTL …), KeyDB (EXPIREMEMBER, and TTL, PTTL and PERSIST with a member)
 //! and Dragonfly (FIELDTTL, FIELDEXPIRE).
 
+use crate::shared::known_types::uses_encoding;
 use crate::shared::time_unit::{TimeOption, TimeUnit, invalid_expire_time};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
+use headcount_replication::Capability;
 use headcount_resp::ReplyWriter;
 use headcount_store::{
     AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberExpiry,
@@ -110,6 +112,7 @@ pub(crate) fn deadline_of(
 /// Sets the deadline of each member as HEXPIRE and SEXPIRE do, and replies with the results.
 pub(crate) fn set_if(
     call: &mut Call<'_, '_>,
+    kind: Kind,
     names: Args<'_>,
     at_ms: u64,
     condition: MemberCondition,
@@ -119,6 +122,11 @@ pub(crate) fn set_if(
         let set = |name| set_deadline(members, name, at_ms, condition, now_ms);
         names.iter().map(set).collect::<Vec<_>>()
     })?;
+    if condition.allows(None, at_ms) {
+        let is_missing =
+            |at: usize| edited.as_ref().is_none_or(|(_, replies)| replies[at] == NOT_IN);
+        offer(call, &[kind], names, is_missing, at_ms);
+    }
     if let Some((kind, replies)) = &edited {
         let (class, [expire, _, remove]) = events(*kind);
         if replies.contains(&DELETED) {
@@ -129,6 +137,23 @@ pub(crate) fn set_if(
     }
     reply_each(&mut call.reply, names, edited);
     Ok(())
+}
+
+/// Offers a deadline to the members at whose positions `is_missing` is true, unless only one node
+/// writes the key.
+fn offer(
+    call: &mut Call<'_, '_>,
+    kinds: &[Kind],
+    names: Args<'_>,
+    is_missing: impl Fn(usize) -> bool,
+    at_ms: u64,
+) {
+    let key = call.key(1);
+    if uses_encoding(call.node, Capability::MemberDeadlines, key.name) {
+        let missing = names.iter().enumerate().filter(|(at, _)| is_missing(*at));
+        let missing: Vec<&[u8]> = missing.map(|(_, name)| name).collect();
+        call.keys.offer_member_deadlines(key, kinds, &missing, at_ms);
+    }
 }
 
 /// Sets the deadline of a member if the condition allows it, and returns the reply. A deadline that
@@ -260,7 +285,11 @@ pub(crate) fn set(
     let found = call.keys.edit_deadlines(key, |members| {
         names.iter().map(|name| members.set_deadline(name, Some(at_ms))).collect::<Vec<_>>()
     })?;
-    let Some((kind, found)) = found else { return Ok(vec![false; names.len()]) };
+    let Some((kind, found)) = found else {
+        offer(call, &[Kind::Set, Kind::Hash, Kind::SortedSet], names, |_| true, at_ms);
+        return Ok(vec![false; names.len()]);
+    };
+    offer(call, &[kind], names, |at| !found[at], at_ms);
     if found.contains(&true) {
         let (class, [expire, _, remove]) = events(kind);
         match at_ms <= call.now_ms() {

@@ -19,10 +19,10 @@ impl<V: Value> Collection<V> {
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
     ///
     /// A member whose deadline is after `passed_ms` may still be live on another node. It moves to
-    /// the GC epoch `now` as it is.
+    /// the GC epoch `now` as it is, and so does an offer that a new member may still take.
     pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
-            true => member.is_live(),
+            true => member.is_live() || member.expiry().is_stamped(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let mut count = 0;
@@ -30,7 +30,9 @@ impl<V: Value> Collection<V> {
             if tombstone.gc_epoch > upto {
                 continue;
             }
-            if tombstone.member.expires_after(passed_ms) {
+            if tombstone.member.expires_after(passed_ms)
+                || tombstone.member.has_offer_for(passed_ms)
+            {
                 tombstone.gc_epoch = now;
             } else if has_live_part(&tombstone.member) {
                 tombstone.member.remove();

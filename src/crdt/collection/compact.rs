@@ -275,6 +275,10 @@ impl<V: Value> Members for Compact<V> {
         Some(self.merge(V::delta_in(delta)?, tombstones, has_peers))
     }
 
+    fn may_need_amendment(&self, delta: &MembersDelta<'_>) -> bool {
+        V::delta_in(delta).is_some_and(|delta| Compact::may_need_amendment(self, delta))
+    }
+
     fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
         either!(self, members => members.begin_delta(me, has_peers))
     }

@@ -8,7 +8,7 @@ use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
 use super::series::{NameRef, Series};
-use super::tracking::DeltaTracking;
+use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, Value};
@@ -38,7 +38,11 @@ impl<V: Value> Collection<V> {
             UnsentMembers::Names(names) => {
                 context.dot_range = Some(dot_range);
                 let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
-                self.with_context(context, changed)
+                self.with_context(
+                    context,
+                    changed
+                        .map(|(name, it)| (name, dot_range.renewal_of(&it).map_or(it, Cow::Owned))),
+                )
             }
         }
     }
@@ -83,11 +87,14 @@ impl<V: Value> Collection<V> {
         };
         let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
         let changed: SmallVec<[_; 1]> = changed.collect();
-        let dot_range = Some(tracking.next_dot_range());
+        let range = tracking.next_dot_range();
+        let dot_range = Some(range);
         let (created, reset_vector) = (self.created, Some(&self.reset_vector));
         CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
             .encode(out);
-        changed.iter().for_each(|(name, member)| encode_member(out, name, member));
+        for (name, member) in &changed {
+            encode_member(out, name, range.renewal_of(member).as_ref().unwrap_or(member));
+        }
     }
 
     /// Whether the delta that [`Collection::begin_delta`] has prepared is empty.
@@ -250,5 +257,24 @@ impl<V: Value> Collection<V> {
         // A part is only ever merged, so its tracking needs no digest.
         part.tracking = Some(Box::new(context));
         part
+    }
+}
+
+impl DotRange {
+    /// Returns a member's dot in this range without the value, if the value is long and an earlier
+    /// delta or another node sends it.
+    #[inline]
+    pub(super) fn renewal_of<V: Value>(&self, member: &Member<V>) -> Option<Member<V>> {
+        let (written, me) = (member.value.long_write()?, self.replica);
+        let is_sent = match written.replica == me {
+            true => written.stamp <= self.since,
+            false => member.dots().iter().any(|dot| dot.replica == written.replica),
+        };
+        // Removals, offers and the writes of external writers are not part of any dot range.
+        let is_plain =
+            |dot: &Dot| dot.is_addition() && (dot.replica == me || !me.reports(dot.replica));
+        let own = member.dots().iter().find(|dot| dot.replica == me && dot.stamp > self.since)?;
+        (is_sent && member.dots().iter().all(is_plain))
+            .then(|| Member::new([*own].into(), V::default()))
     }
 }

@@ -5,6 +5,7 @@
 //! another replica ([`Replica::for_deadlines`]). Such a dot decides the deadline if it is the
 //! latest one, but it does not keep the member alive.
 
+use super::Expiry;
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::num::NonZeroU64;
@@ -18,16 +19,15 @@ use std::num::NonZeroU64;
 pub(super) struct Dot {
     pub(crate) replica: Replica,
     pub(crate) stamp: Stamp,
-    /// The [`DotState`] in one word: 1 if dead, 2 if live without a deadline, and else the deadline
-    /// plus 3.
+    /// 1 if the dot is dead, 2 if it is live without a deadline, and else the deadline plus 3.
     state: NonZeroU64,
+    set_at: Stamp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DotState {
     Dead,
-    /// The member was added with this deadline (Unix ms), or without one.
-    Live(Option<u64>),
+    Live(Expiry),
 }
 
 const DEAD: NonZeroU64 = NonZeroU64::MIN;
@@ -35,16 +35,15 @@ const LIVE: NonZeroU64 = DEAD.saturating_add(1);
 
 impl Dot {
     pub(crate) fn new(replica: Replica, stamp: Stamp, state: DotState) -> Dot {
-        let state = match state {
-            DotState::Dead => DEAD,
-            DotState::Live(None) => LIVE,
-            DotState::Live(Some(at_ms)) => LIVE.saturating_add(1).saturating_add(at_ms),
+        let DotState::Live(Expiry { at_ms, set_at }) = state else {
+            return Dot { replica, stamp, state: DEAD, set_at: Stamp::NEVER };
         };
-        Dot { replica, stamp, state }
+        let state = at_ms.map_or(LIVE, |at_ms| LIVE.saturating_add(1).saturating_add(at_ms));
+        Dot { replica, stamp, state, set_at }
     }
 
     pub(crate) fn state(&self) -> DotState {
-        if self.is_live() { DotState::Live(self.deadline_ms()) } else { DotState::Dead }
+        if self.is_live() { DotState::Live(self.expiry()) } else { DotState::Dead }
     }
 
     pub(crate) fn tag(&self) -> Tag {
@@ -54,6 +53,19 @@ impl Dot {
     /// The deadline of a live dot.
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
         self.state.get().checked_sub(LIVE.get() + 1)
+    }
+
+    pub(crate) fn expiry(&self) -> Expiry {
+        Expiry { at_ms: self.deadline_ms(), set_at: self.set_at }
+    }
+
+    pub(crate) fn is_offer(&self) -> bool {
+        self.expiry().is_offer()
+    }
+
+    /// Whether the dot is live, and its command has found or created the member.
+    pub(crate) fn is_write(&self) -> bool {
+        self.is_live() && !self.is_offer()
     }
 
     pub(crate) fn is_live(&self) -> bool {
@@ -67,13 +79,14 @@ impl Dot {
 
     /// The dot after a removal that has observed it.
     pub(crate) fn killed(self) -> Dot {
-        Dot { state: DEAD, ..self }
+        Dot { state: DEAD, set_at: Stamp::NEVER, ..self }
     }
 
     /// Merges another state of the dot. The later stamp wins. At equal stamps the dead dot wins,
-    /// because the removal has observed the addition.
+    /// because the removal has observed the addition. Of two live ones, which only offers can be,
+    /// the earlier deadline wins.
     pub(crate) fn merge(&mut self, other: &Dot) {
-        if other.stamp > self.stamp || (other.stamp == self.stamp && !other.is_live()) {
+        if other.stamp > self.stamp || (other.stamp == self.stamp && other.state < self.state) {
             *self = *other;
         }
     }
@@ -90,10 +103,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_state_is_kept_in_one_word() {
-        assert_eq!(size_of::<Dot>(), 24);
+    fn a_dot_of_four_words_holds_each_state() {
+        assert_eq!(size_of::<Dot>(), 32);
         let states = [None, Some(0), Some(1_800_000_000_000), Some(i64::MAX as u64)];
-        for state in states.map(DotState::Live).into_iter().chain([DotState::Dead]) {
+        for state in
+            states.map(Expiry::unstamped).map(DotState::Live).into_iter().chain([DotState::Dead])
+        {
             let dot = Dot::new(Replica { node: 1, epoch: 2 }, Stamp(3), state);
             assert_eq!((dot.state(), dot.is_live()), (state, state != DotState::Dead));
             assert_eq!(dot.killed().state(), DotState::Dead);

@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState};
 use super::member::Member;
-use super::{Collection, MemberDeadline, Value};
+use super::{Collection, Expiry, MemberDeadline, Value};
 use crate::{ExternalWrite, GcEpoch, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
@@ -20,7 +20,10 @@ impl<V: Value> Collection<V> {
             self.created = self.created.max(write.stamp());
         }
         // As on a single server, SADD keeps the deadline that another writer has given the member.
-        let state = DotState::Live(deadline.after(self.deadline_ms(name)));
+        let (known, is_new) =
+            (self.find(name).map(|it| it.expiry()).unwrap_or_default(), !self.contains(name));
+        let before = Expiry { at_ms: known.at_ms.filter(|_| !is_new), ..known };
+        let state = DotState::Live(deadline.after::<V>(write, before, is_new));
         let dot = Dot::new(write.replica(), write.stamp(), state);
         // An external writer's stream entry may arrive late, like a peer's.
         V::begin_merge(self);

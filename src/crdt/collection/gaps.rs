@@ -91,6 +91,7 @@ impl<V: Value> Collection<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Expiry;
     use crate::collection::dots::DotState;
 
     /// The number of gaps after merging one member with these dots, whose replicas are new to the
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn a_write_that_an_earlier_release_repeats_leaves_no_gap() {
-        let dot = |epoch| Dot::new(Replica { node: 1, epoch }, Stamp(5), DotState::Live(None));
+        let dot =
+            |epoch| Dot::new(Replica { node: 1, epoch }, Stamp(5), DotState::Live(Expiry::NONE));
         assert_eq!(gaps_after(&[dot(2)]), 1);
         assert_eq!(gaps_after(&[dot(1).killed(), dot(2)]), 0);
     }

@@ -35,13 +35,13 @@ impl<V: Value> Member<V> {
 
     /// Whether the member was removed while another node changed its deadline.
     pub(crate) fn has_only_deadlines(&self) -> bool {
-        self.has_live_dot() && !self.dots.iter().any(Dot::is_addition)
+        self.latest().is_some() && !self.dots.iter().any(Dot::is_addition)
     }
 
-    /// Whether an earlier live dot has a later deadline than the latest dot, or none.
+    /// Whether a live dot has a later deadline than the member, or none.
     pub(crate) fn hides_longer_dot(&self) -> bool {
         let Some(at_ms) = self.deadline_ms() else { return false };
-        self.dots.iter().any(|dot| dot.is_live() && dot.deadline_ms().is_none_or(|it| it > at_ms))
+        self.dots.iter().any(|dot| dot.is_write() && dot.deadline_ms().is_none_or(|it| it > at_ms))
     }
 
     pub(crate) fn has_live_dot(&self) -> bool {
@@ -63,25 +63,19 @@ impl<V: Value> Member<V> {
         self.dots.iter().map(|dot| dot.stamp).fold(self.value.max_stamp(), Stamp::max)
     }
 
-    /// The latest live dot.
+    /// The latest live dot that is no offer.
     pub(super) fn latest(&self) -> Option<&Dot> {
         match &*self.dots {
-            [only] => Some(only).filter(|only| only.is_live()),
+            [only] => Some(only).filter(|only| only.is_write()),
             all => {
-                let live = all.iter().filter(|dot| dot.is_live());
+                let live = all.iter().filter(|dot| dot.is_write());
                 live.max_by_key(|dot| (dot.stamp, dot.replica))
             }
         }
     }
 
-    /// The member's deadline. As on a single Redis server, the latest write decides. For types
-    /// whose expired members leave no tombstone, the highest deadline of all dots decides instead:
-    /// the member has to stay as long as any node could bring back an older state of it.
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
-        match V::LEAVES_TOMBSTONES {
-            true => self.latest()?.deadline_ms(),
-            false => self.dots.iter().filter_map(Dot::deadline_ms).max(),
-        }
+        self.expiry().at_ms
     }
 
     /// Adds a dot, or replaces the dot of the same replica.
@@ -95,19 +89,26 @@ impl<V: Value> Member<V> {
     /// Removes the member: kills all observed dots and resets the value. A concurrent addition has
     /// a dot that was not observed, so it survives.
     pub(crate) fn remove(&mut self) {
-        for dot in &mut *self.dots {
-            *dot = dot.killed();
-        }
+        self.kill(|_| true);
         self.value.reset();
+    }
+
+    pub(super) fn kill(&mut self, is_meant: impl Fn(&Dot) -> bool) {
+        self.dots.iter_mut().filter(|dot| is_meant(dot)).for_each(|dot| *dot = dot.killed());
+    }
+
+    #[inline]
+    pub(super) fn merge_dot(&mut self, theirs: &Dot) {
+        match self.dots.binary_search_by_key(&theirs.replica, |dot| dot.replica) {
+            Ok(at) => self.dots[at].merge(theirs),
+            Err(at) => self.dots.insert(at, *theirs),
+        }
     }
 
     pub(crate) fn merge(&mut self, other: &Member<V>) {
         self.value.merge(&other.value);
         for theirs in &*other.dots {
-            match self.dots.binary_search_by_key(&theirs.replica, |dot| dot.replica) {
-                Ok(at) => self.dots[at].merge(theirs),
-                Err(at) => self.dots.insert(at, *theirs),
-            }
+            self.merge_dot(theirs);
         }
         match self.has_live_dot() {
             true => self.drop_removed_writes(),
@@ -148,7 +149,7 @@ impl<V: Value> Member<V> {
     /// reset. One command may both reset and write, and a peer must not receive only half of that.
     pub(crate) fn tombstones_to_send(&self) -> Member<V> {
         let part = self.only_tombstones();
-        if part.value.is_blank() { part } else { self.clone() }
+        if part.value.is_blank() && !self.is_recreated() { part } else { self.clone() }
     }
 
     /// Drops the dots that a reset vector covers.

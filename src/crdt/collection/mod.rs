@@ -7,10 +7,12 @@ mod chunked;
 mod collect;
 mod compact;
 mod compat;
+mod deadlines;
 mod decoded;
 mod delta;
 mod dots;
 mod emptied;
+mod expiry;
 mod external;
 mod gaps;
 mod member;
@@ -18,6 +20,7 @@ mod members;
 mod merge;
 mod packed;
 mod purge_expired;
+mod recreation;
 mod sequence;
 mod series;
 mod tracking;
@@ -30,17 +33,19 @@ pub(crate) use chunked::Chunked;
 pub use compact::{Compact, MemberRemoval};
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;
+pub use expiry::{Expiry, MemberDeadline};
 pub(crate) use member::Member;
 pub use packed::{Packed, PackedValue};
 pub(crate) use packed::{Packer, Unpacker};
+pub(crate) use recreation::Ages;
 pub use sequence::{Ordered, Sequence};
 pub(crate) use series::Series;
 pub use value::{Index, Value};
 
-use super::{GcEpoch, ReplicaMap, Tombstones, Write};
+use super::{GcEpoch, ReplicaMap};
 use either::Either::{self, Left};
 use headcount_base::expiry_queue::ExpiryQueue;
-use headcount_base::{Name, Replica, Stamp, Tag, is_planted};
+use headcount_base::{Name, Replica, Stamp, Tag};
 use packed::table::{MemberRef, MemberTable};
 use packed::{BLOCK_BYTES_MAX, plain_bytes};
 use series::NameRef;
@@ -48,55 +53,6 @@ use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use tracking::{DeltaTracking, DotRange};
-
-/// How adding a member affects its deadline (Unix ms).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberDeadline {
-    /// An existing member keeps its deadline, a new one gets none (SADD).
-    Keep,
-    /// The member gets this deadline, whether or not it existed (SADDEX).
-    Set(Option<u64>),
-    /// An existing member keeps its deadline, a new one gets this one (SADDEX KEEPTTL).
-    IfNew(u64),
-    /// An existing member gets this deadline, and is not added again (SEXPIRE, SPERSIST).
-    Change(Option<u64>),
-}
-
-impl MemberDeadline {
-    /// The deadline of a member after the write. `present` is its deadline before, or `None` if the
-    /// member is new.
-    fn after(self, present: Option<Option<u64>>) -> Option<u64> {
-        match (self, present) {
-            (MemberDeadline::Keep, present) => present.flatten(),
-            (MemberDeadline::Set(at_ms) | MemberDeadline::Change(at_ms), _) => at_ms,
-            (MemberDeadline::IfNew(_), Some(present)) => present,
-            (MemberDeadline::IfNew(at_ms), None) => Some(at_ms),
-        }
-    }
-
-    /// The deadline to write if the member's present one, `present`, is stored elsewhere.
-    pub fn given(self, present: Option<Option<u64>>) -> MemberDeadline {
-        match (self, present) {
-            (MemberDeadline::Keep | MemberDeadline::IfNew(_), Some(at_ms)) => {
-                MemberDeadline::Set(at_ms)
-            }
-            (deadline, _) => deadline,
-        }
-    }
-
-    /// The replica whose dot the write changes. A member of a set exists as long as one of its
-    /// additions is live, so the node writes a change of its deadline as another replica, whose
-    /// dots are no additions. Members with counted values need no such replica: they exist only
-    /// while their value does, so a dot alone cannot bring them back.
-    fn writer<V: Value>(self, write: &Write) -> Replica {
-        let is_addition = V::COUNTS || !matches!(self, MemberDeadline::Change(_));
-        let is_addition = is_addition || is_planted!(DeadlineAdds);
-        match is_addition || write.tombstones == Tombstones::Drop {
-            true => write.replica(),
-            false => write.replica().for_deadlines(),
-        }
-    }
-}
 
 /// A removed or expired member whose dots peers may still need.
 #[derive(Clone, Debug)]
@@ -208,11 +164,11 @@ impl<V: Value> Collection<V> {
 
     /// Every live addition, as the member, the tag and the deadline that it set. Expired members
     /// are included; the members of the [`Series`] are not.
-    pub fn additions(&self) -> impl Iterator<Item = (&[u8], Tag, Option<u64>)> {
+    pub fn additions(&self) -> impl Iterator<Item = (&[u8], Tag, Expiry)> {
         let live = self.members.iter().map(|known| (known.name(), known.member()));
         live.chain(self.dead()).flat_map(|(name, member)| {
             let additions = member.dots().iter().filter(|dot| dot.is_addition());
-            additions.map(|dot| (name, dot.tag(), dot.deadline_ms())).collect::<SmallVec<[_; 1]>>()
+            additions.map(|dot| (name, dot.tag(), dot.expiry())).collect::<SmallVec<[_; 1]>>()
         })
     }
 

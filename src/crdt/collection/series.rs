@@ -8,6 +8,7 @@ use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
 use super::packed::table::{self, MemberRef};
 use super::{Collection, Value};
+use crate::Expiry;
 use either::Either::{self, Left, Right};
 use headcount_base::{Name, Tag};
 use std::borrow::Cow;
@@ -141,14 +142,14 @@ impl<V: Value> Collection<V> {
 impl<V: Value> Member<V> {
     /// Creates a member with a single live dot and no deadline.
     pub(crate) fn written(tag: Tag, value: V) -> Member<V> {
-        let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(None));
+        let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(Expiry::NONE));
         Member::new(Dots::from_buf([dot]), value)
     }
 
     /// The tag of the member's dot, if it has only one, which is live and has no deadline.
     pub(crate) fn only_tag(&self) -> Option<Tag> {
         match self.dots() {
-            [dot] if dot.state() == DotState::Live(None) => Some(dot.tag()),
+            [dot] if dot.state() == DotState::Live(Expiry::NONE) => Some(dot.tag()),
             _ => None,
         }
     }

@@ -2,7 +2,7 @@
 //! received.
 
 use super::Value;
-use super::dots::{Dot, DotState};
+use super::dots::Dot;
 use super::gaps::DotGaps;
 use super::member::Member;
 use super::unsent::UnsentMembers;
@@ -306,8 +306,8 @@ impl DeltaTracking {
 }
 
 /// The digest of a live member, which is the same in every process. It covers only the latest live
-/// dot and the live dots without a deadline: if a member expires and is added again, nodes that
-/// have collected it in between lack the earlier dots.
+/// dot, the one that decides the deadline, and the live dots without a deadline: if a member expires
+/// and is added again, nodes that have collected it in between lack the earlier dots.
 pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let Some(latest) = member.latest() else { return 0 };
     let seed = xxh3_64(name);
@@ -316,7 +316,12 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
         return value.wrapping_add(hash_dot(seed, only));
     }
     let all = member.dots().iter();
-    let counted = all.filter(|dot| *dot == latest || dot.state() == DotState::Live(None));
+    let may_be_overridden = all.clone().any(|dot| dot.expiry().set_at > latest.expiry().set_at);
+    let decider = may_be_overridden.then(|| member.decided()).flatten().map_or(latest, |it| it.0);
+    let counted = all.filter(|dot| {
+        [latest.replica, decider.replica].contains(&dot.replica)
+            || dot.is_live() && dot.deadline_ms().is_none()
+    });
     counted.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
 }
 

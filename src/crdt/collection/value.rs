@@ -2,7 +2,7 @@
 
 use super::packed::MEMBERS_MAX;
 use super::series::Series;
-use super::{Collection, MemberDeadline, Packer, Unpacker};
+use super::{Ages, Collection, MemberDeadline, Packer, Unpacker};
 use crate::wire::{Decoder, Encoder};
 use crate::{DeliveredWrites, InCollections, Key, LocalContribution, TypeRules, Write};
 use either::Either;
@@ -27,6 +27,9 @@ pub trait Value:
     /// collection member by member. A reset vector would only remove the dots, and leave the
     /// increments that their writers had made before.
     const COUNTS: bool = false;
+
+    /// Whether clients can change the deadlines of members, so that dots say when they were set.
+    const STAMPS_DEADLINES: bool = false;
 
     /// Whether users see the members in the order of their names. Packed collections then keep that
     /// order.
@@ -122,6 +125,27 @@ pub trait Value:
 
     fn max_stamp(&self) -> Stamp {
         Stamp::NEVER
+    }
+
+    /// When the live parts of a field or score were begun. `None` if there are none.
+    fn ages(&self) -> Option<Ages> {
+        None
+    }
+
+    /// The tag of the live base, if writing one clears the member's deadline, as HSET does.
+    fn clearing_write(&self) -> Option<Tag> {
+        None
+    }
+
+    /// The tag of the value, if it is a single write that is worth leaving out of a delta.
+    fn long_write(&self) -> Option<Tag> {
+        None
+    }
+
+    /// Returns a value that repeats the live parts which `theirs` resets, of those that were begun
+    /// `after` a stamp. It is blank if a client has overwritten the value in `theirs`.
+    fn restored(&self, _theirs: &Self, _after: Stamp) -> Self {
+        Self::default()
     }
 
     /// The increments of the replica `me` alone.

@@ -3,7 +3,7 @@
 use super::dots::{Dot, DotState, Dots, SEVERAL_DOTS};
 use super::member::Member;
 use super::tracking::DotRange;
-use super::{Collection, CollectionDelta, Value};
+use super::{Collection, CollectionDelta, Expiry, Value};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::codec::Malformed;
@@ -24,6 +24,8 @@ const LIVE: u8 = 2;
 const AT: u8 = 4;
 /// The flags that replace the dots of a member that has none, only a partly reset value.
 const NO_DOT: u8 = AT;
+/// The flags of a live dot whose deadline has a stamp. [`NO_DOT`] differs by having no replica.
+const STAMPED: u8 = AT;
 
 /// The minimum length of an encoded member: an empty name and one dot.
 const MEMBER_BYTES_MIN: usize = 3;
@@ -128,10 +130,15 @@ fn encode_dots<V: Value>(out: &mut Encoder, member: &Member<V>) {
         out.replica_and(Replica::NOBODY, NO_DOT, DOT_BITS);
     }
     for (left, dot) in (0..dots.len()).rev().zip(dots) {
-        let state = flag_if(dot.is_live(), LIVE) | flag_if(dot.deadline_ms().is_some(), AT);
+        let state = match dot.expiry().is_stamped() {
+            true => STAMPED,
+            false => flag_if(dot.is_live(), LIVE) | flag_if(dot.deadline_ms().is_some(), AT),
+        };
         out.replica_and(dot.replica, flag_if(left > 0, MORE) | state, DOT_BITS);
         out.stamp(dot.stamp);
-        if let Some(at_ms) = dot.deadline_ms() {
+        if state == STAMPED {
+            dot.expiry().append(out.out(), dot.stamp);
+        } else if let Some(at_ms) = dot.deadline_ms() {
             out.time(at_ms, dot.stamp);
         }
     }
@@ -144,15 +151,24 @@ fn decode_dots<V: Value>(from: &mut Decoder<'_>) -> Result<Dots, Malformed> {
         if dots.last().is_some_and(|last| last.replica >= replica) {
             return Err(Malformed("replicas out of order"));
         }
-        if V::COUNTS && flags == NO_DOT && dots.is_empty() {
+        if V::COUNTS && flags == NO_DOT && replica == Replica::NOBODY {
             return Ok(dots);
         }
         let stamp = from.stamp()?;
         let state = match flags & (LIVE | AT) {
             0 => DotState::Dead,
-            LIVE => DotState::Live(None),
-            AT => return Err(Malformed("a deadline of a removed member")),
-            _ => DotState::Live(Some(from.time(stamp)?)),
+            LIVE => DotState::Live(Expiry::NONE),
+            STAMPED if replica == Replica::NOBODY || !V::STAMPS_DEADLINES => {
+                return Err(Malformed("a deadline of a removed member"));
+            }
+            STAMPED => {
+                let expiry = Expiry::read(from.reader(), stamp)?;
+                if expiry.is_offer() && !(replica.is_for_deadlines() && expiry.at_ms.is_some()) {
+                    return Err(Malformed("an unknown kind of deadline"));
+                }
+                DotState::Live(expiry)
+            }
+            _ => DotState::Live(Expiry::unstamped(Some(from.time(stamp)?))),
         };
         if dots.is_empty() && flags & MORE != 0 {
             dots = Dots::with_capacity(SEVERAL_DOTS);

@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
-use super::{Collection, Index, MemberDeadline, Series, Tombstone, Value};
+use super::{Collection, Expiry, Index, MemberDeadline, Series, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
 
 impl<V: Value> Collection<V> {
@@ -23,7 +23,7 @@ impl<V: Value> Collection<V> {
         self.begin_dot_range(write.replica());
         let location = self.locate(name);
         let known = self.open(&location, name);
-        let present = known.as_ref().map(Member::deadline_ms);
+        let present = known.as_ref().map(Member::expiry);
         let mut member =
             known.or_else(|| Some(self.tombstones.remove(name)?.member)).unwrap_or_default();
         self.note_baseline(name, &member, write.replica());
@@ -31,9 +31,15 @@ impl<V: Value> Collection<V> {
         match present {
             Some(_) if is_indexed => self.remove_from_sums(name, &member),
             Some(_) => self.remove_from_index(name, &member),
-            None => member.value.reset(),
+            None => {}
         }
-        edit(&mut member.value);
+        let before = match present {
+            None if !member.is_blank() => member.create(edit),
+            _ => {
+                edit(&mut member.value);
+                present.unwrap_or_default()
+            }
+        };
         if write.tombstones == Tombstones::Drop {
             member.value.collect();
         }
@@ -45,11 +51,10 @@ impl<V: Value> Collection<V> {
         {
             member.put(Dot::new(dead.replica.for_deadlines(), dead.stamp, DotState::Dead));
         }
-        let state = DotState::Live(deadline.after(present));
-        member.put(Dot::new(deadline.writer::<V>(write), write.stamp(), state));
+        member.put_write(write, deadline, before, present.is_none());
         match is_indexed {
-            true => self.put_indexed(location, name, member, present.flatten()),
-            false => self.put_live(location, name, member, present.flatten()),
+            true => self.put_indexed(location, name, member, before.at_ms),
+            false => self.put_live(location, name, member, before.at_ms),
         }
         if let Some(tracking) = &mut self.tracking {
             tracking.raise_seen(write.replica(), write.stamp());
@@ -78,7 +83,7 @@ impl<V: Value> Collection<V> {
         self.track(tombstones);
         // The member stays in the expiry queue, which skips it later.
         if let Some(mut member) = self.take_member(&self.locate(name), name) {
-            member.remove();
+            member.delete();
             self.add_tombstone(name, member, tombstones);
         }
         self.note_change(name);
@@ -116,7 +121,7 @@ impl<V: Value> Collection<V> {
         for (name, mut tombstone) in former {
             drop_covered_dots(&mut tombstone.member);
             if tombstone.member.has_live_dot() {
-                tombstone.member.remove();
+                tombstone.member.delete();
                 tombstone.gc_epoch = gc_epoch;
                 tracking.note(&name, self.tombstones.len() + 1);
             }
@@ -126,7 +131,7 @@ impl<V: Value> Collection<V> {
         }
         for (name, mut member) in members.chain(series.iter()) {
             drop_covered_dots(&mut member);
-            member.remove();
+            member.delete();
             if !member.is_blank() {
                 tracking.note(&name, self.tombstones.len() + 1);
                 self.tombstones.insert(name, Tombstone { member, gc_epoch });
@@ -135,5 +140,23 @@ impl<V: Value> Collection<V> {
         if had_deadlines {
             self.reset_vector.join(&deadlines);
         }
+    }
+}
+
+impl<V: Value> Member<V> {
+    /// Adds the dot of a write. `before` and `is_new` are as for [`MemberDeadline::after`].
+    #[inline]
+    pub(super) fn put_write(
+        &mut self,
+        write: &Write,
+        deadline: MemberDeadline,
+        before: Expiry,
+        is_new: bool,
+    ) {
+        let after = deadline.after::<V>(write, before, is_new);
+        if write.tombstones != Tombstones::Drop {
+            self.mark_creation(before, after);
+        }
+        self.put(Dot::new(deadline.writer::<V>(write), write.stamp(), DotState::Live(after)));
     }
 }

@@ -99,7 +99,7 @@ impl Key {
         self.present(now_ms).any(|incarnation| {
             let string = incarnation.counter.base().get().map(|(tag, _)| tag);
             let fields = incarnation.members::<Field>().into_iter().flat_map(Hash::additions);
-            let live = fields.filter(|(.., at_ms)| at_ms.is_none_or(|at_ms| at_ms > now_ms));
+            let live = fields.filter(|(.., it)| it.at_ms.is_none_or(|at_ms| at_ms > now_ms));
             live.map(|(_, tag, _)| tag).chain(string).any(|tag| is_among(tag.replica.node))
         })
     }

@@ -203,7 +203,7 @@ mod tests {
 
     fn write(now_ms: u64, replica: Replica) -> Write {
         let tag = Tag::new(Stamp::at_ms(now_ms), replica);
-        Write { now_ms, tag, tombstones: Tombstones::KEEP }
+        Write::new(now_ms, tag, Tombstones::KEEP)
     }
 
     /// The tag of the deadline becomes the id of the next incarnation, which has to sort last.

@@ -58,6 +58,25 @@ impl Key {
         members.map(|members| members.change(write, name, deadline, |_| {})).count() > 0
     }
 
+    /// Leaves a deadline for a member that does not exist, because its creation may be on its way.
+    pub fn offer_member_deadline<V: Value>(&mut self, write: &Write, name: &[u8], at_ms: u64) {
+        if self.member_deadline_ms::<V>(write.now_ms, name).is_none() {
+            self.newest_members::<V>(write).offer_deadline(write, name, at_ms);
+        }
+    }
+
+    /// Amends the fields or scores that `theirs` has created again after an expiry, before it is
+    /// merged. Returns whether peers have to receive a change.
+    pub fn amend_recreated<V: Value>(&mut self, write: &Write, theirs: &Key) -> bool {
+        let mut has_changed = false;
+        for mine in self.present_mut(write.now_ms) {
+            let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
+            let both = mine.collections.get_mut::<V>().zip(theirs.and_then(|it| it.members()));
+            has_changed |= both.is_some_and(|(mine, theirs)| mine.amend_recreated(write, theirs));
+        }
+        has_changed
+    }
+
     /// Prepares a change of a member. Returns whether it is new, and the deadline to give it. If
     /// the member keeps its deadline, that is the visible one, which may be in an older incarnation
     /// than the write.

@@ -194,7 +194,7 @@ mod tests {
 
     fn set_bit(overlay: &mut BitOverlay, node: u32) {
         let tag = Tag::new(Stamp::at_ms(node.into()), Replica { node, epoch: 1 });
-        overlay.put(&Write { now_ms: 1, tag, tombstones: Tombstones::KEEP }, node, 1);
+        overlay.put(&Write::new(1, tag, Tombstones::KEEP), node, 1);
     }
 
     /// Returns the overlay after a deletion, and the part of it that a peer forwards.

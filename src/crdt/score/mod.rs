@@ -4,6 +4,7 @@
 mod order;
 mod packed;
 mod repeats;
+mod restored;
 mod share;
 mod sum;
 mod value;

@@ -1,7 +1,8 @@
 //! Scores as the values of a sorted set's members.
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
-use super::{Score, ScoreForm, ScoreOrder};
+use super::{Score, ScoreForm, ScoreOrder, restored};
+use crate::collection::Ages;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Collection, DeliveredWrites, Key, LocalContribution, LocalScore, Packer, ReplicaMap, Unpacker,
@@ -15,6 +16,7 @@ pub type SortedSet = Collection<Score>;
 
 impl Value for Score {
     const COUNTS: bool = true;
+    const STAMPS_DEADLINES: bool = true;
 
     type Index = ScoreOrder;
     type Series = ();
@@ -81,6 +83,14 @@ impl Value for Score {
             shares.iter().map(|(_, share)| share.max_stamp()).max()
         };
         self.shares(stamps).unwrap_or_default()
+    }
+
+    fn ages(&self) -> Option<Ages> {
+        self.shares(restored::ages)
+    }
+
+    fn restored(&self, theirs: &Score, after: Stamp) -> Score {
+        self.shares(|mine| theirs.shares(|theirs| restored::restored(mine, theirs, after)))
     }
 
     fn own(&self, me: Replica) -> LocalContribution {

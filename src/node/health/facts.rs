@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Minimum lag that a node reports to its peers. A smaller lag is normal, and changes all the time.
-const REPORTED_LAG_MS: u64 = 100;
+const REPORTED_LAG_MS: u64 = 300;
 
 /// The last known values of the measurements that can fail while a lock is held.
 #[derive(Default)]

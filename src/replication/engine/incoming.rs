@@ -19,6 +19,9 @@ use crate::wire::{
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
 
+/// The size up to which the acknowledgement of a batch may wait longer.
+const LIGHT_BATCH_BYTES: usize = 512;
+
 impl ReplicationEngine {
     /// Handles a frame that has arrived on an accepted connection.
     ///
@@ -141,6 +144,7 @@ impl ReplicationEngine {
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
         // This node's upper bound has to cover forwarded states before they enter the store.
         marks.iter().for_each(|marks| self.versions.expect(&marks.may));
+        let is_light = marks.is_none() && payload.len() <= LIGHT_BATCH_BYTES;
         self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
         let MergedFrame { has_gap, gap_keys, .. } = self.merge(keyspace, &deltas, now);
         if let Some(journal) = &mut self.journal {
@@ -151,7 +155,7 @@ impl ReplicationEngine {
             let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node));
             // A node with a disk reports when the batch is durable.
             let needs_report = !is_remote && !self.identity.settings().survives;
-            self.ticks.wake_by(peer.ack_batch(needs_report, now));
+            self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
             peer.sync.batch_merged(gap_keys, is_missing, now);
         }
         if is_missing {

@@ -32,7 +32,7 @@ mod ticks;
 
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
-use super::capabilities::Capabilities;
+use super::capabilities::{Capabilities, Capability};
 use super::garbage::{Collector, GcRecord};
 use super::groups::{Moves, SlotTable};
 use super::identity::ReplicaIdentity;
@@ -195,6 +195,8 @@ impl ReplicationEngine {
         let slack_ms = self.settings().clock_slack_ms();
         let until_ms = self.settings().heartbeat_ms().min(slack_ms);
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
+        keyspace
+            .set_stamps_deadlines(self.peers.capabilities().all_read(Capability::MemberDeadlines));
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.merge_delayed(keyspace, now);

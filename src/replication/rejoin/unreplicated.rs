@@ -111,7 +111,7 @@ mod tests {
 
     fn counted(epoch: u32) -> Key {
         let (tag, mut key) = (Tag::new(Stamp(9), Replica { node: 1, epoch }), Key::default());
-        key.add(&Write { now_ms: 1, tag, tombstones: Tombstones::KEEP }, 5);
+        key.add(&Write::new(1, tag, Tombstones::KEEP), 5);
         key
     }
 

@@ -70,7 +70,7 @@ mod tests {
     /// Creates a write by the given replica with the given stamp.
     fn write(node: u32, epoch: u32, stamp: u64) -> Write {
         let tag = Tag { stamp: Stamp(stamp), replica: Replica { node, epoch } };
-        Write { tag, now_ms: 5, tombstones: Tombstones::Drop }
+        Write::new(5, tag, Tombstones::Drop)
     }
 
     fn text(bytes: &[u8]) -> String {

@@ -15,6 +15,7 @@
 //! The frame number enters the checksum by xor, so a frame is compressed and its payload
 //! checksummed once for all connections.
 
+use super::short_frames::History;
 use bytes::{Buf, Bytes, BytesMut};
 
 /// Length of a frame's header.
@@ -168,6 +169,7 @@ pub struct FrameReader {
     /// Maximum length of a payload, before and after decompression.
     limit_bytes: usize,
     expected: u32,
+    history: History,
     error: Option<FrameError>,
 }
 
@@ -183,7 +185,13 @@ struct FrameHeader {
 impl FrameReader {
     /// Creates a reader for payloads of up to `limit_bytes`.
     pub fn new(limit_bytes: usize) -> FrameReader {
-        FrameReader { buffer: BytesMut::new(), limit_bytes, expected: 0, error: None }
+        FrameReader {
+            buffer: BytesMut::new(),
+            limit_bytes,
+            expected: 0,
+            history: History::default(),
+            error: None,
+        }
     }
 
     /// Changes the maximum payload length for frames that are not decoded yet.
@@ -212,12 +220,16 @@ impl FrameReader {
             return Err(error);
         }
         let read = self.read();
+        if let Ok(Some(frame)) = &read {
+            self.history.note(frame.kind, &frame.payload);
+        }
         self.error = read.as_ref().err().copied();
         read
     }
 
     fn read(&mut self) -> Result<Option<PeerFrame>, FrameError> {
-        while let Some(header) = self.header()? {
+        while !self.buffer.first().is_some_and(|first| self.history.begins_short_frame(*first)) {
+            let Some(header) = self.header()? else { return Ok(None) };
             if self.buffer.len() - HEADER_BYTES < header.len {
                 return Ok(None);
             }
@@ -229,7 +241,9 @@ impl FrameReader {
                 return self.open(&header, payload).map(Some);
             }
         }
-        Ok(None)
+        let frame = self.history.read(&mut self.buffer, self.expected)?;
+        self.expected = self.expected.wrapping_add(frame.is_some().into());
+        Ok(frame)
     }
 
     /// Decodes the header at the start of the buffer once it is complete.

@@ -60,14 +60,17 @@ impl Keys<'_> {
         }
     }
 
-    fn edit_offers(&mut self, key: KeyRef<'_>, edit: impl FnOnce(&mut Key, &Write)) {
+    /// Edits a key, which need not exist, in a way that users do not see.
+    pub(super) fn edit_offers(&mut self, key: KeyRef<'_>, edit: impl FnOnce(&mut Key, &Write)) {
         let was_quiet = std::mem::replace(&mut self.is_quiet, true);
         if self.shard_mut(key).find(key.hash, key.name).is_none() {
             self.insert(key, Entry::empty(key.name));
         }
+        self.skips_recorder = true;
         self.change_part(key, Written::Deadline, |entry, write| {
             entry.edit_key(write.replica(), write, |whole| edit(whole, write));
         });
+        self.skips_recorder = false;
         self.is_quiet = was_quiet;
     }
 }

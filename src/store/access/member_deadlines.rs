@@ -4,7 +4,7 @@ use super::members::{MembersEdit, Missing};
 use crate::forms::{AccessError, Entry, StoredType};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_crdt::{Field, Kind, Score, Value};
+use headcount_crdt::{Field, Key, Kind, Score, Value};
 
 /// When a member expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +67,30 @@ impl Keys<'_> {
             Some(Kind::SortedSet) => end::<Score>(entry, self.now_ms, name),
             _ => end::<()>(entry, self.now_ms, name),
         }
+    }
+
+    /// Leaves a deadline for members that a command has not found, because another node may just
+    /// have created them in a key of one of these types. Users see no change.
+    pub fn offer_member_deadlines(
+        &mut self,
+        key: KeyRef<'_>,
+        kinds: &[Kind],
+        names: &[&[u8]],
+        at_ms: u64,
+    ) {
+        if !self.keyspace.stamps_deadlines() || at_ms <= self.now_ms || names.is_empty() {
+            return;
+        }
+        self.edit_offers(key, |whole, write| {
+            for kind in kinds {
+                let offer = match kind {
+                    Kind::Hash => Key::offer_member_deadline::<Field>,
+                    Kind::SortedSet => Key::offer_member_deadline::<Score>,
+                    _ => Key::offer_member_deadline::<()>,
+                };
+                names.iter().for_each(|name| offer(whole, write, name, at_ms));
+            }
+        });
     }
 
     /// Runs `edit` on the key's members, and returns its result with the key's type; `None` if

@@ -174,7 +174,7 @@ pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> MembersView<'_, V> {
         (Some(only), None) => MembersView::One(only),
         _ => {
             // The members are joined only to be read, so the write needs no tag.
-            let write = Write { now_ms, tag: Default::default(), tombstones: Tombstones::Drop };
+            let write = Write::new(now_ms, Default::default(), Tombstones::Drop);
             MembersView::Joined(V::joined(key, &write))
         }
     }

@@ -5,9 +5,9 @@
 //! of the epoch. Expired incarnations take two more steps: the caller marks them as *causally
 //! stable*, and *drops* them once all members have done the same.
 
-use crate::forms::{DIRTY, Entry, NEVER_EXPIRES};
+use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
-use crate::table::{EntrySummary, Garbage, Keyspace};
+use crate::table::{Amendment, EntrySummary, Garbage, Keyspace};
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{Adoption, DeadlineRegister, GcEpoch, Key};
 use smallvec::SmallVec;
@@ -227,7 +227,7 @@ impl Keyspace {
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
         let confirmed = Confirmed { upto, passed_ms, is_whole: entry.renewed() <= upto.0, expired };
-        let Collected { resets, waits } = self.collect_state(&mut state, &confirmed, now_ms);
+        let Collected { resets, waits } = self.collect_state(key, &mut state, &confirmed, now_ms);
         entry.drop_superseded(expired);
         entry.recall_newest(&mut state);
         let has_offers = state.has_offers(now_ms);
@@ -239,6 +239,8 @@ impl Keyspace {
         if waits || has_offers || is_empty && !is_gone {
             // A dirty entry is removed in a later GC epoch, once it has been drained.
             self.note_tombstones(key.db, entry, waits);
+        } else if !entry.flags.has(HAS_TOMBSTONES) && entry.noted() != self.gc_epoch().0 {
+            entry.clear_gc_epochs();
         }
         let after = EntrySummary::of(entry);
         if is_gone {
@@ -258,9 +260,17 @@ impl Keyspace {
         }
     }
 
-    fn collect_state(&self, state: &mut Key, confirmed: &Confirmed<'_>, now_ms: u64) -> Collected {
+    fn collect_state(
+        &self,
+        key: KeyRef<'_>,
+        state: &mut Key,
+        confirmed: &Confirmed<'_>,
+        now_ms: u64,
+    ) -> Collected {
         let Confirmed { upto, passed_ms, is_whole, expired } = *confirmed;
-        let resets = state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms);
+        let resets = self.record_reset(key, state, now_ms, |state| {
+            state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms)
+        });
         let had_member_tombstones = state.has_member_tombstones();
         state.collect(now_ms, upto, is_whole, expired);
         state.drop_old_offers(passed_ms);
@@ -271,9 +281,32 @@ impl Keyspace {
         // confirmed one more batch.
         let waits = is_unused && had_member_tombstones && self.has_peers();
         if is_unused && !waits {
-            state.reset_unused_deadlines(now_ms);
+            self.record_reset(key, state, now_ms, |state| state.reset_unused_deadlines(now_ms));
         }
         Collected { resets: resets || is_unused, waits }
+    }
+
+    /// Runs `reset`, and records what it has changed if a test asks for amendments.
+    fn record_reset<R>(
+        &self,
+        key: KeyRef<'_>,
+        state: &mut Key,
+        now_ms: u64,
+        reset: impl FnOnce(&mut Key) -> R,
+    ) -> R {
+        let before = self.amendments.are_recorded().then(|| state.clone());
+        let result = reset(state);
+        if let Some(before) = before.filter(|before| before != state) {
+            let (name, after) = (Name::from_slice(key.name), state.clone());
+            self.amendments.record(Amendment {
+                db: key.db,
+                name,
+                before,
+                after,
+                collected_ms: Some(now_ms),
+            });
+        }
+        result
     }
 
     /// Number of changes that garbage collection has made and that peers have to receive. The

@@ -5,7 +5,7 @@ use crate::forms::{Entry, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
 use headcount_base::Tag;
-use headcount_crdt::{Adoption, Incarnation, Key, Write};
+use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
 
 /// How many of the incarnations that were set aside last a merge searches for an expired offer.
 const RECENT_MAX: usize = 16;
@@ -32,6 +32,28 @@ impl Keyspace {
             self.amend(shard, key, now_ms, |entry, state, write| {
                 entry.recall_for_merge(state, theirs);
                 state.delete_outlived(write, theirs, decides)
+            });
+        }
+    }
+
+    /// Amends the fields and scores that `theirs` has created again, before it is merged.
+    pub(super) fn amend_recreated(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        theirs: &Key,
+        now_ms: u64,
+    ) {
+        let Some(entry) = shard.find(key.hash, key.name) else { return };
+        let has_expired = entry.has_member_tombstones() || entry.first_expiry_ms() <= now_ms;
+        let may_conflict = |theirs: &Incarnation| {
+            theirs.members::<Field>().is_some_and(|it| has_expired || it.has_recreated())
+                || theirs.members::<Score>().is_some_and(|it| has_expired || it.has_recreated())
+        };
+        if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
+            self.amend(shard, key, now_ms, |_, state, write| {
+                state.amend_recreated::<Field>(write, theirs)
+                    | state.amend_recreated::<Score>(write, theirs)
             });
         }
     }
@@ -110,7 +132,13 @@ impl Keyspace {
         }
         if let Some(before) = recorded.filter(|_| has_changed) {
             let (name, after) = (entry.name.clone(), entry.to_full_key(self.me()));
-            self.amendments.record(Amendment { db: key.db, name, before, after });
+            self.amendments.record(Amendment {
+                db: key.db,
+                name,
+                before,
+                after,
+                collected_ms: None,
+            });
         }
         let after = EntrySummary::of(entry);
         shard.note_change(key, before, after, now_ms, &self.sweep);

@@ -196,6 +196,7 @@ impl Keyspace {
         self.purge_in_steps(key, now_ms);
         let mut shard = self.shard(self.lock_of(key)).write();
         self.delete_outlived(&mut shard, key, theirs, now_ms);
+        self.amend_recreated(&mut shard, key, theirs, now_ms);
         self.overrule_stale_updates(&mut shard, key, theirs, now_ms);
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
         self.adopt_deadlines(&mut shard, key, Adoption::Cautious, now_ms);

@@ -137,7 +137,8 @@ impl Entry {
         if is_new {
             self.state.set(State::empty(delta.kind())?);
         }
-        let members = self.state.members_mut()?;
+        let members =
+            self.state.members_mut().filter(|it| is_new || !it.may_need_amendment(delta))?;
         let removable = if is_new { usize::MAX } else { members.len() };
         let mut merged = members.merge_delta(delta, tombstones, has_peers)?;
         // The removal of a later dot may have given a member an earlier deadline.

@@ -12,7 +12,26 @@ impl Keyspace {
     /// Creates a write of this node with a new stamp.
     pub(crate) fn write(&self, now_ms: u64) -> Write {
         let tag = Tag::new(self.clock.stamp(now_ms), self.me());
-        Write { now_ms, tag, tombstones: self.tombstones() }
+        Write {
+            now_ms,
+            tag,
+            tombstones: self.tombstones(),
+            stamps_deadlines: self.stamps_deadlines(),
+        }
+    }
+
+    /// Whether the node has peers, and all of them read the stamps and offers of members' deadlines.
+    #[inline(always)]
+    pub fn stamps_deadlines(&self) -> bool {
+        self.stamps_deadlines.load(Ordering::Relaxed)
+    }
+
+    /// Sets what [`Keyspace::stamps_deadlines`] returns.
+    pub fn set_stamps_deadlines(&self, all_read_them: bool) {
+        // Every write reads this cache line, and every tick calls this function.
+        if self.stamps_deadlines() != all_read_them {
+            self.stamps_deadlines.store(all_read_them, Ordering::Relaxed);
+        }
     }
 
     /// Creates an entry for a key that has none.
@@ -126,7 +145,7 @@ impl Entry {
         }
     }
 
-    fn has_member_tombstones(&self) -> bool {
+    pub(crate) fn has_member_tombstones(&self) -> bool {
         match self.key() {
             Some(key) => key.has_member_tombstones(),
             None => self.state.members().is_some_and(|members| members.has_member_tombstones()),

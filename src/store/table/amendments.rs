@@ -13,6 +13,8 @@ pub struct Amendment {
     pub name: Name,
     pub before: Key,
     pub after: Key,
+    /// The Unix time, if garbage collection has made the change.
+    pub collected_ms: Option<u64>,
 }
 
 /// The amendments since they were last taken. A server records none.

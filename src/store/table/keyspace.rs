@@ -77,6 +77,7 @@ pub struct Keyspace {
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
     pub(crate) gc_changes: AtomicU64,
+    pub(super) stamps_deadlines: AtomicBool,
     /// The locks that come before those of shards.
     pub locks: LockManager,
     /// The entries that commands on several keys have written since the last drain, as lock numbers
@@ -126,6 +127,7 @@ impl Keyspace {
             claims: CachePadded::default(),
             amendments: Amendments::default(),
             closed_ms: AtomicU64::new(0),
+            stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),

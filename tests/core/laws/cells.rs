@@ -12,7 +12,7 @@ const NOW_MS: u64 = START_MS + 1_000_000;
 fn write(ms: u64, node: u32) -> Write {
     let now_ms = START_MS + ms;
     let tag = Tag::new(Stamp::at_ms(now_ms), Replica { node, epoch: 1 });
-    Write { now_ms, tag, tombstones: Tombstones::KEEP }
+    Write::new(now_ms, tag, Tombstones::KEEP)
 }
 
 fn string(key: &Key) -> Option<Vec<u8>> {

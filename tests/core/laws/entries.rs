@@ -221,7 +221,7 @@ proptest! {
             let mut put = |id: EntryId, node: u32, strings: &[&str], known: &mut BTreeMap<EntryId, _>| {
                 stamp = stamp.next(id.ms);
                 let tag = Tag::new(stamp, Replica { node, epoch: 1 });
-                let write = Write { now_ms: id.ms, tag, tombstones: Tombstones::Drop };
+                let write = Write::new(id.ms, tag, Tombstones::Drop);
                 let edit = |part: &mut StreamPart| part.write(&write, &body(strings));
                 stream.change(&write, &PartName::Entry(id).to_name(), MemberDeadline::Keep, edit);
                 known.insert(id, body(strings));

@@ -489,7 +489,7 @@ pub fn visible(string: Option<&Visible<'_>>) -> String {
 fn a_set_equals_itself_settled() {
     let mut set = Set::default();
     let tag = Tag::new(Stamp::at_ms(START_MS), OWNER);
-    let write = Write { now_ms: START_MS, tag, tombstones: Tombstones::KEEP };
+    let write = Write::new(START_MS, tag, Tombstones::KEEP);
     set.insert(&write, b"a", MemberDeadline::Set(Some(START_MS + 5)));
     set.insert(&write, b"b", MemberDeadline::Keep);
     let before = set.clone();

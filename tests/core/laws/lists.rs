@@ -196,7 +196,7 @@ proptest! {
 
 fn write(at: u64, node: u32) -> Write {
     let tag = Tag::new(Stamp::at_ms(START_MS + at), Replica { node, epoch: 1 });
-    Write { now_ms: START_MS + at, tag, tombstones: Tombstones::KEEP }
+    Write::new(START_MS + at, tag, Tombstones::KEEP)
 }
 
 fn push(list: &mut List, at: u64, node: u32, end: End, elements: &[&str]) {

@@ -108,7 +108,7 @@ impl Subject for Traced {
                     MemberDeadline::Keep => InsertEnds::Keep,
                     MemberDeadline::Set(at_ms) => InsertEnds::Set(at_ms),
                     MemberDeadline::IfNew(at_ms) => InsertEnds::IfNew(at_ms),
-                    MemberDeadline::Change(_) => panic!("a change adds nothing"),
+                    other => panic!("no client adds a member by {other:?}"),
                 };
                 history.insert(tag, now_ms, seen, *name, ends);
             }
@@ -220,7 +220,7 @@ proptest! {
 fn the_reset_of_a_member_is_sent_with_the_write_that_replaced_it() {
     let write = |ms, node| {
         let tag = Tag::new(Stamp::at_ms(START_MS + ms), Replica { node, epoch: 1 });
-        Write { now_ms: START_MS + ms, tag, tombstones: Tombstones::KEEP }
+        Write::new(START_MS + ms, tag, Tombstones::KEEP)
     };
     let now_ms = START_MS + 9;
     let mut key = Key::default();

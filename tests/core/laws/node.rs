@@ -22,7 +22,7 @@ impl Node {
     pub fn write<R>(&mut self, ms: u64, write: impl FnOnce(&mut Key, &Write) -> R) -> R {
         let now_ms = START_MS + ms;
         let tag = Tag::new(self.clock.stamp(now_ms), self.replica);
-        let context = Write { now_ms, tag, tombstones: Tombstones::KEEP };
+        let context = Write::new(now_ms, tag, Tombstones::KEEP);
         self.key.purge_expired(now_ms, Tombstones::KEEP);
         write(&mut self.key, &context)
     }

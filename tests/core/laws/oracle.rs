@@ -24,6 +24,9 @@ pub struct Event {
     silenced: Vec<Tag>,
     /// Whether the key had no value of this type before the command.
     birth: bool,
+    /// For each incarnation in which the command has left a member's deadline alone, the stamp at
+    /// which that was set.
+    kept: BTreeMap<Tag, u64>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -142,7 +145,17 @@ impl History {
             incarnations.push(incarnation);
         }
         let silenced = self.begun(seen, now_ms);
+        let kept = incarnations.iter().filter_map(|of| {
+            let had = self.members(seen, *of, now_ms).remove(&name);
+            let set_at = self.writes(seen, *of, name).map(|it| it.0).max().unwrap_or(0);
+            let clears = matches!(deadline, InsertEnds::Set(_)) && set_at > 0;
+            // A new member overrides the deadlines that its node has seen.
+            let set_at = set_at + u64::from(had.is_none() && set_at > 0);
+            (had.flatten() == at_ms && !clears).then_some((*of, set_at))
+        });
+        let (kept, id) = (kept.collect(), self.events.len());
         self.happen(tag, seen, What::Insert(name, at_ms), (incarnations, ends, silenced), birth);
+        self.events[id].kept = kept;
     }
 
     /// Records a SEXPIRE or SPERSIST, which have no effect on what is no member.
@@ -212,6 +225,7 @@ impl History {
             ends,
             silenced,
             birth,
+            kept: BTreeMap::new(),
         });
         seen.insert(self.events.len() - 1);
     }
@@ -344,24 +358,40 @@ impl History {
         }
     }
 
-    /// Returns the members of an incarnation that have not expired at `now_ms`.
-    fn members(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
-        let mut latest = BTreeMap::<u8, (Tag, Option<u64>)>::new();
-        let mut added = BTreeSet::new();
-        for (id, event) in self.heard(seen) {
-            let (What::Insert(name, at_ms) | What::ExpireMember(name, at_ms)) = event.what else {
-                continue;
+    /// The writes of a member that are not reset: when the deadline was set, the command's tag, the
+    /// deadline, and whether the command has added the member.
+    fn writes<'h>(
+        &'h self,
+        seen: &'h Seen,
+        incarnation: Tag,
+        name: u8,
+    ) -> impl Iterator<Item = (u64, Tag, Option<u64>, bool)> {
+        self.heard(seen).filter_map(move |(id, event)| {
+            let (What::Insert(of, at_ms) | What::ExpireMember(of, at_ms)) = event.what else {
+                return None;
             };
-            if event.incarnations.contains(&incarnation) && !self.is_reset(seen, id) {
-                let word = latest.entry(name).or_default();
-                *word = (*word).max((event.tag, at_ms));
-                if matches!(event.what, What::Insert(..)) {
-                    added.insert(name);
-                }
-            }
-        }
-        latest.retain(|name, _| added.contains(name));
-        let words = latest.into_iter().map(|(name, (_, at_ms))| (name, at_ms));
+            let set_at = event.kept.get(&incarnation).copied().unwrap_or(event.tag.stamp.0);
+            let adds = matches!(event.what, What::Insert(..));
+            let replica = if adds { event.tag.replica } else { event.tag.replica.for_deadlines() };
+            (of == name && event.incarnations.contains(&incarnation) && !self.is_reset(seen, id))
+                .then_some((set_at, Tag { replica, ..event.tag }, at_ms, adds))
+        })
+    }
+
+    /// Returns the members of an incarnation that have not expired at `now_ms`. The deadline that
+    /// was set last counts, unless the member was added after it had passed.
+    fn members(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
+        let names = self.heard(seen).filter_map(|(_, event)| match event.what {
+            What::Insert(name, _) => Some(name),
+            _ => None,
+        });
+        let words = names.collect::<BTreeSet<_>>().into_iter().filter_map(|name| {
+            let writes: Vec<_> = self.writes(seen, incarnation, name).collect();
+            let added = writes.iter().filter(|it| it.3).map(|it| it.1.stamp).max()?;
+            let (set_at, _, at_ms, _) = *writes.iter().max()?;
+            let had_passed = added.0 > set_at && at_ms.is_some_and(|it| it <= added.ms());
+            Some((name, if had_passed { writes.iter().max_by_key(|it| it.1)?.2 } else { at_ms }))
+        });
         words.filter(|(_, at_ms)| at_ms.is_none_or(|at| at > now_ms)).collect()
     }
 

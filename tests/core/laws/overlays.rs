@@ -179,7 +179,7 @@ impl World {
         let view = self.history.view(&at.seen);
         let tag = Tag::new(at.clock.stamp(now_ms), replica(node));
         let tombstones = Tombstones::Keep(GcEpoch(at.gc_epoch));
-        let write = Write { now_ms, tag, tombstones };
+        let write = Write::new(now_ms, tag, tombstones);
         match op {
             Op::Bit(place, bit) => at.key.put_bits(&write, [(*place, *bit)]),
             Op::Raise(register, rank) => {

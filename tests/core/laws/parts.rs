@@ -120,7 +120,7 @@ impl World {
 
     fn write(&self, node: usize) -> Write {
         let tag = Tag::new(Stamp::at_ms(self.now_ms), replica(node));
-        Write { now_ms: self.now_ms, tag, tombstones: Tombstones::KEEP }
+        Write::new(self.now_ms, tag, Tombstones::KEEP)
     }
 
     fn expire(&mut self, node: usize, name: u8) {
@@ -218,7 +218,7 @@ proptest! {
 
 fn insert(set: &mut Set, node: usize, ms: u64, name: &[u8]) {
     let tag = Tag::new(Stamp::at_ms(ms), replica(node));
-    let write = Write { now_ms: ms, tag, tombstones: Tombstones::KEEP };
+    let write = Write::new(ms, tag, Tombstones::KEEP);
     set.insert(&write, name, MemberDeadline::Keep);
 }
 
@@ -265,7 +265,7 @@ fn a_part_tells_what_changed_and_no_more() {
 fn nothing_is_tracked_where_tombstones_are_dropped() {
     let mut set = Set::default();
     let tag = Tag::new(Stamp::at_ms(1), replica(0));
-    let write = Write { now_ms: 1, tag, tombstones: Tombstones::Drop };
+    let write = Write::new(1, tag, Tombstones::Drop);
     set.insert(&write, b"x", MemberDeadline::Keep);
     let alone = set.heap_bytes();
     assert_eq!(set.digest(), 0);

@@ -168,7 +168,12 @@ pub fn apply_to_sorted(key: &mut Key, op: &SortedOp, write: &Write) {
             key.write_score(write, &[*name], *score, *deadline);
             assert_eq!(key.score(now_ms, &[*name]), Some(*score));
             let after = match (deadline, before) {
-                (MemberDeadline::Set(at_ms) | MemberDeadline::Change(at_ms), _) => *at_ms,
+                (
+                    MemberDeadline::Set(at_ms)
+                    | MemberDeadline::Change(at_ms)
+                    | MemberDeadline::Repeat(at_ms),
+                    _,
+                ) => *at_ms,
                 (_, Some(before)) => before,
                 (MemberDeadline::IfNew(at_ms), None) => Some(*at_ms),
                 (MemberDeadline::Keep, None) => None,

@@ -215,7 +215,7 @@ impl Peers {
         let now_ms = self.now_ms + 40 * node as u64;
         let at = &mut self.nodes[node];
         let tag = Tag::new(at.clock.stamp(now_ms), Self::replica(node));
-        let write = Write { now_ms, tag, tombstones: Tombstones::KEEP };
+        let write = Write::new(now_ms, tag, Tombstones::KEEP);
         at.key.apply(op, &write, node, &mut ());
     }
 
@@ -367,7 +367,7 @@ fn told(key: &Key, kind: u8) -> Key {
 fn write(ms: u64, node: u32, gc_epoch: u32) -> Write {
     let now_ms = START_MS + ms;
     let tag = Tag::new(Stamp::at_ms(now_ms), Replica { node, epoch: 1 });
-    Write { now_ms, tag, tombstones: Tombstones::Keep(GcEpoch(gc_epoch)) }
+    Write::new(now_ms, tag, Tombstones::Keep(GcEpoch(gc_epoch)))
 }
 
 #[test]

@@ -67,7 +67,7 @@ impl Pair {
     fn write(&mut self, replica: Replica) -> Write {
         let now_ms = START_MS + self.now_ms;
         let tag = Tag::new(self.clock.stamp(now_ms), replica);
-        Write { now_ms, tag, tombstones: Tombstones::KEEP }
+        Write::new(now_ms, tag, Tombstones::KEEP)
     }
 }
 
@@ -175,7 +175,7 @@ fn counts() -> impl Strategy<Value = Step> {
 fn write(ms: u64, replica: Replica) -> Write {
     let now_ms = START_MS + ms;
     let tag = Tag::new(Stamp::at_ms(now_ms), replica);
-    Write { now_ms, tag, tombstones: Tombstones::KEEP }
+    Write::new(now_ms, tag, Tombstones::KEEP)
 }
 
 #[test]

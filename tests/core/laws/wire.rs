@@ -106,7 +106,7 @@ proptest! {
 
 fn write(node: u32, stamp: Stamp) -> Write {
     let tag = Tag::new(stamp, Replica { node, epoch: 0x1234_5678 });
-    Write { now_ms: stamp.ms(), tag, tombstones: Tombstones::KEEP }
+    Write::new(stamp.ms(), tag, Tombstones::KEEP)
 }
 
 /// The bytes that a key takes in a batch determine what replication costs.

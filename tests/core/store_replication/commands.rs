@@ -140,6 +140,7 @@ impl Command {
                 let ends = match ends {
                     MemberDeadline::Keep => MemberDeadline::Keep,
                     MemberDeadline::Set(ends) => MemberDeadline::Set(at(ends)),
+                    MemberDeadline::Repeat(ends) => MemberDeadline::Repeat(at(ends)),
                     MemberDeadline::Change(ends) => MemberDeadline::Change(at(ends)),
                     MemberDeadline::IfNew(ms) => MemberDeadline::IfNew(now_ms + ms),
                 };

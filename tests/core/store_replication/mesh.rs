@@ -25,7 +25,9 @@ impl Mesh {
     pub fn new() -> Mesh {
         let node = |node| {
             let me = Replica { node: node as u32 + 1, epoch: 1 };
-            Keyspace::new(DATABASES, me, ChangeHistory::Replicated, START_MS)
+            let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, START_MS);
+            keyspace.set_stamps_deadlines(true);
+            keyspace
         };
         let nodes = std::array::from_fn(node);
         Mesh { nodes, links: Default::default(), now_ms: START_MS, collected: false }

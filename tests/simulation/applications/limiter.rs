@@ -1,7 +1,8 @@
 //! A rate limiter: INCR, and EXPIRE if the reply is 1. Requests come in bursts, on any node.
 
+use super::counted;
 use super::scenario::{END_MS, SLACK_MS, Scenario, User};
-use headcount_testkit::life::{Command, NODES, Reply};
+use headcount_testkit::life::{Command, NODES};
 use headcount_testkit::random::Random;
 use std::collections::BTreeSet;
 
@@ -34,7 +35,7 @@ pub struct Limiter {
 impl Limiter {
     pub fn new(number: usize, random: &mut Random) -> Limiter {
         Limiter {
-            key: format!("rate:{number}"),
+            key: counted::name("rate", number),
             window_ms: random.pick(&WINDOWS_MS),
             sticky_node: None,
             has_pool: random.chance(500),
@@ -113,7 +114,6 @@ impl User for Limiter {
     }
 
     fn audit(&self, scenario: &mut Scenario, node: usize) -> Result<(), String> {
-        let (_, reply) = scenario.call(node, &self.key, Command::Ttl);
-        scenario.demand(reply == Reply::NO_KEY, &self.key, "never expires")
+        scenario.demand_expired(node, &self.key)
     }
 }

@@ -1,8 +1,8 @@
 //! A cluster, its one fault, and the users who act on it in the order of time.
 
+use super::counted;
 use crate::life::clock::Clock;
 use crate::life::cluster::{Conditions, SimulatedCluster};
-use crate::life::commands::execute;
 use crate::simulator::runner::fix_hash_seed;
 use crate::simulator::world::brief;
 use headcount_testkit::life::{Cluster, Command, Fault, NODES, Reply};
@@ -152,18 +152,27 @@ impl Scenario {
     /// Runs a command on a node or, if that is unavailable, on the next. Returns the node that has
     /// answered. The command's time to live is in milliseconds.
     pub fn call(&mut self, node: usize, name: &str, command: Command<'_>) -> (usize, Reply) {
-        let Some(reply) =
-            self.cluster.with_key(node, name, |keys, key| execute(keys, key, command, 1))
-        else {
+        let Some(reply) = self.cluster.with_key(node, counted::key_of(name), |keys, key| {
+            counted::run(keys, key, name, command)
+        }) else {
             return self.call((node + 1) % NODES, name, command);
         };
         let reply = reply.expect("a key of the right type");
         let mut line = format!("{} on {node}: {command:?} = {reply:?}", self.now_ms());
         if self.shows_states {
-            line.extend(self.cluster.state(node, name).map(|it| format!("\n    {}", brief(&it))));
+            line.extend(
+                self.cluster
+                    .state(node, counted::key_of(name))
+                    .map(|it| format!("\n    {}", brief(&it))),
+            );
         }
         self.transcripts.entry(name.to_owned()).or_default().push(line);
         (node, reply)
+    }
+
+    pub fn demand_expired(&mut self, node: usize, name: &str) -> Result<(), String> {
+        let (_, reply) = self.call(node, name, Command::Ttl);
+        self.demand(reply == Reply::NO_KEY, name, "never expires")
     }
 
     /// Fails with the commands of a key unless a demand `holds`.

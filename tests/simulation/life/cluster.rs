@@ -276,11 +276,16 @@ impl SimulatedCluster {
         let Some(process) = self.machines[node].awake() else { return };
         for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == node) {
             while connection.has_room() {
-                let number = connection.frames_sent;
-                let frame = process.run(|engine, _| Some(engine.next_frame(*link)?.encode(number)));
+                // The first copy of a frame allocates its reference count.
+                let frame = process
+                    .run(|engine, _| engine.next_frame(*link).inspect(|it| drop(it.clone())));
                 let Some(frame) = frame else { break };
-                self.totals.peer_bytes += frame.len() as u64;
-                connection.send(&frame, self.now_ms);
+                connection.writer.shortens = true;
+                let bytes = connection.writer.write(&frame).concat();
+                // The frame counts as memory of the process.
+                process.run(|_, _| drop(frame));
+                self.totals.peer_bytes += bytes.len() as u64;
+                connection.send(&bytes, self.now_ms);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! A connection between two nodes, with a fixed delay and bandwidth.
 
-use headcount_replication::FrameReader;
+use headcount_replication::{FrameReader, FrameWriter};
 use std::collections::VecDeque;
 
 /// 4 Mbit/s, so that catching up takes seconds although there is little data.
@@ -15,7 +15,7 @@ pub struct Connection {
     pub from: usize,
     pub to: usize,
     delay_ms: u64,
-    pub frames_sent: u32,
+    pub writer: FrameWriter,
     pub reader: FrameReader,
     /// The segments in transit, each with the time of its arrival.
     segments: VecDeque<(u64, Vec<u8>)>,
@@ -31,7 +31,7 @@ impl Connection {
             from,
             to,
             delay_ms,
-            frames_sent: 0,
+            writer: FrameWriter::default(),
             reader,
             segments,
             buffered_bytes: 0,
@@ -44,7 +44,6 @@ impl Connection {
     }
 
     pub fn send(&mut self, frame: &[u8], now_ms: u64) {
-        self.frames_sent += 1;
         self.buffered_bytes += frame.len();
         for segment in frame.chunks(SEGMENT_BYTES) {
             self.busy_until = self.busy_until.max(now_ms * BYTES_PER_MS) + segment.len() as u64;

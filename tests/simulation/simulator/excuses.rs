@@ -11,9 +11,6 @@ use super::world::{Boot, World};
 use headcount_replication::{PeerRefusal, PeerStatus, Status};
 use std::collections::BTreeSet;
 
-/// Maximum number of deadlines of a key, the latest ones, that may have been reset.
-const UNUSED_MAX: usize = 4;
-
 /// The events of one key that a limit allows to be missing.
 #[derive(Clone, Debug, Default)]
 pub struct Excuses {
@@ -23,9 +20,9 @@ pub struct Excuses {
     absent: BTreeSet<EventId>,
     /// The events that may be missing and only remove something, or change the deadline.
     others: Vec<EventId>,
-    /// The deadlines that may have been reset while the key was empty. No write that the key
-    /// contains needs one of them.
-    unused: Vec<DeadlineWrite>,
+    /// The collections that have reset a deadline which a write of the key needs. They must not
+    /// have had that effect.
+    premature: BTreeSet<EventId>,
     /// The deadlines that a removed node may have brought with a write that survived a removal.
     brought: Vec<(IncarnationId, DeadlineWrite)>,
 }
@@ -33,23 +30,14 @@ pub struct Excuses {
 impl Excuses {
     /// Number of ways in which the limits may apply. In way 0 none does.
     pub fn choices(&self) -> usize {
-        self.ways_to_miss() * (1 + self.brought.len() + (1 << self.unused.len()) - 1)
+        self.ways_to_miss() * (1 + self.brought.len())
     }
 
     /// What takes the place of the latest deadline of an incarnation in one of the ways.
-    pub fn replaced(
-        &self,
-        incarnation: IncarnationId,
-        latest: DeadlineWrite,
-        choice: usize,
-    ) -> Option<DeadlineWrite> {
+    pub fn replaced(&self, incarnation: IncarnationId, choice: usize) -> Option<DeadlineWrite> {
         let choice = (choice % self.choices() / self.ways_to_miss()).checked_sub(1)?;
-        if let Some((of, deadline)) = self.brought.get(choice) {
-            return (*of == incarnation).then_some(*deadline);
-        }
-        let at = self.unused.iter().position(|unused| *unused == latest)?;
-        let is_reset = (choice - self.brought.len() + 1) >> at & 1 != 0;
-        is_reset.then_some(DeadlineWrite { at_ms: None, ..latest })
+        let (of, deadline) = self.brought.get(choice)?;
+        (*of == incarnation).then_some(*deadline)
     }
 
     pub fn is_present(&self, id: EventId) -> bool {
@@ -68,6 +56,7 @@ impl Excuses {
     pub fn is_missing(&self, id: EventId, choice: usize) -> bool {
         let choice = choice % self.ways_to_miss();
         match self.others.iter().position(|other| *other == id) {
+            _ if self.premature.contains(&id) => true,
             Some(at) => choice >= 2 && choice != 3 + at,
             None => choice >= 1 && self.absent.contains(&id),
         }
@@ -105,11 +94,14 @@ impl World<'_> {
         };
         let may_empty = self.history.of(key_id).any(may_empty);
         for (id, event) in self.history.of(key_id) {
-            let deadlines = event.set_deadlines.iter().map(|(_, deadline)| *deadline);
-            let is_used = |it| self.needs_deadline(&present, id, it);
-            excuses
-                .unused
-                .extend(deadlines.filter(|it| may_empty && it.at_ms.is_some() && !is_used(*it)));
+            let needed =
+                event.set_deadlines.iter().filter(|(_, it)| self.needs_deadline(&present, id, *it));
+            for cleared in needed.map(|(of, it)| (*of, it.write_id)) {
+                let clears = |(_, it): &(_, &Event)| {
+                    it.is_collection && it.cleared_deadlines.contains(&cleared)
+                };
+                excuses.premature.extend(self.history.of(key_id).filter(clears).map(|(id, _)| id));
+            }
             let brought = event.incarnations.last().copied().zip(event.under);
             let set = event.set_deadlines.last().copied().filter(|(_, it)| it.at_ms.is_some());
             let brought = brought.or(set);
@@ -133,9 +125,6 @@ impl World<'_> {
         }
         excuses.brought.retain(|_| self.tolerance.allows(Allowance::BroughtDeadline));
         excuses.brought.extend(self.lasting_deadlines(key_id));
-        excuses.unused.retain(|_| self.tolerance.allows(Allowance::ResetDeadline));
-        excuses.unused.dedup();
-        excuses.unused.drain(..excuses.unused.len().saturating_sub(UNUSED_MAX));
         Excuses { present, ..excuses }
     }
 

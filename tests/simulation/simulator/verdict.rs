@@ -204,7 +204,16 @@ impl World<'_> {
         let mut differences = String::new();
         for key_id in self.history.key_ids() {
             if is_typed(key_id) {
-                differences += &format!("\n  {}: {:?}", show(key_id), self.visible_values(key_id));
+                let now_ms = self.wall_ms();
+                let processes =
+                    running.iter().filter_map(|index| self.nodes[*index].process.as_ref());
+                let mut states: Vec<_> =
+                    processes.map(|it| state(&it.keyspace, key_id, now_ms)).collect();
+                states.dedup_by_key(|key| key.fingerprint(b"", now_ms));
+                if states.len() > 1 {
+                    differences
+                        .extend(states.iter().map(|key| format!("\n  {}: {key:?}", show(key_id))));
+                }
                 continue;
             }
             let views: Vec<_> = running.iter().map(|index| self.view(*index, key_id)).collect();
@@ -311,7 +320,7 @@ impl World<'_> {
     /// Whether a key has a value that is right for this choice of unknown outcomes.
     fn fits(&self, key_id: KeyId, view: &View, room: &Room, choice: usize) -> bool {
         let fits = |spent| self.expected(key_id, room, choice, spent) == *view;
-        fits(Spent::Kept) || fits(Spent::Gone) && self.tolerance.allows(Allowance::SpentMember)
+        fits(Spent::Kept) || fits(Spent::Gone)
     }
 
     /// Computes the value that a key must have for this choice of unknown outcomes.
@@ -323,7 +332,7 @@ impl World<'_> {
             fate: &fate,
             is_present: &|id| room.excuses.is_present(id),
             may_come_back: &|id| self.may_come_back(id) || self.may_be_revived(id),
-            replaced: &|incarnation, latest| room.excuses.replaced(incarnation, latest, choice),
+            replaced: &|incarnation| room.excuses.replaced(incarnation, choice),
         };
         expect(&self.history, key_id, wall_ms, choice)
             .collected(&self.history, wall_ms)

@@ -5,7 +5,7 @@
 //! | 1 | index of the first dot's replica, flags, and the kind of the value |
 //! | 0 or 1 | the index, if it is too large for the byte before |
 //! | 1–13 | the dot's stamp, relative to that of the collection |
-//! | 0–10 | the dot's deadline, relative to its stamp |
+//! | 0–21 | the dot's [`Expiry`], relative to its stamp |
 //! | | further dots in the same way |
 //! | | the value ([`super::value`]) |
 //!
@@ -18,9 +18,10 @@
 
 use super::super::Value;
 use super::super::dots::{Dot, DotState, Dots, SEVERAL_DOTS};
+use super::super::expiry::{self, Expiry};
 use super::super::member::Member;
 use super::value::{PackedValue, Packer, Unpacker};
-use headcount_base::codec::{Reader, put_signed, put_varint};
+use headcount_base::codec::{Reader, put_varint};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
@@ -52,7 +53,7 @@ pub(super) struct PackedDot {
     /// The index of the dot's replica in the header.
     pub(super) by: u8,
     pub(super) stamp: Stamp,
-    pub(super) deadline_ms: Option<u64>,
+    pub(super) expiry: Expiry,
 }
 
 /// An iterator over the dots of a record.
@@ -74,10 +75,12 @@ impl Iterator for PackedDots<'_> {
             near => near,
         };
         let stamp = read_stamp(reader, self.base);
-        let deadline_ms = (head & HAS_DEADLINE != 0)
-            .then(|| stamp.ms().wrapping_add_signed(reader.signed().unwrap_or_default()));
+        let expiry = match head & HAS_DEADLINE {
+            0 => Expiry::NONE,
+            _ => Expiry::read(reader, stamp).unwrap_or_default(),
+        };
         self.has_more = head & HAS_MORE_DOTS != 0;
-        Some(PackedDot { by, stamp, deadline_ms })
+        Some(PackedDot { by, stamp, expiry })
     }
 }
 
@@ -89,14 +92,14 @@ impl PackedDot {
     /// Appends the dot, with `flags` in its first byte.
     #[inline]
     fn append(self, out: &mut Vec<u8>, flags: u8, base: Stamp) {
-        let has_deadline = if self.deadline_ms.is_some() { HAS_DEADLINE } else { 0 };
+        let has_deadline = if self.expiry != Expiry::NONE { HAS_DEADLINE } else { 0 };
         out.push(self.by.min(FAR_REPLICA) | has_deadline | flags);
         if self.by >= FAR_REPLICA {
             out.push(self.by);
         }
         put_stamp(out, self.stamp, base);
-        if let Some(at_ms) = self.deadline_ms {
-            put_signed(out, at_ms.wrapping_sub(self.stamp.ms()) as i64);
+        if has_deadline != 0 {
+            self.expiry.append(out, self.stamp);
         }
     }
 
@@ -117,13 +120,30 @@ impl<'a> RecordBody<'a> {
         self.dots(header.base).map(|dot| dot.tag(header)).max().unwrap_or_default()
     }
 
-    /// The member's expiry time, as [`Member::deadline_ms`] defines it.
     pub(super) fn deadline_ms<V: Value>(self, header: &PackedHeader) -> Option<u64> {
+        self.expiry::<V>(header).at_ms
+    }
+
+    /// Computes [`Member::expiry`], without unpacking the member if its latest dot decides.
+    pub(super) fn expiry<V: Value>(self, header: &PackedHeader) -> Expiry {
         let dots = self.dots(header.base);
-        match V::LEAVES_TOMBSTONES {
-            true => dots.max_by_key(|dot| dot.tag(header))?.deadline_ms,
-            false => dots.filter_map(|dot| dot.deadline_ms).max(),
+        if !V::LEAVES_TOMBSTONES {
+            return Expiry::unstamped(dots.filter_map(|dot| dot.expiry.at_ms).max());
         }
+        let mut set_at = Stamp::NEVER;
+        let dots = dots.inspect(|dot| set_at = set_at.max(dot.expiry.set_at));
+        let latest = dots.max_by_key(|dot| dot.tag(header)).map_or(Expiry::NONE, |dot| dot.expiry);
+        match latest.set_at == set_at && !latest.is_offer() {
+            true => latest,
+            false => self.member::<V>(header).expiry(),
+        }
+    }
+
+    /// Whether no dot has a deadline, or the stamp at which one was cleared.
+    #[inline]
+    pub(super) fn has_no_expiry(self) -> bool {
+        self.first() & (HAS_DEADLINE | HAS_MORE_DOTS) == 0
+            || self.find_head(|head, _| head & HAS_DEADLINE != 0).is_err()
     }
 
     /// The dot, if the body has only one.
@@ -203,7 +223,7 @@ impl<'a> RecordBody<'a> {
         for dot in dots.by_ref() {
             let tag = dot.tag(header);
             latest = latest.max(tag);
-            all.push(Dot::new(tag.replica, tag.stamp, DotState::Live(dot.deadline_ms)));
+            all.push(Dot::new(tag.replica, tag.stamp, DotState::Live(dot.expiry)));
         }
         let (value, _) = self.values(dots.reader.rest());
         Member::new(all, V::unpack(&Unpacker { value, latest, header }))
@@ -224,28 +244,40 @@ impl<'a> RecordBody<'a> {
     /// each index. If there is none, the error is the offset after all dots. No dot is decoded.
     #[inline(always)]
     fn find_dot(self, replicas: u8) -> Result<usize, usize> {
-        let mut at = 0;
-        while let Some(head) = self.0.get(at) {
-            let is_far = head & REPLICA_MASK == FAR_REPLICA;
-            let by = if is_far { self.0[at + 1] } else { head & REPLICA_MASK };
-            if by < u8::BITS as u8 && replicas >> by & 1 != 0 {
-                return Ok(at);
-            }
-            at += if is_far { 2 } else { 1 };
-            // A stamp that equals the base is one varint, and any other stamp is two.
-            let stamp_numbers = if self.0[at] == 0 { 1 } else { 2 };
-            for _ in 0..stamp_numbers + (head & HAS_DEADLINE) / HAS_DEADLINE {
+        self.find_head(|_, by| by < u8::BITS as u8 && replicas >> by & 1 != 0)
+    }
+
+    /// As [`RecordBody::find_dot`], for a condition on a dot's first byte and its replica's index.
+    #[inline(always)]
+    fn find_head(self, is_wanted: impl Fn(u8, u8) -> bool) -> Result<usize, usize> {
+        let skip = |mut at: usize, varints: u8| {
+            for _ in 0..varints {
                 while self.0[at] >= 0x80 {
                     at += 1;
                 }
                 at += 1;
+            }
+            at
+        };
+        let mut at = 0;
+        while let Some(head) = self.0.get(at) {
+            let is_far = head & REPLICA_MASK == FAR_REPLICA;
+            let by = if is_far { self.0[at + 1] } else { head & REPLICA_MASK };
+            if is_wanted(*head, by) {
+                return Ok(at);
+            }
+            at += if is_far { 2 } else { 1 };
+            // A stamp that equals the base is one varint, and any other stamp is two.
+            at = skip(at, if self.0[at] == 0 { 1 } else { 2 });
+            if head & HAS_DEADLINE != 0 {
+                at = skip(at, if self.0[at] & expiry::LONG == 0 { 1 } else { 3 });
             }
             if head & HAS_MORE_DOTS == 0 {
                 return Err(at);
             }
         }
         // An empty body has a dot of the first replica.
-        if replicas & 1 != 0 { Ok(at) } else { Err(at) }
+        if is_wanted(0, 0) { Ok(at) } else { Err(at) }
     }
 
     /// Splits the bytes after the dots into the value and the baseline.
@@ -272,8 +304,8 @@ pub(super) fn append<V: Value>(
 ) -> Option<()> {
     let (first, last) = (out.len(), member.dots().len().checked_sub(1)?);
     for (at, dot) in member.dots().iter().enumerate() {
-        let DotState::Live(deadline_ms) = dot.state() else { return None };
-        let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, deadline_ms };
+        let DotState::Live(expiry) = dot.state() else { return None };
+        let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, expiry };
         dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
     }
     append_value(out, first, baseline, |out| {

@@ -5,7 +5,7 @@
 //! [`Packed::change`], which has the same result. [`super::sequence`] has the fast paths of
 //! sequences.
 
-use super::super::{MemberDeadline, Value};
+use super::super::{Expiry, MemberDeadline, Value};
 use super::body::{self, PackedDot};
 use super::{Packed, PackedValue, record};
 use crate::Write;
@@ -33,7 +33,8 @@ impl<V: Value> Packed<V> {
         let (span, record) = match self.locate(name) {
             Ok(found) => found,
             Err(end) => {
-                let dot = PackedDot { by, stamp: write.stamp(), deadline_ms: deadline.after(None) };
+                let expiry = deadline.after::<V>(write, Expiry::NONE, true);
+                let dot = PackedDot { by, stamp: write.stamp(), expiry };
                 let record = self.simple_record(name, dot, bytes)?;
                 self.put_written(Err(end), dot, &record);
                 return Some(true);
@@ -44,11 +45,13 @@ impl<V: Value> Packed<V> {
         if body.value().kind != 0 || body.has_baseline() {
             return None;
         }
-        let deadline_ms = match deadline {
-            MemberDeadline::Set(at_ms) => at_ms,
-            _ => deadline.after(Some(self.deadline_of(record))),
+        let before = match deadline {
+            // The result does not depend on the earlier deadline.
+            MemberDeadline::Set(Some(_)) if write.stamps_deadlines => Expiry::NONE,
+            _ => self.expiry_of(record),
         };
-        let dot = PackedDot { by, stamp: write.stamp(), deadline_ms };
+        let expiry = deadline.after::<V>(write, before, false);
+        let dot = PackedDot { by, stamp: write.stamp(), expiry };
         let mut changed = Vec::with_capacity(HEAD_BYTES + span.len() + bytes.len());
         record::append_with::<V, _>(&mut changed, name, |out| {
             body.append_dots_with(out, dot, self.created())?;
@@ -70,7 +73,7 @@ impl<V: Value> Packed<V> {
         let by = self.writer(write.replica())?;
         let (span, record) = self.locate(name).ok()?;
         let (body, value) = (record.body(), record.body().value());
-        let dot = PackedDot { by, stamp: write.stamp(), deadline_ms: self.deadline_of(record) };
+        let dot = PackedDot { by, stamp: write.stamp(), expiry: self.expiry_of(record) };
         let (mut changed, mut result) = (Vec::with_capacity(HEAD_BYTES + 2 * span.len()), None);
         record::append_with::<V, _>(&mut changed, name, |out| {
             let first = out.len();
@@ -115,6 +118,6 @@ impl<V: Value> Packed<V> {
 
     fn put_written(&mut self, span: Result<Range<usize>, usize>, dot: PackedDot, record: &[u8]) {
         self.put_record(span, record);
-        self.note_written(dot.by.into(), dot.stamp, dot.deadline_ms);
+        self.note_written(dot.by.into(), dot.stamp, dot.expiry.at_ms);
     }
 }

@@ -30,7 +30,7 @@ pub(crate) use value::{Packer, Unpacker};
 use super::dots::Dot;
 use super::member::Member;
 use super::tracking::{self, DeltaTracking};
-use super::{Collection, Index, Value};
+use super::{Collection, Expiry, Index, Value};
 use crate::LocalContribution;
 use body::PackedHeader;
 use headcount_base::{Name, Replica, SlimBytes, Stamp, Tag, prefetch};
@@ -280,10 +280,17 @@ impl<V: Value> Packed<V> {
 
     fn deadline_of(&self, record: PackedRecord<'_>) -> Option<u64> {
         self.next_expiry_ms()?;
-        match record.body().only_dot(self.created()) {
-            Some(dot) => dot.deadline_ms,
-            None => record.body().deadline_ms::<V>(&self.header()),
+        self.expiry_of(record).at_ms
+    }
+
+    #[inline]
+    fn expiry_of(&self, record: PackedRecord<'_>) -> Expiry {
+        let body = record.body();
+        if body.has_no_expiry() {
+            return Expiry::NONE;
         }
+        body.only_dot(self.created())
+            .map_or_else(|| body.expiry::<V>(&self.header()), |it| it.expiry)
     }
 
     /// Adds the replicas of a member's dots to the header. Returns `None` if that is full.

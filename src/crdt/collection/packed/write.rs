@@ -1,6 +1,5 @@
 //! In-place writes to a packed collection, and its deltas.
 
-use super::super::dots::{Dot, DotState};
 use super::super::member::Member;
 use super::super::tracking::DotRange;
 use super::super::wire::{CollectionHead, encode_member};
@@ -48,7 +47,7 @@ impl<V: Value> Packed<V> {
             Err(span) => (Err(span), None),
         };
         let mut member: Member<V> = known.map(|record| record.member(&header)).unwrap_or_default();
-        let present = known.map(|_| member.deadline_ms());
+        let present = known.map(|_| member.expiry());
         let baseline = known.filter(|_| V::COUNTS && self.needs_baselines()).and_then(|record| {
             let has_own = || member.value.own(write.replica()) != LocalContribution::default();
             let is_needed = || !is_changed(&member, drained) && has_own();
@@ -58,7 +57,7 @@ impl<V: Value> Packed<V> {
         if write.tombstones == Tombstones::Drop {
             member.value.collect();
         }
-        member.put(Dot::new(writer, write.stamp(), DotState::Live(deadline.after(present))));
+        member.put_write(write, deadline, present.unwrap_or_default(), present.is_none());
 
         let mut changed = Vec::with_capacity(RECORD_CAPACITY);
         let is_packed = record::append(&mut changed, name, &member, baseline, &header).is_some();
@@ -199,7 +198,13 @@ impl<V: Value> Packed<V> {
         CollectionHead { created: header.base, reset_vector: None, seen, dot_range, members }
             .encode(out);
         for record in changed {
-            encode_member::<V>(out, &record.full_name::<V>(&header), &record.member(&header));
+            let member: Member<V> = record.member(&header);
+            let renewal = dot_range.and_then(|range| range.renewal_of(&member));
+            encode_member(
+                out,
+                &record.full_name::<V>(&header),
+                renewal.as_ref().unwrap_or(&member),
+            );
         }
     }
 

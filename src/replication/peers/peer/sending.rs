@@ -12,6 +12,9 @@ use std::ops::RangeInclusive;
 
 /// How long the acknowledgement of a batch waits for further batches, unless the peer requests it.
 const ACK_DELAY_MS: u64 = 50;
+/// The same for a *light* batch: a small one without commands on several keys. Keeping it costs
+/// its sender less than an acknowledgement does.
+const LIGHT_ACK_DELAY_MS: u64 = 250;
 
 impl PeerState {
     pub(crate) fn send(&mut self, frame: EncodedFrame) {
@@ -112,9 +115,9 @@ impl PeerState {
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
     /// A peer that does not say when somebody waits always gets it at once. A version
     /// report goes with it, if the peer `needs_report`.
-    pub(crate) fn ack_batch(&mut self, needs_report: bool, now: Now) -> u64 {
-        let due_ms =
-            now.mono_ms + if self.knows(Capability::AckRequests) { ACK_DELAY_MS } else { 0 };
+    pub(crate) fn ack_batch(&mut self, is_light: bool, needs_report: bool, now: Now) -> u64 {
+        let delay_ms = if is_light { LIGHT_ACK_DELAY_MS } else { ACK_DELAY_MS };
+        let due_ms = now.mono_ms + if self.knows(Capability::AckRequests) { delay_ms } else { 0 };
         match &mut self.out {
             Some(out) if !needs_report => out.ack_by(due_ms),
             Some(out) => out.report_by(due_ms),

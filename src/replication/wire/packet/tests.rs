@@ -46,9 +46,12 @@ fn notice(service: Service, tls_port: u16) -> Notice {
 
 fn notices() -> [(Notice, &'static str); 3] {
     [
-        (notice(Service::Loading, 0), "ffffffffff 00 0168 eb31 00 07 01 01 01 01 01"),
-        (notice(Service::Since(300), 6390), "ffffffffff 01ac02 0168 eb31 f631 07 01 01 01 01 01"),
-        (notice(Service::Ending, 0), "ffffffffff 02 0168 eb31 00 07 01 01 01 01 01"),
+        (notice(Service::Loading, 0), "ffffffffff 00 0168 eb31 00 07 01 01 01 01 01 01 01"),
+        (
+            notice(Service::Since(300), 6390),
+            "ffffffffff 01ac02 0168 eb31 f631 07 01 01 01 01 01 01 01",
+        ),
+        (notice(Service::Ending, 0), "ffffffffff 02 0168 eb31 00 07 01 01 01 01 01 01 01"),
     ]
 }
 

@@ -7,5 +7,5 @@ mod table;
 mod tolerance;
 
 pub use budget::{Series, Usage};
-pub use table::Allowance;
+pub use table::{Allowance, Cause};
 pub use tolerance::Tolerance;

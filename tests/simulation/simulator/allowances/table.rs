@@ -75,18 +75,10 @@ const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 // The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
 // need no fault come first, because of two that explain a result the earlier one is counted.
 allowances! {
-    /// An element is gone after a deadline that its writer knew, or that was set later.
+    /// An element is gone after a deadline that had not passed when it was written.
     MaybeExpired: Oracle, UNKNOWN, [3, 3, 680];
     /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
     MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];
-    /// An element expires by an earlier deadline that its writer did not see.
-    UnseenDeadline: Deadlines, DEADLINES, [3, 3, 330];
-    /// An element outlasts the deadline that TTL showed, in a key that was created again.
-    OutlivedDeadline: Deadlines, DEADLINES, [2, 2, 20];
-    /// A key has lost its deadline, because it was empty for a while.
-    ResetDeadline: Deadlines, "design/replication.md#deadlines-of-removed-keys", [2, 4, 30];
-    /// A member without a deadline is gone for good once a later addition of it has expired.
-    SpentMember: Deadlines, "semantics/merging.md#sets-and-hashes", [2, 2, 5];
     /// A write outlasts a deadline that had passed, because its node knew nothing of the key.
     NextIncarnation: Deadlines, DEADLINES, [2, 4, 30];
     /// A deadline or deletion spares what was written before the nodes had met.
@@ -114,6 +106,8 @@ allowances! {
     RepeatedEvent: Inherent, "events.md#what-is-promised", [0, 3, 450];
     /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
     StampAhead: Inherent, "cluster/failures.md#clocks", [0, 1, 50];
+    /// An element ends with a key whose deadline had passed, but had not reached its writer.
+    MissedDeadline: Deadlines, DEADLINES, [0, 3, 60];
     /// A write is lost or late although a later one of its node has arrived.
     SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 16, 10];
     /// A node's last writes have survived in some keys and not in others (once in a run).

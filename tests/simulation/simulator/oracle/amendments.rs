@@ -17,6 +17,10 @@ pub fn record_amendment(
     let Some(key_id) = (0..KEY_IDS).find(is_it) else { return Ok(()) };
     let before = KeyContents::of(history, key_id, &amendment.before)?;
     let mut event = Event::new(origin, key_id, Effect::Other);
+    if let Some(now_ms) = amendment.collected_ms {
+        let after = KeyContents::of(history, key_id, &amendment.after)?;
+        return record_collection(history, event, [before, after], now_ms);
+    }
     let changes = amendment.before.incarnations().iter().zip(amendment.after.incarnations());
     for (known, (was, after)) in before.incarnations.iter().zip(changes) {
         let deadline = deadline_of(after);
@@ -49,6 +53,29 @@ pub fn record_amendment(
         event.is_loose |= known.events().any(|id| history.is_loose(id));
     }
     history.record(event);
+    Ok(())
+}
+
+/// Records the expired members and the deadlines of empty keys that a node has reset in order to
+/// collect them. Clients must see no change.
+fn record_collection(
+    history: &mut History,
+    mut event: Event,
+    [before, after]: [KeyContents; 2],
+    now_ms: u64,
+) -> Result<(), String> {
+    if before.view(history, now_ms) != after.view(history, now_ms) {
+        return Err(format!("{}: collection has made {after:?} of {before:?}", show(event.key_id)));
+    }
+    for (was, is) in before.incarnations.iter().zip(&after.incarnations) {
+        event.resets.extend(was.inserts.difference(&is.inserts).map(|id| (was.id, *id)));
+        if was.deadline != is.deadline {
+            event.cleared_deadlines.push((was.id, was.deadline.write_id));
+        }
+    }
+    if !event.resets.is_empty() || !event.cleared_deadlines.is_empty() {
+        history.record(Event { is_collection: true, ..event });
+    }
     Ok(())
 }
 

@@ -55,17 +55,22 @@ impl IncarnationContents {
         self.base.is_some() || !self.adds.is_empty()
     }
 
-    /// The members that are present, each with its deadline.
+    /// The members that are present, each with the deadline that was set last. That does not apply
+    /// if the member was added again after it had passed.
     pub fn members(&self, history: &History, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
-        let mut latest = BTreeMap::<u8, (WriteId, Option<u64>)>::new();
-        for id in self.inserts.difference(&self.purged) {
-            let Effect::Insert(write_id, member, at_ms) = history.event(*id).effect else {
-                continue;
-            };
-            let deadline = latest.entry(member).or_insert((write_id, at_ms));
-            *deadline = (*deadline).max((write_id, at_ms));
+        let mut additions = BTreeMap::<u8, Vec<(u64, WriteId, Option<u64>)>>::new();
+        for event in self.inserts.difference(&self.purged).map(|id| history.event(*id)) {
+            let Effect::Insert(write_id, member, at_ms) = event.effect else { continue };
+            let set_at = event.member_deadlines.get(&self.id.write_id).copied().unwrap_or(0);
+            additions.entry(member).or_default().push((set_at, write_id, at_ms));
         }
-        let deadlines = latest.into_iter().map(|(member, (_, at_ms))| (member, at_ms));
+        let deadlines = additions.into_iter().filter_map(|(member, all)| {
+            let (set_at, _, set_ms) = *all.iter().max()?;
+            let (_, added, own_ms) = *all.iter().max_by_key(|(_, write_id, _)| write_id)?;
+            let had_passed =
+                added.stamp > set_at && set_ms.is_some_and(|it| it <= added.stamp >> 16);
+            Some((member, if had_passed { own_ms } else { set_ms }))
+        });
         deadlines.filter(|(_, at_ms)| at_ms.is_none_or(|at| at > now_ms)).collect()
     }
 
@@ -98,8 +103,11 @@ impl KeyContents {
     /// Checks that no member was removed as expired whose deadline is later than `latest_ms`.
     pub fn check_purged(&self, history: &History, latest_ms: u64) -> Result<(), String> {
         for incarnation in &self.incarnations {
-            let purged =
-                IncarnationContents { inserts: incarnation.purged.clone(), ..Default::default() };
+            let purged = IncarnationContents {
+                id: incarnation.id,
+                inserts: incarnation.purged.clone(),
+                ..Default::default()
+            };
             let early = purged.members(history, latest_ms);
             if !early.is_empty() {
                 return Err(format!("{early:?} have expired by {latest_ms}"));

@@ -38,7 +38,7 @@ pub struct Choice<'c> {
     /// Whether a limit allows a write to outlast its removal.
     pub may_come_back: &'c dyn Fn(EventId) -> bool,
     /// What takes the place of the latest deadline of an incarnation, if anything does.
-    pub replaced: &'c dyn Fn(IncarnationId, DeadlineWrite) -> Option<DeadlineWrite>,
+    pub replaced: &'c dyn Fn(IncarnationId) -> Option<DeadlineWrite>,
 }
 
 impl Choice<'_> {
@@ -48,7 +48,7 @@ impl Choice<'_> {
         fate: &|_| Fate::Counts,
         is_present: &|_| false,
         may_come_back: &|_| false,
-        replaced: &|_, _| None,
+        replaced: &|_| None,
     };
 }
 
@@ -98,11 +98,8 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
     for (id, incarnation) in &mut incarnations {
         incarnation.id = *id;
         let latest = events.deadline(*id);
-        incarnation.deadline = replaced(*id, latest).unwrap_or(latest);
+        incarnation.deadline = replaced(*id).unwrap_or(latest);
         events.drop_collected_members(history, incarnation, is_present);
-        if spent == Spent::Gone {
-            events.drop_spent(incarnation);
-        }
     }
     KeyContents { incarnations: incarnations.into_values().collect() }
 }
@@ -187,8 +184,11 @@ impl Events<'_> {
             { &incarnation.inserts }.iter().copied().partition::<BTreeSet<_>, _>(is_recreated);
         let told: BTreeSet<_> =
             late.iter().filter(|id| is_present(**id)).filter_map(member_of).collect();
-        let living =
-            IncarnationContents { inserts: known.clone(), ..IncarnationContents::default() };
+        let living = IncarnationContents {
+            id: incarnation.id,
+            inserts: known.clone(),
+            ..IncarnationContents::default()
+        };
         let living = living.members(history, self.now_ms);
         known.retain(|id| {
             let member = member_of(id);
@@ -208,28 +208,6 @@ impl Events<'_> {
             _ => false,
         };
         has_expired && self.events.iter().any(|(_, fate, _)| *fate == Fate::Recreated)
-    }
-
-    fn drop_spent(&self, incarnation: &mut IncarnationContents) {
-        let insert = |id: &EventId| {
-            let (_, fate, event) = self.events.iter().find(|(other, ..)| other == id)?;
-            match event.effect {
-                Effect::Insert(write_id, member, _) if *fate != Fate::Recreated => {
-                    Some((write_id, member))
-                }
-                _ => None,
-            }
-        };
-        incarnation.inserts.retain(|id| {
-            let Some((write_id, member)) = insert(id) else { return true };
-            let ended = |(_, _, event): &(EventId, Fate, &Event)| match event.effect {
-                Effect::Insert(later, of, Some(at_ms)) => {
-                    of == member && later > write_id && at_ms <= self.now_ms
-                }
-                _ => false,
-            };
-            !self.events.iter().any(ended)
-        });
     }
 
     fn deadline(&self, incarnation: IncarnationId) -> DeadlineWrite {

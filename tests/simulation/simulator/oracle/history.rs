@@ -83,6 +83,11 @@ pub struct Event {
     pub is_alone: bool,
     /// The deadline under which the command wrote, if there was one.
     pub under: Option<DeadlineWrite>,
+    /// For each incarnation to which a member was added, the stamp of the command that had set or
+    /// cleared the member's deadline, or 0.
+    pub member_deadlines: BTreeMap<WriteId, u64>,
+    /// Whether the node has reset what no client could see any more, in order to collect it.
+    pub is_collection: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +108,8 @@ pub enum Effect {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Done {
     pub write_id: WriteId,
+    /// The Unix time by the clock of the node.
+    pub now_ms: u64,
     pub before: Seen,
     pub change: Change,
     pub after: Seen,
@@ -123,6 +130,8 @@ impl Event {
             is_loose: false,
             is_alone: false,
             under: None,
+            member_deadlines: BTreeMap::new(),
+            is_collection: false,
         }
     }
 

@@ -144,14 +144,15 @@ impl Recorder<'_> {
         let now_ms = self.author.now_ms;
         let present = self.contents.members(self.history, now_ms).get(&member).copied();
         let at_ms = match (ends, present) {
-            (MemberDeadline::Keep, present) => present.flatten(),
+            (MemberDeadline::Keep | MemberDeadline::Repeat(_), present) => present.flatten(),
             (MemberDeadline::Set(at_ms) | MemberDeadline::Change(at_ms), _) => at_ms,
             (MemberDeadline::IfNew(_), Some(present)) => present,
             (MemberDeadline::IfNew(at_ms), None) => Some(at_ms),
         };
         let mut event = self.event(Effect::Other);
         let incarnation = self.writable(&mut event);
-        event.effect = Effect::Insert(self.insert_write_id(incarnation, member)?, member, at_ms);
+        let (write_id, _) = self.own_addition(incarnation, member)?;
+        event.effect = Effect::Insert(write_id, member, at_ms);
         let birth = (incarnation, Kind::Set, self.created(incarnation, Kind::Set));
         match self.incarnation(incarnation).members(self.history, now_ms).is_empty() {
             true => event.births.push(birth),
@@ -161,6 +162,16 @@ impl Recorder<'_> {
         event.incarnations = self.incarnations_with(member);
         if !event.incarnations.contains(&incarnation) {
             event.incarnations.push(incarnation);
+        }
+        for incarnation in &event.incarnations {
+            let (_, set_at) = self.own_addition(*incarnation, member)?;
+            let had = self.incarnation(*incarnation).members(self.history, now_ms).remove(&member);
+            let keeps = had == Some(at_ms) && !matches!(ends, MemberDeadline::Set(_));
+            let changes = had.flatten() != at_ms && set_at != 0;
+            if keeps && set_at == write_id.stamp || changes && set_at != write_id.stamp {
+                return Err(format!("{ends:?} at {write_id:?} has the deadline set at {set_at}"));
+            }
+            event.member_deadlines.insert(incarnation.write_id, set_at);
         }
         event.resets = self.own_inserts(&event.incarnations, member);
         self.apply(event);
@@ -347,7 +358,12 @@ impl Recorder<'_> {
         Ok(tag.into())
     }
 
-    fn insert_write_id(&self, incarnation: IncarnationId, member: u8) -> Result<WriteId, String> {
+    /// This node's addition of a member, and the stamp at which its deadline was set.
+    fn own_addition(
+        &self,
+        incarnation: IncarnationId,
+        member: u8,
+    ) -> Result<(WriteId, u64), String> {
         let mut added = self
             .incarnation_after(incarnation)
             .and_then(|incarnation| incarnation.set())
@@ -356,8 +372,9 @@ impl Recorder<'_> {
         let own = added.find(|(name, tag, _)| {
             tag.replica == self.author.replica && name.first() == Some(&member)
         });
-        let (_, tag, _) = own.ok_or_else(|| format!("member {member} was added and is missing"))?;
-        Ok(tag.into())
+        let (_, tag, expiry) =
+            own.ok_or_else(|| format!("member {member} was added and is missing"))?;
+        Ok((tag.into(), expiry.set_at.0))
     }
 
     fn deadline_after(&self, incarnation: IncarnationId) -> DeadlineWrite {

@@ -334,9 +334,13 @@ impl Story<'_> {
         let commands = || self.done.iter().map(|(.., done)| *done);
         let mut seen = write.after.expires_at_ms.iter().chain(write.after.slot_ends.get(&slot));
         let mut later = commands().skip_while(|done| !std::ptr::eq(*done, write));
-        let allowance = match seen.any(is_past) || later.any(ends) {
+        let is_ahead = |done: &Done| {
+            let set = done.change.ends.iter().chain(done.change.slot_ends.get(&slot));
+            set.flatten().any(|at_ms| is_past(at_ms) && write.now_ms < *at_ms)
+        };
+        let allowance = match seen.any(is_past) || later.any(ends) || commands().any(is_ahead) {
             true => Allowance::MaybeExpired,
-            false => Allowance::UnseenDeadline,
+            false => Allowance::MissedDeadline,
         };
         commands().any(ends) && (self.should_have_ended(write) || self.tolerance.allows(allowance))
     }
@@ -348,14 +352,18 @@ impl Story<'_> {
             && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
     }
 
-    /// Whether what a command wrote has certainly expired. If the key was removed or created again,
-    /// the visible deadline may belong to one incarnation and the write to another.
+    /// Whether what a command wrote has certainly expired. If another node has created the key again
+    /// before the deadline, one server could have run the command after that.
     fn has_ended(&self, done: &Done) -> bool {
-        let mut since_ends = self.done.iter().skip_while(|(.., done)| done.change.ends.is_none());
-        let was_absent = since_ends.any(|(.., done)| !done.before.is_there)
-            || self.done.iter().any(|(.., done)| !done.after.is_there);
-        self.should_have_ended(done)
-            && !(was_absent && self.tolerance.allows(Allowance::OutlivedDeadline))
+        let sets_it = |other: &Done| other.change.ends == Some(done.after.expires_at_ms);
+        let mut since_set = self.done.iter().map(|(.., it)| *it).skip_while(|it| !sets_it(it));
+        let creates = |other: &Done| {
+            !other.before.is_there
+                && other.after.is_there
+                && other.write_id.node != done.write_id.node
+                && Some(other.now_ms) < done.after.expires_at_ms
+        };
+        self.should_have_ended(done) && !since_set.any(creates)
     }
 
     /// Checks that each deadline was set by a command.

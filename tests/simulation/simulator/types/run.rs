@@ -116,7 +116,7 @@ impl Client<'_> {
         }
         *self.last_stamp = stamp.max(*self.last_stamp);
         let write_id = WriteId { stamp, node: self.author.replica.node };
-        let done = Done { write_id, before, change, after };
+        let done = Done { write_id, now_ms: self.author.now_ms, before, change, after };
         let event = Event::new(self.author.origin, key_id, Effect::Typed(Box::new(done)));
         self.history.record(Event { is_alone: self.author.is_alone, ..event });
         Ok(())

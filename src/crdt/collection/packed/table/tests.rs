@@ -1,5 +1,6 @@
 use super::super::super::dots::{Dot, DotState};
 use super::*;
+use crate::Expiry;
 use crate::Field;
 use headcount_base::{Replica, Stamp};
 use proptest::prelude::*;
@@ -18,11 +19,13 @@ fn member(stamp: u64, kind: u8) -> Member<Field> {
         Dot::new(Replica { node, epoch: 1 }, Stamp::at_ms(1_800_000_000_000 + stamp), state)
     };
     let dots = match kind {
-        0 => vec![dot(1, DotState::Live(None))],
-        1 => vec![dot(1, DotState::Live(Some(1_800_000_000_000 - stamp)))],
-        2 => vec![dot(1, DotState::Dead), dot(2, DotState::Live(None))],
+        0 => vec![dot(1, DotState::Live(Expiry::NONE))],
+        1 => vec![dot(1, DotState::Live(Expiry::unstamped(Some(1_800_000_000_000 - stamp))))],
+        2 => vec![dot(1, DotState::Dead), dot(2, DotState::Live(Expiry::NONE))],
         // With so many replicas, some indexes take a byte of their own.
-        _ => (1..40).map(|node| dot(node, DotState::Live(Some(stamp)))).collect(),
+        _ => {
+            (1..40).map(|node| dot(node, DotState::Live(Expiry::unstamped(Some(stamp))))).collect()
+        }
     };
     let mut value = Field::default();
     let latest = dots.last().expect("a dot");

@@ -1,0 +1,108 @@
+//! Which of a member's dots decides its deadline (docs/design/expiry.md).
+//!
+//! The latest command that has set or cleared the deadline decides. A member without a deadline
+//! takes that of an *offer*: the dot of a command that has overtaken the member's creation.
+
+use super::dots::{Dot, DotState};
+use super::expiry::Expiry;
+use super::member::Member;
+use super::{Collection, Value};
+use crate::Write;
+use crate::key::REACH_MS;
+use headcount_base::{Stamp, Tag, is_planted};
+
+impl<V: Value> Member<V> {
+    /// The member's deadline, and the stamp that a write which keeps it has to repeat.
+    ///
+    /// For types whose expired members leave no tombstone, the highest deadline of all dots counts:
+    /// the member has to stay as long as any node could bring back an older state of it.
+    #[inline]
+    pub(super) fn expiry(&self) -> Expiry {
+        if !V::LEAVES_TOMBSTONES {
+            return Expiry::unstamped(self.dots().iter().filter_map(Dot::deadline_ms).max());
+        }
+        match self.dots() {
+            [only] if !only.is_offer() => only.expiry(),
+            all if all.iter().all(|dot| dot.expiry() == Expiry::NONE) => Expiry::NONE,
+            _ => self.decided().map_or(Expiry::NONE, |(_, expiry)| expiry),
+        }
+    }
+
+    /// The dot from which the member has its deadline, and [`Member::expiry`].
+    pub(super) fn decided(&self) -> Option<(&Dot, Expiry)> {
+        let (latest, set_at) = (self.latest()?, |dot: &Dot| dot.expiry().set_at);
+        let overriding =
+            self.dots().iter().filter(|it| set_at(it) > set_at(latest) && !it.is_offer());
+        let overriding = overriding.max_by_key(|dot| (set_at(dot), dot.tag()));
+        let set_at = set_at(overriding.unwrap_or(latest));
+        let dot = overriding.filter(|dot| !self.escapes(dot, latest)).unwrap_or(latest);
+        let offer = if dot.deadline_ms().is_none() { self.first_offer_from(set_at) } else { None };
+        let (dot, set_at) = offer.map_or((dot, set_at), |offer| (offer, offer.stamp));
+        Some((dot, Expiry { at_ms: dot.deadline_ms(), set_at }))
+    }
+
+    /// Whether a node that had not seen the deadline of `dot` has added the member after it had
+    /// passed, or has cleared it by a later HSET.
+    fn escapes(&self, dot: &Dot, latest: &Dot) -> bool {
+        let set = Tag::new(dot.expiry().set_at, dot.replica);
+        let is_later = |base: Tag| (base.stamp, base.replica.node) > (set.stamp, set.replica.node);
+        dot.expiry().had_passed_at(self.last_addition())
+            || latest.deadline_ms().is_none() && self.value.clearing_write().is_some_and(is_later)
+    }
+
+    /// The first offer that may be meant for this member. A later one must not revive it.
+    fn first_offer_from(&self, from: Stamp) -> Option<&Dot> {
+        let applies = |offer: &&Dot| {
+            let added = self.last_addition();
+            added.ms() <= offer.stamp.ms() + REACH_MS
+                && !Expiry { set_at: offer.stamp, ..offer.expiry() }.had_passed_at(added)
+                && !is_planted!(MemberOfferIgnored)
+        };
+        self.offers().filter(|it| it.stamp >= from).filter(applies).min_by_key(|it| it.tag())
+    }
+
+    /// The stamp of the latest write that may have created the member.
+    fn last_addition(&self) -> Stamp {
+        let additions = self.dots().iter().filter(|dot| dot.is_addition()).map(|dot| dot.stamp);
+        let created = self.value.ages().map(|ages| ages.created_by);
+        created.or_else(|| additions.max()).unwrap_or_default()
+    }
+
+    fn offers(&self) -> impl Iterator<Item = &Dot> {
+        self.dots().iter().filter(|dot| dot.is_offer())
+    }
+
+    /// Whether an offer would apply to a member that is created at `at_ms`.
+    pub(super) fn has_offer_for(&self, at_ms: u64) -> bool {
+        self.offers().any(|offer| at_ms <= offer.stamp.ms() + REACH_MS)
+    }
+}
+
+impl Dot {
+    /// The offer that repeats the deadline of this dot.
+    pub(super) fn to_offer(self) -> Option<Dot> {
+        let Expiry { at_ms, set_at } = Some(self.expiry()).filter(|it| it.is_stamped())?;
+        let state = DotState::Live(Expiry::offered(at_ms?));
+        Some(if self.is_offer() {
+            self
+        } else {
+            Dot::new(self.replica.for_offers(), set_at, state)
+        })
+    }
+}
+
+impl<V: Value> Collection<V> {
+    /// Leaves a deadline for a member that does not exist here. It replaces this replica's last one.
+    pub(crate) fn offer_deadline(&mut self, write: &Write, name: &[u8], at_ms: u64) {
+        self.track(write.tombstones);
+        let mut member = self.tombstones.remove(name).map(|it| it.member).unwrap_or_default();
+        // If the member has expired by the offer that is replaced, the new one would revive it.
+        let replica = write.replica().for_offers();
+        if member.decided().is_some_and(|(dot, _)| dot.replica == replica) {
+            member.remove();
+        }
+        member.put(Dot::new(replica, write.stamp(), DotState::Live(Expiry::offered(at_ms))));
+        self.add_tombstone(name, member, write.tombstones);
+        self.note_change(name);
+    }
+}

@@ -1,0 +1,193 @@
+//! Members that are created again after they have expired or were removed (docs/design/expiry.md).
+//!
+//! The write that creates a member resets what its node has of the old value. That is too much if
+//! another node has renewed the member, and too little if another node has more of the expired
+//! value. That other node *amends* the member before it merges the write.
+
+use super::dots::{Dot, DotState, Dots};
+use super::expiry::Expiry;
+use super::member::Member;
+use super::{Collection, CollectionDelta, Compact, Value};
+use crate::key::SAME_REQUEST_MS;
+use crate::{Tombstones, Write};
+use headcount_base::{Replica, Stamp, is_planted};
+
+/// How long after a deadline the writes that were made at that time may arrive without a fault.
+const ARRIVAL_MS: u64 = 500;
+
+/// A stamp that tells peers why a value was reset. It is stored as the dead dot of a reserved
+/// replica, so it merges by maximum, and is collected once all members have the reset.
+#[derive(Clone, Copy)]
+enum Mark {
+    /// The deadline after which the member was last created again.
+    ExpiredAt = 0,
+    /// When that deadline was set.
+    ExpirySetAt = 1,
+    /// A client may have removed the parts of the value that were begun up to this stamp.
+    RemovedUpto = 2,
+    /// When a score was created. A field has that stamp in its value.
+    Created = 3,
+}
+
+/// When the live parts of a counted value were begun.
+#[derive(Clone, Copy, Debug)]
+pub struct Ages {
+    /// The stamp of the oldest base or counter cell.
+    pub(crate) oldest: Stamp,
+    /// The value was last created or overwritten between this stamp and the next one.
+    pub(crate) created_from: Stamp,
+    pub(crate) created_by: Stamp,
+    pub(crate) has_base: bool,
+}
+
+impl<V: Value> Member<V> {
+    fn mark(&self, mark: Mark) -> Option<Stamp> {
+        let mut reserved = self.dots().iter().rev().take_while(|it| it.replica.is_for_deadlines());
+        reserved.find(|dot| dot.replica == Replica::reserved(mark as u32)).map(|dot| dot.stamp)
+    }
+
+    fn raise(&mut self, mark: Mark, stamp: Stamp) {
+        self.merge_dot(&Dot::new(Replica::reserved(mark as u32), stamp, DotState::Dead));
+    }
+
+    /// Whether a node has reset the value because it had expired there.
+    pub(super) fn is_recreated(&self) -> bool {
+        V::COUNTS && self.mark(Mark::ExpiredAt).is_some()
+    }
+
+    /// Removes the member for a client. The deadline of a count stays as an offer, because it
+    /// applies to concurrent increments that have not seen it.
+    pub(super) fn delete(&mut self) {
+        if !V::COUNTS || !(self.expiry().is_stamped() || self.is_recreated()) {
+            return self.remove();
+        }
+        let is_count = self.value.ages().is_some_and(|ages| !ages.has_base);
+        let offer = self.decided().filter(|_| is_count).and_then(|(dot, _)| dot.to_offer());
+        offer.inspect(|offer| self.merge_dot(offer));
+        self.raise(Mark::RemovedUpto, self.max_stamp());
+        self.kill(|dot| Some(*dot) != offer);
+        self.value.reset();
+    }
+
+    /// Gives a member that does not exist the value that `edit` writes. Returns the expiry that
+    /// overrides all deadlines which this node has seen.
+    pub(super) fn create(&mut self, edit: impl FnOnce(&mut V)) -> Expiry {
+        let expiry = self.expiry();
+        let expired = (expiry.is_stamped() && self.is_live()).then(|| self.value.ages()).flatten();
+        self.value.reset();
+        edit(&mut self.value);
+        if let Some(ages) = expired.filter(|_| self.value.ages().is_some_and(|it| !it.has_base)) {
+            self.mark_expiry(expiry, ages);
+        }
+        self.kill(Dot::is_offer);
+        let seen = expiry.set_at.max(self.mark(Mark::RemovedUpto).unwrap_or_default());
+        Expiry { at_ms: None, set_at: Stamp(seen.0.saturating_add((seen != Stamp::NEVER).into())) }
+    }
+
+    fn mark_expiry(&mut self, expiry: Expiry, expired: Ages) {
+        if !self.is_recreated() {
+            self.raise(Mark::RemovedUpto, Stamp(expired.oldest.0.saturating_sub(1)));
+        }
+        self.raise(Mark::ExpiredAt, Stamp::at_ms(expiry.at_ms.unwrap_or(0)));
+        self.raise(Mark::ExpirySetAt, expiry.set_at);
+    }
+
+    /// Records when a score was created, if its expiry changes to its first deadline. Merging the
+    /// increments of an earlier window would hide that.
+    #[inline]
+    pub(super) fn mark_creation(&mut self, before: Expiry, after: Expiry) {
+        if V::KIND == crate::Kind::SortedSet
+            && before.at_ms.is_none()
+            && after.at_ms.is_some()
+            && after.is_stamped()
+            && let Some(ages) = self.value.ages().filter(|ages| !ages.has_base)
+        {
+            self.raise(Mark::Created, ages.oldest);
+        }
+    }
+
+    /// A stamp at or after which the member was last created or overwritten.
+    fn created(&self) -> Stamp {
+        let marked = self.mark(Mark::Created).max(self.mark(Mark::ExpiredAt));
+        marked.max(self.value.ages().map(|ages| ages.created_from)).unwrap_or_default()
+    }
+
+    /// Returns this expired member with its value reset, if `theirs` was created since and would
+    /// revive a part of it.
+    fn ended_before(&self, theirs: &Member<V>) -> Option<Member<V>> {
+        let expiry = Some(self.expiry()).filter(|it| it.is_stamped() && self.is_live())?;
+        if !expiry.had_passed_at(theirs.created()) || expiry.had_passed_at(self.created()) {
+            return None;
+        }
+        let mut ended = self.clone();
+        ended.mark_expiry(expiry, self.value.ages()?);
+        ended.value.reset();
+        let merged = |mine: &Member<V>| {
+            let mut value = theirs.value.clone();
+            value.merge(&mine.value);
+            value
+        };
+        (merged(self) != merged(&ended) && !is_planted!(ExpiredMemberJoinsNew)).then_some(ended)
+    }
+
+    /// Returns what `theirs` has reset of this live member, by a deadline that was renewed here.
+    fn restored_for(&self, theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
+        let (end_ms, set_at) =
+            (theirs.mark(Mark::ExpiredAt)?.ms(), theirs.mark(Mark::ExpirySetAt)?);
+        let mine = self.expiry();
+        let is_renewed = self.created() <= set_at
+            && mine.set_at > set_at
+            && mine.at_ms.is_none_or(|at_ms| at_ms > end_ms + SAME_REQUEST_MS);
+        // The HEXPIRE for a new window may find the old one on a node whose clock is behind.
+        let may_be_for_theirs =
+            mine.set_at.ms().abs_diff(end_ms) <= SAME_REQUEST_MS && now_ms <= end_ms + ARRIVAL_MS;
+        if !is_renewed || may_be_for_theirs || is_planted!(RenewedMemberReset) {
+            return None;
+        }
+        let restored = self.value.restored(&theirs.value, theirs.mark(Mark::RemovedUpto)?);
+        (!restored.is_blank()).then(|| Member::new(Dots::default(), restored))
+    }
+}
+
+impl<V: Value> Collection<V> {
+    /// What has to be merged into a member before `theirs` is. Expired members must be purged.
+    fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
+        match self.tombstones.get(name) {
+            Some(tombstone) => tombstone.member.ended_before(theirs),
+            None if theirs.is_recreated() => self.live_member(name)?.restored_for(theirs, now_ms),
+            None => None,
+        }
+    }
+
+    /// Whether a member was created again after an expiry that not all nodes have confirmed.
+    pub fn has_recreated(&self) -> bool {
+        self.known().any(|(_, member)| member.is_recreated())
+    }
+
+    /// Amends the members that `theirs` has created again. Returns whether peers have to receive a
+    /// change.
+    pub(crate) fn amend_recreated(&mut self, write: &Write, theirs: &Collection<V>) -> bool {
+        let Tombstones::Keep(gc_epoch) = write.tombstones else { return false };
+        let mut has_changed = false;
+        for (name, theirs) in theirs.known() {
+            if let Some(amendment) = self.amendment(&name, &theirs, write.now_ms) {
+                self.merge_member(&name, &amendment, gc_epoch);
+                self.note_change(&name);
+                has_changed = true;
+            }
+        }
+        has_changed
+    }
+}
+
+impl<V: Value> Compact<V> {
+    /// Whether [`Collection::amend_recreated`] may have to run before a delta is merged.
+    #[inline]
+    pub(super) fn may_need_amendment(&self, delta: &CollectionDelta<'_, V>) -> bool {
+        let may_need = |(name, theirs): &(&[u8], Member<V>)| match self {
+            Compact::Packed(_) => theirs.is_recreated(),
+            Compact::Full(full) => full.amendment(name, theirs, u64::MAX).is_some(),
+        };
+        V::COUNTS && V::STAMPS_DEADLINES && delta.members.iter().any(may_need)
+    }
+}

@@ -1,0 +1,108 @@
+//! Short frames: small batches and control messages, compressed against those that were sent before
+//! them on their connection. A batch with one key mostly repeats the replicas and stamps of the last.
+//!
+//! | bytes | content |
+//! |---|---|
+//! | 0 | `0xB0` + the kind of the payload |
+//! | 1 | length of the block |
+//! | 2–5 | the checksum that the frame would have in its long form |
+//! | 6– | an LZ4 block, whose dictionary is the last 2 kB of the small payloads of that kind |
+
+use super::frame::{EncodedFrame, FrameError, HEADER_BYTES, PeerFrame};
+use super::message::{KIND_BATCH, KIND_CONTROL};
+use bytes::{Buf, Bytes, BytesMut};
+use lz4_flex::block::{compress_into_with_dict, decompress_into_with_dict};
+
+const MAGIC: u8 = 0xB0;
+const KINDS: [u8; 2] = [KIND_CONTROL, KIND_BATCH];
+const CHECKSUM_BYTES: usize = 4;
+const SHORT_HEADER_BYTES: usize = 2 + CHECKSUM_BYTES;
+const PAYLOAD_BYTES_MAX: usize = 512;
+const HISTORY_BYTES: usize = 2 << 10;
+
+/// The latest small payloads on a connection, for each of [`KINDS`]. Both ends have the same.
+#[derive(Debug, Default)]
+pub(super) struct History([Vec<u8>; KINDS.len()]);
+
+impl History {
+    fn of(&self, kind: u8) -> Option<&[u8]> {
+        Some(&self.0[KINDS.iter().position(|it| *it == kind)?])
+    }
+
+    /// Adds the payload of a frame in either form, if it is small enough for a short one.
+    pub(super) fn note(&mut self, kind: u8, payload: &[u8]) {
+        let at = KINDS.iter().position(|it| *it == kind);
+        if let Some(history) =
+            at.filter(|_| payload.len() <= PAYLOAD_BYTES_MAX).map(|at| &mut self.0[at])
+        {
+            history.drain(..(history.len() + payload.len()).saturating_sub(HISTORY_BYTES));
+            history.reserve_exact(HISTORY_BYTES - history.len());
+            history.extend_from_slice(payload);
+        }
+    }
+
+    /// Whether a frame that begins with this byte is a short one. The first of its kind never is.
+    pub(super) fn begins_short_frame(&self, first: u8) -> bool {
+        self.of(first ^ MAGIC).is_some_and(|history| !history.is_empty())
+    }
+
+    /// Removes the short frame `number` from the start of `buffer` once it is complete.
+    pub(super) fn read(
+        &self,
+        buffer: &mut BytesMut,
+        number: u32,
+    ) -> Result<Option<PeerFrame>, FrameError> {
+        let Some(([first, len, checksum @ ..], rest)) =
+            buffer.split_first_chunk::<SHORT_HEADER_BYTES>()
+        else {
+            return Ok(None);
+        };
+        let Some(block) = rest.get(..usize::from(*len)) else { return Ok(None) };
+        let (kind, mut payload) = (first ^ MAGIC, [0; PAYLOAD_BYTES_MAX]);
+        let history = self.of(kind).ok_or(FrameError::Damaged)?;
+        let len = decompress_into_with_dict(block, &mut payload, history)
+            .map_err(|_| FrameError::Damaged)?;
+        let frame = EncodedFrame::new(kind, payload[..len].to_vec());
+        if !frame.header(number).ends_with(checksum) {
+            return Err(FrameError::Damaged);
+        }
+        buffer.advance(SHORT_HEADER_BYTES + block.len());
+        Ok(Some(PeerFrame { kind, payload: frame.payload().clone() }))
+    }
+
+    /// Returns the short form of a frame that has this header, if there is one.
+    fn shorten(&self, frame: &EncodedFrame, header: &[u8; HEADER_BYTES]) -> Option<Bytes> {
+        let history = self
+            .of(frame.kind())
+            .filter(|it| !it.is_empty() && frame.len() <= PAYLOAD_BYTES_MAX)?;
+        let mut block = [0; 2 * PAYLOAD_BYTES_MAX];
+        let len = compress_into_with_dict(frame.payload(), &mut block, history).ok()?;
+        let head = [MAGIC | frame.kind(), u8::try_from(len).ok()?];
+        Some([&head, &header[HEADER_BYTES - CHECKSUM_BYTES..], &block[..len]].concat().into())
+    }
+}
+
+/// Numbers and encodes the frames of one connection.
+#[derive(Debug, Default)]
+pub struct FrameWriter {
+    /// Whether to write short frames. The peer must have `Capability::ShortFrames`.
+    pub shortens: bool,
+    number: u32,
+    history: History,
+}
+
+impl FrameWriter {
+    /// Returns the next frame in two pieces, of which the second may be empty.
+    pub fn write(&mut self, frame: &EncodedFrame) -> [Bytes; 2] {
+        let (header, mut short) = (frame.header(self.number), None);
+        self.number = self.number.wrapping_add(1);
+        if !frame.is_compressed() {
+            short = self.shortens.then(|| self.history.shorten(frame, &header)).flatten();
+            self.history.note(frame.kind(), frame.payload());
+        }
+        match short {
+            Some(short) => [short, Bytes::new()],
+            None => [Bytes::copy_from_slice(&header), frame.payload().clone()],
+        }
+    }
+}
