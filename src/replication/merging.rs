@@ -29,7 +29,7 @@ pub(crate) struct MergedFrame {
     pub(crate) gap_keys: Vec<(u16, Vec<u8>)>,
     /// The keys that the digests had left out, and that are live now.
     pub(crate) revived: Vec<(u16, Name)>,
-    /// Whether a key incarnation that was live here has got a deadline in the past.
+    /// Whether garbage that other nodes may have dropped has hidden live data here.
     pub(crate) has_ended: bool,
 }
 

@@ -7,7 +7,7 @@ use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
     EXPIRING_MEMBERS, LIMITS, STREAMS, TYPES, TYPES_AWAY, TYPES_MISSED,
 };
-use crate::simulator::runner::{explore, replay};
+use crate::simulator::runner::{explore, replay, run};
 
 #[test]
 fn what_is_written_to_any_type_is_there() {
@@ -22,6 +22,11 @@ fn what_is_missed_is_made_up_for() {
 #[test]
 fn who_was_removed_brings_any_type_back() {
     explore("brings_any_type", &TYPES_AWAY);
+}
+
+#[test]
+fn nodes_agree_after_a_removed_one_has_reset_bits_that_only_some_had_made_stable() {
+    assert_eq!(run(&TYPES_AWAY.plan(434_607_673)).err(), None);
 }
 
 #[test]

@@ -54,6 +54,13 @@ impl Counter {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
+    /// Whether bits or registers are reset that may have lost their tags on another node.
+    pub fn has_late_resets(&self) -> bool {
+        self.overlays
+            .as_ref()
+            .is_some_and(|it| it.bits.has_late_resets() || it.registers.has_late_resets())
+    }
+
     /// Whether a bit is 1 in the overlay or, if the overlay lacks that bit, in the base.
     pub(crate) fn shows_bit(&self, position: u32) -> bool {
         let below = || {

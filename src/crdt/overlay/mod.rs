@@ -137,6 +137,12 @@ impl<C: OverlayCells> Overlay<C> {
         !self.unstable.is_empty()
     }
 
+    /// Whether a cell is reset here that may be stable, and so still visible, on another node. A
+    /// removed node brings such resets.
+    pub(crate) fn has_late_resets(&self) -> bool {
+        self.unstable.values().any(|it| it.value.is_none() && self.stable.includes(it.tag))
+    }
+
     /// The replicas that have written the visible cells, possibly with duplicates. Stable cells do
     /// not record their writers, so a replica is included even if others have overwritten all its
     /// cells.

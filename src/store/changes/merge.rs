@@ -22,7 +22,8 @@ pub struct MergeOutcome {
     /// Whether the digests now have something that they left out before: expired data whose
     /// deadline was replaced, or the deadline of a key that had no value.
     pub revived: bool,
-    /// Whether an incarnation that was live here has got a deadline in the past.
+    /// Whether an incarnation that was live here has got a deadline in the past, or bits may have
+    /// got a reset that other nodes cannot apply.
     pub has_ended: bool,
     /// Whether the merge has changed a stream or a limit in a way that peers cannot reproduce.
     pub(crate) needs_forwarding: bool,
@@ -272,6 +273,8 @@ impl Keyspace {
         shard.note_change(key, before, after, now_ms, &self.sweep);
         shard.retain_stable_deadlines(key, self.me(), now_ms);
         if merged.has_changed {
+            merged.has_ended |=
+                theirs.incarnations().iter().any(|it| it.counter().has_late_resets());
             if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
             }
