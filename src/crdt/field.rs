@@ -278,7 +278,7 @@ impl Value for Field {
             FieldForm::Count { cell, .. } => (cell.opened, false),
             FieldForm::Whole(counter) => return counter.ages(),
         };
-        Some(Ages { oldest, created_from: oldest, created_by: oldest, has_base })
+        Some(Ages { oldest, created: oldest, has_base })
     }
 
     fn clearing_write(&self) -> Option<Tag> {

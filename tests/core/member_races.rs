@@ -115,6 +115,17 @@ fn a_new_window_has_nothing_of_one_that_its_node_has_never_seen() {
 }
 
 #[test]
+fn a_missed_deadline_ends_what_was_created_before_it_and_nothing_else() {
+    for mut race in races() {
+        race.add(0, 100).expire(0, 1_000).wait(4_000).add(2, 1);
+        // The node that has the expired value gets the new one only merged with it.
+        race.0.drain(0);
+        race.0.deliver(0, 2, 1);
+        race.result(Some(1)).expire(2, 1_000).wait(4_000).add(1, 1).result(None);
+    }
+}
+
+#[test]
 fn a_renewed_count_outlasts_each_expiry_on_other_nodes() {
     for mut race in races() {
         race.set(0, 1_000).result(Some(1_000)).add(1, 20).add(2, 300);

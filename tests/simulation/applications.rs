@@ -50,6 +50,11 @@ fn a_node_that_catches_up_gives_no_old_window_the_deadline_of_a_new_one() {
     assert_eq!([45, 198, 393, 1351].into_iter().try_for_each(run), Ok(()));
 }
 
+#[test]
+fn the_first_increment_of_a_node_does_not_free_a_score_from_its_deadline() {
+    assert_eq!(run_members(1249), Ok(()));
+}
+
 #[cfg(debug_assertions)]
 #[test]
 fn each_rule_of_expiry_is_needed() {

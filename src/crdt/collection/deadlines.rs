@@ -64,8 +64,7 @@ impl<V: Value> Member<V> {
     /// The stamp of the latest write that may have created the member.
     fn last_addition(&self) -> Stamp {
         let additions = self.dots().iter().filter(|dot| dot.is_addition()).map(|dot| dot.stamp);
-        let created = self.value.ages().map(|ages| ages.created_by);
-        created.or_else(|| additions.max()).unwrap_or_default()
+        self.lasting_creation().or_else(|| additions.max()).unwrap_or_default()
     }
 
     fn offers(&self) -> impl Iterator<Item = &Dot> {

@@ -9,11 +9,15 @@ use super::expiry::Expiry;
 use super::member::Member;
 use super::{Collection, CollectionDelta, Compact, Value};
 use crate::key::SAME_REQUEST_MS;
-use crate::{Tombstones, Write};
+use crate::{Kind, Tombstones, Write};
 use headcount_base::{Replica, Stamp, is_planted};
 
 /// How long after a deadline the writes that were made at that time may arrive without a fault.
 const ARRIVAL_MS: u64 = 500;
+
+/// The replica of a live dot just before the creation of a score, if that came after a deadline which
+/// its node had not seen. Merging the expired increments would hide that the deadline does not apply.
+const CREATED_LATER: Replica = Replica::reserved(4);
 
 /// A stamp that tells peers why a value was reset. It is stored as the dead dot of a reserved
 /// replica, so it merges by maximum, and is collected once all members have the reset.
@@ -34,9 +38,8 @@ enum Mark {
 pub struct Ages {
     /// The stamp of the oldest base or counter cell.
     pub(crate) oldest: Stamp,
-    /// The value was last created or overwritten between this stamp and the next one.
-    pub(crate) created_from: Stamp,
-    pub(crate) created_by: Stamp,
+    /// When the value was last created or overwritten. A score knows only a lower bound of that.
+    pub(crate) created: Stamp,
     pub(crate) has_base: bool,
 }
 
@@ -96,7 +99,7 @@ impl<V: Value> Member<V> {
     /// increments of an earlier window would hide that.
     #[inline]
     pub(super) fn mark_creation(&mut self, before: Expiry, after: Expiry) {
-        if V::KIND == crate::Kind::SortedSet
+        if V::KIND == Kind::SortedSet
             && before.at_ms.is_none()
             && after.at_ms.is_some()
             && after.is_stamped()
@@ -109,7 +112,30 @@ impl<V: Value> Member<V> {
     /// A stamp at or after which the member was last created or overwritten.
     fn created(&self) -> Stamp {
         let marked = self.mark(Mark::Created).max(self.mark(Mark::ExpiredAt));
-        marked.max(self.value.ages().map(|ages| ages.created_from)).unwrap_or_default()
+        marked.max(self.lasting_creation()).unwrap_or_default()
+    }
+
+    /// As [`Member::created`], from what is never collected. `None` without a counted value.
+    pub(super) fn lasting_creation(&self) -> Option<Stamp> {
+        let created = self.value.ages()?.created;
+        let later = self.dots().iter().find(|dot| dot.replica == CREATED_LATER && dot.is_live());
+        Some(later.map_or(created, |dot| created.max(Stamp(dot.stamp.0.saturating_add(1)))))
+    }
+
+    /// Whether this is a score that has expired by a deadline with a stamp.
+    fn is_expired_score(&self, now_ms: u64) -> bool {
+        V::KIND == Kind::SortedSet
+            && self.expiry().is_stamped()
+            && self.deadline_ms().is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
+    /// Returns the dot that keeps the deadline of `theirs` from ending this later score.
+    fn outliving(&self, theirs: &Member<V>) -> Option<Member<V>> {
+        let (created, expiry) = (self.lasting_creation()?, theirs.expiry());
+        let before = Stamp(created.0.checked_sub(1)?);
+        let dot = Dot::new(CREATED_LATER, before, DotState::Live(Expiry::NONE));
+        let is_needed = expiry.set_at > self.expiry().set_at && expiry.had_passed_at(created);
+        is_needed.then(|| Member::new([dot].into(), V::default()))
     }
 
     /// Returns this expired member with its value reset, if `theirs` was created since and would
@@ -159,9 +185,9 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Whether a member was created again after an expiry that not all nodes have confirmed.
-    pub fn has_recreated(&self) -> bool {
-        self.known().any(|(_, member)| member.is_recreated())
+    /// Whether merging this state may need an amendment of a live member.
+    pub fn may_amend_live(&self, now_ms: u64) -> bool {
+        self.known().any(|(_, member)| member.is_recreated() || member.is_expired_score(now_ms))
     }
 
     /// Amends the members that `theirs` has created again. Returns whether peers have to receive a
@@ -170,7 +196,12 @@ impl<V: Value> Collection<V> {
         let Tombstones::Keep(gc_epoch) = write.tombstones else { return false };
         let mut has_changed = false;
         for (name, theirs) in theirs.known() {
-            if let Some(amendment) = self.amendment(&name, &theirs, write.now_ms) {
+            let mine =
+                theirs.is_expired_score(write.now_ms).then(|| self.live_member(&name)).flatten();
+            let outliving = mine.and_then(|mine| mine.outliving(&theirs));
+            if let Some(amendment) =
+                outliving.or_else(|| self.amendment(&name, &theirs, write.now_ms))
+            {
                 self.merge_member(&name, &amendment, gc_epoch);
                 self.note_change(&name);
                 has_changed = true;
@@ -181,7 +212,8 @@ impl<V: Value> Collection<V> {
 }
 
 impl<V: Value> Compact<V> {
-    /// Whether [`Collection::amend_recreated`] may have to run before a delta is merged.
+    /// Whether [`Collection::amend_recreated`] may have to run before a delta is merged, in
+    /// which no member has expired.
     #[inline]
     pub(super) fn may_need_amendment(&self, delta: &CollectionDelta<'_, V>) -> bool {
         let may_need = |(name, theirs): &(&[u8], Member<V>)| match self {

@@ -15,7 +15,7 @@ impl Counter {
         let floats = self.floats().filter(|(_, it)| !it.is_reset()).map(|(_, it)| it.opened());
         let base = self.base.get().map(|(tag, _)| tag.stamp);
         let (oldest, has_base) = (cells.chain(floats).chain(base).min()?, base.is_some());
-        Some(Ages { oldest, created_from: self.created, created_by: self.created, has_base })
+        Some(Ages { oldest, created: self.created, has_base })
     }
 
     /// Implements [`Value::restored`](crate::Value::restored).

@@ -13,19 +13,13 @@ pub(super) fn ages(shares: &Shares) -> Option<Ages> {
     let shares = shares.iter().map(|(_, share)| share);
     let bases = shares.clone().filter(|it| it.base.score.is_some()).map(|it| it.base.stamp);
     let cells = shares.filter(|it| !it.cell.is_reset()).map(|it| it.cell.opened);
-    let (all, base) = (bases.clone().chain(cells), bases.max());
-    let (oldest, created_by) = (all.clone().min()?, all.max()?);
-    Some(Ages {
-        oldest,
-        created_from: base.unwrap_or(oldest),
-        created_by,
-        has_base: base.is_some(),
-    })
+    let (oldest, base) = (bases.clone().chain(cells).min()?, bases.max());
+    Some(Ages { oldest, created: base.unwrap_or(oldest), has_base: base.is_some() })
 }
 
 /// Implements [`Value::restored`](crate::Value::restored).
 pub(super) fn restored(mine: &Shares, theirs: &Shares, after: Stamp) -> Score {
-    let created = ages(mine).map_or(Stamp::NEVER, |ages| ages.created_from);
+    let created = ages(mine).map_or(Stamp::NEVER, |ages| ages.created);
     if theirs.iter().any(|(_, share)| share.base.stamp > created) {
         return Score::default();
     }

@@ -47,8 +47,10 @@ impl Keyspace {
         let Some(entry) = shard.find(key.hash, key.name) else { return };
         let has_expired = entry.has_member_tombstones() || entry.first_expiry_ms() <= now_ms;
         let may_conflict = |theirs: &Incarnation| {
-            theirs.members::<Field>().is_some_and(|it| has_expired || it.has_recreated())
-                || theirs.members::<Score>().is_some_and(|it| has_expired || it.has_recreated())
+            theirs.members::<Field>().is_some_and(|it| has_expired || it.may_amend_live(now_ms))
+                || theirs
+                    .members::<Score>()
+                    .is_some_and(|it| has_expired || it.may_amend_live(now_ms))
         };
         if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
             self.amend(shard, key, now_ms, |_, state, write| {
