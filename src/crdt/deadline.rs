@@ -2,6 +2,12 @@
 
 use headcount_base::Tag;
 
+/// How much later than an offer a key or member may be stamped as created, and still adopt it.
+/// Clocks differ by less, so a later one cannot be the one that the EXPIRE was meant for.
+pub(crate) const REACH_MS: u64 = 2_000;
+/// How soon after the creation of a key a deadline is taken to be meant for it.
+pub(crate) const SAME_REQUEST_MS: u64 = 100;
+
 /// A last-writer-wins register of a key's expiry time. EXPIRE, PERSIST and SET write it. A write
 /// that creates a deleted key again resets the deadline that it has observed.
 ///

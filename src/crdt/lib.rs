@@ -50,7 +50,7 @@ mod types;
 pub mod wire;
 
 pub(crate) use collection::Member;
-pub(crate) use collection::{Chunked, Packer, Series, Unpacker};
+pub(crate) use collection::{Ages, Chunked, Packer, Series, Unpacker};
 pub use collection::{
     Collection, CollectionDelta, Compact, Emptied, Expiry, Index, MemberDeadline, MemberRemoval,
     Merged, Ordered, Packed, PackedValue, Sequence, Value,

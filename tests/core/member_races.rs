@@ -139,6 +139,23 @@ fn a_renewed_count_outlasts_each_expiry_on_other_nodes() {
 }
 
 #[test]
+fn a_cut_off_node_flushes_only_what_it_shows() {
+    for mut race in races() {
+        race.add(0, 100).expire(0, 1_000).result(Some(100)).expire(0, HOUR_MS).wait(2_000);
+        race.add(2, 1).expire(2, HOUR_MS).expire(2, 0).result(Some(100));
+    }
+}
+
+#[test]
+fn an_offer_outlasts_a_deletion_but_not_a_later_hset() {
+    let [mut race, ..] = races();
+    race.add(0, 1).expire(2, 1_000);
+    open(&race.0, 2).delete(key());
+    race.result(Some(1)).wait(1_000).result(None);
+    race.expire(2, 1_000).wait(300).set(0, 5).result(Some(5)).wait(1_000).result(Some(5));
+}
+
+#[test]
 fn a_renewal_restores_nothing_that_a_client_has_removed() {
     let removals: [fn(&mut Race) -> &mut Race; 3] =
         [|it| it.expire(2, 0).add(2, 5), |it| it.set(2, 5), |it| it.expire(2, 0).set(2, 5)];

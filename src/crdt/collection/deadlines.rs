@@ -8,7 +8,7 @@ use super::expiry::Expiry;
 use super::member::Member;
 use super::{Collection, Value};
 use crate::Write;
-use crate::key::REACH_MS;
+use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
 use headcount_base::{Stamp, Tag, is_planted};
 
 impl<V: Value> Member<V> {
@@ -54,7 +54,8 @@ impl<V: Value> Member<V> {
     fn first_offer_from(&self, from: Stamp) -> Option<&Dot> {
         let applies = |offer: &&Dot| {
             let added = self.last_addition();
-            added.ms() <= offer.stamp.ms() + REACH_MS
+            let reach_ms = self.value.clearing_write().map_or(REACH_MS, |_| SAME_REQUEST_MS);
+            added.ms() <= offer.stamp.ms() + reach_ms
                 && !Expiry { set_at: offer.stamp, ..offer.expiry() }.had_passed_at(added)
                 && !is_planted!(MemberOfferIgnored)
         };
@@ -91,7 +92,8 @@ impl Dot {
 }
 
 impl<V: Value> Collection<V> {
-    /// Leaves a deadline for a member that does not exist here. It replaces this replica's last one.
+    /// Leaves a deadline for a member that does not exist here. It replaces this replica's last
+    /// one.
     pub(crate) fn offer_deadline(&mut self, write: &Write, name: &[u8], at_ms: u64) {
         self.track(write.tombstones);
         let mut member = self.tombstones.remove(name).map(|it| it.member).unwrap_or_default();

@@ -148,7 +148,7 @@ impl<V: Value> FullMembers for Collection<V> {
     }
 
     fn has_live_tombstones(&self) -> bool {
-        self.tombstones.values().any(|it| it.member.has_live_dot())
+        self.tombstones.values().any(|it| it.member.latest().is_some())
     }
 
     fn restore_unexpired(&mut self, now_ms: u64) {

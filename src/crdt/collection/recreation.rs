@@ -8,15 +8,16 @@ use super::dots::{Dot, DotState, Dots};
 use super::expiry::Expiry;
 use super::member::Member;
 use super::{Collection, CollectionDelta, Compact, Value};
-use crate::key::SAME_REQUEST_MS;
+use crate::deadline::SAME_REQUEST_MS;
 use crate::{Kind, Tombstones, Write};
 use headcount_base::{Replica, Stamp, is_planted};
 
 /// How long after a deadline the writes that were made at that time may arrive without a fault.
 const ARRIVAL_MS: u64 = 500;
 
-/// The replica of a live dot just before the creation of a score, if that came after a deadline which
-/// its node had not seen. Merging the expired increments would hide that the deadline does not apply.
+/// The replica of a live dot just before the creation of a score, if that came after a deadline
+/// which its node had not seen. Merging the expired increments would hide that the deadline does
+/// not apply.
 const CREATED_LATER: Replica = Replica::reserved(4);
 
 /// A stamp that tells peers why a value was reset. It is stored as the dead dot of a reserved
@@ -31,6 +32,10 @@ enum Mark {
     RemovedUpto = 2,
     /// When a score was created. A field has that stamp in its value.
     Created = 3,
+    /// A client has removed values that were created after an expiry, between this stamp and the
+    /// next one. It has not seen what had expired before.
+    RecreatedFrom = 5,
+    RecreatedUpto = 6,
 }
 
 /// When the live parts of a counted value were begun.
@@ -61,15 +66,30 @@ impl<V: Value> Member<V> {
     /// Removes the member for a client. The deadline of a count stays as an offer, because it
     /// applies to concurrent increments that have not seen it.
     pub(super) fn delete(&mut self) {
-        if !V::COUNTS || !(self.expiry().is_stamped() || self.is_recreated()) {
-            return self.remove();
+        if V::COUNTS
+            && (self.expiry().is_stamped() || self.is_recreated())
+            && let Some(ages) = self.value.ages()
+        {
+            let offer =
+                self.decided().filter(|_| !ages.has_base).and_then(|(dot, _)| dot.to_offer());
+            offer.inspect(|offer| self.merge_dot(offer));
+            self.mark_removal(ages);
         }
-        let is_count = self.value.ages().is_some_and(|ages| !ages.has_base);
-        let offer = self.decided().filter(|_| is_count).and_then(|(dot, _)| dot.to_offer());
-        offer.inspect(|offer| self.merge_dot(offer));
-        self.raise(Mark::RemovedUpto, self.max_stamp());
-        self.kill(|dot| Some(*dot) != offer);
+        self.kill(Dot::is_write);
         self.value.reset();
+    }
+
+    fn mark_removal(&mut self, removed: Ages) {
+        match self.mark(Mark::ExpiredAt).filter(|expired_at| *expired_at <= removed.oldest) {
+            Some(expired_at) => {
+                self.raise(
+                    Mark::RecreatedFrom,
+                    self.mark(Mark::RecreatedFrom).unwrap_or(expired_at),
+                );
+                self.raise(Mark::RecreatedUpto, self.max_stamp());
+            }
+            None => self.raise(Mark::RemovedUpto, self.max_stamp()),
+        }
     }
 
     /// Gives a member that does not exist the value that `edit` writes. Returns the expiry that
@@ -83,7 +103,8 @@ impl<V: Value> Member<V> {
             self.mark_expiry(expiry, ages);
         }
         self.kill(Dot::is_offer);
-        let seen = expiry.set_at.max(self.mark(Mark::RemovedUpto).unwrap_or_default());
+        let removed = self.mark(Mark::RemovedUpto).max(self.mark(Mark::RecreatedUpto));
+        let seen = expiry.set_at.max(removed.unwrap_or_default());
         Expiry { at_ms: None, set_at: Stamp(seen.0.saturating_add((seen != Stamp::NEVER).into())) }
     }
 
@@ -170,7 +191,12 @@ impl<V: Value> Member<V> {
         if !is_renewed || may_be_for_theirs || is_planted!(RenewedMemberReset) {
             return None;
         }
-        let restored = self.value.restored(&theirs.value, theirs.mark(Mark::RemovedUpto)?);
+        let has_recreated = theirs.mark(Mark::RecreatedFrom) <= Some(self.created());
+        let removed = theirs
+            .mark(Mark::RecreatedUpto)
+            .filter(|_| has_recreated)
+            .max(theirs.mark(Mark::RemovedUpto));
+        let restored = self.value.restored(&theirs.value, removed?);
         (!restored.is_blank()).then(|| Member::new(Dots::default(), restored))
     }
 }

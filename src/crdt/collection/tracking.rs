@@ -306,8 +306,8 @@ impl DeltaTracking {
 }
 
 /// The digest of a live member, which is the same in every process. It covers only the latest live
-/// dot, the one that decides the deadline, and the live dots without a deadline: if a member expires
-/// and is added again, nodes that have collected it in between lack the earlier dots.
+/// dot, the one that decides the deadline, and the live dots without a deadline: if a member
+/// expires and is added again, nodes that have collected it in between lack the earlier dots.
 pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let Some(latest) = member.latest() else { return 0 };
     let seed = xxh3_64(name);

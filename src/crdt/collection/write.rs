@@ -120,7 +120,7 @@ impl<V: Value> Collection<V> {
         };
         for (name, mut tombstone) in former {
             drop_covered_dots(&mut tombstone.member);
-            if tombstone.member.has_live_dot() {
+            if tombstone.member.latest().is_some() {
                 tombstone.member.delete();
                 tombstone.gc_epoch = gc_epoch;
                 tracking.note(&name, self.tombstones.len() + 1);

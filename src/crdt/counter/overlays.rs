@@ -54,8 +54,7 @@ impl Counter {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
-    /// Whether bits or registers are reset that may have lost their tags on another node.
-    pub fn has_late_resets(&self) -> bool {
+    pub(crate) fn has_late_resets(&self) -> bool {
         self.overlays
             .as_ref()
             .is_some_and(|it| it.bits.has_late_resets() || it.registers.has_late_resets())

@@ -4,8 +4,7 @@
 //! positions in the first one, so several nodes may write it, and the maximum is right.
 
 use super::Counter;
-use crate::collection::Ages;
-use crate::{CounterCell, FloatCell, Register};
+use crate::{Ages, CounterCell, FloatCell, Register};
 use headcount_base::{Replica, Stamp, Tag};
 
 impl Counter {
@@ -44,8 +43,8 @@ impl Counter {
     }
 }
 
-/// The increments of `mine` that `theirs` resets or replaces. They extend the `known` second cell if
-/// they follow its last one.
+/// The increments of `mine` that `theirs` resets or replaces. They extend the `known` second cell
+/// if they follow its last one.
 fn cell(
     mine: &CounterCell,
     theirs: &CounterCell,

@@ -18,7 +18,6 @@ mod wire;
 
 pub use external::ExternalWrite;
 pub use offers::Adoption;
-pub(crate) use offers::{REACH_MS, SAME_REQUEST_MS};
 pub use shapes::{DecodedState, Delta, KeyDelta};
 
 use super::{

@@ -5,14 +5,9 @@
 //! value and no deadline *adopts* the deadline of an offer, or of another incarnation.
 
 use super::Key;
+use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
 use crate::{DeadlineRegister, Incarnation, Write};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
-
-/// How much later than an offer a key may be stamped as created, and still adopt it. Clocks differ
-/// by less, so a later key cannot be the one that the EXPIRE was meant for.
-pub(crate) const REACH_MS: u64 = 2_000;
-/// How soon after the creation of a key a deadline is taken to be meant for it.
-pub(crate) const SAME_REQUEST_MS: u64 = 100;
 
 /// Which deadlines an incarnation may adopt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

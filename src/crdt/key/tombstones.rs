@@ -36,6 +36,11 @@ impl Key {
             || self.incarnations.iter().any(|incarnation| incarnation.counter.has_unstable_cells())
     }
 
+    /// Whether bits or registers are reset that may have lost their tags on another node.
+    pub fn has_late_resets(&self) -> bool {
+        self.incarnations.iter().any(|incarnation| incarnation.counter.has_late_resets())
+    }
+
     pub fn drop_incarnations(&mut self, is_done: impl Fn(&Incarnation) -> bool) {
         self.incarnations.retain(|incarnation| !is_done(incarnation));
     }

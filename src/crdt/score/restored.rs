@@ -2,8 +2,7 @@
 
 use super::Score;
 use super::share::{ScoreCell, ScoreShare};
-use crate::ReplicaMap;
-use crate::collection::Ages;
+use crate::{Ages, ReplicaMap};
 use headcount_base::Stamp;
 
 type Shares = ReplicaMap<ScoreShare>;

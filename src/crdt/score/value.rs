@@ -2,11 +2,10 @@
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored};
-use crate::collection::Ages;
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Collection, DeliveredWrites, Key, LocalContribution, LocalScore, Packer, ReplicaMap, Unpacker,
-    Value, Write,
+    Ages, Collection, DeliveredWrites, Key, LocalContribution, LocalScore, Packer, ReplicaMap,
+    Unpacker, Value, Write,
 };
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};

@@ -1,5 +1,6 @@
 //! Short frames: small batches and control messages, compressed against those that were sent before
-//! them on their connection. A batch with one key mostly repeats the replicas and stamps of the last.
+//! them on their connection. A batch with one key mostly repeats the replicas and stamps of the
+//! last.
 //!
 //! | bytes | content |
 //! |---|---|

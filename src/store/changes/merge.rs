@@ -273,8 +273,7 @@ impl Keyspace {
         shard.note_change(key, before, after, now_ms, &self.sweep);
         shard.retain_stable_deadlines(key, self.me(), now_ms);
         if merged.has_changed {
-            merged.has_ended |=
-                theirs.incarnations().iter().any(|it| it.counter().has_late_resets());
+            merged.has_ended |= theirs.has_late_resets();
             if db == TOKENS && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
             }

@@ -20,7 +20,8 @@ impl Keyspace {
         }
     }
 
-    /// Whether the node has peers, and all of them read the stamps and offers of members' deadlines.
+    /// Whether the node has peers, and all of them read the stamps and offers of members'
+    /// deadlines.
     #[inline(always)]
     pub fn stamps_deadlines(&self) -> bool {
         self.stamps_deadlines.load(Ordering::Relaxed)

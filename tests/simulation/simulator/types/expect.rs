@@ -352,8 +352,8 @@ impl Story<'_> {
             && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
     }
 
-    /// Whether what a command wrote has certainly expired. If another node has created the key again
-    /// before the deadline, one server could have run the command after that.
+    /// Whether what a command wrote has certainly expired. If another node has created the key
+    /// again before the deadline, one server could have run the command after that.
     fn has_ended(&self, done: &Done) -> bool {
         let sets_it = |other: &Done| other.change.ends == Some(done.after.expires_at_ms);
         let mut since_set = self.done.iter().map(|(.., it)| *it).skip_while(|it| !sets_it(it));
