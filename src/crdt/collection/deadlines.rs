@@ -21,11 +21,23 @@ impl<V: Value> Member<V> {
         if !V::LEAVES_TOMBSTONES {
             return Expiry::unstamped(self.dots().iter().filter_map(Dot::deadline_ms).max());
         }
-        match self.dots() {
-            [only] if !only.is_offer() => only.expiry(),
-            all if all.iter().all(|dot| dot.expiry() == Expiry::NONE) => Expiry::NONE,
-            _ => self.decided().map_or(Expiry::NONE, |(_, expiry)| expiry),
+        match self.undisputed() {
+            Some(latest) => latest.expiry(),
+            None => self.decided().map_or(Expiry::NONE, |(_, expiry)| expiry),
         }
+    }
+
+    /// The latest dot, if it is a write and no other one can override its deadline.
+    #[inline]
+    pub(super) fn undisputed(&self) -> Option<&Dot> {
+        let (mut latest, others) = self.dots().split_first()?;
+        let mut set_at = latest.expiry().set_at;
+        // Dots are ordered by replica, so the last of equal stamps has the highest tag.
+        for dot in others {
+            set_at = set_at.max(dot.expiry().set_at);
+            latest = if dot.stamp >= latest.stamp { dot } else { latest };
+        }
+        (latest.is_write() && latest.expiry().set_at == set_at).then_some(latest)
     }
 
     /// The dot from which the member has its deadline, and [`Member::expiry`].

@@ -34,6 +34,7 @@ const DEAD: NonZeroU64 = NonZeroU64::MIN;
 const LIVE: NonZeroU64 = DEAD.saturating_add(1);
 
 impl Dot {
+    #[inline]
     pub(crate) fn new(replica: Replica, stamp: Stamp, state: DotState) -> Dot {
         let DotState::Live(Expiry { at_ms, set_at }) = state else {
             return Dot { replica, stamp, state: DEAD, set_at: Stamp::NEVER };
@@ -42,6 +43,7 @@ impl Dot {
         Dot { replica, stamp, state, set_at }
     }
 
+    #[inline]
     pub(crate) fn state(&self) -> DotState {
         if self.is_live() { DotState::Live(self.expiry()) } else { DotState::Dead }
     }
@@ -51,28 +53,34 @@ impl Dot {
     }
 
     /// The deadline of a live dot.
+    #[inline]
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
         self.state.get().checked_sub(LIVE.get() + 1)
     }
 
+    #[inline]
     pub(crate) fn expiry(&self) -> Expiry {
         Expiry { at_ms: self.deadline_ms(), set_at: self.set_at }
     }
 
+    #[inline]
     pub(crate) fn is_offer(&self) -> bool {
         self.expiry().is_offer()
     }
 
     /// Whether the dot is live, and its command has found or created the member.
+    #[inline]
     pub(crate) fn is_write(&self) -> bool {
         self.is_live() && !self.is_offer()
     }
 
+    #[inline]
     pub(crate) fn is_live(&self) -> bool {
         self.state != DEAD
     }
 
     /// Whether the dot keeps its member alive.
+    #[inline]
     pub(crate) fn is_addition(&self) -> bool {
         self.is_live() && !self.replica.is_for_deadlines()
     }
@@ -85,6 +93,7 @@ impl Dot {
     /// Merges another state of the dot. The later stamp wins. At equal stamps the dead dot wins,
     /// because the removal has observed the addition. Of two live ones, which only offers can be,
     /// the earlier deadline wins.
+    #[inline]
     pub(crate) fn merge(&mut self, other: &Dot) {
         if other.stamp > self.stamp || (other.stamp == self.stamp && other.state < self.state) {
             *self = *other;

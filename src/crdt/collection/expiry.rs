@@ -40,10 +40,12 @@ impl Expiry {
         Expiry { at_ms: Some(at_ms), set_at: OFFERED }
     }
 
+    #[inline]
     pub(super) fn is_offer(self) -> bool {
         self.set_at == OFFERED
     }
 
+    #[inline]
     pub(super) fn is_stamped(self) -> bool {
         self.set_at != Stamp::NEVER
     }
@@ -58,7 +60,7 @@ impl Expiry {
     pub(super) fn append(self, out: &mut Vec<u8>, stamp: Stamp) {
         let ttl_ms = self.at_ms.map(|at_ms| at_ms.wrapping_sub(stamp.ms()));
         match ttl_ms {
-            Some(ttl_ms) if ttl_ms < 1 << 62 && [Stamp::NEVER, stamp].contains(&self.set_at) => {
+            Some(ttl_ms) if ttl_ms < 1 << 62 && (self.set_at == stamp || !self.is_stamped()) => {
                 put_varint(out, ttl_ms << 2 | if self.is_stamped() { SET_BY_DOT } else { 0 });
             }
             _ => {
@@ -72,7 +74,7 @@ impl Expiry {
     }
 
     /// Reads what [`Expiry::append`] has written.
-    #[inline]
+    #[inline(always)]
     pub(super) fn read(from: &mut Reader<'_>, stamp: Stamp) -> Result<Expiry, Malformed> {
         let first = from.varint()?;
         if first & u64::from(LONG) != 0 {
@@ -82,6 +84,7 @@ impl Expiry {
         Ok(Expiry { at_ms: Some(stamp.ms() + (first >> 2)), set_at })
     }
 
+    #[cold]
     fn read_long(from: &mut Reader<'_>, flags: u64, stamp: Stamp) -> Result<Expiry, Malformed> {
         let set_at = stamp.0.checked_sub(from.varint()?).map(Stamp);
         let set_at = set_at.ok_or(Malformed("a stamp out of range"))?;

@@ -309,17 +309,19 @@ impl DeltaTracking {
 /// dot, the one that decides the deadline, and the live dots without a deadline: if a member
 /// expires and is added again, nodes that have collected it in between lack the earlier dots.
 pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
-    let Some(latest) = member.latest() else { return 0 };
+    let disputed = || Some([member.latest()?, member.decided()?.0]);
+    let Some([latest, decider]) = member.undisputed().map(|it| [it; 2]).or_else(disputed) else {
+        return 0;
+    };
     let seed = xxh3_64(name);
     let value = member.value.digest(seed);
     if let [only] = member.dots() {
         return value.wrapping_add(hash_dot(seed, only));
     }
     let all = member.dots().iter();
-    let may_be_overridden = all.clone().any(|dot| dot.expiry().set_at > latest.expiry().set_at);
-    let decider = may_be_overridden.then(|| member.decided()).flatten().map_or(latest, |it| it.0);
     let counted = all.filter(|dot| {
-        [latest.replica, decider.replica].contains(&dot.replica)
+        std::ptr::eq(*dot, latest)
+            || std::ptr::eq(*dot, decider)
             || dot.is_live() && dot.deadline_ms().is_none()
     });
     counted.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))

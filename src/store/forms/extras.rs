@@ -100,6 +100,7 @@ impl Extras {
         LaterWindow::of(Window { id, set_at: deadline.stamp, expires_at_ms: deadline.ms })
     }
 
+    #[inline(never)]
     fn of_window(window: LaterWindow) -> Extras {
         let Window { id: (stamp, replica), set_at, expires_at_ms: ms } = window.get();
         let id = CompactId { stamp: stamp.0.to_le_bytes(), replica };
