@@ -139,6 +139,16 @@ fn a_renewed_count_outlasts_each_expiry_on_other_nodes() {
 }
 
 #[test]
+fn increments_that_have_raced_a_flush_are_renewed_like_others() {
+    for mut race in races() {
+        race.add(0, 1).expire(0, 1_000).result(Some(1));
+        race.expire(1, 0).add(0, 100).expire(1, 5_000).result(Some(100));
+        race.wait(2_000).result(Some(100)).add(0, 10).expire(0, HOUR_MS);
+        race.wait(4_000).add(2, 1).result(Some(111));
+    }
+}
+
+#[test]
 fn a_cut_off_node_flushes_only_what_it_shows() {
     for mut race in races() {
         race.add(0, 100).expire(0, 1_000).result(Some(100)).expire(0, HOUR_MS).wait(2_000);

@@ -1,7 +1,7 @@
 //! Which of a member's dots decides its deadline (docs/design/expiry.md).
 //!
-//! The latest command that has set or cleared the deadline decides. A member without a deadline
-//! takes that of an *offer*: the dot of a command that has overtaken the member's creation.
+//! The latest command that has set or cleared the deadline decides. An *offer*, the dot of a
+//! command that has not found the member, gives it a deadline or extends one.
 
 use super::dots::{Dot, DotState};
 use super::expiry::Expiry;
@@ -48,9 +48,12 @@ impl<V: Value> Member<V> {
         let overriding = overriding.max_by_key(|dot| (set_at(dot), dot.tag()));
         let set_at = set_at(overriding.unwrap_or(latest));
         let dot = overriding.filter(|dot| !self.escapes(dot, latest)).unwrap_or(latest);
-        let offer = if dot.deadline_ms().is_none() { self.first_offer_from(set_at) } else { None };
-        let (dot, set_at) = offer.map_or((dot, set_at), |offer| (offer, offer.stamp));
-        Some((dot, Expiry { at_ms: dot.deadline_ms(), set_at }))
+        let mut decided = (dot, Expiry { at_ms: dot.deadline_ms(), set_at });
+        // Offers apply in their order, each if it was made before the deadline, and extends that.
+        while let Some(offer) = self.next_offer(decided.1) {
+            decided = (offer, Expiry { set_at: offer.stamp, ..offer.expiry() });
+        }
+        Some(decided)
     }
 
     /// Whether a node that had not seen the deadline of `dot` has added the member after it had
@@ -62,8 +65,13 @@ impl<V: Value> Member<V> {
             || latest.deadline_ms().is_none() && self.value.clearing_write().is_some_and(is_later)
     }
 
-    /// The first offer that may be meant for this member. A later one must not revive it.
-    fn first_offer_from(&self, from: Stamp) -> Option<&Dot> {
+    /// The first offer that may be meant for this member, and that changes its `expiry`.
+    fn next_offer(&self, expiry: Expiry) -> Option<&Dot> {
+        let follows = |offer: &&Dot| {
+            offer.stamp >= expiry.set_at
+                && offer.deadline_ms() > expiry.at_ms
+                && !expiry.had_passed_at(offer.stamp)
+        };
         let applies = |offer: &&Dot| {
             let added = self.last_addition();
             let reach_ms = self.value.clearing_write().map_or(REACH_MS, |_| SAME_REQUEST_MS);
@@ -71,7 +79,7 @@ impl<V: Value> Member<V> {
                 && !Expiry { set_at: offer.stamp, ..offer.expiry() }.had_passed_at(added)
                 && !is_planted!(MemberOfferIgnored)
         };
-        self.offers().filter(|it| it.stamp >= from).filter(applies).min_by_key(|it| it.tag())
+        self.offers().filter(follows).filter(applies).min_by_key(|it| it.tag())
     }
 
     /// The stamp of the latest write that may have created the member.

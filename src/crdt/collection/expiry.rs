@@ -124,7 +124,7 @@ impl MemberDeadline {
             MemberDeadline::Set(None) if before == Expiry::NONE => return before,
             MemberDeadline::Set(at_ms) | MemberDeadline::Change(at_ms) => at_ms,
             _ if is_planted!(KeptDeadlineRestamped) => before.at_ms,
-            _ => return before,
+            _ => return Expiry { set_at: before.set_at.min(write.stamp()), ..before },
         };
         let is_stamped = V::STAMPS_DEADLINES && write.stamps_deadlines || before.is_stamped();
         Expiry { at_ms, set_at: if is_stamped { write.stamp() } else { Stamp::NEVER } }

@@ -80,15 +80,17 @@ impl<V: Value> Member<V> {
     }
 
     fn mark_removal(&mut self, removed: Ages) {
+        // Each removal raises a mark, so that a peer can tell whether it has merged the last one.
+        let upto = Stamp(self.max_stamp().0.saturating_add(1));
         match self.mark(Mark::ExpiredAt).filter(|expired_at| *expired_at <= removed.oldest) {
             Some(expired_at) => {
                 self.raise(
                     Mark::RecreatedFrom,
                     self.mark(Mark::RecreatedFrom).unwrap_or(expired_at),
                 );
-                self.raise(Mark::RecreatedUpto, self.max_stamp());
+                self.raise(Mark::RecreatedUpto, upto);
             }
-            None => self.raise(Mark::RemovedUpto, self.max_stamp()),
+            None => self.raise(Mark::RemovedUpto, upto),
         }
     }
 
@@ -192,11 +194,10 @@ impl<V: Value> Member<V> {
             return None;
         }
         let has_recreated = theirs.mark(Mark::RecreatedFrom) <= Some(self.created());
-        let removed = theirs
-            .mark(Mark::RecreatedUpto)
-            .filter(|_| has_recreated)
-            .max(theirs.mark(Mark::RemovedUpto));
-        let restored = self.value.restored(&theirs.value, removed?);
+        let unseen = |mark| theirs.mark(mark).filter(|upto| Some(*upto) > self.mark(mark));
+        let removed =
+            unseen(Mark::RecreatedUpto).filter(|_| has_recreated).max(unseen(Mark::RemovedUpto));
+        let restored = self.value.restored(&theirs.value, removed.unwrap_or_default());
         (!restored.is_blank()).then(|| Member::new(Dots::default(), restored))
     }
 }
