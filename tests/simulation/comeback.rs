@@ -30,6 +30,11 @@ fn who_comes_back_may_lose_its_data() {
     explore("may_lose_its_data", &AWAY_AND_EMPTIED);
 }
 
+#[test]
+fn any_number_of_drains_may_be_lost_with_all_their_copies() {
+    assert_eq!(run(&AWAY_AND_EMPTIED.plan(68_000_256)).err(), None);
+}
+
 /// A partitioned node counts and is removed. It rejoins and brings what the others may lack. The
 /// count must be right whenever the node is killed after that.
 #[test]

@@ -30,6 +30,13 @@ fn nodes_agree_after_a_removed_one_has_reset_bits_that_only_some_had_made_stable
 }
 
 #[test]
+fn a_write_beside_a_deadline_has_the_result_of_some_order() {
+    for seed in [68_000_103, 68_000_353, 68_000_514] {
+        assert_eq!(run(&TYPES.plan(seed)).err(), None, "seed {seed}");
+    }
+}
+
+#[test]
 fn removed_nodes_bring_members_entries_and_limits_back() {
     for (test, profile) in ["bring_members", "members_entries", "limits_back"].into_iter().zip([
         EXPIRING_MEMBERS,

@@ -47,7 +47,7 @@ impl Doubt {
     fn choices(&self) -> usize {
         match self {
             Doubt::HandedOn(cuts) | Doubt::Late(cuts) => cuts.len(),
-            Doubt::Dropped(drains) => 2 << drains.len(),
+            Doubt::Dropped(drains) => 2 << drains.len().min(DROPPED_MAX),
             Doubt::Began => 2,
             Doubt::Alone => 4,
         }
@@ -145,6 +145,7 @@ impl Doubt {
                 false => not_handed_on(id, world),
             },
             Doubt::Dropped(drains) => {
+                let drains = &drains[..drains.len().min(DROPPED_MAX)];
                 let is_it = drains.iter().position(|drain| *drain == event.origin.drain);
                 match is_it.is_some_and(|index| at & (1 << index) != 0) {
                     true if world.is_sure(id) => Fate::Counts,
@@ -275,7 +276,7 @@ impl World<'_> {
             }
         }
         let unmet = |(boot, (least, open)): (&usize, &(u64, BTreeSet<u64>))| {
-            let unmet: Vec<u64> = open.range(..least).copied().take(DROPPED_MAX).collect();
+            let unmet: Vec<u64> = open.range(..least).copied().collect();
             (!unmet.is_empty()).then_some((*boot, Doubt::Dropped(unmet)))
         };
         let unmet: Vec<_> = drains.iter().filter_map(unmet).collect();

@@ -75,7 +75,7 @@ const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 // The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
 // need no fault come first, because of two that explain a result the earlier one is counted.
 allowances! {
-    /// An element is gone after a deadline that had not passed when it was written.
+    /// An element is gone after a deadline that passed later, or whose EXPIRE raced the write.
     MaybeExpired: Oracle, UNKNOWN, [3, 3, 680];
     /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
     MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];

@@ -17,6 +17,9 @@ use headcount_store::Mode;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The time in which a command reaches all nodes without a fault, plus what their clocks differ.
+const RACE_MS: u64 = 1_000;
+
 /// What is known about the fate of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
@@ -336,7 +339,9 @@ impl Story<'_> {
         let mut later = commands().skip_while(|done| !std::ptr::eq(*done, write));
         let is_ahead = |done: &Done| {
             let set = done.change.ends.iter().chain(done.change.slot_ends.get(&slot));
-            set.flatten().any(|at_ms| is_past(at_ms) && write.now_ms < *at_ms)
+            // One server could have run a write that has found the key before a racing EXPIRE.
+            let races = write.before.is_there && write.now_ms < done.now_ms + RACE_MS;
+            set.flatten().any(|at_ms| is_past(at_ms) && (write.now_ms < *at_ms || races))
         };
         let allowance = match seen.any(is_past) || later.any(ends) || commands().any(is_ahead) {
             true => Allowance::MaybeExpired,
@@ -352,16 +357,20 @@ impl Story<'_> {
             && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
     }
 
-    /// Whether what a command wrote has certainly expired. If another node has created the key
-    /// again before the deadline, one server could have run the command after that.
+    /// Whether what a command wrote has certainly expired. It need not have if another node has
+    /// created the key again, before the command or before the key was due. One server could have
+    /// run the command after that.
     fn has_ended(&self, done: &Done) -> bool {
         let sets_it = |other: &Done| other.change.ends == Some(done.after.expires_at_ms);
         let mut since_set = self.done.iter().map(|(.., it)| *it).skip_while(|it| !sets_it(it));
+        let (mut due_ms, mut has_run) = (None, false);
         let creates = |other: &Done| {
+            due_ms = due_ms.max(other.change.ends.flatten());
+            has_run |= std::ptr::eq(other, done);
             !other.before.is_there
                 && other.after.is_there
                 && other.write_id.node != done.write_id.node
-                && Some(other.now_ms) < done.after.expires_at_ms
+                && (!has_run || Some(other.now_ms) < due_ms)
         };
         self.should_have_ended(done) && !since_set.any(creates)
     }
