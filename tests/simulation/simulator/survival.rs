@@ -225,9 +225,15 @@ impl World<'_> {
         later.map(|((receiver, _), _)| &self.boots[*receiver])
     }
 
-    /// Whether the event's batch was received, and only by nodes that have lost it since.
+    /// Whether the event's batch was received, and only by nodes that have lost it since, or have
+    /// given it up in a rejoin.
     pub fn have_receivers_lost(&self, id: EventId) -> bool {
-        let has_lost = |boot: &Boot| self.memories[boot.memory - 1].is_lost;
+        let has_lost = |boot: &Boot| {
+            let has_rejoined = |(at_ms, node): &(u64, NodeIndex)| {
+                *node == boot.node && *at_ms > self.survival.acknowledged[id].0
+            };
+            self.memories[boot.memory - 1].is_lost || self.survival.returns.iter().any(has_rejoined)
+        };
         self.receivers(id).next().is_some() && self.receivers(id).all(has_lost)
     }
 
