@@ -55,6 +55,11 @@ fn the_first_increment_of_a_node_does_not_free_a_score_from_its_deadline() {
     assert_eq!(run_members(1249), Ok(()));
 }
 
+#[test]
+fn a_node_that_resumes_just_after_a_deadline_resets_no_sliding_count() {
+    assert_eq!(run_members(69_002_356), Ok(()));
+}
+
 #[cfg(debug_assertions)]
 #[test]
 fn each_rule_of_expiry_is_needed() {

@@ -188,8 +188,10 @@ impl<V: Value> Member<V> {
             && mine.set_at > set_at
             && mine.at_ms.is_none_or(|at_ms| at_ms > end_ms + SAME_REQUEST_MS);
         // The HEXPIRE for a new window may find the old one on a node whose clock is behind.
-        let may_be_for_theirs =
-            mine.set_at.ms().abs_diff(end_ms) <= SAME_REQUEST_MS && now_ms <= end_ms + ARRIVAL_MS;
+        let is_window = set_at.ms() <= self.created().ms() + SAME_REQUEST_MS;
+        let may_be_for_theirs = is_window
+            && mine.set_at.ms().abs_diff(end_ms) <= SAME_REQUEST_MS
+            && now_ms <= end_ms + ARRIVAL_MS;
         if !is_renewed || may_be_for_theirs || is_planted!(RenewedMemberReset) {
             return None;
         }

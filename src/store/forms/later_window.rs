@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_window_is_held_exactly_or_not_at_all() {
-        let stamp = |ms, count| Stamp::new(1_800_000_000_000 + ms, count).unwrap();
+        let stamp = |ms: u64, count| Stamp::new(1_800_000_000_000 + ms, count).unwrap();
         for (ms, count, fits) in
             [(0, 0, true), ((1 << 24) - 1, 2_047, true), (1 << 24, 0, false), (9, 2_048, false)]
         {
