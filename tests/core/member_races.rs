@@ -149,6 +149,14 @@ fn increments_that_have_raced_a_flush_are_renewed_like_others() {
 }
 
 #[test]
+fn a_deadline_that_finds_its_member_expired_removes_nothing() {
+    for mut race in races() {
+        race.add(0, 100).expire(2, 1_000).result(Some(100)).expire(0, HOUR_MS).wait(2_000);
+        race.expire(2, HOUR_MS).result(Some(100));
+    }
+}
+
+#[test]
 fn a_cut_off_node_flushes_only_what_it_shows() {
     for mut race in races() {
         race.add(0, 100).expire(0, 1_000).result(Some(100)).expire(0, HOUR_MS).wait(2_000);
@@ -186,13 +194,13 @@ fn a_renewal_is_sent_and_logged_without_the_field() {
             let set = open(&race.0, 0)
                 .edit_hash(key(), Missing::Create, |it| it.set(ANN, &value, deadline));
             assert_eq!(set, Ok(Some(true)));
-            race.0.spread();
+            race.expire(2, 5).0.spread();
             let Race(mesh, _) = race.expire(node, HOUR_MS).wait(100);
             let (delta, bytes) = drain(&mesh.nodes[node], target, START_MS);
-            assert!(bytes < 50, "{bytes} bytes");
+            assert!(bytes < 64, "{bytes} bytes");
             mesh.nodes[2].merge_delta(0, key().name, &delta, mesh.now_ms);
             let expiry = open(mesh, 2).member_expiry_of(key(), ANN);
-            assert_eq!(expiry, Ok(Some(MemberExpiry::At(START_MS + HOUR_MS))));
+            assert_eq!(expiry, Ok(Some(MemberExpiry::At(START_MS + 1 + HOUR_MS))));
         }
     }
 }

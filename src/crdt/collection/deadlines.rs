@@ -117,10 +117,14 @@ impl<V: Value> Collection<V> {
     pub(crate) fn offer_deadline(&mut self, write: &Write, name: &[u8], at_ms: u64) {
         self.track(write.tombstones);
         let mut member = self.tombstones.remove(name).map(|it| it.member).unwrap_or_default();
-        // If the member has expired by the offer that is replaced, the new one would revive it.
+        // If the member has expired by the offer that is replaced, another dot keeps that deadline.
         let replica = write.replica().for_offers();
-        if member.decided().is_some_and(|(dot, _)| dot.replica == replica) {
-            member.remove();
+        if let Some((_, expiry)) = member.decided().filter(|(dot, _)| dot.replica == replica) {
+            member.merge_dot(&Dot::new(
+                replica.for_deadlines(),
+                expiry.set_at,
+                DotState::Live(expiry),
+            ));
         }
         member.put(Dot::new(replica, write.stamp(), DotState::Live(Expiry::offered(at_ms))));
         self.add_tombstone(name, member, write.tombstones);

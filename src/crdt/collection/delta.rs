@@ -261,8 +261,8 @@ impl<V: Value> Collection<V> {
 }
 
 impl DotRange {
-    /// Returns a member's dot in this range without the value, if the value is long and an earlier
-    /// delta or another node sends it.
+    /// Returns a member without the value and the additions of others, if the value is long and an
+    /// earlier delta or another node sends it.
     #[inline]
     pub(super) fn renewal_of<V: Value>(&self, member: &Member<V>) -> Option<Member<V>> {
         let (written, me) = (member.value.long_write()?, self.replica);
@@ -270,11 +270,12 @@ impl DotRange {
             true => written.stamp <= self.since,
             false => member.dots().iter().any(|dot| dot.replica == written.replica),
         };
-        // Removals, offers and the writes of external writers are not part of any dot range.
-        let is_plain =
-            |dot: &Dot| dot.is_addition() && (dot.replica == me || !me.reports(dot.replica));
-        let own = member.dots().iter().find(|dot| dot.replica == me && dot.stamp > self.since)?;
-        (is_sent && member.dots().iter().all(is_plain))
-            .then(|| Member::new([*own].into(), V::default()))
+        let dots = member.dots().iter().copied();
+        let is_renewed = dots.clone().any(|it| it.replica == me && it.stamp > self.since);
+        // The writes of external writers are not part of any dot range.
+        let is_external = dots.clone().any(|it| it.replica != me && me.reports(it.replica));
+        let changed = dots.filter(|dot| dot.replica == me || !dot.is_addition());
+        (is_sent && is_renewed && !is_external)
+            .then(|| Member::new(changed.collect(), V::default()))
     }
 }
