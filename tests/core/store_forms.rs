@@ -334,8 +334,10 @@ struct Bench {
 
 impl Bench {
     fn new(history: ChangeHistory) -> Bench {
+        let keyspace = Keyspace::new(4, ME, history, START_MS);
+        keyspace.set_stamps_deadlines(history == ChangeHistory::Replicated);
         Bench {
-            keyspace: Keyspace::new(4, ME, history, START_MS),
+            keyspace,
             history,
             models: Default::default(),
             peers: Default::default(),
