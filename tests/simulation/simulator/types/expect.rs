@@ -11,6 +11,7 @@ use super::{Atom, Seen, Slot, look, slot_of, visible_value};
 use crate::simulator::allowances::{Allowance, Tolerance};
 use crate::simulator::keys::{KeyId, Use, has_ends, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
+use crate::simulator::room::LARGE_WINDOW_BYTES;
 use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
 use headcount_store::Mode;
@@ -19,6 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The time in which a command reaches all nodes without a fault, plus what their clocks differ.
 const RACE_MS: u64 = 1_000;
+/// The questions and answers by which a node catches up that has fallen out of the window.
+const ROUND_MESSAGES: u64 = 10;
 
 /// What is known about the fate of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,6 +38,8 @@ enum Fate {
 struct Story<'w> {
     key_id: KeyId,
     now_ms: u64,
+    /// How long a command may take to reach all nodes in this setting, by their clocks.
+    race_ms: u64,
     done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
     /// The commands that may have come with a removed node, whether or not they have to be there.
     late: BTreeSet<EventId>,
@@ -77,7 +82,10 @@ impl World<'_> {
             .iter()
             .filter(|(id, fate, ..)| *fate != Fate::Sure && self.history.has_returned(*id));
         let late = late.map(|(id, ..)| *id).collect();
-        Story { key_id, now_ms: self.wall_ms(), done, late, tolerance: &self.tolerance }
+        let setting = &self.plan.setting;
+        let messages = if setting.window_bytes < LARGE_WINDOW_BYTES { ROUND_MESSAGES } else { 0 };
+        let race_ms = RACE_MS + messages * setting.delay_ms.1;
+        Story { key_id, now_ms: self.wall_ms(), race_ms, done, late, tolerance: &self.tolerance }
     }
 
     /// Checks that all nodes have the same record under each token.
@@ -340,7 +348,7 @@ impl Story<'_> {
         let is_ahead = |done: &Done| {
             let set = done.change.ends.iter().chain(done.change.slot_ends.get(&slot));
             // One server could have run a write that has found the key before a racing EXPIRE.
-            let races = write.before.is_there && write.now_ms < done.now_ms + RACE_MS;
+            let races = write.before.is_there && write.now_ms < done.now_ms + self.race_ms;
             set.flatten().any(|at_ms| is_past(at_ms) && (write.now_ms < *at_ms || races))
         };
         let allowance = match seen.any(is_past) || later.any(ends) || commands().any(is_ahead) {
