@@ -149,7 +149,9 @@ fn offer(
     at_ms: u64,
 ) {
     let key = call.key(1);
-    if uses_encoding(call.node, Capability::MemberDeadlines, key.name) {
+    if (0..names.len()).any(&is_missing)
+        && uses_encoding(call.node, Capability::MemberDeadlines, key.name)
+    {
         let missing = names.iter().enumerate().filter(|(at, _)| is_missing(*at));
         let missing: Vec<&[u8]> = missing.map(|(_, name)| name).collect();
         call.keys.offer_member_deadlines(key, kinds, &missing, at_ms);

@@ -234,6 +234,7 @@ impl StateAndExtras {
             (storage, false) => match (storage, rest.window()) {
                 (StateStorage::WithAll(boxed), None) => **boxed = (rest, state),
                 (storage, None) => *storage = StateStorage::WithAll(Box::new((rest, state))),
+                (StateStorage::WithWindow(boxed), Some(it)) => **boxed = (it, state),
                 (storage, Some(it)) => *storage = StateStorage::WithWindow(Box::new((it, state))),
             },
         }
