@@ -188,6 +188,14 @@ macro_rules! collections {
                 }
             }
 
+            /// The stamp at which the key last became this type.
+            #[inline]
+            pub fn created(&self) -> Stamp {
+                match self {
+                    $($(#[$only])* Self::$kind(delta) => delta.created,)*
+                }
+            }
+
             pub(super) fn max_stamp(&self) -> Stamp {
                 match self {
                     $($(#[$only])* Self::$kind(delta) => delta.max_stamp(),)*

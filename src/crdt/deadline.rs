@@ -1,6 +1,6 @@
 //! Deadlines of the incarnations of a key.
 
-use headcount_base::Tag;
+use headcount_base::{Stamp, Tag};
 
 /// How much later than an offer a key or member may be stamped as created, and still adopt it.
 /// Clocks differ by less, so a later one cannot be the one that the EXPIRE was meant for.
@@ -39,6 +39,12 @@ impl DeadlineRegister {
     #[inline]
     pub fn is_past(&self, now_ms: u64) -> bool {
         self.at_ms.is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
+    /// Whether the deadline was set before `stamp`, and had passed by then.
+    #[inline]
+    pub fn had_passed_at(&self, stamp: Stamp) -> bool {
+        self.is_past(stamp.ms()) && stamp > self.tag.stamp
     }
 
     /// Sets the deadline, or removes it.

@@ -22,7 +22,7 @@ pub fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) 
 /// Merges whole keys, with the writes that a node makes by itself before and after a merge.
 pub fn merge_and_amend(mine: &mut Key, theirs: &Key, write: &Write) {
     mine.purge_expired(write.now_ms, write.tombstones);
-    mine.delete_outlived(write, theirs, |tag| tag.replica.node == write.tag.replica.node);
+    mine.delete_outlived(write, theirs, &[]);
     mine.amend_recreated::<Field>(write, theirs);
     mine.amend_recreated::<Score>(write, theirs);
     mine.merge(theirs, write.tombstones);
@@ -32,6 +32,15 @@ pub fn merge_and_amend(mine: &mut Key, theirs: &Key, write: &Write) {
 
 fn expire_in(mesh: &Mesh, node: usize, ms: u64) {
     assert!(open(mesh, node).set_deadline(key(), Some(mesh.now_ms + ms)));
+}
+
+fn send(mesh: &mut Mesh, from: usize, to: usize) {
+    mesh.drain(from);
+    mesh.deliver(from, to, usize::MAX);
+}
+
+fn digest(mesh: &Mesh, node: usize) -> impl PartialEq + use<> {
+    mesh.nodes[node].open(Scope::All(&[]), Mode::Shared, mesh.now_ms).digest()
 }
 
 fn memory(mesh: &Mesh) -> usize {
@@ -249,13 +258,64 @@ fn a_key_that_is_created_after_an_unseen_one_has_expired_is_new() {
             if has_deadline {
                 expire_in(&mesh, 2, 60_000);
             }
-            let now_ms = mesh.now_ms;
-            let digest =
-                |node: &Keyspace| node.open(Scope::All(&[]), Mode::Shared, now_ms).digest();
-            let expected = digest(&mesh.nodes[2]);
+            let expected = digest(&mesh, 2);
             mesh.spread();
-            assert!(mesh.nodes.iter().all(|node| digest(node) == expected), "write {nth}");
+            assert!((0..3).all(|node| digest(&mesh, node) == expected), "write {nth}");
         }
+    }
+}
+
+#[test]
+fn a_new_key_stays_new_without_the_node_that_set_the_old_deadline() {
+    for (nth, write) in WRITES.into_iter().enumerate() {
+        for has_deadline in [false, true] {
+            let mut mesh = Mesh::new();
+            write(&mut open(&mesh, 0), 1);
+            expire_in(&mesh, 0, 1_000);
+            send(&mut mesh, 0, 1);
+            write(&mut open(&mesh, 1), 3);
+            mesh.drain(1);
+            mesh.now_ms += 4_000;
+            write(&mut open(&mesh, 2), 2);
+            if has_deadline {
+                expire_in(&mesh, 2, 60_000);
+            }
+            let expected = digest(&mesh, 2);
+            send(&mut mesh, 2, 1);
+            assert!(digest(&mesh, 1) == expected, "write {nth}");
+            send(&mut mesh, 2, 0);
+            mesh.spread();
+            assert!((0..3).all(|node| digest(&mesh, node) == expected), "write {nth}");
+        }
+    }
+}
+
+#[test]
+fn a_node_that_has_missed_a_renewal_spares_a_key_that_another_one_has_created_too() {
+    let mut mesh = Mesh::new();
+    assert_eq!(open(&mesh, 0).add(key(), 100), Ok(100));
+    expire_in(&mesh, 0, 1_000);
+    send(&mut mesh, 0, 1);
+    expire_in(&mesh, 0, 60_000);
+    mesh.now_ms += 4_000;
+    assert_eq!(open(&mesh, 2).add(key(), 1), Ok(1));
+    send(&mut mesh, 2, 0);
+    send(&mut mesh, 0, 1);
+    mesh.spread();
+    assert_eq!([0, 1, 2].map(|node| open(&mesh, node).add(key(), 0)), [Ok(101); 3]);
+}
+
+#[test]
+fn a_key_is_new_by_the_clock_of_its_writer_unless_that_is_far_ahead() {
+    for (ahead_ms, expected) in [(400, 1), (3_600_000, 101)] {
+        let mut mesh = Mesh::new();
+        assert_eq!(open(&mesh, 0).add(key(), 100), Ok(100));
+        expire_in(&mesh, 0, 300);
+        mesh.now_ms += ahead_ms;
+        assert_eq!(open(&mesh, 2).add(key(), 1), Ok(1));
+        mesh.now_ms -= ahead_ms;
+        mesh.spread();
+        assert_eq!([0, 1, 2].map(|node| open(&mesh, node).add(key(), 0)), [Ok(expected); 3]);
     }
 }
 

@@ -48,6 +48,18 @@ fn removed_nodes_bring_members_entries_and_limits_back() {
 }
 
 #[test]
+fn expired_writes_that_have_missed_the_writer_of_the_deadline_stay_expired() {
+    assert_eq!(run(&TYPES.plan(69_000_636)).err(), None);
+    let profile = Profile { trouble: TYPES_AWAY.trouble, ..EXPIRING_MEMBERS };
+    assert_eq!(run(&profile.plan(69_000_258)).err(), None);
+}
+
+#[test]
+fn a_new_key_outlives_a_deadline_that_a_slow_clock_has_not_reached() {
+    assert_eq!(run(&TYPES.plan(69_002_280)).err(), None);
+}
+
+#[test]
 fn a_new_deadline_brings_back_no_member() {
     explore("no_member", &EXPIRING_MEMBERS);
 }

@@ -14,7 +14,7 @@ use std::borrow::Cow;
 /// The members and the causal context that another replica has sent.
 #[derive(Clone, Debug, Default)]
 pub struct CollectionDelta<'a, V> {
-    pub(super) created: Stamp,
+    pub(crate) created: Stamp,
     pub(super) reset_vector: ReplicaMap<Stamp>,
     pub(super) seen: ReplicaMap<Stamp>,
     pub(super) dot_range: Option<DotRange>,

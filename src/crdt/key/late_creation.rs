@@ -2,19 +2,43 @@
 //! (docs/design/expiry.md).
 //!
 //! A node that has never heard of a key creates it under the same id as the others did. If it has
-//! expired there meanwhile, a merge would revive the old value, or end the new one. So the node
-//! that wrote the deadline first deletes what has expired, as the primary of a Redis does.
+//! expired there meanwhile, a merge would revive the old value, or end the new one. So each node
+//! first deletes what it has of the expired key.
 
 use super::Key;
+use super::undelivered::have_overlap;
+use crate::deadline::REACH_MS;
 use crate::{DeadlineRegister, Incarnation, Write};
 use headcount_base::{Stamp, Tag, is_planted};
 
 impl Incarnation {
     /// Whether this incarnation was created after `deadline` was set and had passed.
     pub fn is_created_after(&self, deadline: &DeadlineRegister) -> bool {
+        deadline.had_passed_at(self.created())
+    }
+
+    fn created(&self) -> Stamp {
         let members = self.collections.each().map(|(_, members)| members.created());
-        let created = members.fold(self.counter.created(), Stamp::max);
-        created > deadline.tag().stamp && deadline.is_past(created.ms())
+        members.fold(self.counter.created(), Stamp::max)
+    }
+
+    /// Whether `theirs` is a new key that was created after this one had expired.
+    fn is_outlived_by(&self, theirs: &Incarnation, write: &Write) -> bool {
+        // The clock of the other node counts, too, unless it is wrong.
+        let has_expired =
+            self.is_past(write.now_ms) || theirs.created().ms() <= write.now_ms + REACH_MS;
+        // A state with a later deadline and some of the old value is a renewed key, or a new one
+        // that was merged with the old one. The writer of the deadline takes it for the latter.
+        let is_renewed = || {
+            self.deadline.tag().replica.node != write.replica().node
+                && theirs.deadline.tag() > self.deadline.tag()
+                && have_overlap(self, theirs)
+        };
+        has_expired
+            && theirs.is_created_after(&self.deadline)
+            && !self.is_created_after(&self.deadline)
+            && !theirs.may_continue_string()
+            && !is_renewed()
     }
 
     /// Whether the stamp of creation may only be that of a write to an existing string, such as
@@ -30,25 +54,17 @@ impl Incarnation {
 
 impl Key {
     /// Deletes the expired incarnations that `theirs` has created again since, with their
-    /// deadlines. It leaves alone those whose deadline's tag `decides` rejects. Returns whether
-    /// peers have to receive a change.
-    pub fn delete_outlived(
-        &mut self,
-        write: &Write,
-        theirs: &Key,
-        decides: impl Fn(Tag) -> bool,
-    ) -> bool {
+    /// deadlines. It leaves alone those whose deadline has one of the sorted tags in `stable`.
+    /// Returns whether peers have to receive a change.
+    pub fn delete_outlived(&mut self, write: &Write, theirs: &Key, stable: &[Tag]) -> bool {
         let mut has_changed = false;
         for theirs in theirs.incarnations.iter().filter(|_| !is_planted!(ExpiredKeyJoinsNew)) {
             let found = self.incarnations.binary_search_by_key(&theirs.id, Incarnation::id);
             let Some(mine) = found.ok().and_then(|at| self.incarnations.get_mut(at)) else {
                 continue;
             };
-            if mine.is_past(write.now_ms)
-                && decides(mine.deadline.tag())
-                && theirs.is_created_after(&mine.deadline)
-                && !mine.is_created_after(&mine.deadline)
-                && !theirs.may_continue_string()
+            if stable.binary_search(&mine.deadline.tag()).is_err()
+                && mine.is_outlived_by(theirs, write)
             {
                 mine.reset(write.tombstones);
                 mine.deadline.reset();

@@ -105,7 +105,7 @@ fn has_expired_for_cluster(
 
 /// Whether `theirs` has a live write that `mine` has observed, so that deleting `mine` would remove
 /// it.
-fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
+pub(super) fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
     let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
     deleted.reset(Tombstones::KEEP);
     rest.merge(&deleted, Tombstones::KEEP);

@@ -4,16 +4,13 @@
 use crate::forms::{Entry, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
-use headcount_base::Tag;
 use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
 
 /// How many of the incarnations that were set aside last a merge searches for an expired offer.
 const RECENT_MAX: usize = 16;
 
 impl Keyspace {
-    /// Deletes the expired incarnations that `theirs` has created again, before it is merged. Only
-    /// the node that wrote a deadline does so. Another one may be replaying old batches, and get a
-    /// renewal next.
+    /// Deletes the expired incarnations that `theirs` has created again, before it is merged.
     pub(super) fn delete_outlived(
         &self,
         shard: &mut Shard,
@@ -23,15 +20,16 @@ impl Keyspace {
     ) {
         let Some(entry) = shard.find(key.hash, key.name) else { return };
         let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash));
-        let decides = |tag: Tag| tag.replica.node == me.node && stable.binary_search(&tag).is_err();
         let is_later = |theirs: &Incarnation| {
             let mine = entry.deadline_of(theirs.id(), me);
-            mine.is_some_and(|mine| decides(mine.tag()) && theirs.is_created_after(&mine))
+            mine.is_some_and(|mine| {
+                theirs.is_created_after(&mine) && stable.binary_search(&mine.tag()).is_err()
+            })
         };
         if self.has_peers() && theirs.incarnations().iter().any(is_later) {
             self.amend(shard, key, now_ms, |entry, state, write| {
                 entry.recall_for_merge(state, theirs);
-                state.delete_outlived(write, theirs, decides)
+                state.delete_outlived(write, theirs, &stable)
             });
         }
     }

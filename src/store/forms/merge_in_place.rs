@@ -58,7 +58,7 @@ impl Entry {
         if !count.merge(theirs) {
             return Some(false);
         }
-        if count.deadline.is_past(context.now_ms) {
+        if count.deadline.is_past(context.now_ms) || before.0.had_passed_at(theirs.created) {
             return None;
         }
         // Usually only a cell has changed, and the allocation can be used again.
@@ -79,7 +79,7 @@ impl Entry {
         let mut deadline = theirs.deadline;
         if !context.is_new {
             let mine = self.plain(context.me).filter(|mine| mine.counted.is_none())?;
-            deadline = mine.deadline;
+            deadline = Some(mine.deadline).filter(|it| !it.had_passed_at(theirs.created))?;
             deadline.merge(&theirs.deadline);
             if Tag::new(theirs.created, theirs.replica) <= Tag::new(mine.created, mine.replica) {
                 return (deadline == mine.deadline).then_some(false);
@@ -131,7 +131,10 @@ impl Entry {
         let mut deadline = before;
         deadline.merge(theirs);
         let writer = named_deadline_writer(&deadline, me)?;
-        if deadline.is_past(now_ms) || delta.has_expired(now_ms) {
+        if deadline.is_past(now_ms)
+            || before.had_passed_at(delta.created())
+            || delta.has_expired(now_ms)
+        {
             return None;
         }
         if is_new {
