@@ -300,6 +300,10 @@ impl Value for Field {
         Field::of_counter(self.to_counter().restored(&theirs.to_counter(), after))
     }
 
+    fn unrestored(&self, theirs: &Field, upto: Stamp) -> Field {
+        Field::of_counter(self.to_counter().unrestored(&theirs.to_counter(), upto))
+    }
+
     fn own(&self, me: Replica) -> LocalContribution {
         match &self.0 {
             FieldForm::Count { replica, cell } if *replica == me => cell.to_cell().contribution(),

@@ -1,7 +1,7 @@
 //! Members that expire: what a renewal costs, and how races with their deadlines end.
 
 use crate::store_deadlines::{key, open};
-use crate::store_expiry::drain;
+use crate::store_expiry::{drain, send};
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_store::{DrainTarget, Kind, MemberDeadline, MemberExpiry, Missing};
 
@@ -181,6 +181,30 @@ fn a_renewal_restores_nothing_that_a_client_has_removed() {
         for mut race in races() {
             removal(race.add(0, 1_000).expire(0, 1_000).result(Some(1_000))).expire(2, 1_000);
             race.expire(0, HOUR_MS).wait(2_000).add(2, 1).result(Some(1));
+        }
+    }
+}
+
+#[test]
+fn a_removal_covers_a_count_that_another_node_restores_meanwhile() {
+    let removals: [fn(&mut Race) -> &mut Race; 3] = [
+        |it| it.expire(0, 0).add(0, 5),
+        |it| it.set(0, 5),
+        |it| {
+            open(&it.0, 0).delete(key());
+            it.add(0, 5)
+        },
+    ];
+    for (removal, (from, to)) in removals.into_iter().flat_map(|it| [(it, (0, 1)), (it, (1, 0))]) {
+        for mut race in races() {
+            race.set(0, 1_000).result(Some(1_000)).add(0, 200).add(1, 30).add(2, 40);
+            race.expire(0, 1_000).result(Some(1_270)).expire(0, HOUR_MS);
+            send(&mut race.0, 0, 1);
+            send(&mut race.wait(2_000).add(2, 1).0, 2, 1);
+            assert_eq!(race.value(1), Some(1_271));
+            send(&mut removal(&mut race).0, from, to);
+            assert_eq!(race.value(to), Some(6), "{:?}", race.1);
+            race.result(Some(6));
         }
     }
 }

@@ -34,7 +34,7 @@ fn expire_in(mesh: &Mesh, node: usize, ms: u64) {
     assert!(open(mesh, node).set_deadline(key(), Some(mesh.now_ms + ms)));
 }
 
-fn send(mesh: &mut Mesh, from: usize, to: usize) {
+pub fn send(mesh: &mut Mesh, from: usize, to: usize) {
     mesh.drain(from);
     mesh.deliver(from, to, usize::MAX);
 }

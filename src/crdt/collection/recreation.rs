@@ -7,7 +7,7 @@
 use super::dots::{Dot, DotState, Dots};
 use super::expiry::Expiry;
 use super::member::Member;
-use super::{Collection, CollectionDelta, Compact, Value};
+use super::{Collection, CollectionDelta, Compact, Tombstone, Value};
 use crate::deadline::SAME_REQUEST_MS;
 use crate::{Kind, Tombstones, Write};
 use headcount_base::{Replica, Stamp, is_planted};
@@ -202,16 +202,31 @@ impl<V: Value> Member<V> {
         let restored = self.value.restored(&theirs.value, removed.unwrap_or_default());
         (!restored.is_blank()).then(|| Member::new(Dots::default(), restored))
     }
+
+    /// Returns the reset of what was restored in this member while a client of the `other` state
+    /// removed or overwrote the original.
+    fn unrestored_by(&self, other: &Member<V>) -> Option<Member<V>> {
+        if !self.is_recreated() {
+            return None;
+        }
+        let removed = other.mark(Mark::RemovedUpto);
+        let unseen = removed.filter(|_| removed > self.mark(Mark::RemovedUpto));
+        let resets = self.value.unrestored(&other.value, unseen.unwrap_or_default());
+        (!resets.is_blank()).then(|| Member::new(Dots::default(), resets))
+    }
 }
 
 impl<V: Value> Collection<V> {
     /// What has to be merged into a member before `theirs` is. Expired members must be purged.
     fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
-        match self.tombstones.get(name) {
-            Some(tombstone) => tombstone.member.ended_before(theirs),
-            None if theirs.is_recreated() => self.live_member(name)?.restored_for(theirs, now_ms),
-            None => None,
+        if let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name) {
+            return mine.ended_before(theirs).or_else(|| theirs.unrestored_by(mine));
         }
+        let may_conflict =
+            theirs.is_recreated() || self.has_reset_parts() && theirs.partly_reset() > 0;
+        let mine = may_conflict.then(|| self.live_member(name))??;
+        let unrestored = mine.unrestored_by(theirs).or_else(|| theirs.unrestored_by(&mine));
+        unrestored.or_else(|| mine.restored_for(theirs, now_ms))
     }
 
     /// Whether merging this state may need an amendment of a live member.

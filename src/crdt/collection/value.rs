@@ -148,6 +148,12 @@ pub trait Value:
         Self::default()
     }
 
+    /// Returns a value that resets the restored parts whose originals a client has overwritten in
+    /// `theirs`, or has removed there if they were begun `upto` a stamp.
+    fn unrestored(&self, _theirs: &Self, _upto: Stamp) -> Self {
+        Self::default()
+    }
+
     /// The increments of the replica `me` alone.
     fn own(&self, _me: Replica) -> LocalContribution {
         LocalContribution::default()

@@ -41,6 +41,42 @@ impl Counter {
         }
         restored
     }
+
+    /// Implements [`Value::unrestored`](crate::Value::unrestored).
+    pub(crate) fn unrestored(&self, theirs: &Counter, upto: Stamp) -> Counter {
+        let (mut resets, own, other) = (Counter::default(), self.base.tag(), theirs.base.tag());
+        let is_overwritten = theirs.base.is_live() && other.stamp > own.stamp;
+        let upto = if is_overwritten { upto.max(other.stamp) } else { upto };
+        let is_second_base = (own.stamp, own.replica.node) == (other.stamp, other.replica.node);
+        if is_second_base
+            && own > other
+            && own.stamp <= upto
+            && self.base.is_live()
+            && !theirs.base.is_live()
+        {
+            resets.base = Register::written(own, None);
+        }
+        for (second, mine) in self.cells().filter(|(_, it)| !it.is_reset() && it.opened() <= upto) {
+            let mut reset = mine.clone();
+            reset.reset();
+            if theirs.cells().any(|(first, _)| first.for_restored(mine.opened()) == second)
+                && theirs.cell(second).is_none_or(|it| it.is_reset() && *it != reset)
+            {
+                resets.put_cell(second, reset);
+            }
+        }
+        for (second, mine) in self.floats().filter(|(_, it)| !it.is_reset() && it.opened() <= upto)
+        {
+            let mut reset = mine.clone();
+            reset.reset();
+            if theirs.floats().any(|(first, _)| first.for_restored(mine.opened()) == second)
+                && theirs.float(second).is_none_or(|it| it.is_reset() && *it != reset)
+            {
+                resets.put_float(second, reset);
+            }
+        }
+        resets
+    }
 }
 
 /// The increments of `mine` that `theirs` resets or replaces. They extend the `known` second cell

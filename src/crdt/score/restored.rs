@@ -39,6 +39,24 @@ pub(super) fn restored(mine: &Shares, theirs: &Shares, after: Stamp) -> Score {
     Score::of(restored)
 }
 
+/// Implements [`Value::unrestored`](crate::Value::unrestored).
+pub(super) fn unrestored(mine: &Shares, theirs: &Shares, upto: Stamp) -> Score {
+    let written = ages(theirs).filter(|ages| ages.has_base).map(|ages| ages.created);
+    let unseen = written.filter(|stamp| mine.iter().all(|(_, it)| it.base.stamp < *stamp));
+    let upto = upto.max(unseen.unwrap_or_default());
+    let mut resets = Shares::default();
+    for (second, share) in mine.iter().filter(|(_, it)| it.has_value() && it.max_stamp() <= upto) {
+        let mut reset = *share;
+        reset.reset();
+        if theirs.iter().any(|(first, _)| first.for_restored(share.max_stamp()) == second)
+            && theirs.get(second).is_none_or(|it| !it.has_value() && *it != reset)
+        {
+            resets.get_or_insert_with(second, || reset);
+        }
+    }
+    Score::of(resets)
+}
+
 fn second_cell(
     mine: &ScoreCell,
     theirs: &ScoreCell,

@@ -92,6 +92,10 @@ impl Value for Score {
         self.shares(|mine| theirs.shares(|theirs| restored::restored(mine, theirs, after)))
     }
 
+    fn unrestored(&self, theirs: &Score, upto: Stamp) -> Score {
+        self.shares(|mine| theirs.shares(|theirs| restored::unrestored(mine, theirs, upto)))
+    }
+
     fn own(&self, me: Replica) -> LocalContribution {
         let cell = self.shares(|shares| shares.get(me).map(|share| share.cell));
         let score = cell.filter(ScoreCell::exists).map(|ScoreCell { opened, seq, sum, .. }| {

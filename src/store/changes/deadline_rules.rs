@@ -1,7 +1,7 @@
 //! The writes by which a node settles races of deadlines that a merge alone would get wrong
 //! (docs/design/expiry.md). They enter the node's batch log, so a replay need not repeat them.
 
-use crate::forms::{Entry, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
+use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
 use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
@@ -43,12 +43,12 @@ impl Keyspace {
         now_ms: u64,
     ) {
         let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let has_expired = entry.has_member_tombstones() || entry.first_expiry_ms() <= now_ms;
+        let has_garbage = entry.flags.has(HAS_TOMBSTONES) || entry.first_expiry_ms() <= now_ms;
         let may_conflict = |theirs: &Incarnation| {
-            theirs.members::<Field>().is_some_and(|it| has_expired || it.may_amend_live(now_ms))
+            theirs.members::<Field>().is_some_and(|it| has_garbage || it.may_amend_live(now_ms))
                 || theirs
                     .members::<Score>()
-                    .is_some_and(|it| has_expired || it.may_amend_live(now_ms))
+                    .is_some_and(|it| has_garbage || it.may_amend_live(now_ms))
         };
         if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
             self.amend(shard, key, now_ms, |_, state, write| {
