@@ -111,6 +111,26 @@ fn a_renewal_revives_a_window_that_was_set_aside_unless_it_was_deleted() {
 }
 
 #[test]
+fn reading_and_resetting_a_counter_spares_what_had_expired_only_on_that_node() {
+    let zero = Some(&b"0"[..]);
+    for (increments, replacement) in [(1, None), (2, None), (0, zero), (1, zero), (2, zero)] {
+        let mut mesh = Mesh::new();
+        assert_eq!(open(&mesh, 0).add(key(), 100), Ok(100));
+        expire_in(&mesh, 0, 10);
+        mesh.spread();
+        expire_in(&mesh, 0, 60_000);
+        mesh.now_ms += 20;
+        for count in 1..=increments {
+            mesh.drain(2);
+            assert_eq!(open(&mesh, 2).add(key(), 1), Ok(count));
+        }
+        open(&mesh, 2).take_string(key(), replacement);
+        mesh.spread();
+        assert_eq!([0, 1, 2].map(|node| open(&mesh, node).add(key(), 0)), [Ok(100); 3]);
+    }
+}
+
+#[test]
 fn a_renewal_is_sent_and_logged_without_the_string() {
     for (len, node) in [(4_000, 0), (4_000, 1), (100_000, 0), (100_000, 1)] {
         for target in [DrainTarget::Log, DrainTarget::Peers { now_ms: START_MS }] {

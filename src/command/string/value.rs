@@ -30,8 +30,8 @@ pub(super) fn strlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn getdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     if reply_string(call, key)? {
-        let was_there = call.keys.delete(key);
-        call.keys.notify_deleted(was_there, key);
+        call.keys.take_string(key, None);
+        call.keys.notify_deleted(true, key);
     }
     call.keys.notify_missed(true);
     Ok(())
@@ -41,7 +41,7 @@ pub(super) fn getset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     reply_string(call, key)?;
     call.keys.notify_missed(true);
-    call.keys.set_string(key, &call.args[2], Deadline::Clear);
+    call.keys.take_string(key, Some(&call.args[2]));
     call.keys.notify(EventClasses::STRING, "set", key);
     Ok(())
 }

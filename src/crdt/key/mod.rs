@@ -278,6 +278,19 @@ impl Key {
         }
     }
 
+    /// Deletes or replaces the string that a client has read (GETDEL, GETSET). Expired increments
+    /// stay: the client has not got them, and another node may have renewed them.
+    pub fn take_string(&mut self, write: &Write, replacement: Option<&[u8]>) {
+        self.clear_deadlines_if_missing(write.now_ms);
+        let is_spared = |it: &Incarnation| it.is_past(write.now_ms) && it.counter.is_counted();
+        let taken = self.incarnations.iter_mut().filter(|it| !is_spared(it));
+        taken.for_each(|incarnation| incarnation.reset(write.tombstones));
+        if let Some(value) = replacement {
+            self.writable(write).counter.write(write.tag, value);
+            self.set_deadline(write, None);
+        }
+    }
+
     /// Merges the state of another replica, or a delta ([`Key::take_delta`]). Returns false if the
     /// delta has a causal gap: an earlier one was missed, and the whole key must be pulled.
     pub fn merge(&mut self, other: &Key, tombstones: Tombstones) -> bool {

@@ -51,6 +51,27 @@ impl Keys<'_> {
         });
     }
 
+    /// GETDEL, GETSET: deletes or replaces a string that the client has read. Unlike DEL and SET,
+    /// this spares expired increments ([`Key::take_string`]).
+    pub fn take_string(&mut self, key: KeyRef<'_>, replacement: Option<&[u8]>) {
+        let now_ms = self.now_ms;
+        let may_have_expired = |entry: &Entry| {
+            entry.has_superseded() || entry.is_past(now_ms) || entry.key().is_some()
+        };
+        if self.keyspace.has_peers()
+            && self.shard_mut(key).find(key.hash, key.name).is_some_and(may_have_expired)
+        {
+            self.change(key, |entry, write| {
+                entry.encoding = StringEncoding::Plain;
+                entry.edit_key(write.replica(), write, |it| it.take_string(write, replacement));
+            });
+        } else if let Some(value) = replacement {
+            self.set_string(key, value, Deadline::Clear);
+        } else {
+            self.delete(key);
+        }
+    }
+
     /// As [`Keys::set_string`], but first removes the old entry, without a tombstone.
     fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
         let me = self.keyspace.me();
