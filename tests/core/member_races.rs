@@ -210,6 +210,27 @@ fn a_removal_covers_a_count_that_another_node_restores_meanwhile() {
 }
 
 #[test]
+fn a_flush_spares_a_count_that_is_not_restored_on_its_node_yet() {
+    for mut race in races() {
+        race.add(0, 100).expire(0, 1_000).result(Some(100)).add(0, 20).expire(0, HOUR_MS);
+        race.wait(2_000).add(2, 3).expire(2, HOUR_MS).0.drain(2);
+        send(&mut race.0, 0, 2);
+        assert_eq!(race.value(2), Some(23));
+        race.expire(2, 0).result(Some(100));
+    }
+}
+
+#[test]
+fn a_new_count_outlives_an_old_one_that_arrives_before_its_deadline() {
+    for mut race in races() {
+        race.add(0, 100).0.drain(0);
+        race.expire(0, 1_000).wait(4_000).add(2, 4).0.drain(2);
+        send(&mut race.0, 0, 2);
+        race.result(Some(4));
+    }
+}
+
+#[test]
 fn a_renewal_is_sent_and_logged_without_the_field() {
     for (len, node) in [(200, 0), (200, 1), (4_000, 0), (4_000, 1)] {
         for target in [DrainTarget::Log, DrainTarget::Peers { now_ms: START_MS }] {

@@ -7,7 +7,7 @@
 use super::dots::{Dot, DotState, Dots};
 use super::expiry::Expiry;
 use super::member::Member;
-use super::{Collection, CollectionDelta, Compact, Tombstone, Value};
+use super::{Collection, CollectionDelta, Compact, MemberDeadline, Tombstone, Value};
 use crate::deadline::SAME_REQUEST_MS;
 use crate::{Kind, Tombstones, Write};
 use headcount_base::{Replica, Stamp, is_planted};
@@ -36,6 +36,9 @@ enum Mark {
     /// next one. It has not seen what had expired before.
     RecreatedFrom = 5,
     RecreatedUpto = 6,
+    /// The `ExpiredAt` that was known when `RemovedUpto` was raised for a client. Unless it had
+    /// been restored, that client has not seen what had expired.
+    RemovedAfter = 7,
 }
 
 /// When the live parts of a counted value were begun.
@@ -90,7 +93,10 @@ impl<V: Value> Member<V> {
                 );
                 self.raise(Mark::RecreatedUpto, upto);
             }
-            None => self.raise(Mark::RemovedUpto, upto),
+            None => {
+                self.mark(Mark::ExpiredAt).inspect(|at| self.raise(Mark::RemovedAfter, *at));
+                self.raise(Mark::RemovedUpto, upto);
+            }
         }
     }
 
@@ -170,7 +176,7 @@ impl<V: Value> Member<V> {
         }
         let mut ended = self.clone();
         ended.mark_expiry(expiry, self.value.ages()?);
-        ended.value.reset();
+        ended.value.reset_expired(Stamp::at_ms(expiry.at_ms?).max(expiry.set_at));
         let merged = |mine: &Member<V>| {
             let mut value = theirs.value.clone();
             value.merge(&mine.value);
@@ -210,7 +216,8 @@ impl<V: Value> Member<V> {
             return None;
         }
         let removed = other.mark(Mark::RemovedUpto);
-        let unseen = removed.filter(|_| removed > self.mark(Mark::RemovedUpto));
+        let had_original = other.mark(Mark::RemovedAfter) < self.mark(Mark::ExpiredAt);
+        let unseen = removed.filter(|_| had_original && removed > self.mark(Mark::RemovedUpto));
         let resets = self.value.unrestored(&other.value, unseen.unwrap_or_default());
         (!resets.is_blank()).then(|| Member::new(Dots::default(), resets))
     }
@@ -248,6 +255,10 @@ impl<V: Value> Collection<V> {
             {
                 self.merge_member(&name, &amendment, gc_epoch);
                 self.note_change(&name);
+                // A restored value needs a dot, or a removal that has not seen it would hide it.
+                if amendment.dots().is_empty() && amendment.value.has_value() {
+                    self.change(write, &name, MemberDeadline::Keep, |_| {});
+                }
                 has_changed = true;
             }
         }

@@ -98,6 +98,12 @@ pub trait Value:
         self.drop_value();
     }
 
+    /// Resets a value that has expired at a stamp. A type without a stamp of creation spares the
+    /// parts that were begun since, because they may be those of the next value.
+    fn reset_expired(&mut self, _at: Stamp) {
+        self.reset();
+    }
+
     fn merge(&mut self, other: &Self);
 
     /// Drops the writes of the replicas that `is_kept` rejects, whose additions were removed. Only

@@ -82,6 +82,14 @@ impl ScoreShare {
         self.cell.reset();
     }
 
+    /// Resets the base and the cell, each if it was begun before `stamp`.
+    pub(crate) fn reset_before(&mut self, stamp: Stamp) {
+        self.base.score = self.base.score.filter(|_| self.base.stamp >= stamp);
+        if self.cell.opened < stamp {
+            self.cell.reset();
+        }
+    }
+
     pub(crate) fn merge(&mut self, other: &ScoreShare) {
         self.base.merge(other.base);
         self.cell.merge(&other.cell);

@@ -38,6 +38,10 @@ impl Value for Score {
         self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
     }
 
+    fn reset_expired(&mut self, at: Stamp) {
+        self.change(|shares| shares.values_mut().for_each(|share| share.reset_before(at)));
+    }
+
     fn merge(&mut self, other: &Score) {
         if *self == *other {
             return;
