@@ -30,6 +30,11 @@ fn nodes_agree_after_a_removed_one_has_reset_bits_that_only_some_had_made_stable
 }
 
 #[test]
+fn nodes_agree_after_a_removed_one_has_written_a_bit_that_only_some_had_made_stable() {
+    assert_eq!(run(&TYPES_AWAY.plan(71_000_153)).err(), None);
+}
+
+#[test]
 fn a_write_beside_a_deadline_has_the_result_of_some_order() {
     for seed in [68_000_103, 68_000_353, 68_000_514] {
         assert_eq!(run(&TYPES.plan(seed)).err(), None, "seed {seed}");

@@ -60,6 +60,11 @@ impl Counter {
             .is_some_and(|it| it.bits.has_late_resets() || it.registers.has_late_resets())
     }
 
+    pub(crate) fn has_bits_contradicted_by(&self, other: &Counter) -> bool {
+        let both = self.overlays.as_ref().zip(other.overlays.as_ref());
+        both.is_some_and(|(mine, theirs)| mine.bits.is_contradicted_by(&theirs.bits))
+    }
+
     /// Whether a bit is 1 in the overlay or, if the overlay lacks that bit, in the base.
     pub(crate) fn shows_bit(&self, position: u32) -> bool {
         let below = || {

@@ -41,6 +41,16 @@ impl Key {
         self.incarnations.iter().any(|incarnation| incarnation.counter.has_late_resets())
     }
 
+    /// Whether `theirs` has a write of a bit that has lost its tag here, with another result.
+    pub fn has_bits_contradicted_by(&self, theirs: &Key) -> bool {
+        theirs.incarnations.iter().any(|theirs| {
+            let found = self.incarnations.binary_search_by_key(&theirs.id, Incarnation::id);
+            found.is_ok_and(|at| {
+                self.incarnations[at].counter.has_bits_contradicted_by(&theirs.counter)
+            })
+        })
+    }
+
     pub fn drop_incarnations(&mut self, is_done: impl Fn(&Incarnation) -> bool) {
         self.incarnations.retain(|incarnation| !is_done(incarnation));
     }

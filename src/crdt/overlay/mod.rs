@@ -366,6 +366,18 @@ impl<C: OverlayCells> Overlay<C> {
     }
 }
 
+impl Overlay<Bitmap> {
+    /// Whether `other` has an unstable cell that this state has seen, with another result. The cell
+    /// of a removed node wins only where the later write has lost its tag.
+    pub(crate) fn is_contradicted_by(&self, other: &Overlay<Bitmap>) -> bool {
+        other.unstable.iter().any(|(position, cell)| {
+            self.seen.includes(cell.tag)
+                && !self.unstable.contains_key(position)
+                && cell.value.is_some_and(|bit| self.visible.get(*position) == Some(bit == 0))
+        })
+    }
+}
+
 /// Compares the replicated state, and ignores which changes have been sent.
 impl<C: OverlayCells> PartialEq for Overlay<C> {
     fn eq(&self, other: &Self) -> bool {

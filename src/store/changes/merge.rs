@@ -23,7 +23,7 @@ pub struct MergeOutcome {
     /// deadline was replaced, or the deadline of a key that had no value.
     pub revived: bool,
     /// Whether an incarnation that was live here has got a deadline in the past, or bits may have
-    /// got a reset that other nodes cannot apply.
+    /// got a write or reset that other nodes cannot apply.
     pub has_ended: bool,
     /// Whether the merge has changed a stream or a limit in a way that peers cannot reproduce.
     pub(crate) needs_forwarding: bool,
@@ -318,8 +318,10 @@ impl Keyspace {
         let mut ended = theirs.expired(now_ms);
         ended.retain(|id| key.has_any_present(&[*id], now_ms));
         let lacks_string = key.lacks_omitted_string(theirs, now_ms);
+        let is_contradicted = key.has_bits_contradicted_by(theirs);
         let whole = key.merge(theirs, tombstones);
-        let has_ended = ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
+        let has_ended =
+            is_contradicted || ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
         let needs_forwarding = self.has_peers()
             && (key.remove_repeated_entries(theirs, tombstones)
                 || key.members(now_ms).any(Limit::needs_forwarding));
