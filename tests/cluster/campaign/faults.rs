@@ -1,14 +1,11 @@
 //! Causes faults on nodes and undoes them.
 
 use std::thread::sleep;
-use std::time::{Duration, UNIX_EPOCH};
-
-use headcount_client::Reply;
+use std::time::Duration;
 
 use super::machines::{Machines, cluster_address};
 use super::schedule::{End, Fault, Step};
 use super::session::Answer;
-use crate::support::print::text;
 use crate::support::wait_until;
 
 /// Maximum time for a change of the voters.
@@ -89,16 +86,15 @@ impl Machines {
         self.lan.set_blocked(other, one, !is_up);
     }
 
-    /// Sets a node's clock, and waits until the node shows that time. This takes up to two seconds,
-    /// in which the next fault could otherwise make a second clock wrong.
+    /// Sets a node's clock, and waits until the node has measured that against a peer. This takes
+    /// seconds, in which the next fault could otherwise make a second clock wrong.
     fn jump_clock(&self, node: usize, by_s: i64) -> Result<(), String> {
         self.set_clock(node, by_s);
         let mut session = self.session(node, Duration::from_secs(2));
         wait_until("the clock has jumped", || {
-            let Answer::Reply(Reply::Array(time)) = session.tell("TIME") else { return false };
-            let shown_s: i64 = text(&time[0]).parse().expect("seconds");
-            let true_s = UNIX_EPOCH.elapsed().expect("a time after 1970").as_secs() as i64;
-            shown_s.abs_diff(true_s + by_s) <= 1
+            let info = session.tell("INFO replication").text().flatten().unwrap_or_default();
+            let offsets = info.split(',').filter_map(|it| it.strip_prefix("clock_offset_ms="));
+            offsets.flat_map(str::parse::<i64>).any(|ms| ms.abs_diff(-1_000 * by_s) <= 1_000)
         })
         .map_err(|why| format!("node {node}: {why}"))
     }
