@@ -7,7 +7,7 @@ use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::{
     MOVES, MOVES_AND_AWAY, MOVES_AND_LOSSES, MOVES_OF_THREE, MOVES_OF_THREE_AND_AWAY,
 };
-use crate::simulator::runner::{explore, replay};
+use crate::simulator::runner::{explore, replay, run};
 #[cfg(debug_assertions)]
 use headcount_base::planted::Bug;
 use headcount_crdt::Deadline;
@@ -30,6 +30,11 @@ fn keys_move_while_nodes_lose_data() {
 #[test]
 fn keys_move_while_nodes_are_removed() {
     explore("while_nodes_are_removed", &MOVES_AND_AWAY);
+}
+
+#[test]
+fn a_write_of_a_removed_node_ends_with_the_deadline_that_it_has_adopted() {
+    assert_eq!(run(&MOVES_AND_AWAY.plan(72_002_231)).err(), None);
 }
 
 #[test]

@@ -54,15 +54,20 @@ impl Choice<'_> {
 
 struct Events<'h> {
     events: Vec<(EventId, Fate, &'h Event)>,
+    /// The incarnations that have writes which did not arrive late. Only these can have expired
+    /// before a late write.
+    begun: BTreeSet<WriteId>,
     now_ms: u64,
 }
 
 /// What a key contains at `now_ms` (Unix time), given the fate of its events.
 pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>) -> KeyContents {
     let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
-    let events = history.of(key_id).map(|(id, event)| (id, fate(id), event));
-    let events = events.filter(|(_, fate, _)| *fate != Fate::Missing).collect();
-    let events = Events { events, now_ms };
+    let mut events: Vec<_> = history.of(key_id).map(|(id, event)| (id, fate(id), event)).collect();
+    let timely = events.iter().filter(|(_, fate, _)| *fate != Fate::Recreated);
+    let begun = timely.flat_map(|(.., event)| &event.incarnations).map(|it| it.write_id).collect();
+    events.retain(|(_, fate, _)| *fate != Fate::Missing);
+    let events = Events { events, begun, now_ms };
     let reset = events.reset();
     let mut incarnations = BTreeMap::<IncarnationId, IncarnationContents>::new();
     for (id, fate, event) in &events.events {
@@ -131,7 +136,7 @@ impl Events<'_> {
             let deadline = self.deadline_of(incarnation, |fate| fate == Fate::Counts);
             deadline.at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
         };
-        match fate == Fate::Recreated && has_ended() {
+        match fate == Fate::Recreated && self.begun.contains(&incarnation.write_id) && has_ended() {
             true => IncarnationId { reopened: incarnation.reopened + 1, ..incarnation },
             false => incarnation,
         }
