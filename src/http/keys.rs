@@ -16,6 +16,8 @@ use std::sync::Arc;
 
 /// Number of keys that are drawn. One key may be drawn several times.
 const DRAWN: usize = 200;
+/// Maximum number of SCAN calls for a small database.
+const PAGES_MAX: usize = 16;
 const SHOWN: usize = 10;
 /// About how many members of a set are returned.
 const MEMBERS: &[u8] = b"20";
@@ -26,7 +28,10 @@ pub(crate) async fn largest(mut commands: Commands) -> Result<Response, Failure>
     let link = &mut commands.link;
     let total = link.integer(&[b"DBSIZE"]).await?;
     let draws = if total > 0 { DRAWN } else { 0 };
-    let drawn = link.call_all(&vec![vec![&b"RANDOMKEY"[..]]; draws]).await?;
+    let mut drawn = link.call_all(&vec![vec![&b"RANDOMKEY"[..]]; draws]).await?;
+    if (1..=DRAWN as i64).contains(&total) {
+        drawn.extend(scan(link).await);
+    }
     let name = |reply| if let Reply::Bulk(name) = reply { Some(name) } else { None };
     let names: BTreeSet<Vec<u8>> = drawn.into_iter().filter_map(name).collect();
     let requests: Vec<_> = names.iter().map(|name| vec![&b"MEMORY"[..], b"USAGE", name]).collect();
@@ -45,6 +50,25 @@ pub(crate) async fn largest(mut commands: Commands) -> Result<Response, Failure>
         }
     }
     Ok(ok(&json!({ "keys": keys, "total": total })))
+}
+
+/// Lists the keys of a small database, of which random draws would miss some. The list is empty for
+/// a user who may not run SCAN.
+async fn scan(link: &mut Link) -> Vec<Reply> {
+    let (mut cursor, mut names) = (b"0".to_vec(), Vec::new());
+    for _ in 0..PAGES_MAX {
+        let reply = link.call(&[b"SCAN", &cursor, b"COUNT", b"1000"]).await;
+        let Ok(Reply::Array(page)) = reply else { break };
+        let Ok([Reply::Bulk(next), Reply::Array(keys)]) = <[Reply; 2]>::try_from(page) else {
+            break;
+        };
+        names.extend(keys);
+        cursor = next;
+        if cursor == b"0" {
+            break;
+        }
+    }
+    names
 }
 
 /// Returns the type of a key, its size and deadline, and what is in it: how much each node has

@@ -127,3 +127,17 @@ fn a_key_is_described_by_its_type() {
     }
     assert!(show(&client.call(&["INFO", "errorstats"])).find("errorstat_").is_none(), "no errors");
 }
+
+#[test]
+fn the_largest_key_of_a_small_database_is_always_listed() {
+    let (server, port) = server(&[]);
+    let mut client = server.connect();
+    for number in 0..190 {
+        assert!(client.call(&["SET", &format!("small:{number}"), "1"]).is_ok());
+    }
+    assert!(client.call(&["SET", "large", &"x".repeat(5_000)]).is_ok());
+    for _ in 0..20 {
+        let (_, _, text) = get(port, "/keys");
+        assert!(text.contains("\"key\":\"large\""), "{text}");
+    }
+}
