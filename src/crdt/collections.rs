@@ -51,6 +51,14 @@ macro_rules! collections {
                 Collections { $($(#[$only])* $field: part(&self.$field, &delta.$field),)* }
             }
 
+            pub(super) fn without(&self, is_left_out: &dyn Fn(&dyn Members) -> bool) -> Collections {
+                Collections {
+                    $($(#[$only])* $field: {
+                        self.$field.as_ref().filter(|it| !is_left_out(&***it)).cloned()
+                    },)*
+                }
+            }
+
             pub(super) fn without_context(&self) -> Collections {
                 Collections { $($(#[$only])* $field: map(&self.$field, Collection::without_context),)* }
             }

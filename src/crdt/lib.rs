@@ -52,8 +52,9 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, Series, Unpacker};
 pub use collection::{
-    Collection, CollectionDelta, Compact, Emptied, Expiry, Index, MemberDeadline, MemberRemoval,
-    Merged, Ordered, Packed, PackedValue, Sequence, Value,
+    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, Index, MemberCursor,
+    MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered, Packed, PackedValue,
+    ScanBudget, Sequence, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};

@@ -5,8 +5,8 @@ use super::Collection;
 use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
-    Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, MembersDelta, Merged,
-    Tombstones,
+    CausalContext, Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, MemberScan,
+    MembersDelta, Merged, Tombstones,
 };
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -27,6 +27,16 @@ pub trait Members {
 
     fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// The number of live members and tombstones.
+    fn known_len(&self) -> usize {
+        self.len()
+    }
+
+    /// The collection itself, if it has its full form.
+    fn as_full(&self) -> Option<&dyn FullMembers> {
+        None
     }
 
     fn next_expiry_ms(&self) -> Option<u64> {
@@ -151,6 +161,11 @@ pub trait Members {
 pub trait FullMembers: Members {
     /// Visits the names of the live and the removed members, except for the entries of a stream.
     fn for_each_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8]));
+    /// Takes a step of a scan, and returns the picked members, if any, without causal context.
+    fn scan_known(&self, scan: &mut MemberScan<'_>) -> Option<Collections>;
+    fn causal_context(&self) -> CausalContext;
+    /// The collection without any member or tombstone, and with another causal context.
+    fn head_with(&self, context: &CausalContext) -> Collections;
     fn is_blank(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;

@@ -19,8 +19,8 @@ pub use access::{
     SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
 };
 pub use changes::{
-    Baseline, DrainExtent, DrainTarget, Drained, KeyTombstones, LoadPartition, LoadedState,
-    NotMerged, Readers, Undrained,
+    Baseline, CollectionId, DrainExtent, DrainTarget, Drained, Extent, KeyTombstones, LargeKey,
+    LoadPartition, LoadedState, NotMerged, Readers, Undrained,
 };
 pub use forms::AtomicCounter;
 pub use forms::{AccessError, StringEncoding};

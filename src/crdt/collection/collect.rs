@@ -26,7 +26,7 @@ impl<V: Value> Collection<V> {
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let mut count = 0;
-        for (name, tombstone) in &mut self.tombstones {
+        for (name, tombstone) in self.tombstones.iter_mut() {
             if tombstone.gc_epoch > upto {
                 continue;
             }
@@ -50,7 +50,7 @@ impl<V: Value> Collection<V> {
     /// stable, also drops the reset vector and the reset parts of live members. The caller must
     /// know that no node can bring the members back.
     pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        self.tombstones.retain(|_, tombstone| tombstone.gc_epoch > upto);
+        self.tombstones.retain(|tombstone| tombstone.gc_epoch > upto);
         if !whole {
             return;
         }

@@ -2,7 +2,9 @@
 
 use super::{Collection, MemberDeadline, Merged, Packed, Value};
 use crate::wire::Encoder;
-use crate::{Collections, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write};
+use crate::{
+    Collections, FullMembers, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write,
+};
 use headcount_base::{Replica, SlimBox, Stamp};
 
 /// Dispatches a method that both forms have.
@@ -160,6 +162,15 @@ impl<V: Value> Members for Compact<V> {
 
     fn len(&self) -> usize {
         either!(self, members => members.len())
+    }
+
+    fn known_len(&self) -> usize {
+        self.as_full().map_or_else(|| self.len(), |full| full.known_len())
+    }
+
+    fn as_full(&self) -> Option<&dyn FullMembers> {
+        let Compact::Full(full) = self else { return None };
+        Some(&**full)
     }
 
     fn created(&self) -> Stamp {

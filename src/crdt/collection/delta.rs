@@ -235,7 +235,7 @@ impl<V: Value> Collection<V> {
         self.find(&name).map(|member| (name, member))
     }
 
-    fn without_members(&self) -> Collection<V> {
+    pub(super) fn without_members(&self) -> Collection<V> {
         let (created, reset_vector) = (self.created, self.reset_vector.clone());
         Collection { created, reset_vector, ..Collection::default() }
     }

@@ -21,7 +21,8 @@ pub struct Emptied<V> {
     created: Stamp,
     /// The result of [`Members::tombstones_hash`] before the collection was encoded.
     tombstones_hash: u64,
-    has_member_tombstones: bool,
+    /// The number of tombstones of members.
+    count: u32,
     values: PhantomData<fn() -> V>,
 }
 
@@ -42,7 +43,7 @@ impl<V: Value> Emptied<V> {
         let mut out = Encoder::new(full.created);
         out.stamps(&full.reset_vector);
         tracking.encode(&mut out);
-        for (name, Tombstone { member, gc_epoch }) in &full.tombstones {
+        for (name, Tombstone { member, gc_epoch }) in full.tombstones.iter() {
             out.varint(gc_epoch.0.into());
             encode_member(&mut out, name, member);
         }
@@ -52,7 +53,7 @@ impl<V: Value> Emptied<V> {
             bytes: out.finish().as_slice().into(),
             created: full.created,
             tombstones_hash: full.tombstones_hash(),
-            has_member_tombstones: full.has_member_tombstones(),
+            count: u32::try_from(full.tombstones.len()).unwrap_or(u32::MAX),
             values: PhantomData,
         };
         debug_assert!(emptied.to_collection() == *full, "{full:?}");
@@ -107,7 +108,11 @@ impl<V: Value> Members for Emptied<V> {
     }
 
     fn has_member_tombstones(&self) -> bool {
-        self.has_member_tombstones
+        self.count > 0
+    }
+
+    fn known_len(&self) -> usize {
+        self.count as usize
     }
 
     fn tombstones_hash(&self) -> u64 {

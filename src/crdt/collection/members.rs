@@ -4,7 +4,7 @@ use super::member::Member;
 use super::packed::table::MemberRef;
 use super::tracking::DeltaTracking;
 use super::wire::encode_member;
-use super::{Collection, Index, Series, Value};
+use super::{CausalContext, Collection, Index, MemberScan, Series, Value};
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{Collections, FullMembers, GcEpoch, Kind, LocalContribution, Members, Tombstones};
@@ -18,6 +18,14 @@ impl<V: Value> Members for Collection<V> {
 
     fn len(&self) -> usize {
         Collection::len(self)
+    }
+
+    fn known_len(&self) -> usize {
+        self.len() + self.tombstones.len()
+    }
+
+    fn as_full(&self) -> Option<&dyn FullMembers> {
+        Some(self)
     }
 
     fn created(&self) -> Stamp {
@@ -121,6 +129,19 @@ impl<V: Value> FullMembers for Collection<V> {
     fn for_each_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
         let live = self.members.iter().map(MemberRef::name);
         live.chain(self.dead().map(|(name, _)| name)).for_each(visit);
+    }
+
+    fn scan_known(&self, scan: &mut MemberScan<'_>) -> Option<Collections> {
+        let part = Collection::scan_known(self, scan);
+        (part.known_len() > 0).then(|| Box::new(part).into())
+    }
+
+    fn causal_context(&self) -> CausalContext {
+        Collection::causal_context(self)
+    }
+
+    fn head_with(&self, context: &CausalContext) -> Collections {
+        Box::new(Collection::head_with(self, context)).into()
     }
 
     fn is_blank(&self) -> bool {

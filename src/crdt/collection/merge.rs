@@ -102,7 +102,7 @@ impl<V: Value> Collection<V> {
             // arrival.
             self.index = V::Index::default();
         }
-        for (name, mut tombstone) in std::mem::take(&mut self.tombstones) {
+        for (name, mut tombstone) in self.tombstones.take_all() {
             let before = tombstone.member.dots().len();
             tombstone.member.drop_covered_dots(&self.reset_vector);
             if tombstone.member.dots().len() == before {

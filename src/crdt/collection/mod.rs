@@ -21,8 +21,10 @@ mod merge;
 mod packed;
 mod purge_expired;
 mod recreation;
+mod scan;
 mod sequence;
 mod series;
+mod tombstone_map;
 mod tracking;
 mod unsent;
 mod value;
@@ -38,6 +40,7 @@ pub(crate) use member::Member;
 pub use packed::{Packed, PackedValue};
 pub(crate) use packed::{Packer, Unpacker};
 pub(crate) use recreation::Ages;
+pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 pub use sequence::{Ordered, Sequence};
 pub(crate) use series::Series;
 pub use value::{Index, Value};
@@ -52,6 +55,7 @@ use series::NameRef;
 use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use tombstone_map::TombstoneMap;
 use tracking::{DeltaTracking, DotRange};
 
 /// A removed or expired member whose dots peers may still need.
@@ -78,7 +82,7 @@ pub struct Collection<V: Value> {
     /// The live members, including those that have expired since the last `purge_expired`.
     members: MemberTable<V>,
     series: V::Series,
-    tombstones: BTreeMap<Name, Tombstone<V>>,
+    tombstones: TombstoneMap<V>,
     reset_vector: ReplicaMap<Stamp>,
     expiry_queue: ExpiryQueue,
     /// The index of the live members by their values.

@@ -44,6 +44,11 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
 
     /// All members, in the order of their names.
     fn iter(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.iter_from(&[])
+    }
+
+    /// The members from a name on, or all if the series does not take that name.
+    fn iter_from(&self, _name: &[u8]) -> impl Iterator<Item = (Name, Member<V>)> {
         std::iter::empty()
     }
 

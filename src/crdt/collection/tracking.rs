@@ -33,9 +33,9 @@ pub(super) struct DeltaTracking {
     /// The causal context: for each replica, the stamp up to which all dots have been seen here,
     /// whether they are live or removed.
     pub(crate) seen: ReplicaMap<Stamp>,
-    /// The dots that the latest deltas after a causal gap have covered. They count as seen once the
-    /// gap is closed.
-    ahead: Option<DotRange>,
+    /// For each replica, the dots that its latest deltas after a causal gap have covered. They
+    /// count as seen once the gap is closed.
+    ahead: Vec<DotRange>,
     /// The causal gaps, which are recorded only for streams.
     pub(crate) gaps: DotGaps,
     pub(crate) unsent: UnsentMembers,
@@ -75,7 +75,7 @@ impl DeltaTracking {
 
     /// Whether dots have arrived before earlier ones of the same replica.
     pub(crate) fn has_gap(&self) -> bool {
-        self.ahead.is_some() || !self.gaps.is_empty()
+        !self.ahead.is_empty() || !self.gaps.is_empty()
     }
 
     pub(crate) fn seen(&self, replica: Replica) -> Stamp {
@@ -123,8 +123,8 @@ impl DeltaTracking {
         // gap.
         other.reset_vector.into_iter().chain([seen]).for_each(|seen| self.merge_seen(seen));
         let is_contiguous = other.dot_range.is_none_or(|dot_range| self.add_dot_range(dot_range));
-        if let Some(ahead) = self.ahead.take() {
-            self.add_dot_range(ahead);
+        if !self.ahead.is_empty() {
+            std::mem::take(&mut self.ahead).into_iter().for_each(|it| _ = self.add_dot_range(it));
         }
         is_contiguous
     }
@@ -135,13 +135,12 @@ impl DeltaTracking {
         let is_contiguous = self.seen(dot_range.replica) >= dot_range.since;
         if is_contiguous {
             self.raise_seen(dot_range.replica, dot_range.upto);
+        } else if let Some(ahead) = self.ahead.iter_mut().find(|it| it.replica == dot_range.replica)
+        {
+            let since = if ahead.upto == dot_range.since { ahead.since } else { dot_range.since };
+            *ahead = DotRange { since, ..dot_range };
         } else {
-            let before = self.ahead.filter(|ahead| {
-                ahead.replica == dot_range.replica && ahead.upto == dot_range.since
-            });
-            self.ahead = Some(
-                before.map_or(dot_range, |before| DotRange { since: before.since, ..dot_range }),
-            );
+            self.ahead.push(dot_range);
         }
         is_contiguous
     }
@@ -277,7 +276,7 @@ impl DeltaTracking {
             reset_digest: _,
         } = self;
         dot_range.is_none()
-            && ahead.is_none()
+            && ahead.is_empty()
             && gaps.is_empty()
             && baselines.is_empty()
             && !matches!(unsent, UnsentMembers::From(..))
@@ -325,6 +324,15 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
             || dot.is_live() && dot.deadline_ms().is_none()
     });
     counted.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
+}
+
+/// A digest of all that is known of a member, whether it is live or not.
+pub(super) fn full_digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
+    let seed = xxh3_64(name);
+    let value = member.value.digest(seed).wrapping_add(member.value.tombstones_hash());
+    let of_dot =
+        |dot: &Dot| hash_dot(seed ^ (dot.expiry().set_at.0 << 1) ^ u64::from(dot.is_live()), dot);
+    member.dots().iter().map(of_dot).fold(value, u64::wrapping_add)
 }
 
 /// The digest of the dead dots and the reset part of the value of a live member.

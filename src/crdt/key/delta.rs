@@ -47,6 +47,24 @@ impl Key {
         Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
     }
 
+    /// The state without some collections, and without the incarnations that have nothing else.
+    pub fn without_collections(&self, is_left_out: &dyn Fn(&dyn Members) -> bool) -> Key {
+        let rest = |all: &Incarnation| {
+            let (counter, collections) =
+                (all.counter.clone(), all.collections.without(is_left_out));
+            let is_emptied = counter == Counter::default()
+                && collections.each().next().is_none()
+                && all.collections.each().next().is_some();
+            (!is_emptied).then_some(Incarnation {
+                id: all.id,
+                deadline: all.deadline,
+                counter,
+                collections,
+            })
+        };
+        Key { incarnations: self.incarnations.iter().filter_map(rest).collect() }
+    }
+
     /// Returns all tombstones of the key: reset, removed and expired state, and expired
     /// incarnations as a whole.
     pub fn only_tombstones(&self, now_ms: u64) -> Key {

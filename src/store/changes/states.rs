@@ -70,7 +70,7 @@ impl Keyspace {
 }
 
 /// Returns the state that `state_of` takes from an entry, without causally stable incarnations.
-fn without_stable(
+pub(super) fn without_stable(
     shard: &Shard,
     key: KeyRef<'_>,
     state_of: impl FnOnce(&Entry) -> Key,

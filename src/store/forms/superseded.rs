@@ -133,6 +133,26 @@ impl Entry {
         key
     }
 
+    /// The collections of all incarnations, each with the id of its incarnation.
+    pub(crate) fn collections(&self) -> impl Iterator<Item = (Tag, &dyn headcount_crdt::Members)> {
+        let superseded = self.superseded().iter().flat_map(|it| it.state.collections(it.id));
+        self.state.collections(self.id()).chain(superseded)
+    }
+
+    /// The state of all incarnations, without some collections.
+    pub(crate) fn without_collections(
+        &self,
+        me: Replica,
+        is_left_out: &dyn Fn(&dyn headcount_crdt::Members) -> bool,
+    ) -> Key {
+        let mut key = self.state.without_collections(is_left_out, || self.to_key(me));
+        let superseded = self.superseded().iter();
+        key.put_back(
+            superseded.map(|it| it.state.without_collections(is_left_out, || it.to_key())),
+        );
+        key
+    }
+
     /// The parts of the superseded incarnations that `delta` has changed ([`Key::part`]).
     pub(super) fn superseded_parts(&self, delta: &Key) -> impl Iterator<Item = Key> {
         let position = |theirs: &Incarnation| self.state.superseded()?.position(theirs.id());

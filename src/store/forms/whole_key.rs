@@ -15,6 +15,27 @@ use headcount_crdt::{
 };
 
 impl State {
+    /// The collections, each with the id of its incarnation. That of a compact form is `id`.
+    pub(super) fn collections(&self, id: Tag) -> impl Iterator<Item = (Tag, &dyn Members)> {
+        let incarnations = self.as_whole().into_iter().flat_map(|whole| whole.key.incarnations());
+        let of_key = incarnations
+            .flat_map(|it| it.collections().each().map(|(_, members)| (it.id(), members as _)));
+        of_key.chain(self.members().map(|members| (id, members)))
+    }
+
+    /// The key that `to_key` returns, without some collections, which are not copied.
+    pub(super) fn without_collections(
+        &self,
+        is_left_out: &dyn Fn(&dyn Members) -> bool,
+        to_key: impl FnOnce() -> Key,
+    ) -> Key {
+        match self {
+            State::Whole(whole) => whole.key.without_collections(is_left_out),
+            _ if self.members().is_some_and(is_left_out) => Key::default(),
+            _ => to_key().without_collections(is_left_out),
+        }
+    }
+
     /// The key that the state encodes. A compact form needs the id and the deadline.
     pub(super) fn to_key(&self, context: &FormContext, id: Tag, deadline: DeadlineRegister) -> Key {
         match self {

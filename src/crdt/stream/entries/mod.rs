@@ -208,8 +208,8 @@ impl Series<StreamPart> for StreamEntries {
         }
     }
 
-    fn iter(&self) -> impl Iterator<Item = (Name, Member<StreamPart>)> {
-        let all = self.range(EntryId::MIN..=EntryId::MAX);
+    fn iter_from(&self, name: &[u8]) -> impl Iterator<Item = (Name, Member<StreamPart>)> {
+        let all = self.range(id_of(name).unwrap_or(EntryId::MIN)..=EntryId::MAX);
         all.map(|entry| (PartName::Entry(entry.id()).to_name(), entry.member()))
     }
 

@@ -17,6 +17,7 @@ use block::{BlockPosition, MemberBlock};
 use headcount_base::Name;
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
+pub(crate) use scan::scan_position;
 
 /// The average number of members in a block. More would save memory, but a search reads half a
 /// block.

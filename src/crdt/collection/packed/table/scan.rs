@@ -3,6 +3,7 @@
 use super::{MemberBlock, MemberRef, MemberTable};
 use crate::{CURSOR_BITS, Value};
 use headcount_base::hash::hash_name;
+use std::ops::Range;
 
 const END: u64 = 1 << CURSOR_BITS;
 
@@ -12,7 +13,24 @@ fn order(hash: u64) -> u64 {
     hash.reverse_bits() >> (u64::BITS - CURSOR_BITS)
 }
 
+/// The position of a name in scan order.
+pub(crate) fn scan_position(name: &[u8]) -> u32 {
+    const _: () = assert!(CURSOR_BITS == u32::BITS);
+    order(hash_name(name)) as u32
+}
+
 impl<V: Value> MemberTable<V> {
+    /// The position in scan order that follows the block of a position.
+    pub(crate) fn block_end(&self, position: u32) -> u64 {
+        self.block_at(position.into()).1
+    }
+
+    /// The members at some positions in scan order, all of which one block has to cover.
+    pub(crate) fn in_block(&self, at: Range<u64>) -> impl Iterator<Item = MemberRef<'_, V>> {
+        let all = self.block_at(at.start).0.into_iter().flat_map(|it| it.iter(&self.header));
+        all.filter(move |member| at.contains(&order(hash_name(member.name()))))
+    }
+
     /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
     /// As with SCAN, a member that exists during the whole scan is always returned.
     pub(crate) fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {

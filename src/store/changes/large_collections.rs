@@ -1,0 +1,147 @@
+//! Reads large collections for peers, in steps between which clients can use their keys.
+
+use super::states::without_stable;
+use crate::forms::{Entry, State};
+use crate::key::KeyRef;
+use crate::table::Keyspace;
+use headcount_base::{Name, Tag};
+use headcount_crdt::{
+    CausalContext, Collections, Counter, DeadlineRegister, FullMembers, Key, Kind, MemberCursor,
+    MemberScan, Members,
+};
+
+/// Names the collection of one type in one incarnation of a key.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CollectionId {
+    pub db: u16,
+    pub name: Name,
+    pub incarnation: Tag,
+    pub kind: Kind,
+}
+
+/// How much a database or a collection holds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Extent {
+    /// The number of keys, or of members and their tombstones.
+    pub items: u64,
+    /// Their estimated size in memory.
+    pub bytes: u64,
+}
+
+/// A key that has large collections.
+#[derive(Debug)]
+pub struct LargeKey {
+    pub collections: Vec<CollectionId>,
+    /// The rest of its state, if there is any.
+    pub rest: Option<Key>,
+}
+
+/// Long members make a collection large as if it had one member for each so many bytes.
+const MEMBER_BYTES: usize = 512;
+/// The number of entries of each shard from which the size of a database is estimated.
+const SAMPLE: usize = 2;
+
+impl Keyspace {
+    /// Splits a key into its collections of more than `small_max` members and the rest. Returns
+    /// `None` if it has no such collection.
+    pub fn large_key(&self, db: u16, name: &[u8], small_max: usize) -> Option<LargeKey> {
+        let key = KeyRef::new(db, name);
+        let shard = self.shard(self.lock_of(key)).read();
+        let entry = shard.find(key.hash, name)?;
+        let is_large = |it: &dyn Members| {
+            let len = it.known_len();
+            len > small_max || len > 1 && it.heap_bytes() / MEMBER_BYTES > small_max
+        };
+        let large = entry.collections().filter(|(_, members)| is_large(*members));
+        let id_of = |(incarnation, members): (Tag, &dyn Members)| CollectionId {
+            db,
+            name: entry.name.clone(),
+            incarnation,
+            kind: members.kind(),
+        };
+        let collections: Vec<_> = large.map(id_of).collect();
+        let rest =
+            || without_stable(&shard, key, |entry| entry.without_collections(self.me(), &is_large));
+        (!collections.is_empty()).then(|| LargeKey { rest: rest(), collections })
+    }
+
+    /// Estimates how much a database holds. Large values count like those of a kilobyte.
+    pub fn extent_of_database(&self, db: u16) -> Extent {
+        let mut extent = Extent::default();
+        for shard in self.shards_in_use(db).iter().map(|shard| shard.read()) {
+            let size = |entry: &Entry| size_of::<Entry>() + entry.heap_bytes().min(1024);
+            let sampled: usize = shard.iter().take(SAMPLE).map(size).sum();
+            extent.items += shard.len() as u64;
+            extent.bytes += (sampled * shard.len() / shard.len().clamp(1, SAMPLE)) as u64;
+        }
+        extent
+    }
+
+    /// Returns how much a collection holds, and which dots it has seen.
+    pub fn describe_collection(&self, id: &CollectionId) -> (Extent, CausalContext) {
+        let describe = |members: &dyn FullMembers, _| {
+            let (items, bytes) = (members.known_len() as u64, members.heap_bytes() as u64);
+            (Extent { items, bytes }, members.causal_context())
+        };
+        self.read_collection(id, describe).unwrap_or_default()
+    }
+
+    /// Takes a step of a scan, and returns the members that it has picked, if any.
+    pub fn scan_collection(&self, id: &CollectionId, mut scan: MemberScan<'_>) -> Option<Key> {
+        let step = |members: &dyn FullMembers, deadline| {
+            members.scan_known(&mut scan).map(|part| id.key_of(deadline, part))
+        };
+        self.read_collection(id, step).unwrap_or_else(|| {
+            *scan.cursor = MemberCursor::End;
+            None
+        })
+    }
+
+    /// Returns the state that follows the members of a scan. It has the causal `context` from
+    /// before the scan. If it came first, a DEL on the receiver would remove members that nobody
+    /// had seen there.
+    pub fn end_of_collection(&self, id: &CollectionId, context: &CausalContext) -> Option<Key> {
+        self.read_collection(id, |members, deadline| {
+            id.key_of(deadline, members.head_with(context))
+        })
+    }
+
+    /// Reads a collection in its full form, unless its incarnation is causally stable.
+    fn read_collection<R>(
+        &self,
+        id: &CollectionId,
+        read: impl FnOnce(&dyn FullMembers, DeadlineRegister) -> R,
+    ) -> Option<R> {
+        let key = self.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
+        self.decode_emptied(key);
+        let shard = self.shard(self.lock_of(key)).read();
+        let entry = shard.find(key.hash, key.name)?;
+        let deadline = entry.deadline_of(id.incarnation, self.me())?;
+        shard.stable_deadlines_of(key.hash).binary_search(&deadline.tag()).err()?;
+        let mut all = entry.collections();
+        let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
+        Some(match members.as_full() {
+            Some(full) => read(full, deadline),
+            None => read(members.to_collections().each().next()?.1, deadline),
+        })
+    }
+
+    /// Gives an emptied collection its full form, which each step would otherwise have to decode.
+    fn decode_emptied(&self, key: KeyRef<'_>) {
+        let is_emptied = |entry: &Entry| matches!(*entry.state, State::Emptied(_));
+        let shard = self.shard(self.lock_of(key));
+        if shard.read().find(key.hash, key.name).is_some_and(is_emptied)
+            && let Some(entry) = shard.write().find_mut(key.hash, key.name)
+            && let State::Emptied(emptied) = &*entry.state
+            && let Some(full) = State::of_members(emptied.0.kind(), emptied.0.to_collections())
+        {
+            entry.state.set(full);
+        }
+    }
+}
+
+impl CollectionId {
+    fn key_of(&self, deadline: DeadlineRegister, part: Collections) -> Key {
+        Key::single(self.incarnation, deadline, Counter::default(), part)
+    }
+}
