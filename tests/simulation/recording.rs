@@ -111,7 +111,7 @@ fn planted_defects_are_found() {
         (Bug::RoundEndsWithoutFetch, &[CutLink], 0),
         (Bug::EventNotCheckedAgain, &[Nothing], 0),
         (Bug::RecordsMovingSlots, &[Move], 0),
-        (Bug::RecordsUndeliveredSlots, WITH_GROUPS, 875_097_654),
+        (Bug::RecordsUndeliveredSlots, &[PauseInHandOver], 0),
         (Bug::OutboxClearedEarly, &[Move, Kill], 3),
         (Bug::SumsInNextBatch, &[Nothing], 0),
         (Bug::PeaksShareField, &[IsolateAtPeak], 0),

@@ -118,8 +118,10 @@ impl ReplicationEngine {
             None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
         };
         let undelivered_slots = self.moves.undelivered_slots();
-        let awaited =
-            undelivered_slots.and_then(|_| self.other_members().find(|(_, peer)| !peer.is_up()));
+        let old_groups = self.moves.old_groups().iter().map(|group| {
+            let is_member = |(node, _): &(u32, _)| self.slot_map().group_of(*node) == group;
+            self.other_members().filter(is_member).map(facts_of).collect()
+        });
         let settings = self.identity.settings();
         let facts = RecorderFacts {
             node: settings.node,
@@ -128,7 +130,7 @@ impl ReplicationEngine {
             peers: members.map(facts_of).collect(),
             slot_map: self.view.slot_map(),
             undelivered_slots,
-            awaited_node: awaited.map(|(node, _)| node),
+            old_groups: old_groups.collect(),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

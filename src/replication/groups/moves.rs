@@ -23,7 +23,11 @@ use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
 use headcount_base::is_planted;
 use headcount_store::{Keyspace, SlotSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Commands on slots that change hands wait for at most this many times `cluster-node-timeout`.
+const SETTLING_TIMEOUTS: u64 = 6;
 
 /// What the move protocol has to know about this node and the other members.
 pub(crate) trait MoveFacts {
@@ -98,6 +102,8 @@ pub(crate) struct Moves {
     arriving: SlotSet,
     /// See [`Moves::undelivered_slots`].
     undelivered: Option<SlotSet>,
+    /// The groups from which both kinds of slots come.
+    old_groups: BTreeSet<String>,
 }
 
 impl Moves {
@@ -110,6 +116,12 @@ impl Moves {
     /// later step. A node that has not heard of the end of the hand-over may still write to them.
     pub(crate) fn undelivered_slots(&self) -> Option<&SlotSet> {
         self.undelivered.as_ref()
+    }
+
+    /// The other groups whose nodes may still write to slots that this node's group gets or has
+    /// got.
+    pub(crate) fn old_groups(&self) -> &BTreeSet<String> {
+        &self.old_groups
     }
 
     /// The table from which commands learn which slots this node serves.
@@ -129,8 +141,11 @@ impl Moves {
         self.step = MoveStep::Announced;
         self.division = Division::of(slot_map, group);
         self.table.publish(slot_map, &self.step, group);
-        let arriving =
-            slot_map.slots(|it| it.phase() == SlotPhase::HandingOver && it.to() == group);
+        let arrives =
+            |it: &SlotAssignment| it.phase() == SlotPhase::HandingOver && it.to() == group;
+        let arriving = slot_map.slots(arrives);
+        let assignments = slot_map.ranges().map(|range| range.assignment);
+        self.old_groups.extend(assignments.filter(|it| arrives(it)).map(|it| it.from().to_owned()));
         if arriving != self.arriving {
             let arrived = self.arriving.iter().filter(|slot| !arriving.contains(*slot));
             let all: SlotSet =
@@ -149,6 +164,9 @@ impl Moves {
     ) -> Vec<MoveEffect> {
         let mut effects = Vec::new();
         self.undelivered.take_if(|_| facts.have_reached(MoveProgress::Delivered));
+        if !self.old_groups.is_empty() && self.undelivered.is_none() && self.arriving.is_empty() {
+            self.old_groups.clear();
+        }
         if self.division.is_none() {
             return effects;
         }
@@ -209,10 +227,14 @@ impl Moves {
     }
 
     /// Lets the new groups serve clients once they have every write that the old groups had
-    /// acknowledged, or when that takes so long that a member has probably failed.
+    /// acknowledged, or a member has failed. A member that is connected but slow is waited for.
     fn settle(&mut self, facts: &impl MoveFacts, now: Now) {
         let MoveStep::Settling(exchange) = self.step else { return };
-        let is_late = now.mono_ms >= exchange.since_ms + facts.settings().node_timeout_ms / 3;
+        let wait_ms = match facts.others().all(|node| facts.is_up(node)) {
+            true => facts.settings().node_timeout_ms * SETTLING_TIMEOUTS,
+            false => facts.settings().node_timeout_ms / 3,
+        };
+        let is_late = now.mono_ms >= exchange.since_ms + wait_ms;
         let have_delivered = exchange.progress >= MoveProgress::Delivered
             && facts.have_reached(MoveProgress::Delivered);
         if have_delivered || is_late {

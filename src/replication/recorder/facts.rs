@@ -16,8 +16,8 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) slot_map: &'a SlotMap,
     /// The slots that this group has got, and whose old group may have writes under way (E9).
     pub(crate) undelivered_slots: Option<&'a SlotSet>,
-    /// A member that those slots wait for, because it is not connected.
-    pub(crate) awaited_node: Option<u32>,
+    /// The members of each group that may still write to slots which this group gets or has got.
+    pub(crate) old_groups: Vec<Vec<GroupPeer>>,
     pub(crate) holds: &'a VersionVector,
     /// Why replication lets this node write nothing.
     pub(crate) hold: Option<String>,
@@ -28,7 +28,7 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) now: Now,
 }
 
-/// Another member of this node's group.
+/// Another member of this node's group, or of one from which it gets slots.
 pub(crate) struct GroupPeer {
     pub(crate) node: u32,
     pub(crate) is_up: bool,
@@ -55,6 +55,32 @@ impl RecorderFacts<'_> {
         self.peers.iter().filter(|peer| peer.is_up)
     }
 
+    /// A member that is not connected, of an old group of which no majority is. The slots that
+    /// arrive have no events without it (E9).
+    pub(super) fn awaited_node(&self) -> Option<u32> {
+        let is_reached = |group: &[GroupPeer]| {
+            let has_lowest = group.iter().min_by_key(|it| it.node).is_none_or(|it| it.is_up);
+            2 * group.iter().filter(|it| it.is_up).count() + usize::from(has_lowest) > group.len()
+        };
+        let unreached = self.old_groups.iter().filter(|group| !is_reached(group));
+        unreached.flatten().find(|peer| !peer.is_up).map(|peer| peer.node)
+    }
+
+    /// The peers whose writes a round has to cover, as far as they are connected.
+    pub(super) fn writers(&self) -> impl Iterator<Item = &GroupPeer> {
+        let asks_old = self.awaited_node().is_none() && !is_planted!(RecordsUndeliveredSlots);
+        self.peers.iter().chain(self.old_groups.iter().flatten().filter(move |_| asks_old))
+    }
+
+    /// The peers that a round asks.
+    pub(super) fn asked(&self) -> impl Iterator<Item = &GroupPeer> {
+        self.writers().filter(|peer| peer.is_up)
+    }
+
+    pub(super) fn is_in_group(&self, node: u32) -> bool {
+        self.peers.iter().any(|peer| peer.node == node)
+    }
+
     /// Whether this node and the peers that count are more than half of the group, or the half with
     /// the lowest id. If clocks differ, that half may be the wrong one, and is not enough.
     pub(super) fn is_majority(&self, counts: impl Fn(&GroupPeer) -> bool) -> bool {
@@ -75,16 +101,18 @@ impl RecorderFacts<'_> {
             || is_planted!(RecordsWithWrongClock)
     }
 
-    /// The group whose recorder may write a key; `None` while its slot is handed over.
+    /// The group whose recorder may write a key; `None` while this one waits for the old group.
     pub(super) fn group_of(&self, name: &[u8]) -> Option<&str> {
         let slot = key_slot(name);
         let assignment = self.slot_map.assignment(slot);
         if is_planted!(RecordsMovingSlots) && assignment.is_kept_by(self.group) {
             return Some(self.group);
         }
-        let is_delivered = self.undelivered_slots.is_none_or(|slots| !slots.contains(slot))
-            || is_planted!(RecordsUndeliveredSlots);
-        (assignment.phase() != SlotPhase::HandingOver && is_delivered).then(|| assignment.owner())
+        let is_handed_over = assignment.phase() == SlotPhase::HandingOver;
+        let group = if is_handed_over { assignment.to() } else { assignment.owner() };
+        let is_arriving = is_handed_over && group == self.group
+            || self.undelivered_slots.is_some_and(|slots| slots.contains(slot));
+        (!is_arriving || self.awaited_node().is_none()).then_some(group)
     }
 
     pub(super) fn is_moving(&self, name: &[u8]) -> bool {

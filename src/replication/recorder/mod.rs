@@ -69,7 +69,7 @@ impl EventRecorder {
             peers: Vec::new(),
             slot_map: &SlotMap::default(),
             undelivered_slots: None,
-            awaited_node: None,
+            old_groups: Vec::new(),
             holds: &VersionVector::new(),
             hold: None,
             clock_slack_ms: 0,
@@ -163,7 +163,7 @@ impl EventRecorder {
 
     /// Whether this node says yes to another one's round (E3). Its own round is void then (E6).
     pub(crate) fn vote(&mut self, node: u32, facts: &RecorderFacts<'_>) -> bool {
-        self.term.iter_mut().for_each(Term::give_up_round);
+        self.term.iter_mut().filter(|_| facts.is_in_group(node)).for_each(Term::give_up_round);
         self.election.choice(facts) == Some(node) && facts.service != Service::Loading
     }
 

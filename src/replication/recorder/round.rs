@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// The time after which a round is void (E6).
 const ROUND_MAX_MS: u64 = 1_000;
-/// The shortest time between two anti-entropy rounds for the recorder, which fetch whole keys.
+/// The shortest time between two anti-entropy rounds for the recorder, which scan all keys.
 const FETCH_MS: u64 = 300;
 
 /// A batch log, and the number of a batch in it.
@@ -65,7 +65,7 @@ impl Round {
         fetches: &mut Fetches,
         effects: &mut Vec<RecorderEffect>,
     ) -> Result<(), Obstacle> {
-        for peer in facts.connected() {
+        for peer in facts.asked() {
             self.answers.entry(peer.node).or_insert_with(|| {
                 effects
                     .push(RecorderEffect::Send(peer.node, RecorderMessage::Question(self.number)));
@@ -75,7 +75,7 @@ impl Round {
         let answer_of = |peer: &GroupPeer| self.answers.get(&peer.node)?.as_ref();
         let is_yes = |it: &RoundAnswer| it.is_yes && facts.agrees(it.wall_ms, self.begun.wall_ms);
         let has_majority = facts.is_majority(|peer| answer_of(peer).is_some_and(is_yes));
-        if let Some(silent) = facts.connected().find(|peer| answer_of(peer).is_none())
+        if let Some(silent) = facts.asked().find(|peer| answer_of(peer).is_none())
             && !(has_majority && is_planted!(RoundEndsAtMajority))
         {
             return Err(Obstacle::Silent(silent.node));
@@ -86,7 +86,7 @@ impl Round {
         if self.answers.values().flatten().any(|answer| answer.is_restoring) {
             return Err(Obstacle::Restore);
         }
-        let mut answers = facts.peers.iter().filter_map(|peer| Some((peer, answer_of(peer)?)));
+        let mut answers = facts.writers().filter_map(|peer| Some((peer, answer_of(peer)?)));
         let ahead = answers.find(|(peer, answer)| {
             let fetch = fetches.entry(peer.node).or_default();
             !is_planted!(RoundEndsWithoutFetch) && !fetch.catch_up(peer, answer, facts, effects)
@@ -122,10 +122,12 @@ impl Fetch {
             self.reached = may;
         }
         let mut needed = vector::beyond(&answer.may, &self.reached);
-        vector::join(&mut needed, &answer.holds);
+        // A comparison with another group does not raise what this node holds.
+        if facts.is_in_group(peer.node) {
+            vector::join(&mut needed, &answer.holds);
+        }
         needed.retain(|batch_log, seq| *seq > facts.holds.get(batch_log).copied().unwrap_or(0));
-        let arrives =
-            |batch_log| facts.connected().any(|it| it.replica.as_ref() == Some(batch_log));
+        let arrives = |batch_log| facts.asked().any(|it| it.replica.as_ref() == Some(batch_log));
         let now_ms = facts.now.mono_ms;
         if now_ms >= self.next_ms && !needed.keys().all(arrives) {
             self.awaited.get_or_insert_with(|| (answer.may.clone(), now_ms));

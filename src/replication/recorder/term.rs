@@ -45,7 +45,7 @@ impl Term {
         Term {
             rules: keys.rules.clone(),
             slot_map_hash: facts.slot_map.hash(),
-            undelivered_ms: facts.undelivered_slots.map(|_| facts.now.mono_ms),
+            undelivered_ms: facts.awaited_node().map(|_| facts.now.mono_ms),
             backlog: Backlog::default(),
             relay: Relay::default(),
             round: None,
@@ -63,7 +63,7 @@ impl Term {
     pub(super) fn is_current(&self, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) -> bool {
         self.rules == *keys.rules
             && self.slot_map_hash == facts.slot_map.hash()
-            && self.undelivered_ms.is_some() == facts.undelivered_slots.is_some()
+            && self.undelivered_ms.is_some() == facts.awaited_node().is_some()
     }
 
     pub(super) fn is_stuck(&self) -> bool {
@@ -73,9 +73,10 @@ impl Term {
     /// Since when events have waited (monotonic ms), and why.
     pub(super) fn wait(&self, facts: &RecorderFacts<'_>) -> Option<(u64, String)> {
         let describe = |(ms, group)| (ms, format!("group {group} takes no events for its feed"));
-        let node = || facts.awaited_node.map_or("a node".to_owned(), |it| format!("node {it:08x}"));
-        let describe_move = |ms| (ms, format!("{} has not confirmed the end of a move", node()));
-        let for_move = || self.undelivered_ms.map(describe_move);
+        let describe_move = |(ms, node)| {
+            (ms, format!("node {node:08x} is away, and may still write to slots that have moved"))
+        };
+        let for_move = || self.undelivered_ms.zip(facts.awaited_node()).map(describe_move);
         self.stuck.clone().or_else(|| self.relay.oldest().map(describe)).or_else(for_move)
     }
 
@@ -183,7 +184,7 @@ impl Term {
         self.has_missed_keys |= self.backlog.take_changes(keys, facts);
         let noted = self.backlog.note_differences(keys);
         let follows = self.succeeded_ms.is_some_and(|ms| now.mono_ms <= ms + FOLLOWS_MS);
-        self.is_preliminary = !follows && !noted.is_empty() && facts.connected().next().is_some();
+        self.is_preliminary = !follows && !noted.is_empty() && facts.asked().next().is_some();
         self.relay.pack(number, keys, facts);
         if !noted.is_empty() || self.backlog.needs_round() || self.relay.needs_round(now.mono_ms) {
             self.round = Some((Round::new(number, now), noted));

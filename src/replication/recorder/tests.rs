@@ -69,7 +69,11 @@ impl Recorder {
             peers: (2..2 + self.peers).map(peer).collect(),
             slot_map: &self.slot_map,
             undelivered_slots: self.undelivered_slots.as_ref(),
-            awaited_node: Some(7),
+            old_groups: self
+                .undelivered_slots
+                .iter()
+                .map(|_| vec![GroupPeer { is_up: false, ..peer(7) }])
+                .collect(),
             holds: &[(ME, u64::MAX)].into(),
             hold: None,
             clock_slack_ms: 500,
@@ -218,7 +222,7 @@ fn only_the_events_of_undelivered_slots_wait() {
     let reason = |node: &Recorder| Some(node.keyspace.recording.status.lock().wait.clone()?.1);
     node.undelivered_slots = Some(SlotSet::from_iter([key_slot(b"k")]));
     node.run_from(1);
-    let expected = "node 00000007 has not confirmed the end of a move".to_owned();
+    let expected = "node 00000007 is away, and may still write to slots that have moved".to_owned();
     assert_eq!((node.events(), reason(&node)), (1, Some(expected)));
     node.undelivered_slots = None;
     node.run_from(301);
