@@ -13,12 +13,6 @@ impl Config {
         self.one_address.single_server_view || !self.one_address.primary_prefixes.is_empty()
     }
 
-    /// Whether peers have to tell this node from a frozen one while it is busy, because they would
-    /// replace it as the primary or as the recorder of events.
-    pub fn needs_keepalives(&self) -> bool {
-        self.needs_primary() || !self.recording.events.is_empty()
-    }
-
     /// Whether a key begins with a `primary-prefix`.
     #[inline]
     pub fn is_on_primary(&self, key: &[u8]) -> bool {

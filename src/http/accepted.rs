@@ -50,7 +50,7 @@ fn accepted(method: &str, path: &str) -> Accepted {
         ("DELETE", ["online", _, _]) => writes(&["after"]),
         ("GET", ["history", _]) => reads(&["from", "to", "step", "aggregation"]),
         ("GET", ["events"]) => Accepted { is_list: true, ..reads(&["key", "members"]) },
-        ("GET", ["ready"]) => reads(&["for"]),
+        ("GET", ["ready"]) => reads(&["for", "max-lag"]),
         ("GET", ["overview"]) => reads(&["after_ms"]),
         _ => reads(&[]),
     }

@@ -25,6 +25,16 @@ enum Purpose {
 pub(crate) struct Need {
     #[serde(default, rename = "for")]
     purpose: Purpose,
+    /// How many seconds old the data may be.
+    #[serde(rename = "max-lag")]
+    max_lag: Option<String>,
+}
+
+/// Parses `max-lag`. Less than a second cannot be told from the time between two heartbeats.
+fn parse_lag_ms(text: &str) -> Result<u64, Failure> {
+    let seconds = text.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 1.0);
+    let invalid = || Failure::bad_request("max-lag must be a number of seconds, at least 1");
+    seconds.map(|seconds| (seconds * 1e3) as u64).ok_or_else(invalid)
 }
 
 /// Replies 200 as long as the process runs.
@@ -38,12 +48,23 @@ pub(crate) async fn ready(
     Query(need): Query<Need>,
 ) -> Result<Response, Failure> {
     let unready = |state| Ok(encode(StatusCode::SERVICE_UNAVAILABLE, &state));
-    let node = &app.node;
+    let (node, max_lag_ms) = (&app.node, need.max_lag.as_deref().map(parse_lag_ms).transpose()?);
     if node.shutdown.requested().is_some() {
         return unready(json!({ "status": "stopping" }));
     }
     if node.is_loading() {
-        return unready(json!({ "status": "loading" }));
+        return unready(match node.catch_up() {
+            Some(it) => {
+                json!({ "status": "loading", "percent": it.percent, "seconds_left": it.left_s })
+            }
+            None => json!({ "status": "loading" }),
+        });
+    }
+    if let Some((cluster, max_lag_ms)) = node.cluster.as_ref().zip(max_lag_ms)
+        && let data_age_ms = cluster.status_without_keys().data_age_ms
+        && data_age_ms > max_lag_ms
+    {
+        return unready(json!({ "status": "lagging", "data_age_ms": data_age_ms }));
     }
     match (need.purpose, write_refusal(node)) {
         (Purpose::Writes, Some(reason)) => {

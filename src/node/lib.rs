@@ -278,6 +278,11 @@ impl Node {
             || self.cluster.as_ref().is_some_and(|cluster| !cluster.readiness.is_ready())
     }
 
+    /// How far the node has come with fetching data from its peers, while it is loading.
+    pub fn catch_up(&self) -> Option<headcount_replication::CatchUp> {
+        self.cluster.as_ref()?.readiness.catch_up()
+    }
+
     /// Whether the data is still being read from the disk, or imported.
     #[inline]
     pub fn is_reading(&self) -> bool {

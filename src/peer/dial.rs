@@ -20,6 +20,9 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// timeout, it is reached soon after the network has recovered.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The unsent bytes that a socket takes. The rest of a backlog stays with the engine, where
+/// heartbeats overtake it, and where it can be skipped.
+const UNSENT_BYTES: u32 = 128 << 10;
 /// Maximum number of addresses of a name that are tried.
 const ADDRESSES_MAX: usize = 64;
 /// Maximum number of addresses of a name that the engine keeps dialling, earlier ones included.
@@ -152,6 +155,7 @@ async fn try_one(
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
     let stream = stream.map_err(|_| LinkError::Slow)??;
     set_options(&stream, &config)?;
+    shared.engine(|engine, _| engine.note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
     let mut wire = FramedSocket::new(secured.map_err(|_| LinkError::Silent)??);
     // Links are numbered in the order of their greetings.
@@ -194,16 +198,16 @@ pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()>
     socket.set_tcp_user_timeout(Some(silence))
 }
 
-/// Chooses whether a connection outlasts the longest stall of a busy peer. The timeout of TCP also
-/// ends a connection whose peer acknowledges, but has a full buffer.
-pub(crate) fn allow_stalls(stream: &Stream, config: &Config, is_allowed: bool) {
-    let timeouts = if is_allowed { BUSY_TIMEOUTS + 1 } else { 1 };
-    let limit_ms = timeouts * u64::from(config.cluster_node_timeout_ms);
-    let limit = Duration::from_millis(limit_ms.min(i32::MAX as u64));
-    if let Some(socket) = stream.tcp()
-        && let Err(error) = SockRef::from(socket).set_tcp_user_timeout(Some(limit))
+/// Sets the options of a connection that carries batches or commands. It has to outlast the longest
+/// stall of a busy peer, but the timeout of TCP also ends a connection whose peer has a full
+/// buffer.
+pub(crate) fn set_sending_options(stream: &Stream, node_timeout_ms: u64) {
+    let limit = Duration::from_millis(((BUSY_TIMEOUTS + 1) * node_timeout_ms).min(i32::MAX as u64));
+    if let Some(socket) = stream.tcp().map(SockRef::from)
+        && let Err(error) =
+            socket.set_tcp_user_timeout(Some(limit)).and(socket.set_tcp_notsent_lowat(UNSENT_BYTES))
     {
-        tracing::debug!("Cannot set the timeout of a connection to a peer: {error}");
+        tracing::debug!("Cannot set the options of a connection to a peer: {error}");
     }
 }
 

@@ -2,7 +2,7 @@
 //! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
 
 use super::compat::open_session;
-use super::dial::{allow_stalls, connect, set_options};
+use super::dial::{connect, set_options, set_sending_options};
 use super::secure;
 use super::shared::PeerContext;
 use super::wire::{FramedSocket, LinkError};
@@ -25,7 +25,7 @@ const OPENING: Duration = Duration::from_secs(2);
 pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
     match open(node, address, Forwarder { node: node.keyspace.me().node, is_link: true }).await {
         Ok(stream) => {
-            allow_stalls(&stream, &node.config(), true);
+            set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
             Ok(Some(stream))
         }
         Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
@@ -60,7 +60,9 @@ async fn dial(node: &Node, address: &str, purpose: impl DialPurpose) -> Result<S
 
 /// Has this node's server execute what another node forwards.
 pub(crate) async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
-    allow_stalls(&stream, &shared.node.config(), forwarder.is_link);
+    if forwarder.is_link {
+        set_sending_options(&stream, shared.node.config().cluster_node_timeout_ms.into());
+    }
     let served = match stream {
         Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
             // The state of TLS cannot leave this thread, which therefore copies what is sent.

@@ -8,7 +8,7 @@ use super::wire::{DialledBy, FramedSocket, LinkError};
 use super::{consensus, forwarding, keepalives, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
-use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS};
+use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, is_of_round};
 use headcount_replication::{Affected, InputFault, Packet, PeerFrame, PeerRefusal};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
@@ -161,6 +161,10 @@ async fn receive_some(
         if frame.kind != KIND_ENVELOPES {
             *turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
         }
+        // A question of a round is short, but its answer takes milliseconds.
+        if is_of_round(&frame) {
+            *turn_bytes += TURN_BYTES;
+        }
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
@@ -181,7 +185,16 @@ async fn receive_some(
         count = wire.fill(), if !deferred_frames.is_full() => count?,
         () = sleep(LOOK), if !deferred_frames.is_empty() => return Ok(()),
     };
-    link.shared.engine(|engine, now| engine.transferred(link.id, count as u64, now));
+    let mut is_held_up = link.shared.engine(|engine, now| {
+        engine.transferred(link.id, count as u64, now);
+        engine.is_held_up(link.id)
+    });
+    while is_held_up {
+        sleep(LOOK).await;
+        is_held_up = link.shared.engine(|engine, now| {
+            engine.heard(link.id, now).map(|()| engine.is_held_up(link.id))
+        })?;
+    }
     Ok(())
 }
 

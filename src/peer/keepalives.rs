@@ -72,8 +72,8 @@ async fn send_during_stalls(node: &Arc<Node>) {
             senders.shutdown().await;
         } else if senders.is_empty() {
             // A member that is down may start meanwhile, and must not become a second primary.
-            for member in cluster.directory.read(|listings| listings.members.clone()) {
-                senders.spawn_local(send_to(node.clone(), member.address));
+            for address in cluster.stalls.addresses() {
+                senders.spawn_local(send_to(node.clone(), address));
             }
         }
         sleep_until(cluster.instant(cluster.stalls.next_check_ms(now_ms)).into()).await;

@@ -12,6 +12,7 @@ mod compat;
 mod consensus;
 mod deferred_frames;
 mod dial;
+mod farewell;
 mod forwarding;
 mod halves;
 mod identity;

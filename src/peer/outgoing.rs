@@ -1,6 +1,6 @@
 //! A connection that this node has dialled: it sends what the engine has for the peer.
 
-use super::dial::allow_stalls;
+use super::dial::set_sending_options;
 use super::halves::Half;
 use super::outbox::WriteBuffer;
 use super::shared::PeerLink;
@@ -51,14 +51,13 @@ async fn send(
     mut writer: Half<'_>,
     mut outbox: WriteBuffer,
 ) -> std::io::Result<()> {
-    let (mut config, mut allows_stalls) = (CachedConfig::default(), false);
+    let (mut config, mut applied_ms) = (CachedConfig::default(), None);
     // The lengths of short frames would show how much of a secret another write has guessed.
     let may_shorten = !matches!(*writer.0.borrow(), Stream::Tls(_));
     loop {
-        let config = config.get(&link.shared.node.config);
-        if allows_stalls != config.needs_keepalives() {
-            allows_stalls = config.needs_keepalives();
-            allow_stalls(&writer.0.borrow(), config, allows_stalls);
+        let timeout_ms = config.get(&link.shared.node.config).cluster_node_timeout_ms;
+        if applied_ms.replace(timeout_ms) != Some(timeout_ms) {
+            set_sending_options(&writer.0.borrow(), timeout_ms.into());
         }
         // What the socket does not take stays with the engine, which bounds it.
         writer.writable().await?;

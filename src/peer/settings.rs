@@ -112,6 +112,7 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         tick_ms: TICK_MS,
         window_bytes: usize::try_from(config.cluster_window_bytes).unwrap_or(usize::MAX),
         notes_max: 1 << 20,
+        page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000,
         scrub_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000 * SCRUB_INTERVALS,
         forget_after_ms: u64::from(config.node_forget_after_s) * 1000,

@@ -1,5 +1,6 @@
 //! The thread that runs the connections to peers, from the first to the last.
 
+use super::farewell::{self, CONFIRMATION, Farewell, RESCUE};
 use super::listener::{PeerListener, is_denied};
 use super::shared::PeerContext;
 use super::ticker::Ticker;
@@ -8,7 +9,6 @@ use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
 use headcount_replication::ReplicationEngine;
-use headcount_store::Keyspace;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -19,12 +19,10 @@ use tokio::net::TcpStream;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::Notify;
 use tokio::task::{JoinError, JoinSet, LocalSet, yield_now};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout};
 
-/// How long peers have to confirm what they were sent when the node leaves.
+/// How long the last frames have to leave, once the peers have confirmed all writes.
 const LEAVE: Duration = Duration::from_millis(500);
-/// Further time if the node may have been the primary, whose successor needs all of its writes.
-const HAND_OVER: Duration = Duration::from_secs(10);
 
 /// Why the connections to peers cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -74,9 +72,14 @@ impl PeerThread {
         Ok(Some(PeerThread { stop, thread }))
     }
 
-    /// How much longer than usual [`PeerThread::stop`] may wait for peers that lag.
+    /// How long a primary that stops may take to send its last writes to its successor.
     pub fn time_to_hand_over(config: &Config) -> Duration {
-        if config.needs_primary() { HAND_OVER } else { Duration::ZERO }
+        if config.needs_primary() { CONFIRMATION } else { Duration::ZERO }
+    }
+
+    /// How long [`PeerThread::stop`] may wait for peers that lag.
+    pub fn time_to_stop(node: &Node) -> Duration {
+        if node.disk().is_some() { CONFIRMATION } else { RESCUE }
     }
 
     /// Tells the peers that this node stops, and returns when all connections are closed.
@@ -151,61 +154,49 @@ impl PeerTasks {
         }
     }
 
-    /// Tells the peers that this node stops, and gives the peers a moment to confirm what they were
-    /// sent.
+    /// Waits until the peers have this node's writes, and tells them that it stops.
     async fn leave(mut self) {
         self.listener.close();
         let shared = self.shared.clone();
         let is_hurried = shared.node.shutdown.requested().is_some_and(|request| request.now);
-        let patience = LEAVE + PeerThread::time_to_hand_over(&self.ticker.applied);
-        let end = Instant::now() + if is_hurried { Duration::ZERO } else { patience };
-        let leave = |engine: &mut ReplicationEngine, keyspace: &Keyspace, now| match engine
-            .settings()
-            .survives
-        {
-            // The node comes back as the same incarnation, so it is away, and has not left.
-            true => engine.flush(keyspace, now),
-            false => engine.leave(keyspace, now),
-        };
+        let survives = shared.engine(|engine, _| engine.settings().survives);
         match shared.block_scripts() {
-            Some(beside) => shared.engine_with_keys(&beside, leave),
+            Some(beside) => shared.engine_with_keys(&beside, ReplicationEngine::flush),
             // A script is still running, and the peers miss what it did.
             None => shared.tick(),
         }
         shared.wake_all();
         shared.cluster.await_peers();
-        while Instant::now() < end && !self.is_confirmed() {
+        if !is_hurried {
+            self.await_confirmations(survives).await;
+        }
+        // A node with a disk comes back as the same incarnation, so it is away, and has not left.
+        if !survives && let Some(beside) = shared.block_scripts() {
+            shared.engine_with_keys(&beside, ReplicationEngine::leave);
+        }
+        shared.leaving.set(true);
+        shared.wake_all();
+        let sent = async { while shared.sends() && self.tasks.join_next().await.is_some() {} };
+        // A peer that misses the last frames notices that the connections have closed.
+        let _ = timeout(if is_hurried { Duration::ZERO } else { LEAVE }, sent).await;
+        self.tasks.shutdown().await;
+    }
+
+    async fn await_confirmations(&mut self, survives: bool) {
+        let (shared, began, mut wait) = (self.shared.clone(), Instant::now(), Farewell::default());
+        let status = || shared.engine(|engine, now| engine.status_without_keys(now));
+        while wait.waits(&status(), survives, began.elapsed()) {
             // A confirmation does not make a tick due.
             tokio::select! {
                 () = self.ticker.due() => yield_now().await,
                 () = shared.cluster.confirmed.notified() => {}
-                () = sleep_until(end) => {}
             }
             // The addresses to dial are ignored from now on.
             self.ticker.tick();
         }
-        shared.leaving.set(true);
-        shared.wake_all();
-        let sent = timeout_at(end.min(Instant::now() + LEAVE), async {
-            while shared.sends() && self.tasks.join_next().await.is_some() {}
-        });
-        if sent.await.is_err() && !is_hurried {
-            let outcome = match shared.engine(|engine, _| engine.settings().survives) {
-                true => "They get these when it is back",
-                false => "These are lost, as the node keeps nothing on disk",
-            };
+        if let Some(outcome) = farewell::outcome(&status(), survives) {
             tracing::warn!("Stopped before all peers had this node's last writes. {outcome}");
         }
-        self.tasks.shutdown().await;
-    }
-
-    /// Whether the peers that can be reached have confirmed all writes.
-    fn is_confirmed(&self) -> bool {
-        let Some(beside) = self.shared.block_scripts() else { return false };
-        let ask =
-            |engine: &mut ReplicationEngine, keyspace: &Keyspace, now| engine.status(keyspace, now);
-        let status = self.shared.engine_with_keys(&beside, ask);
-        status.peers.iter().all(|peer| !peer.out_up() || peer.unconfirmed_batches == 0)
     }
 }
 

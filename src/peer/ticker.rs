@@ -24,21 +24,20 @@ pub(crate) struct Ticker {
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
     identity: IdentitySaver,
-    /// It runs while a directive needs a primary or a recorder of events.
-    keepalives: Option<KeepaliveThread>,
+    _keepalives: Option<KeepaliveThread>,
 }
 
 impl Ticker {
     pub(crate) fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
         let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
-        let mut ticker = Ticker {
+        let ticker = Ticker {
+            _keepalives: KeepaliveThread::start(shared.node.clone()),
             shared,
             directory_due_ms: 0,
             config: CachedConfig::default(),
             identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
             applied,
-            keepalives: None,
         };
         ticker.follow_needed_roles();
         ticker
@@ -111,15 +110,8 @@ impl Ticker {
         }
     }
 
-    fn follow_needed_roles(&mut self) {
+    fn follow_needed_roles(&self) {
         self.shared.engine(|engine, _| engine.want_primary(self.applied.needs_primary()));
-        if !self.applied.needs_keepalives() {
-            self.keepalives = None;
-        } else if self.keepalives.is_none() {
-            // The thread finds the peers there, because the engine is locked during a stall.
-            self.shared.cluster.directory.note_used();
-            self.keepalives = KeepaliveThread::start(self.shared.node.clone());
-        }
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node

@@ -30,6 +30,10 @@ pub enum Capability {
     MemberDeadlines,
     /// The node reads frames that are compressed against earlier ones.
     ShortFrames,
+    /// The node compares by sketches, and sends and takes states in pages.
+    Transfers,
+    /// The node holds a batch back until it has the multi-key commands that the batch needs.
+    HeldBatches,
 }
 
 impl Capability {
@@ -43,6 +47,8 @@ impl Capability {
         Capability::ConditionalWrites,
         Capability::MemberDeadlines,
         Capability::ShortFrames,
+        Capability::Transfers,
+        Capability::HeldBatches,
     ];
 }
 
@@ -66,7 +72,8 @@ impl Capabilities {
     pub(crate) const LASTING: Capabilities = Capabilities::PRESUMED
         .with(Capability::DeadlineOffers, true)
         .with(Capability::ConditionalWrites, true)
-        .with(Capability::MemberDeadlines, true);
+        .with(Capability::MemberDeadlines, true)
+        .with(Capability::HeldBatches, true);
 
     /// The lasting capabilities that are not presumed, as they are stored on disk.
     pub(crate) fn to_stored(self) -> u64 {

@@ -28,6 +28,7 @@ mod service;
 mod settings;
 mod slot_map;
 mod status;
+mod timeline;
 mod versions;
 mod wire;
 
@@ -45,13 +46,13 @@ pub use peers::{ClockOffset, MemberCapabilities};
 pub use progress::DrainProgress;
 pub use recorder::EventRecorder;
 pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
-pub use settings::ReplicationSettings;
+pub use settings::{PageSize, ReplicationSettings};
 pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
-    BootId, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
+    BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,
     PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume,
     Service, WorstProblem,
 };
-pub use wire::{Packet, ViewMessage, ViewPacket, batch, handshake, message};
+pub use wire::{Packet, ViewMessage, ViewPacket, batch, handshake, message, transfer};
 pub use wire::{SharedSettings, UserDigest, UserDigests};

@@ -18,6 +18,8 @@ pub(crate) struct Merger {
     type_conflicts: u64,
     /// States whose merge a planted defect has delayed.
     delayed: Vec<ReceivedState<'static>>,
+    /// Whether the caller blocks multi-key commands itself, for several frames.
+    pub(crate) is_blocking: bool,
 }
 
 /// The keys of a merged frame that need further work.
@@ -53,7 +55,7 @@ impl Merger {
         // A large collection may come in several states.
         let has_several =
             states.iter().any(|it| (it.db, &it.name) != (states[0].db, &states[0].name));
-        let _blocked = has_several.then(|| keyspace.merge_together());
+        let _blocked = (has_several && !self.is_blocking).then(|| keyspace.merge_together());
         let of_databases = states.chunk_by(|one, next| one.db == next.db);
         for states in of_databases.flat_map(|of_one| of_one.chunks(FETCHED_AHEAD)) {
             let hashes: SmallVec<[u64; FETCHED_AHEAD]> =

@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Confirmed {
     pub(crate) node: u32,
-    /// Nodes of other groups get batches without the keys, and so do not count for WAIT.
-    pub(crate) is_in_my_group: bool,
+    /// Whether the peer counts for WAIT. Nodes of other groups get batches without the keys, and a
+    /// node that is not connected may have lost what it had confirmed.
+    pub(crate) counts: bool,
     pub(crate) has: u64,
     pub(crate) keeps: u64,
 }
@@ -89,7 +90,7 @@ impl DrainProgress {
 
     /// Number of peers that have the drain with this number.
     pub fn confirmed_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.has >= drain).count()
+        self.peers.lock().iter().filter(|peer| peer.counts && peer.has >= drain).count()
     }
 
     /// Whether a member of any group has yet to confirm the drain with this number.
@@ -101,7 +102,7 @@ impl DrainProgress {
 
     /// Number of peers that would still have the drain with this number after a crash.
     pub fn kept_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.is_in_my_group && peer.keeps >= drain).count()
+        self.peers.lock().iter().filter(|peer| peer.counts && peer.keeps >= drain).count()
     }
 
     /// Memory used by the encoder, and by records that the disk thread has not taken yet.

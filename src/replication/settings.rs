@@ -1,9 +1,31 @@
 //! The settings of the replication engine.
 
+use headcount_crdt::ScanBudget;
+
 /// Bounds of the interval of heartbeats. Every release closes a connection after 1.5 s of silence
 /// at the earliest.
 const HEARTBEAT_MS_MIN: u64 = 200;
 const HEARTBEAT_MS_MAX: u64 = 500;
+
+/// The approximate size of the states in one answer, in bytes. The other limits of a transfer
+/// follow from it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageSize(pub usize);
+
+impl PageSize {
+    /// Such a page takes a few milliseconds to read or merge, and 26 to send at 10 Mbit/s.
+    pub const USUAL: PageSize = PageSize(32 << 10);
+
+    /// What one step of a scan may do.
+    pub(crate) fn budget(self) -> ScanBudget {
+        ScanBudget { members: self.0 / 8, bytes: self.0 }
+    }
+
+    /// The number of members and tombstones up to which a collection is sent whole.
+    pub(crate) fn small_max(self) -> usize {
+        self.0 / 64
+    }
+}
 
 /// The identity of a node, and the limits and intervals of its engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +46,7 @@ pub struct ReplicationSettings {
     /// Maximum number of baselines that are kept for batches that have left the window. Beyond it,
     /// a removed node has to examine every key when it rejoins.
     pub notes_max: usize,
+    pub page: PageSize,
     /// Time between two anti-entropy rounds with a peer that has writes which do not arrive here.
     pub sync_interval_ms: u64,
     /// Longest time without any anti-entropy round, although nothing is known to be missing.
@@ -79,6 +102,7 @@ impl ReplicationSettings {
             tick_ms: 5,
             window_bytes: 1 << 20,
             notes_max: 1 << 20,
+            page: PageSize::USUAL,
             sync_interval_ms: 10_000,
             scrub_interval_ms: u64::MAX,
             forget_after_ms: 60_000,

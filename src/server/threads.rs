@@ -18,8 +18,8 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Total time for everything that may hang. Of this, connections use at most two seconds, and peers
-/// half a second.
+/// Total time for everything that may hang. Of this, connections use at most two seconds. Peers
+/// that lag have further time.
 const PATIENCE: Duration = Duration::from_secs(4);
 /// Time for the disk thread if a script was abandoned. That script never releases its keys, so the
 /// disk thread might wait for them for ever.
@@ -67,7 +67,7 @@ impl Threads {
             .is_none_or(|it| end_by(by, "linearizable keys", || it.stop()).unwrap_or(false));
         // Peers end after the clients, so that they receive all acknowledged writes.
         if let Some(peers) = peers {
-            end_by(by + PeerThread::time_to_hand_over(&node.config()), "peers", || peers.stop());
+            end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
         }
         let disk_thread = disk_thread.lock().take();
         let is_written = disk_thread.is_none_or(|disk_thread| match is_script_over {

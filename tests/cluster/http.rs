@@ -198,3 +198,28 @@ fn lists_of_members_outlast_a_partition_and_a_killed_node() {
     tell(&mut cluster.connect(2), &["SADD room eve"]);
     page.await_list(&["bob", "eve"]);
 }
+
+#[test]
+fn a_node_that_is_cut_off_is_not_ready_for_those_who_need_current_data() {
+    let (mut cluster, ports) = (Cluster::planned(&[]), [0; 3].map(|_| free_port()));
+    let first = cluster.network.address(0).to_string();
+    for (node, port) in ports.iter().enumerate() {
+        cluster.run_with(node, &["--cluster-peer", &first, "--http-port", &port.to_string()]);
+    }
+    cluster.wait_for_links();
+    let says = |node: usize, query: &str, code: &str| {
+        Response::to(ports[node], &format!("GET /ready{query}"), "").status().contains(code)
+    };
+    for bad in ["", "0.2", "-1", "nan", "inf", "5s"] {
+        assert!(says(0, &format!("?max-lag={bad}"), "400"), "{bad}");
+    }
+    let client = &mut cluster.connect(0);
+    tell(client, &["INCR views", "WAIT 2 0"]);
+    cluster.between(&[2], &[0, 1], Way::Reset);
+    eventually("its data is old", || says(2, "?max-lag=2", "503"));
+    assert!(says(2, "", "200") && says(2, "?max-lag=3600", "200"));
+    eventually("the larger side is current", || says(0, "?max-lag=1.5", "200"));
+    assert_eq!(crate::clients::ask::<i64>(client, "WAIT 2 1"), 1, "the third is not there");
+    cluster.heal();
+    eventually("it has caught up", || says(2, "?max-lag=2", "200"));
+}

@@ -23,7 +23,7 @@ fn first_answer(client: &mut Client, command: &str) -> String {
     let mut answer = LOADING.to_owned();
     eventually("it answers", || {
         answer = call(client, command);
-        answer != LOADING
+        !answer.starts_with(LOADING)
     });
     answer
 }
@@ -60,7 +60,7 @@ fn a_node_that_joins_never_shows_an_empty_count() {
     assert!(shards.contains("\"loading\""), "{shards}");
     cluster.heal();
     eventually("cluster clients are sent there", || shown_ports(cluster.server(0)) == ports);
-    assert_ne!(call(&mut joining, "PING"), LOADING, "only when it answers");
+    assert_eq!(call(&mut joining, "PING"), "PONG", "only when it answers");
     let views = first_answer(&mut joining, "GET views");
     assert_eq!(views, "\"7\"");
     let answers = ["DBSIZE", "GET views:19999", "SCARD online", "INCR views"];

@@ -3,10 +3,11 @@
 use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, at, settings};
 use headcount_base::{KEY_SLOTS, key_slot};
-use headcount_crdt::MemberDeadline;
+use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_replication::message::{KIND_BATCH, KIND_STATES};
 use headcount_replication::{ReplicationSettings, Sender};
 use headcount_store::{KeyRef, Keys, Missing, Mode, Scope, SlotSet};
+use headcount_testkit::random::Random;
 use std::ops::Range;
 
 /// By this time the rounds with which nodes begin have ended.
@@ -87,14 +88,24 @@ fn a_command_that_was_pulled_is_forwarded_whole_and_alone() {
         let ms = BEGUN_MS + 1_000;
         run(&mut mesh, BEGUN_MS..ms, |mesh, ms| mesh.nodes[0].count(b"single", ms));
         mesh.connect(2, source, ms);
-        mesh.run(ms..ms + 500);
+        // A node waits a moment for the writer before it pulls from another one.
+        let ms = ms + 2_000;
+        mesh.run(ms - 2_000..ms + 500);
         assert_eq!(mesh.nodes[2].value(b"single", ms + 500), "200");
 
+        mesh.cut(2, source, ms + 500);
         mesh.dial(2, 3, ms + 500).expect("it may come");
         mesh.nodes[2].count(PAIR[0], ms + 500);
         mesh.run(ms + 500..ms + 600);
-        let values = [PAIR[0], PAIR[1], b"single"].map(|name| mesh.nodes[3].value(name, ms + 600));
-        assert_eq!(values, ["2", "1", ""], "pulled from node {source}");
+        let values =
+            |mesh: &Mesh| [PAIR[0], PAIR[1], b"single"].map(|it| mesh.nodes[3].value(it, ms));
+        assert_eq!(values(&mesh), [""; 3], "the node cannot ask for the command yet");
+        mesh.dial(3, 2, ms + 600).expect("it may come");
+        let first = (ms + 600..ms + 700).step_by(5).find_map(|ms| {
+            mesh.step(ms);
+            Some(values(&mesh)).filter(|values| *values != [""; 3])
+        });
+        assert_eq!(first.expect("an answer"), ["2", "1", ""], "pulled from node {source}");
     }
 }
 
@@ -145,4 +156,58 @@ fn forwarding_ends_when_nodes_no_longer_share_keys() {
         100 * run(&mut mesh, BEGUN_MS + 400..BEGUN_MS + 600, apart) / before
     });
     assert!(percentages.iter().all(|it| *it < 150), "{percentages:?} % of the bytes before");
+}
+
+/// Counter cells would grow with the nodes, so the shared key is a set.
+#[test]
+fn commands_on_a_shared_key_cost_each_peer_about_the_same_however_many_nodes_there_are() {
+    let add: Count = |keys, key, ms| {
+        let (member, deadline) = (ms.to_le_bytes(), MemberDeadline::Set(None));
+        keys.edit_set(key, Missing::Create, |set| set.insert(&member, deadline)).is_ok()
+    };
+    let [few, many] = [3, 9].map(|nodes| {
+        let write =
+            |mesh: &Mesh, ms| count_with_token(&mesh.nodes[ms as usize / 5 % nodes], b"k", add, ms);
+        run(&mut start(&vec!["main"; nodes], 1 << 20), BEGUN_MS..BEGUN_MS + 1_000, write)
+            / (nodes - 1)
+    });
+    assert!(many <= few * 11 / 10, "{few} bytes with 3 nodes, {many} with 9");
+}
+
+/// Node 2 hears of the command through node 1, long before it hears from its writer.
+#[test]
+fn a_slow_or_broken_link_delays_the_writes_of_other_nodes_only_for_a_moment() {
+    for is_broken in [false, true] {
+        let mut mesh = start(&["main"; 3], 1 << 20);
+        if is_broken {
+            mesh.cut(0, 2, BEGUN_MS)
+        } else {
+            mesh.slow_down(0, 2, KIND_BATCH)
+        }
+        count_pair(&mesh.nodes[0], BEGUN_MS);
+        mesh.run(BEGUN_MS..BEGUN_MS + 50);
+        mesh.nodes[1].count(PAIR[0], BEGUN_MS + 50);
+        let first = (BEGUN_MS + 50..BEGUN_MS + 400).step_by(50).find_map(|ms| {
+            mesh.run(ms..ms + 50);
+            Some(PAIR.map(|name| mesh.nodes[2].value(name, ms))).filter(|it| *it != [""; 2])
+        });
+        assert_eq!(first.expect("the writes"), ["2", "1"]);
+    }
+}
+
+/// The keys of the commands do not fit into one answer, so no page can complete them.
+#[test]
+fn many_missed_commands_are_not_repeated_with_each_page() {
+    let set: Count = |keys, key, ms| {
+        let mut random = Random::new(ms, key.name.len() as u64);
+        let value: Vec<u8> = (0..1_250).flat_map(|_| random.next().to_le_bytes()).collect();
+        keys.set_string(key, &value, Deadline::Clear);
+        true
+    };
+    let (mut mesh, ms) = (start(&["main"; 2], 4_000), BEGUN_MS + 2_000);
+    mesh.cut_off(1, BEGUN_MS);
+    run(&mut mesh, BEGUN_MS..ms, |mesh, ms| count_with_token(&mesh.nodes[0], b"k", set, ms));
+    mesh.connect(0, 1, ms);
+    let sent = run(&mut mesh, ms..ms + 3_000, |_, _| {});
+    assert!((4_000_000..6_000_000).contains(&sent), "{sent} bytes for 4 MB");
 }

@@ -33,6 +33,7 @@ fn node(id: u32) -> Node {
         tick_ms: 5,
         window_bytes: 64 << 20,
         notes_max: 1 << 20,
+        page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: 1 << 40,
         scrub_interval_ms: u64::MAX,
         forget_after_ms: 1 << 40,
@@ -133,6 +134,8 @@ fn talk(a: &mut Node, b: &mut Node, [ab, ba]: [LinkId; 2], ms: u64) {
 
 fn pair() -> (Node, Node) {
     let (mut a, mut b) = (node(1), node(2));
+    // The first tick announces that the node serves clients.
+    b.tick(0);
     dial(1, &mut a, &mut b, 0);
     dial(2, &mut b, &mut a, 0);
     (a, b)
@@ -215,20 +218,20 @@ fn what_was_asked_on_an_older_connection_is_asked_again() {
 }
 
 #[test]
-fn a_question_that_is_not_answered_holds_up_others_only_for_a_moment() {
+fn a_question_that_is_not_answered_does_not_hold_up_others_for_good() {
     let (mut a, mut b) = pair();
     pump(2, &mut b, &mut a, 1);
     a.tick(5);
     assert!(a.syncs(5));
     while a.engine.next_frame(1).is_some() {}
-    for ms in (10..4_000).step_by(10) {
+    for ms in (10..32_000).step_by(10) {
         b.tick(ms);
         pump(2, &mut b, &mut a, ms);
         a.tick(ms);
         pump(1, &mut a, &mut b, ms);
     }
-    let status = a.engine.status(&a.keyspace, at(4_000));
-    assert_eq!((status.sync_rounds, a.syncs(4_000)), (2, false));
+    let status = a.engine.status(&a.keyspace, at(32_000));
+    assert_eq!((status.sync_rounds, a.syncs(32_000)), (2, false));
 }
 
 /// Requests keys by name. Returns how many of them the answer covers, and how many states it has.
@@ -295,7 +298,7 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
             inserted.expect("a set");
         }
     };
-    insert(&a, &[1; 2 << 20]);
+    insert(&a, &[1; 64 << 10]);
     a.tick(5);
     insert(&a, b"2");
     a.tick(10);

@@ -2,7 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, hand_over_one, run, settings};
-use headcount_replication::message::{ControlMessage, SyncQuestion, SyncRequest};
+use headcount_replication::message::{ControlMessage, KIND_STATES};
 use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{KeyRef, Mode};
 use std::sync::Arc;
@@ -171,21 +171,18 @@ fn a_large_state_is_fetched_in_small_portions() {
         assert!(ms < MET_MS + TIMEOUT_MS, "it never answers");
         a.tick(ms);
         b.tick(ms);
-        hand_over(&mut a, &mut b, 1, ms);
-        while let Some(frame) = b.engine.next_frame(2) {
-            let message = ControlMessage::read(frame.payload());
-            if let Some(ControlMessage::Ask(SyncRequest {
-                what: SyncQuestion::States { positions },
-                ..
-            })) = message
-            {
-                sizes.push(positions.len());
-            }
-            deliver(&frame, &mut a, 2, ms);
+        hand_over(&mut b, &mut a, 2, ms);
+        while let Some(frame) = a.engine.next_frame(1) {
+            let merged = b.engine.progress().merged();
+            deliver(&frame, &mut b, 1, ms);
+            sizes.extend(
+                (frame.kind() == KIND_STATES)
+                    .then(|| (b.engine.progress().merged() - merged) as usize),
+            );
         }
     }
     assert_eq!(sizes.iter().sum::<usize>(), KEYS);
-    assert!(sizes.iter().all(|states| *states <= 1_024), "{sizes:?}");
+    assert!(sizes.iter().all(|states| *states <= 2_048), "{sizes:?}");
 }
 
 /// Otherwise the newcomer would count in an incarnation that has expired elsewhere, and the count
@@ -232,10 +229,10 @@ fn a_long_round_is_waited_for() {
 }
 
 #[test]
-fn a_peer_that_is_asked_in_vain_is_not_waited_for() {
+fn a_peer_that_is_asked_in_vain_is_given_up() {
     let (mut a, mut b) = (elder(1), newcomer(&["node-1:7000"], MET_MS));
     meet(&mut a, &mut b, MET_MS);
-    let answers = (MET_MS..MET_MS + 4 * TIMEOUT_MS).step_by(5).find(|ms| {
+    let answers = (MET_MS..MET_MS + 40_000).step_by(5).find(|ms| {
         a.tick(*ms);
         b.tick(*ms);
         hand_over(&mut a, &mut b, 1, *ms);
@@ -248,7 +245,7 @@ fn a_peer_that_is_asked_in_vain_is_not_waited_for() {
         is_ready(&b)
     });
     let after_ms = answers.expect("it answers") - MET_MS;
-    assert!((TIMEOUT_MS..3 * TIMEOUT_MS).contains(&after_ms), "{after_ms}");
+    assert!((30_000..32_000).contains(&after_ms), "{after_ms}");
 }
 
 #[test]
@@ -259,6 +256,38 @@ fn nodes_that_start_together_do_not_wait_for_each_other() {
     meet(&mut a, &mut b, 0);
     run(&mut a, &mut b, [1, 2], 50..1_000);
     assert!(is_ready(&a) && is_ready(&b));
+}
+
+/// The running node is further away, so the two new ones reach each other first.
+#[test]
+fn new_nodes_do_not_trust_each_other_while_a_seed_may_still_answer() {
+    let seeds = || (1..=3).map(|node| format!("node-{node}:7000")).collect();
+    let new = |node| Node::with(ReplicationSettings { seeds: seeds(), ..settings(node, node) }, 0);
+    let (mut a, mut b) = (new(1), new(2));
+    meet(&mut a, &mut b, 0);
+    run(&mut a, &mut b, [1, 2], 50..TIMEOUT_MS);
+    assert!(!is_ready(&a) && !is_ready(&b));
+    run(&mut a, &mut b, [1, 2], TIMEOUT_MS..TIMEOUT_MS + 200);
+    assert!(is_ready(&a) && is_ready(&b));
+}
+
+#[test]
+fn an_unfinished_fetch_is_shown_and_outlasts_a_restart() {
+    let (mut a, mut b) = (elder(KEYS), newcomer(&["node-1:7000"], MET_MS));
+    meet(&mut a, &mut b, MET_MS);
+    let is_under_way = (MET_MS..2_000).step_by(5).any(|ms| {
+        b.tick(ms);
+        hand_over(&mut b, &mut a, 2, ms);
+        hand_over_one(&mut a, &mut b, 1, ms);
+        b.engine.readiness().catch_up().is_some_and(|it| (30..70).contains(&it.percent))
+    });
+    assert!(is_under_way);
+    let mut b = start_again(&b, 2_000);
+    let answers = (2_000..30_000).step_by(100).find(|ms| {
+        b.tick(*ms);
+        is_ready(&b)
+    });
+    assert_eq!(answers, Some(2_000 + 6 * TIMEOUT_MS));
 }
 
 /// A rejoining node has no data until it has fetched that of the others.

@@ -29,6 +29,7 @@ const INSIDES: &[Inside] = &[
         folder: "replication",
         layers: &[
             &["caller", "progress", "settings"],
+            &["timeline"],
             &["capabilities", "slot_map"],
             &["compat"],
             &["wire"],

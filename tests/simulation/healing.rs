@@ -31,6 +31,7 @@ fn plan(seed: u64) -> Plan {
         delay_ms: (1, 20),
         buffer_bytes: 100_000,
         tick_ms: 20,
+        has_tiny_pages: false,
         // The defaults of `cluster-sync-interval` and `cluster-node-timeout`.
         sync_interval_ms: 10_000,
         node_timeout_ms: 5_000,

@@ -8,6 +8,7 @@ mod simulator;
 mod add_wins;
 mod allowances;
 mod applications;
+mod catching_up;
 mod comeback;
 mod comeback_races;
 mod confirmed;

@@ -42,7 +42,11 @@ impl Batch<'_, '_> {
         }
         // Redis checks no memory while it loads, so this check comes first.
         if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.execution.is_importer {
-            return refused(if self.node.is_reading() { READING } else { LOADING });
+            return match self.node.catch_up() {
+                _ if self.node.is_reading() => refused(READING),
+                Some(catch_up) => refused(&format!("{LOADING}: {catch_up}")),
+                None => refused(LOADING),
+            };
         }
         let config = self.config.get(&self.node.config);
         // Every command triggers eviction, but only commands that use memory are refused.

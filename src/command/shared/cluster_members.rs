@@ -154,6 +154,7 @@ pub(crate) mod tests {
             unconfirmed_batches: 0,
             unconfirmed_deltas: 0,
             lag_ms: 0,
+            data_age_ms: 0,
             clock_offset_ms: None,
             clocks_differ_ms: 0,
             stamps_refused: false,

@@ -29,10 +29,16 @@ const groupRow = it => [
 function nodeRow(it) {
   const isSilent = ['down', 'stopped', 'silent'].includes(it.state) && it.last_contact_ms !== null;
   const memory = used => bytes(used) + (it.memory_max_bytes ? ` (${percent(Math.round(100 * used / it.memory_max_bytes) / 100)})` : '');
+  const remarks = [
+    it.is_self ? 'this node' : isSilent && `for ${span(it.last_contact_ms)}`,
+    it.state === 'up' && it.data_age_ms > 0 && `data ${span(it.data_age_ms)} old`,
+    Number.isInteger(it.loading_percent) && `${it.loading_percent} %`,
+    it.loading_seconds_left > 0 && `${span(1000 * it.loading_seconds_left)} left`,
+  ];
   const name = nodeName(known.get(it.id));
   if (it.is_recorder) name.append(Object.assign(make('span', 'role', 'recorder'), { title: 'Records the events and peaks of its group' }));
   return [
-    name, state(it.state, it.is_self ? 'this node' : isSilent && `for ${span(it.last_contact_ms)}`),
+    name, state(it.state, remarks.filter(Boolean).join(', ')),
     shown(it.keys, whole), shown(it.memory_bytes, memory), shown(it.commands_per_second, rate), shown(it.clients, whole),
     shown(it.lag_ms, ms => ms ? span(ms) : '0 ms'), it.is_self ? '' : shown(it.clock_offset_ms, offset),
     shown(it.version, String), shown(it.last_backup_ms, backup),

@@ -134,7 +134,12 @@ impl Cluster {
         if let Some(engine) = self.engine.try_lock_for(STATUS_WAIT) {
             return read(&engine);
         }
-        let noted = self.noted.lock().as_ref().map(|(status, _)| status.clone());
+        let noted = self.noted.lock().as_ref().map(|(status, at_ms)| {
+            // A busy engine merges nothing.
+            let busy_ms =
+                if status.peers.is_empty() { 0 } else { self.now().mono_ms.saturating_sub(*at_ms) };
+            Status { data_age_ms: status.data_age_ms + busy_ms, ..status.clone() }
+        });
         noted.unwrap_or_else(|| read(&self.engine.lock()))
     }
 

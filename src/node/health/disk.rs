@@ -7,10 +7,12 @@ use super::text::size;
 use super::{Problem, Severity};
 
 pub(crate) const CHECKS: &[Check] =
-    &[log, snapshots, space, backups_failing, backups_missing, slow, memory_only];
+    &[log, stuck, snapshots, space, backups_failing, backups_missing, slow, memory_only];
 
 /// Time for which a slow disk is reported after its last delay.
 const RECENT_MS: u64 = 60_000;
+/// Time for which a burst of writes may keep a node from receiving.
+const STUCK_MS: u64 = 3_000;
 /// Free space that other files may need beside the next snapshot.
 const MARGIN_BYTES: u64 = 64 << 20;
 const DOCS: &str = "operations.md#persistence";
@@ -31,6 +33,21 @@ fn log(facts: &Facts, _: &Rises) -> Option<Problem> {
             .command(show_space(facts))
             .docs("operations.md#the-log"),
     )
+}
+
+fn stuck(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let title = "The disk does not keep up: this node gets no writes from the others";
+    let problem = Problem::new(Severity::Critical, "disk-stuck", title)
+        .effect(
+            "Its clients read ever older data, and to the other nodes it may seem to be cut off.",
+        )
+        .advice(
+            "Send clients to other nodes, and repair the disk. The node then catches up by itself.",
+        )
+        .command("iostat -x 1 5")
+        .docs("monitoring.md#the-age-of-the-data")
+        .after(STUCK_MS);
+    (facts.cluster.as_ref()?.waits_for_disk && facts.log_failure.is_none()).then_some(problem)
 }
 
 fn snapshots(facts: &Facts, _: &Rises) -> Option<Problem> {

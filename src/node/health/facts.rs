@@ -21,6 +21,11 @@ use std::time::Duration;
 /// Minimum lag that a node reports to its peers. A smaller lag is normal, and changes all the time.
 const REPORTED_LAG_MS: u64 = 300;
 
+/// Returns 0 for an age of data that the time between heartbeats explains.
+fn noticeable(age_ms: u64) -> u64 {
+    if age_ms >= 2_000 { age_ms } else { 0 }
+}
+
 /// The last known values of the measurements that can fail while a lock is held.
 #[derive(Default)]
 pub(crate) struct Measured {
@@ -180,7 +185,15 @@ impl Facts {
         let reported =
             answering.filter_map(|peer| self.details.get(&peer.node)?.lags_ms.get(&node));
         let own = peers().filter(|peer| peer.node == node).map(|peer| peer.lag_ms);
-        reported.copied().chain(own).max().unwrap_or(0)
+        // The reports of the peers may be as late as their writes.
+        let me = self.cluster.as_ref().filter(|status| status.node == node && !self.is_loading);
+        let group = peers().filter(|peer| {
+            peer.is_reached() && !is_away(peer) && me.is_some_and(|me| me.group == peer.group)
+        });
+        let lacked = group.map(|peer| {
+            noticeable(peer.data_age_ms.saturating_sub(peer.last_contact_ms.unwrap_or(0)))
+        });
+        reported.copied().chain(own).chain(lacked).max().unwrap_or(0)
     }
 
     /// The policy by which keys are evicted. Cluster nodes evict nothing.
@@ -251,6 +264,8 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         memory_max_bytes: config.maxmemory_bytes,
         clients: node.clients.len() as u64,
         problem: None,
+        data_age_ms: cluster.map(|status| noticeable(status.data_age_ms)),
+        catch_up: node.catch_up(),
         details: Some(details),
         settings: Some(SharedSettings {
             primary_prefixes: config.one_address.primary_prefixes.to_vec(),

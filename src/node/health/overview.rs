@@ -101,6 +101,11 @@ pub struct NodeView {
     pub clients: Option<u64>,
     /// Age of the oldest write of a peer that the node has not confirmed.
     pub lag_ms: Option<u64>,
+    /// Age of the oldest write that the node may lack, by its own account; 0 below two seconds.
+    pub data_age_ms: Option<u64>,
+    /// How far a loading node has come with fetching data, and how long the rest may take.
+    pub loading_percent: Option<u8>,
+    pub loading_seconds_left: Option<u64>,
     /// The node's clock minus that of the queried node.
     pub clock_offset_ms: Option<i64>,
     pub version: Option<String>,
@@ -163,6 +168,7 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
     let answers = matches!(state, NodeState::Up | NodeState::Loading);
     let (report, details) =
         (facts.reports.get(&node).filter(|_| answers), facts.details.get(&node));
+    let catch_up = report.and_then(|it| it.catch_up).filter(|_| state == NodeState::Loading);
     let address = |port: u16| match &clients.host {
         host if port == 0 || host.is_empty() => None,
         host if host.contains(':') => Some(format!("[{host}]:{port}")),
@@ -179,6 +185,9 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
         memory_bytes: report.map(|it| it.memory_bytes),
         memory_max_bytes: report.map(|it| it.memory_max_bytes),
         commands_per_second: report.map(|it| it.commands_per_second),
+        data_age_ms: report.and_then(|it| it.data_age_ms),
+        loading_percent: catch_up.map(|it| it.percent),
+        loading_seconds_left: catch_up.and_then(|it| it.left_s),
         clients: report.map(|it| it.clients),
         version: details.map(|it| it.version.clone()),
         last_backup_ms: details.map(|it| it.last_backup_s.saturating_mul(1000)),

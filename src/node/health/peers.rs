@@ -272,6 +272,7 @@ pub(super) mod tests {
             unconfirmed_batches: 0,
             unconfirmed_deltas: 0,
             lag_ms: 3,
+            data_age_ms: 6,
             clock_offset_ms: Some(1),
             clocks_differ_ms: 0,
             stamps_refused: false,

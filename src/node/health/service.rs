@@ -17,8 +17,10 @@ const CERTIFICATE_DAYS: u64 = 14;
 
 fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
     let (loaded, all) = facts.loaded_bytes;
-    let advice = match all {
-        0 => "Wait. If no other node answers, it goes on with its own data.".to_owned(),
+    let own = facts.cluster.as_ref().and_then(|status| facts.reports.get(&status.node));
+    let advice = match (own.and_then(|report| report.catch_up), all) {
+        (Some(catch_up), _) => format!("Wait. It fetches the data of the other nodes: {catch_up}."),
+        (None, 0) => "Wait. If no other node answers, it goes on with its own data.".to_owned(),
         _ => format!("Wait: {} of {} are read from the disk.", size(loaded), size(all)),
     };
     let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")

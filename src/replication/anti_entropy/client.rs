@@ -1,281 +1,145 @@
-//! The pulling side of an anti-entropy round. The node compares itself with a peer, first by
-//! digests of databases, then by digests of key slots, then by fingerprints of keys. It pulls the
-//! states that differ, and finally the tombstones.
-//!
-//! One question is open at a time, and each answer is bounded, so a round leaves time for clients.
-//! Its cost depends on how many slots differ.
-//!
-//! States are the exception, because there are many of them: they are pulled by small requests,
-//! several at once. A small answer is merged quickly, so the node keeps sending heartbeats while it
-//! fetches a lot of data; a peer that hears none closes its connections. Several open requests keep
-//! a distant peer busy.
+//! The pulling side of an anti-entropy round. The node compares the digests of its databases with
+//! those of a peer, and pulls what differs: by `transfer`, or from earlier releases by `listing`.
 
+use super::listing::Listing;
+use super::transfer::Pull;
+use crate::caller::Now;
+use crate::settings::PageSize;
+use crate::wire::batch::AnswerKind;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest};
+use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, VersionVector};
-use foldhash::fast::FixedState;
-use headcount_store::{Keyspace, SlotSet};
-use std::collections::{HashSet, VecDeque};
-
-/// Number of this node's own entries that one step of a round looks at.
-const WALK_SCAN: usize = 16_384;
-/// Number of states in one request.
-const REQUEST_STATES: usize = 1_024;
-/// Maximum number of requests for states that are open at once.
-const REQUESTS_MAX: usize = 16;
+use headcount_store::Keyspace;
+use std::collections::BTreeSet;
 
 /// An anti-entropy round, on the node that pulls.
 #[derive(Debug)]
-pub(crate) struct SyncClient {
-    round: u64,
-    began_ms: u64,
-    /// When the round last made progress (monotonic ms).
-    stepped_ms: u64,
+pub(super) struct SyncClient {
+    pub(super) round: u64,
+    pub(super) began_ms: u64,
+    /// When the round last made progress, or the peer sent something that the answer has to follow
+    /// (monotonic ms).
+    pub(super) stepped_ms: u64,
     /// What the peer held when the round began. This node holds it when the round ends.
-    held: VersionVector,
-    databases: VecDeque<u16>,
+    pub(super) held: VersionVector,
     /// Whether this node had no keys and the peer had some when the round began.
-    pulls_all: bool,
-    /// Number of requests that may be open. It grows while requests are answered completely, and
-    /// falls to one when the states are so large that the peer cuts its answers.
-    requests_max: usize,
-    phase: RoundPhase,
+    pub(super) pulls_all: bool,
+    /// Whether the digests have differed.
+    pub(super) has_differences: bool,
+    /// `None` if the peer knows no transfers.
+    pub(super) page: Option<PageSize>,
+    method: Method,
 }
 
 #[derive(Debug)]
-enum RoundPhase {
-    Roots,
-    Slots {
-        db: u16,
-    },
-    /// The node looks through its own keys in the slots that differ.
-    Walking {
-        differing: Differing,
-        from: u64,
-    },
-    Keys {
-        differing: Differing,
-    },
-    States {
-        differing: Differing,
-        /// The positions in each open request, in the order in which the requests will be answered.
-        open: VecDeque<Vec<u32>>,
-        rest: VecDeque<u32>,
-        next: Option<u64>,
-    },
-    Tombstones,
-    Done,
-}
-
-/// The slots of a database that differ, and the fingerprints of this node's keys in them.
-#[derive(Debug)]
-struct Differing {
-    db: u16,
-    slots: Vec<u16>,
-    mine: HashSet<u64, FixedState>,
+enum Method {
+    /// The digests of the databases have not arrived yet.
+    Undecided,
+    Transfers(Box<Pull>),
+    Listing(Listing),
 }
 
 impl SyncClient {
-    /// Begins a round. The returned frame has to be sent to the peer.
-    pub(crate) fn begin(
-        round: u64,
-        holds: VersionVector,
-        now_ms: u64,
-    ) -> (SyncClient, EncodedFrame) {
-        let sync_client = SyncClient {
+    pub(super) fn new(round: u64, page: Option<PageSize>, now_ms: u64) -> SyncClient {
+        SyncClient {
             round,
             began_ms: now_ms,
             stepped_ms: now_ms,
             held: VersionVector::new(),
-            databases: VecDeque::new(),
             pulls_all: false,
-            requests_max: 1,
-            phase: RoundPhase::Roots,
-        };
-        let frame = sync_client.ask(SyncQuestion::Roots { holds });
-        (sync_client, frame)
+            has_differences: false,
+            page,
+            method: Method::Undecided,
+        }
     }
 
-    pub(crate) fn round(&self) -> u64 {
-        self.round
+    pub(super) fn is_done(&self) -> bool {
+        match &self.method {
+            Method::Undecided => false,
+            Method::Transfers(pull) => pull.is_done(),
+            Method::Listing(listing) => listing.is_done(),
+        }
     }
 
-    pub(crate) fn stepped_ms(&self) -> u64 {
-        self.stepped_ms
+    /// The number of keys and members that are done, and of all that are known so far.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        if let Method::Transfers(pull) = &self.method { pull.progress() } else { (0, 0) }
     }
 
-    /// Restarts the timeout, because the peer is sending and its answer may be on the way.
-    pub(crate) fn extend_wait(&mut self, now_ms: u64) {
-        self.stepped_ms = now_ms;
+    /// Prepares to continue on new connections. Returns false if the round cannot.
+    pub(super) fn suspend(&mut self) -> bool {
+        let Method::Transfers(pull) = &mut self.method else { return false };
+        pull.ask_again();
+        true
     }
 
-    pub(crate) fn began_ms(&self) -> u64 {
-        self.began_ms
-    }
-
-    /// Whether the round pulls the whole state.
-    pub(crate) fn pulls_all(&self) -> bool {
-        self.pulls_all
-    }
-
-    /// Returns what the peer held when the round began; `None` until the round is over.
-    pub(crate) fn finished(&self) -> Option<&VersionVector> {
-        matches!(self.phase, RoundPhase::Done).then_some(&self.held)
-    }
-
-    /// Handles an answer of the peer, and returns the next questions, if they can be asked already.
-    pub(crate) fn answered(
+    /// Handles a reply, and returns the next questions; `None` if the round cannot go on. `large`
+    /// are the collections that still have to be compared.
+    pub(super) fn answered(
         &mut self,
         reply: SyncReply,
+        large: &mut BTreeSet<LargeCollection>,
         keyspace: &Keyspace,
-        now_ms: u64,
-    ) -> Vec<EncodedFrame> {
-        self.stepped_ms = now_ms;
-        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
-        match (phase, reply) {
-            (RoundPhase::Roots, SyncReply::Roots { roots, holds }) => {
+        now: Now,
+    ) -> Option<Vec<EncodedFrame>> {
+        self.stepped_ms = now.mono_ms;
+        let questions = match (&mut self.method, reply) {
+            (Method::Undecided, SyncReply::Roots { roots, holds }) => {
                 self.held = holds;
-                let differ = |(db, root): &(u16, u64)| *root != 0 && keyspace.root(*db) != *root;
-                let had_any = keyspace.databases_in_use().iter().any(|db| keyspace.root(*db) != 0);
-                self.pulls_all = !had_any && roots.iter().any(|(_, root)| *root != 0);
-                self.databases =
-                    roots.iter().filter(|root| differ(root)).map(|(db, _)| *db).collect();
-                self.next_database()
+                self.compare_roots(&roots, keyspace)
             }
-            (RoundPhase::Slots { db }, SyncReply::Slots { slots: theirs }) => {
-                let mine = keyspace.slot_digests(db);
-                let differ = |theirs: &&(u16, u64)| mine.binary_search(theirs).is_err();
-                let slots = theirs.iter().filter(differ).map(|(slot, _)| *slot).collect();
-                let mine = HashSet::default();
-                self.phase =
-                    RoundPhase::Walking { differing: Differing { db, slots, mine }, from: 0 };
-                Vec::new()
+            (Method::Transfers(pull), SyncReply::Transfer { turn, what }) => {
+                pull.answered((turn, what), large, now.mono_ms).then(Vec::new)?
             }
-            (RoundPhase::Keys { differing }, SyncReply::Keys { fingerprints, next }) => {
-                let lacking = fingerprints.iter().enumerate();
-                let lacking = lacking.filter(|(_, print)| !differing.mine.contains(print));
-                let rest = lacking.filter_map(|(at, _)| u32::try_from(at).ok()).collect();
-                self.phase = RoundPhase::States { differing, open: VecDeque::new(), rest, next };
-                self.next_states()
-            }
-            // The answer belongs to another question. The round stalls, and is given up after a
-            // while.
-            (phase, _) => {
-                self.phase = phase;
-                Vec::new()
-            }
-        }
+            (Method::Listing(listing), reply) => listing.answered(reply, keyspace),
+            _ => return None,
+        };
+        Some([self.ask(questions), self.advance(keyspace, now)].concat())
     }
 
-    /// Records that the first `answered` states of the oldest open request are merged, and returns
-    /// the next questions.
-    pub(crate) fn states_merged(&mut self, answered: u32, now_ms: u64) -> Vec<EncodedFrame> {
-        self.stepped_ms = now_ms;
-        let RoundPhase::States { open, rest, .. } = &mut self.phase else { return Vec::new() };
-        let Some(request) = open.pop_front() else { return Vec::new() };
-        match request.get(answered as usize..) {
-            Some(unanswered @ [_, ..]) => {
-                unanswered.iter().rev().for_each(|position| rest.push_front(*position));
-                self.requests_max = 1;
-            }
-            _ => self.requests_max = (2 * self.requests_max).min(REQUESTS_MAX),
-        }
-        self.next_states()
-    }
-
-    /// Records that the latest page of tombstones is merged, and returns the next question. `next`
-    /// is the position from which more tombstones follow.
-    pub(crate) fn tombstones_merged(
-        &mut self,
-        next: Option<u32>,
-        now_ms: u64,
-    ) -> Vec<EncodedFrame> {
-        self.stepped_ms = now_ms;
-        if !matches!(self.phase, RoundPhase::Tombstones) {
+    fn compare_roots(&mut self, roots: &[(u16, u64)], keyspace: &Keyspace) -> Vec<SyncQuestion> {
+        let differing = roots.iter().filter(|(db, root)| *root != 0 && keyspace.root(*db) != *root);
+        let databases: Vec<u16> = differing.map(|(db, _)| *db).collect();
+        let had_any = keyspace.databases_in_use().iter().any(|db| keyspace.root(*db) != 0);
+        self.has_differences = !databases.is_empty();
+        self.pulls_all = self.has_differences && !had_any;
+        if self.page.is_some() {
+            self.method = Method::Transfers(Box::new(Pull::new(databases.into_iter())));
             return Vec::new();
         }
-        match next {
-            Some(from) => vec![self.ask(SyncQuestion::Tombstones { from })],
-            None => {
-                self.phase = RoundPhase::Done;
-                Vec::new()
+        let (listing, questions) = Listing::begin(databases);
+        self.method = Method::Listing(listing);
+        questions
+    }
+
+    /// Records that the states of an answer are merged, and returns the next questions.
+    pub(super) fn merged(&mut self, of: AnswerKind, now: Now) -> Vec<EncodedFrame> {
+        self.stepped_ms = now.mono_ms;
+        let questions = match (&mut self.method, of) {
+            (Method::Listing(it), AnswerKind::Page { answered }) => it.states_merged(answered),
+            (Method::Listing(it), AnswerKind::Tombstones { next }) => it.tombstones_merged(next),
+            _ => Vec::new(),
+        };
+        self.ask(questions)
+    }
+
+    /// Scans some of this node's own data if the round needs that, and returns the next questions.
+    pub(super) fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<EncodedFrame> {
+        let (has_scanned, questions) = match (&mut self.method, self.page) {
+            (Method::Transfers(pull), Some(page)) => {
+                (pull.scan(keyspace, page, now), pull.questions(keyspace, now.mono_ms))
             }
-        }
-    }
-
-    /// Scans some of this node's own keys, if the round is in that phase, and returns the next
-    /// questions.
-    pub(crate) fn advance(
-        &mut self,
-        keyspace: &Keyspace,
-        wall_ms: u64,
-        now_ms: u64,
-    ) -> Vec<EncodedFrame> {
-        let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
-        self.stepped_ms = now_ms;
-        let slots: SlotSet = differing.slots.iter().copied().collect();
-        let mine = &mut differing.mine;
-        let mut list = |_: &[u8], fingerprint: u64| {
-            mine.insert(fingerprint);
+            (Method::Listing(it), _) => (it.is_walking(), it.advance(keyspace, now.wall_ms)),
+            _ => (false, Vec::new()),
         };
-        let next = match slots.is_empty() {
-            true => None,
-            false => keyspace.walk(differing.db, &slots, *from, WALK_SCAN, wall_ms, &mut list),
-        };
-        if let Some(next) = next {
-            *from = next;
-            return Vec::new();
+        if has_scanned {
+            self.stepped_ms = now.mono_ms;
         }
-        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
-        let RoundPhase::Walking { differing, .. } = phase else { return Vec::new() };
-        if differing.slots.is_empty() {
-            return self.next_database();
-        }
-        self.ask_keys(differing, 0)
+        self.ask(questions)
     }
 
-    fn next_states(&mut self) -> Vec<EncodedFrame> {
-        let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
-        let RoundPhase::States { differing, mut open, mut rest, next } = phase else {
-            return Vec::new();
-        };
-        let mut questions = Vec::new();
-        while open.len() < self.requests_max && !rest.is_empty() {
-            let positions: Vec<u32> = rest.drain(..rest.len().min(REQUEST_STATES)).collect();
-            questions.push(self.ask(SyncQuestion::States { positions: positions.clone() }));
-            open.push_back(positions);
-        }
-        if !open.is_empty() {
-            self.phase = RoundPhase::States { differing, open, rest, next };
-            return questions;
-        }
-        match next {
-            Some(from) => self.ask_keys(differing, from),
-            None => self.next_database(),
-        }
-    }
-
-    fn ask_keys(&mut self, differing: Differing, from: u64) -> Vec<EncodedFrame> {
-        let question =
-            SyncQuestion::Keys { db: differing.db, slots: differing.slots.clone(), from };
-        self.phase = RoundPhase::Keys { differing };
-        vec![self.ask(question)]
-    }
-
-    fn next_database(&mut self) -> Vec<EncodedFrame> {
-        let question = match self.databases.pop_front() {
-            Some(db) => {
-                self.phase = RoundPhase::Slots { db };
-                SyncQuestion::Slots { db }
-            }
-            None => {
-                self.phase = RoundPhase::Tombstones;
-                SyncQuestion::Tombstones { from: 0 }
-            }
-        };
-        vec![self.ask(question)]
-    }
-
-    fn ask(&self, what: SyncQuestion) -> EncodedFrame {
-        ControlMessage::Ask(SyncRequest { round: self.round, what }).to_frame()
+    pub(super) fn ask(&self, questions: Vec<SyncQuestion>) -> Vec<EncodedFrame> {
+        let frame = |what| ControlMessage::Ask(SyncRequest { round: self.round, what }).to_frame();
+        questions.into_iter().map(frame).collect()
     }
 }

@@ -8,12 +8,12 @@ use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest,
 use headcount_store::Keyspace;
 use std::collections::BTreeMap;
 
-/// The number of keys and members whose fingerprints the first steps compute. That takes about ten
+/// The number of keys and members whose fingerprints the first steps compute. That takes a few
 /// milliseconds. Tests and simulators have few keys, and have to see deferred messages too.
-const STEP: usize = if cfg!(debug_assertions) { 16 } else { 32_768 };
+const STEP: usize = if cfg!(debug_assertions) { 16 } else { 8_192 };
 /// After this many steps, each takes one more [`STEP`], so that they overtake clients that keep
 /// writing.
-const STEPS_PER_GROWTH: usize = 8;
+const STEPS_PER_GROWTH: usize = if cfg!(debug_assertions) { 8 } else { 1_024 };
 
 /// The messages that wait for digests.
 #[derive(Debug, Default)]

@@ -4,16 +4,21 @@
 use super::client::SyncClient;
 use super::server::SyncServer;
 use crate::caller::Now;
+use crate::settings::PageSize;
 use crate::wire::batch::{AnswerKind, StatesHead};
-use crate::wire::message::{ControlMessage, SyncQuestion, SyncRequest, SyncResponse};
-use crate::wire::{EncodedFrame, VersionVector};
+use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
+use crate::wire::transfer::LargeCollection;
+use crate::wire::{EncodedFrame, VersionVector, vector};
+use headcount_base::Replica;
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
-/// A round is given up if the peer still sends other frames this long after the last step, because
-/// the answer would have come before them. A silent peer does not count: either it has not read the
-/// question yet, or its connection will be closed.
-const STALLED_MS: u64 = 2_000;
+/// A round is given up if the peer still sends other frames this long after the last step. A silent
+/// peer does not count: either it has not read the question yet, or its connection will be closed.
+/// The time is long, because a question may wait behind a large frame or for stale digests.
+const STALLED_MS: u64 = 30_000;
+/// How long both nodes remember a round that a broken connection has interrupted.
+const SUSPENDED_MS: u64 = 120_000;
 /// Maximum number of keys that are requested by name at a time.
 const NAMED_MAX: usize = 256;
 /// Approximate maximum size of the names in one request, in bytes.
@@ -29,8 +34,21 @@ pub(crate) struct PeerSync {
     client: Option<SyncClient>,
     /// What this node remembers of the peer's round.
     server: SyncServer,
-    /// Whether a round is due.
-    is_due: bool,
+    /// When the peer last asked anything (monotonic ms).
+    asked_ms: u64,
+    /// A round that continues when the peer is connected again.
+    suspended: Option<SyncClient>,
+    /// Whether a round was requested that has not begun.
+    is_requested: bool,
+    /// Whether the round in progress, or the suspended one, was requested.
+    was_requested: bool,
+    /// Whether this node has compared itself with the peer's incarnation, in any boot. From then
+    /// on, the version vectors show what it lacks.
+    is_acquainted: bool,
+    /// The batches of the peer that this node lacks, and that will not be sent.
+    missing: VersionVector,
+    /// The large collections whose members have to be compared.
+    large: BTreeSet<LargeCollection>,
     /// When a round last began or ended (monotonic ms).
     last_round_ms: u64,
     /// When the last completed round began (monotonic ms).
@@ -74,18 +92,49 @@ impl PeerSync {
 
     /// Makes a round due at once, because something is missing.
     pub(crate) fn request_round(&mut self) {
-        self.is_due = true;
+        self.is_requested = true;
     }
 
-    /// Records that batches of the peer are missing and will not be sent. This requests a round,
-    /// unless one is in progress that may bring them.
-    pub(crate) fn note_gap(&mut self) {
-        self.is_due |= !self.is_pulling();
+    /// Records that some batches of the peer up to `seq` are missing, and will not be sent.
+    pub(crate) fn note_gap(&mut self, batch_log: Replica, seq: u64) {
+        vector::raise(&mut self.missing, batch_log, seq);
     }
 
-    /// Whether a round is due.
-    pub(crate) fn is_due(&self) -> bool {
-        self.is_due
+    /// Records that this node `holds` these batches. A round with any peer may have closed a gap.
+    pub(crate) fn note_held(&mut self, holds: &VersionVector) {
+        if !self.missing.is_empty() {
+            self.missing = vector::beyond(&self.missing, holds);
+        }
+    }
+
+    /// Whether a round was requested, or waits to be continued.
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.is_requested || self.is_suspended()
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.suspended.is_some()
+    }
+
+    /// Whether this node is known to lack something of the peer that only a round brings.
+    pub(crate) fn has_gap(&self) -> bool {
+        !self.missing.is_empty() || !self.large.is_empty()
+    }
+
+    /// Whether this node has compared itself with the peer's incarnation, in any boot.
+    pub(crate) fn is_acquainted(&self) -> bool {
+        self.is_acquainted
+    }
+
+    pub(crate) fn set_acquainted(&mut self, is_acquainted: bool) {
+        self.is_acquainted = is_acquainted;
+    }
+
+    /// How far a round that has found differences has come: the number of keys and members that are
+    /// done, and of all that are known so far.
+    pub(crate) fn progress(&self) -> Option<(u64, u64)> {
+        let client = self.client.as_ref().or(self.suspended.as_ref());
+        client.filter(|client| client.has_differences).map(SyncClient::progress)
     }
 
     /// When a round last began or ended (monotonic ms); 0 if there was none.
@@ -94,23 +143,29 @@ impl PeerSync {
     }
 
     /// Begins a round with this number, and returns the first question. `holds` is what this node
-    /// has of each batch log.
+    /// has of each batch log. There is no `page` if the peer knows no transfers.
     pub(crate) fn begin_round(
         &mut self,
         round: u64,
         holds: VersionVector,
+        page: Option<PageSize>,
         now: Now,
-    ) -> EncodedFrame {
-        let (client, question) = SyncClient::begin(round, holds, now.mono_ms);
-        self.client = Some(client);
-        (self.is_due, self.last_round_ms) = (false, now.mono_ms);
-        question
+    ) -> Vec<EncodedFrame> {
+        (self.was_requested, self.last_round_ms) =
+            (std::mem::take(&mut self.is_requested), now.mono_ms);
+        let client = self.client.insert(SyncClient::new(round, page, now.mono_ms));
+        client.ask(vec![SyncQuestion::Roots { holds }])
+    }
+
+    /// Continues the suspended round. Its next step asks the open questions again.
+    pub(crate) fn resume_round(&mut self, now: Now) {
+        self.client = self.suspended.take();
+        self.extend_wait(now);
     }
 
     /// Takes those steps of the round that need no answer, and returns the next questions.
     pub(crate) fn advance(&mut self, keyspace: &Keyspace, now: Now) -> Vec<EncodedFrame> {
-        let client = self.client.as_mut();
-        client.map_or_else(Vec::new, |client| client.advance(keyspace, now.wall_ms, now.mono_ms))
+        self.client.as_mut().map_or_else(Vec::new, |client| client.advance(keyspace, now))
     }
 
     /// Handles an answer without states, and returns the next questions.
@@ -120,68 +175,84 @@ impl PeerSync {
         keyspace: &Keyspace,
         now: Now,
     ) -> Vec<EncodedFrame> {
-        let client = self.client_of(answer.round);
-        client.map_or_else(Vec::new, |client| client.answered(answer.what, keyspace, now.mono_ms))
+        let questions = match (answer.what, &mut self.client) {
+            (SyncReply::Large(large), _) => {
+                self.large.extend(large);
+                return Vec::new();
+            }
+            (reply, Some(client)) if client.round == answer.round => {
+                client.answered(reply, &mut self.large, keyspace, now)
+            }
+            _ => return Vec::new(),
+        };
+        if questions.is_none() {
+            self.abandon_round();
+        }
+        questions.unwrap_or_default()
     }
 
     /// Records that the states of an answer are merged, and returns the next questions.
     pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<EncodedFrame> {
         if let AnswerKind::Named { answered } = head.of {
             self.end_request(answered);
-            return Vec::new();
         }
-        let Some(client) = self.client_of(head.round) else { return Vec::new() };
-        match head.of {
-            AnswerKind::Page { answered } => client.states_merged(answered, now.mono_ms),
-            AnswerKind::Tombstones { next } => client.tombstones_merged(next, now.mono_ms),
-            AnswerKind::Named { .. } => Vec::new(),
-        }
+        let client = self.client.as_mut().filter(|client| client.round == head.round);
+        client.map_or_else(Vec::new, |client| client.merged(head.of, now))
     }
 
     /// Ends the round if it is complete.
     pub(crate) fn finish_round(&mut self, now: Now) -> Option<FinishedRound> {
-        let client = self.client.take_if(|client| client.finished().is_some())?;
-        self.compared_ms = Some(client.began_ms());
-        self.last_round_ms = now.mono_ms;
-        let held = client.finished().cloned().unwrap_or_default();
-        Some(FinishedRound { held, pulled_all: client.pulls_all() })
+        let client = self.client.take_if(|client| client.is_done())?;
+        (self.compared_ms, self.last_round_ms) = (Some(client.began_ms), now.mono_ms);
+        (self.is_acquainted, self.was_requested) = (true, false);
+        Some(FinishedRound { held: client.held, pulled_all: client.pulls_all })
     }
 
-    fn client_of(&mut self, round: u64) -> Option<&mut SyncClient> {
-        self.client.as_mut().filter(|client| client.round() == round)
+    /// Ends the round in progress or the suspended one. Whatever had made it due does so again.
+    pub(crate) fn abandon_round(&mut self) {
+        (self.client, self.suspended) = (None, None);
+        self.is_requested |= std::mem::take(&mut self.was_requested);
     }
 
     /// Restarts the round's timeout, because the peer is sending other frames that its answer has
     /// to follow.
     pub(crate) fn extend_wait(&mut self, now: Now) {
-        self.client.iter_mut().for_each(|client| client.extend_wait(now.mono_ms));
+        self.client.iter_mut().for_each(|client| client.stepped_ms = now.mono_ms);
     }
 
     /// Gives up a stalled round, and returns false if there is none. `heard_ms` is when the peer
     /// was last heard. Time before `woke_ms`, when this node itself was stalled, does not count.
     pub(crate) fn give_up_if_stalled(&mut self, heard_ms: Option<u64>, woke_ms: u64) -> bool {
-        let is_stalled = |client: &mut SyncClient| {
-            let waits_since_ms = client.stepped_ms().max(woke_ms);
-            heard_ms.is_some_and(|heard_ms| heard_ms >= waits_since_ms + STALLED_MS)
-        };
-        let is_given_up = self.client.take_if(is_stalled).is_some();
-        self.is_due |= is_given_up;
-        is_given_up
+        let is_stalled = self.client.as_ref().zip(heard_ms).is_some_and(|(client, heard_ms)| {
+            heard_ms >= client.stepped_ms.max(woke_ms) + STALLED_MS
+        });
+        if is_stalled {
+            self.abandon_round();
+        }
+        is_stalled
     }
 
-    /// Abandons the round and the open request by name, because a connection has closed.
+    /// Frees the memory of rounds that have been interrupted for long.
+    pub(crate) fn discard_unused(&mut self, is_up: bool, now: Now) {
+        let is_old = |at_ms: u64| now.mono_ms >= at_ms + SUSPENDED_MS;
+        if self.suspended.as_ref().is_some_and(|client| is_old(client.stepped_ms)) {
+            self.abandon_round();
+        }
+        // A connected peer may still be waiting for an answer behind a long backlog.
+        if is_old(self.asked_ms + if is_up { 4 * SUSPENDED_MS } else { 0 }) {
+            self.server = SyncServer::default();
+        }
+    }
+
+    /// Suspends the round and abandons the open request by name, because a connection has closed.
     pub(crate) fn interrupt(&mut self) {
-        self.client = None;
+        match self.client.as_mut().map(SyncClient::suspend) {
+            Some(true) => self.suspended = self.client.take(),
+            Some(false) => self.abandon_round(),
+            None => {}
+        }
+        self.server.note_lost();
         self.end_request(0);
-    }
-
-    /// Records that a batch of the peer is merged. `gap_keys` had causal gaps and have to be pulled
-    /// whole. `is_missing` means that this node now lacks something of the peer's batch log.
-    pub(crate) fn batch_merged(&mut self, gap_keys: Vec<NamedKey>, is_missing: bool, now: Now) {
-        self.gap_keys.extend(gap_keys);
-        self.is_due |= is_missing;
-        // The answer that the round waits for comes after this batch.
-        self.extend_wait(now);
     }
 
     /// Queues keys whose whole states are to be pulled from the peer.
@@ -191,12 +262,17 @@ impl PeerSync {
 
     /// Whether the whole state of any key is still queued or requested.
     pub(crate) fn is_fetching(&self) -> bool {
-        !self.gap_keys.is_empty() || !self.requested.is_empty()
+        !self.gap_keys.is_empty() || !self.requested.is_empty() || !self.large.is_empty()
     }
 
-    /// Discards the keys that are queued to be pulled whole.
-    pub(crate) fn clear_gap_keys(&mut self) {
+    /// Replaces what was to be pulled from the peer's earlier boot, which it may have lost, by a
+    /// round.
+    pub(crate) fn note_restart(&mut self) {
+        self.is_requested |= self.has_gap() || self.is_fetching();
         self.gap_keys.clear();
+        self.missing.clear();
+        self.large.clear();
+        self.server = SyncServer::default();
     }
 
     /// Records that whole states of these keys have arrived, which closes their causal gaps.
@@ -209,9 +285,10 @@ impl PeerSync {
     }
 
     /// Requests the whole states of the next queued keys, up to a limit. Returns `None` if there
-    /// are none, a request is open, or a round is in progress, which may bring them anyway.
+    /// are none, a request is open, or a round is under way that may bring them anyway.
     pub(crate) fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
-        if !self.requested.is_empty() || self.gap_keys.is_empty() || self.is_pulling() {
+        let awaits_round = self.is_pulling() || self.is_suspended() || !self.large.is_empty();
+        if !self.requested.is_empty() || self.gap_keys.is_empty() || awaits_round {
             return None;
         }
         let mut bytes = 0;
@@ -230,6 +307,10 @@ impl PeerSync {
         self.gap_keys.extend(self.requested.drain(..).skip(answered as usize));
     }
 
+    pub(crate) fn note_asked(&mut self, now: Now) {
+        self.asked_ms = now.mono_ms;
+    }
+
     /// The side that answers the peer's questions.
     pub(crate) fn server(&mut self) -> &mut SyncServer {
         &mut self.server
@@ -244,8 +325,8 @@ mod tests {
     fn keys_that_a_round_brings_are_not_requested_by_name() {
         let (mut sync, now) = (PeerSync::default(), Now::new(1, 1));
         let gap_keys = [b"one", b"two"].map(|name| (0, name.to_vec()));
-        sync.begin_round(1, VersionVector::new(), now);
-        sync.batch_merged(gap_keys.to_vec(), true, now);
+        sync.begin_round(1, VersionVector::new(), None, now);
+        sync.fetch(gap_keys.iter().cloned());
         assert!(sync.request_gap_keys().is_none(), "the round may bring them");
         sync.pulled([(0, &b"one"[..])].into_iter());
         sync.interrupt();

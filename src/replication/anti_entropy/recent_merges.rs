@@ -109,13 +109,12 @@ impl RecentMerges {
 }
 
 impl<'a> Lacked<'a> {
-    /// Removes a key. Returns false if the peer does not lack it.
-    pub(crate) fn take(&mut self, key: (u16, &'a [u8])) -> bool {
-        self.keys.remove(&key)
+    pub(crate) fn contains(&self, key: (u16, &[u8])) -> bool {
+        self.keys.contains(&key)
     }
 
-    pub(crate) fn into_keys(self) -> impl Iterator<Item = (u16, &'a [u8])> {
-        self.keys.into_iter()
+    pub(crate) fn keys(&self) -> impl Iterator<Item = (u16, &'a [u8])> {
+        self.keys.iter().copied()
     }
 }
 
@@ -129,8 +128,9 @@ mod tests {
     }
 
     fn lacked(recent_merges: &RecentMerges, held: u64, sent: u64) -> Vec<String> {
-        let lacked = recent_merges.lacked_by(&upto(held), sent).into_keys();
-        let mut names: Vec<_> = lacked.map(|(_, name)| name.escape_ascii().to_string()).collect();
+        let lacked = recent_merges.lacked_by(&upto(held), sent);
+        let mut names: Vec<_> =
+            lacked.keys().map(|(_, name)| name.escape_ascii().to_string()).collect();
         names.sort();
         names
     }

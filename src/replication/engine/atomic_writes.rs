@@ -46,7 +46,9 @@ impl ReplicationEngine {
         // Only a third node can see half of a command.
         let nodes = self.count_keepers();
         if nodes > 2 && self.view.others().nth(1).is_some() {
-            let marked = marked.map(|(state, hops)| to_marked(keyspace, state, hops)).collect();
+            let may_echo = !self.peers.capabilities().all_read(Capability::HeldBatches);
+            let marked =
+                marked.map(|(state, hops)| to_marked(keyspace, state, hops, may_echo)).collect();
             self.outbound.note_atomic_write(within.clone(), marked, bytes, nodes);
         }
     }
@@ -61,7 +63,12 @@ impl ReplicationEngine {
     }
 }
 
-fn to_marked(keyspace: &Keyspace, received: &ReceivedState<'_>, hops: u8) -> Marked {
+fn to_marked(
+    keyspace: &Keyspace,
+    received: &ReceivedState<'_>,
+    hops: u8,
+    may_echo: bool,
+) -> Marked {
     let ReceivedState { db, name, state } = received;
     let state = state.to_key().into_owned();
     let gains = |mine: Key| {
@@ -73,6 +80,6 @@ fn to_marked(keyspace: &Keyspace, received: &ReceivedState<'_>, hops: u8) -> Mar
         merged.part(&state) != before
     };
     // A state that comes from its writer is nearly always new, so it is not looked up.
-    let is_new = hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
+    let is_new = !may_echo || hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
     Marked { key: (*db, name.clone()), state, hops, is_new }
 }

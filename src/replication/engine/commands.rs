@@ -57,7 +57,13 @@ impl ReplicationEngine {
     /// Carries out a CLUSTER RESET that is due.
     pub(super) fn reset_if_due(&mut self, keyspace: &Keyspace, now: Now) {
         let Some(Departure::Reset { due_ms, hard, since }) = self.departure else { return };
-        if now.mono_ms < due_ms {
+        // The peers hear of it after the batches that wait for them.
+        let lags = |(node, peer): (u32, &PeerState)| {
+            peer.is_up() && self.lacks_none_upto(node, peer) < since
+        };
+        let more_ms =
+            if self.other_members().any(lags) { self.settings().node_timeout_ms } else { 0 };
+        if now.mono_ms < due_ms + more_ms {
             return;
         }
         self.departure = None;
@@ -182,6 +188,8 @@ impl ReplicationEngine {
             clients: notice.clients.clone(),
             service: notice.service,
             peers: peers.collect(),
+            data_age_ms: self.data_age_ms(now),
+            waits_for_disk: self.is_under_back_pressure(),
             awaited: self.rejoining.awaited().to_vec(),
             view_agreed: self.reports().agreed(),
             stream_batches: batch_log.last(),
@@ -206,7 +214,7 @@ impl ReplicationEngine {
         };
         let unconfirmed = self.outbound.batch_log().unconfirmed(self.lacks_none_upto(node, peer));
         let group = self.view.slot_map().group_of(node).to_owned();
-        peer.status((node, group), health, unconfirmed, now)
+        peer.status((node, group), health, (unconfirmed, self.data_age_of(peer, now)), now)
     }
 
     /// Number of other members.

@@ -4,9 +4,11 @@
 use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::journal::{
-    Announced, CannotResume, Claims, Journal, JournalRecord, RecordGroup, ReplicaState, first_stamp,
+    Announced, CannotResume, Claims, Journal, JournalRecord, RecordGroup, ReplicaState, Unfetched,
+    first_stamp,
 };
 use crate::rejoin::Rejoining;
+use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
 use headcount_base::{Stamp, is_planted};
@@ -183,6 +185,7 @@ impl ReplicationEngine {
     /// Describes the store's current state. Call this after a drain.
     pub fn replica_state(&self) -> ReplicaState {
         let ReplicationSettings { node, incarnation, .. } = *self.settings();
+        let uncompared = self.peers.iter().filter(|(_, peer)| !peer.sync.is_acquainted());
         ReplicaState {
             node,
             incarnation,
@@ -200,6 +203,10 @@ impl ReplicationEngine {
             epochs: self.identity.epochs().clone(),
             record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
             common_encodings: self.peers.capabilities().common_encodings(),
+            unfetched: Unfetched {
+                is_partial: self.gate.data() == Some(LocalData::Partial),
+                nodes: uncompared.map(|(node, _)| *node).collect(),
+            },
             stale_since_ms: None,
         }
     }
@@ -254,6 +261,12 @@ impl ReplicationEngine {
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
+        let Unfetched { is_partial, nodes } = replica_state.unfetched;
+        let is_whole = !is_stale && !is_partial && engine.rejoining.waiting() == 0;
+        for (node, peer) in engine.peers.iter_mut() {
+            peer.sync.set_acquainted(is_whole && !nodes.contains(node));
+        }
+        engine.downtime_ms = now.wall_ms.saturating_sub(replica_state.reserved.ms());
         engine.identity.restart(
             replica_state.epochs,
             replica_state.record_groups,
@@ -286,6 +299,11 @@ impl ReplicationEngine {
             return Err(CannotResume::OtherGroup { group: group.to_owned() });
         }
         let settings = ReplicationSettings { node, incarnation, ..self.settings().clone() };
+        let data = match (replica_state.unfetched.is_partial, stale_since_ms) {
+            (true, _) => LocalData::Partial,
+            (false, Some(_)) => LocalData::Lacking,
+            (false, None) => LocalData::Kept,
+        };
         let restored = ReplicationEngine::restored(settings, replica_state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
         (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
@@ -296,12 +314,13 @@ impl ReplicationEngine {
         );
         self.identity.continue_count(&before.identity);
         (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
+        before.stalls.set_addresses(self.stalls.addresses());
         self.stalls = before.stalls;
         self.peers.publish_capabilities_to(before.peers.capabilities());
         self.collector.replace(before.collector);
         self.report_collected();
-        self.gate.close(stale_since_ms.is_none(), now);
-        self.gate.restart_wait(now);
+        self.gate.close(data, now);
+        self.gate.note_progress(now.mono_ms);
         if self.view.others().next().is_none() {
             self.gate.open("the data was loaded");
         } else if self.identity.is_asking() {

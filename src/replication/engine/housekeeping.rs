@@ -6,7 +6,7 @@ use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
 use crate::caller::Now;
 use crate::status::Health;
 use crate::versions::VersionReports;
-use crate::wire::{MemberState, VersionVector};
+use crate::wire::{MemberState, Service, VersionVector};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
@@ -28,11 +28,10 @@ impl ReplicationEngine {
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
         self.merge_undelivered(keyspace, now);
         self.remove_missing(now);
-        if self.peers.give_up_stalled_rounds(self.ticks.woke_ms()) {
-            let timeout_ms = self.settings().node_timeout_ms;
-            self.gate.open_if_overdue("the other node did not answer in time", timeout_ms, now);
+        if self.peers.give_up_stalled_rounds(self.ticks.woke_ms(), now) {
+            self.open_after_stall();
         }
-        if !self.peers.has_rounds() {
+        if !self.has_rounds() {
             self.plan_rounds(now);
         }
         self.peers.warn_of_clocks(self.settings().clock_warning_ms);
@@ -44,7 +43,10 @@ impl ReplicationEngine {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let is_in_my_group = |node| view.is_in_my_group(node);
         let reports = VersionReports { identity, versions, view, peers };
-        if self.second_round.take_due(&mut self.collector, &reports, now) {
+        // A node that is loading makes the second round due again when it has finished.
+        let is_any_loading =
+            peers.values().any(|it| it.is_up() && it.service() == Service::Loading);
+        if !is_any_loading && self.second_round.take_due(&mut self.collector, &reports, now) {
             let group = peers.iter_mut().filter(|(node, _)| is_in_my_group(**node));
             group.for_each(|(_, peer)| peer.sync.request_round());
         } else {

@@ -9,6 +9,7 @@ use crate::journal::FreshState;
 use crate::members::{FailureDetector, MembershipView};
 use crate::outbound::{BatchContext, ConfirmedPrefix};
 use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode};
+use crate::service::LocalData;
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
 use crate::wire::{Away, KnownBatchLog, RemovalNotice};
@@ -43,9 +44,13 @@ impl ReplicationEngine {
             return;
         }
         let reports = self.reports();
-        let is_agreed = self.view.others().all(|entry| self.peers.is_dialled(entry.node))
-            && reports.agreed()
-            && reports.has_all_of(self.me());
+        let is_admitted = self.view.others().all(|entry| self.peers.is_dialled(entry.node));
+        let is_agreed = is_admitted && reports.agreed() && reports.has_all_of(self.me());
+        // The members' reports follow the batches that they have kept for this node.
+        let is_replaying = self.peers.values().any(|peer| !peer.has_reported_on_link());
+        if is_admitted && is_replaying && !is_agreed && self.gate.is_waiting() {
+            return;
+        }
         match self.identity.decide(is_agreed, now) {
             Decision::Pending => return,
             Decision::Accepted => keyspace.begin_as(self.me()),
@@ -82,7 +87,7 @@ impl ReplicationEngine {
             return false;
         }
         self.write_fresh();
-        self.gate.close(false, now);
+        self.gate.close(LocalData::Lacking, now);
         self.gate.release();
         self.peers.hang_up_all("this node's data is out of date");
         true
@@ -121,7 +126,7 @@ impl ReplicationEngine {
                     "The cluster had removed this node. The node rejoins: it fetches the others' \
                      data, and adds what only it had written"
                 );
-                self.gate.close(false, now);
+                self.gate.close(LocalData::Lacking, now);
                 let members = refusal.members.iter().filter(|entry| entry.is_member()).count();
                 let known = match away.is_empty() || 2 * away.len() < members {
                     true => refusal.batch_logs.clone(),
@@ -171,6 +176,7 @@ impl ReplicationEngine {
     /// Resets the membership view to this node alone.
     fn clear_members(&mut self) {
         self.peers.start_from_scratch();
+        self.stalls.set_addresses(Vec::new());
         self.view = MembershipView::new(self.identity.entry(), &self.settings().group);
         self.restart_move_step();
         self.detector = FailureDetector::new(self.identity.settings(), self.rng.random());

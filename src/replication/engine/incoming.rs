@@ -2,20 +2,18 @@
 //! these methods.
 
 use super::ReplicationEngine;
-use crate::anti_entropy::{AnswerContext, PreparedAnswer, SecondRound};
+use super::held_frames::follows_batches;
+use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, InputFault, LinkId, Now};
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
 use crate::wire::batch::{AnswerKind, ReceivedState};
 use crate::wire::message::{
-    ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
-    SyncRequest, SyncResponse, VersionReport,
+    Ack, ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
+    VersionReport,
 };
-use crate::wire::{
-    Marks, MemberState, OF_ANSWER, Packet, PeerFrame, Service, VersionVector, ViewEntry, batch,
-    vector,
-};
+use crate::wire::{Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ViewEntry, batch};
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
 
@@ -36,6 +34,31 @@ impl ReplicationEngine {
         now: Now,
     ) -> Result<Affected, InputFault> {
         let (node, sender) = self.note_heard(link, now)?;
+        if self.holding.contains(&node)
+            && follows_batches(kind, payload)
+            && let Some(held) = self.held_mut(node).filter(|held| held.is_holding())
+        {
+            held.push(kind, payload, now);
+        } else {
+            let affected = self.receive_in_order(keyspace, (link, sender), kind, payload, now)?;
+            if self.holding.is_empty() {
+                return Ok(affected);
+            }
+        }
+        self.release_frames(keyspace, now);
+        Ok(Affected::AllPeers)
+    }
+
+    /// Handles a frame that need not wait for anything.
+    pub(super) fn receive_in_order(
+        &mut self,
+        keyspace: &Keyspace,
+        (link, sender): (LinkId, Replica),
+        kind: u8,
+        payload: &[u8],
+        now: Now,
+    ) -> Result<Affected, InputFault> {
+        let node = sender.node;
         let affected = match kind {
             KIND_BATCH => {
                 self.receive_batch(keyspace, sender, payload, now)?;
@@ -46,7 +69,7 @@ impl ReplicationEngine {
                 Affected::AllPeers
             }
             KIND_EMPTY_BATCHES => {
-                self.receive_empty_batches(sender, payload, now)?;
+                self.receive_empty_batches(sender, payload)?;
                 Affected::Sender
             }
             KIND_CONTROL => {
@@ -87,7 +110,7 @@ impl ReplicationEngine {
             }
             Some(ControlMessage::Gossip(bytes)) => {
                 let packet = Packet::read(&bytes);
-                if packet.needs_keys() {
+                if packet.needs_keys() || packet.follows_batches() && !self.holding.is_empty() {
                     return Ok(false);
                 }
                 let (node, _) = self.note_heard(link, now)?;
@@ -156,22 +179,19 @@ impl ReplicationEngine {
             // A node with a disk reports when the batch is durable.
             let needs_report = !is_remote && !self.identity.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
-            peer.sync.batch_merged(gap_keys, is_missing, now);
-        }
-        if is_missing {
-            self.ticks.wake_soon();
+            peer.sync.fetch(gap_keys.into_iter());
+            peer.note_data(now);
+            if is_missing {
+                peer.sync.note_gap(sender, head.seq);
+                self.ticks.wake_soon();
+            }
         }
         Ok(())
     }
 
     /// Handles batches that have nothing for this group. The next heartbeat acknowledges them. They
     /// need no record in the journal, because each record group ends with the version vectors.
-    fn receive_empty_batches(
-        &mut self,
-        sender: Replica,
-        payload: &[u8],
-        now: Now,
-    ) -> Result<(), InputFault> {
+    fn receive_empty_batches(&mut self, sender: Replica, payload: &[u8]) -> Result<(), InputFault> {
         let EmptyBatches { epoch, first, last } =
             EmptyBatches::read(payload).ok_or(InputFault::Malformed("a range of batches"))?;
         if epoch != sender.epoch {
@@ -180,7 +200,7 @@ impl ReplicationEngine {
         if self.versions.skipped(sender, first, last)
             && let Some(peer) = self.peers.get_mut(&sender.node)
         {
-            peer.sync.batch_merged(Vec::new(), true, now);
+            peer.sync.note_gap(sender, last);
             self.ticks.wake_soon();
         }
         Ok(())
@@ -200,7 +220,8 @@ impl ReplicationEngine {
         self.versions.expect(&head.may);
         let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
         let marks = marks.unwrap_or_else(|| Marks::all(head.states));
-        self.note_atomic_write(keyspace, &head.may, &marks, &states, payload.len());
+        let within = if marks.may.is_empty() { &head.may } else { &marks.may };
+        self.note_atomic_write(keyspace, within, &marks, &states, payload.len());
         if self.merge(keyspace, &states, now).has_ended {
             self.second_round = SecondRound::AfterFirstRounds;
         }
@@ -212,44 +233,11 @@ impl ReplicationEngine {
         if let Some(journal) = &mut self.journal {
             journal.states(payload);
         }
-        let held = self.peers.states_merged(node, &head, now);
-        let has_compared = held.is_some_and(|held| self.note_compared(node, held));
-        self.merge_undelivered(keyspace, now);
-        if has_compared {
-            self.gate.open("the data was compared with other nodes");
+        self.peers.states_merged(node, &head, now);
+        if !self.merger.is_blocking {
+            self.review_round(keyspace, node, now);
         }
         Ok(())
-    }
-
-    /// Records that a round has ended, so this node has everything that the peer `held` in the
-    /// slots that both keep. A peer of another group gets batches without this group's keys, so
-    /// only its own batch logs count. Returns whether this node has enough data to serve clients.
-    fn note_compared(&mut self, node: u32, held: VersionVector) -> bool {
-        let is_in_my_group = self.view.is_in_my_group(node);
-        let mut counted = held.clone();
-        if !is_in_my_group {
-            counted.retain(|batch_log, _| batch_log.node == node);
-            // The peer may never send a batch with states, which would tell this.
-            self.peers.note_accepted(node);
-        }
-        let is_alone = !self.view.others().any(|entry| self.view.is_in_my_group(entry.node));
-        self.versions.joined(&counted);
-        if let Some(peer) = self.peers.get_mut(&node) {
-            peer.sync.set_pulled_upto(vector::beyond(&held, self.versions.holds()));
-            peer.report_soon();
-        }
-        self.report_versions();
-        (is_in_my_group || is_alone) && !self.awaits_comparison()
-    }
-
-    /// Whether this node has yet to compare itself with a connected node of its group that serves
-    /// clients. That node may have data that the others lack, since they may have just started too.
-    pub fn awaits_comparison(&self) -> bool {
-        let mut peers = self.peers.iter().filter(|(_, peer)| peer.is_up());
-        peers.any(|(node, peer)| {
-            let is_serving = matches!(peer.service(), Service::Since(_));
-            is_serving && self.view.is_in_my_group(*node) && peer.sync.compared_ms().is_none()
-        })
     }
 
     /// Checks the stamps and databases of all states, so that none is merged if one is invalid.
@@ -307,10 +295,7 @@ impl ReplicationEngine {
         }
         match message {
             ControlMessage::Ack(ack) => {
-                let (epoch, peer) = (self.me().epoch, self.peers.get_mut(&node));
-                if peer.is_some_and(|peer| peer.acknowledged(&ack, epoch, now)) {
-                    self.report_progress_of(node);
-                }
+                self.receive_ack(node, &ack, now);
                 return Affected::Sender;
             }
             ControlMessage::VersionReport(report) => {
@@ -322,11 +307,7 @@ impl ReplicationEngine {
                 return self.receive_packet(keyspace, node, Packet::read(&bytes), now);
             }
             ControlMessage::Ask(ask) => self.answer(keyspace, node, &ask, now),
-            ControlMessage::Answer(answer) => {
-                if let Some(peer) = self.peers.get_mut(&node) {
-                    peer.answered(answer, keyspace, now);
-                }
-            }
+            ControlMessage::Answer(answer) => self.receive_reply(keyspace, node, answer, now),
             ControlMessage::Leaving => {
                 if self.remove_member(node, MemberState::Left, "has left") {
                     tracing::info!("Node {node:08x} has left the cluster");
@@ -334,6 +315,20 @@ impl ReplicationEngine {
             }
         }
         Affected::AllPeers
+    }
+
+    fn receive_ack(&mut self, node: u32, ack: &Ack, now: Now) {
+        let epoch = self.me().epoch;
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        if let Some(batch_log) = peer.replica() {
+            let (delivered, held) =
+                (self.versions.delivered(batch_log), self.versions.held(batch_log));
+            // An earlier release does not say how many batches wait behind its heartbeat.
+            peer.freshness.note(ack, ack.written.0.unwrap_or(delivered), [delivered, held], now);
+        }
+        if peer.acknowledged(ack, epoch, now) {
+            self.report_progress_of(node);
+        }
     }
 
     fn receive_view(&mut self, node: u32, entries: &[ViewEntry], now: Now) {
@@ -366,7 +361,8 @@ impl ReplicationEngine {
         let has_all = self.versions.has_all_from(node, &report.holds);
         if let Some(peer) = self.peers.get_mut(&node) {
             if !has_all {
-                peer.sync.note_gap();
+                let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node == node);
+                own.for_each(|(batch_log, seq)| peer.sync.note_gap(*batch_log, *seq));
             }
             if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
                 // From now on the member collects only with this node's consent, so later reports
@@ -383,54 +379,5 @@ impl ReplicationEngine {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
         self.report_progress_of(node);
-    }
-
-    fn answer(&mut self, keyspace: &Keyspace, node: u32, ask: &SyncRequest, now: Now) {
-        let Some(peer) = self.peers.get_mut(&node) else { return };
-        if peer.sync.server().wants_tombstones(ask) {
-            // The answer must include keys that were deleted since the round began, because the
-            // peer may not have pulled them before.
-            self.close_gc_epoch(keyspace, now);
-        }
-        let (view, slot_map) = (&self.view, self.view.slot_map());
-        let (group, is_in_my_group) = (slot_map.group_of(node), view.is_in_my_group(node));
-        let needed = self
-            .moves
-            .division()
-            .map(|_| slot_map.slots(|assignment| assignment.is_kept_by(group)));
-        // A group that is getting slots needs their ONCE tokens, even those that it wrote itself.
-        let gets_slots = slot_map.is_moving_to(group);
-        let withholds =
-            |writer| !is_in_my_group && !gets_slots && view.are_in_one_group(writer, node);
-        let Some(peer) = self.peers.get_mut(&node) else { return };
-        let known = AnswerContext {
-            keyspace,
-            needed: needed.as_ref(),
-            is_in_my_group,
-            withholds_tokens_of: &withholds,
-            holds: self.versions.holds(),
-            recent_merges: &self.recent_merges,
-            collector: &self.collector,
-            client_holds: None,
-            now_ms: now.wall_ms,
-        };
-        match peer.answer(ask, known) {
-            None => {}
-            Some(PreparedAnswer::Reply(reply)) => {
-                let frame = ControlMessage::Answer(SyncResponse { round: ask.round, what: reply })
-                    .to_frame();
-                peer.send_digests(self.outbound.batch_log().last(), frame);
-            }
-            Some(PreparedAnswer::States(states)) => {
-                // The states may contain undrained writes, which `may` has to cover.
-                self.drain(keyspace, now);
-                let frames = states.into_frames(ask.round, self.versions.may());
-                let last = self.outbound.batch_log().last();
-                self.outbound.note_sent(last);
-                if let Some(peer) = self.peers.get_mut(&node) {
-                    peer.send_states(last, frames);
-                }
-            }
-        }
     }
 }

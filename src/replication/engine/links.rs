@@ -255,8 +255,12 @@ impl ReplicationEngine {
         let entry =
             ViewEntry { boot_id: *boot_id, ..ViewEntry::member(*node, *incarnation, address) };
         self.admit(&entry, now);
+        let known = self.peers.get(node).map(|peer| (peer.replica(), peer.boot_id()));
+        if known != Some((Some(greeting.replica()), *boot_id)) {
+            self.second_round = SecondRound::AfterFirstRounds;
+        }
         self.peers.greeted(greeting, now);
-        self.second_round = SecondRound::AfterFirstRounds;
+        self.gate.note_contact();
     }
 }
 
@@ -340,6 +344,7 @@ impl ReplicationEngine {
     }
 
     fn send_view(&mut self) {
+        self.stalls.set_addresses(self.view.others().map(|entry| entry.address.clone()).collect());
         let frame = ControlMessage::View(self.view.entries()).to_frame();
         self.peers.send_latest_to_all(QueuedKind::View, &frame);
     }

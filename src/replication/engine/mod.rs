@@ -15,8 +15,10 @@
 //! without peers, the disk thread also ticks the engine.
 
 mod atomic_writes;
+mod catching_up;
 mod commands;
 mod disk;
+mod held_frames;
 mod housekeeping;
 mod identity;
 mod incoming;
@@ -26,6 +28,7 @@ mod packets;
 mod primary;
 mod recording;
 mod reports;
+mod rounds;
 mod rules;
 mod survivors;
 mod ticks;
@@ -55,6 +58,7 @@ use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use reports::Reported;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
 
@@ -78,6 +82,8 @@ pub struct ReplicationEngine {
     versions: Versions,
     ended_logs: EndedBatchLogs,
     merger: Merger,
+    /// The peers of which frames may be held.
+    holding: BTreeSet<u32>,
     recent_merges: RecentMerges,
     deferred_roots: DeferredRoots,
     second_round: SecondRound,
@@ -90,6 +96,8 @@ pub struct ReplicationEngine {
     moves: Moves,
     /// Decides whether clients are served.
     gate: Gate,
+    /// How long ago the data on disk had last changed when this node started.
+    downtime_ms: u64,
     notices: ServiceNotices,
     succession: Succession,
     recorder: EventRecorder,
@@ -132,6 +140,7 @@ impl ReplicationEngine {
             versions: Versions::default(),
             ended_logs: EndedBatchLogs::default(),
             merger: Merger::default(),
+            holding: BTreeSet::new(),
             recent_merges: RecentMerges::default(),
             deferred_roots: DeferredRoots::default(),
             second_round: SecondRound::default(),
@@ -141,6 +150,7 @@ impl ReplicationEngine {
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
+            downtime_ms: 0,
             notices: ServiceNotices::default(),
             succession: Succession::default(),
             recorder: EventRecorder::default(),
@@ -149,7 +159,7 @@ impl ReplicationEngine {
         };
         engine.restart_move_step();
         engine.report_collected();
-        engine.open_if_alone(now);
+        engine.review_gate(now);
         engine
     }
 
@@ -216,13 +226,15 @@ impl ReplicationEngine {
         } else if is_awaited {
             self.outbound.request_acks();
         }
+        self.skip_backlogs(keyspace, now);
+        self.release_frames(keyspace, now);
         self.receive_deferred_roots(keyspace, now);
         self.peers.advance_rounds(keyspace, now);
         if self.ticks.take_housekeeping(now) {
             self.run_housekeeping(keyspace, now);
         }
-        self.peers.begin_round(self.versions.holds(), now);
-        self.open_if_alone(now);
+        self.begin_round(now);
+        self.review_gate(now);
         self.advance_moves(keyspace, now);
         self.review_empty_start(now);
         self.send_notice(now);
@@ -269,7 +281,8 @@ impl ReplicationEngine {
             || self.identity.is_asking()
             || self.departure.is_some()
             || self.succession.is_bidding()
-            || self.peers.has_rounds()
+            || self.has_rounds()
+            || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
             || self.is_under_back_pressure()
@@ -317,7 +330,7 @@ impl ReplicationEngine {
             self.succession.note_stall(stalled_ms.min(unannounced_ms) > self.silent_ms());
         }
         if self.ticks.begin(now) {
-            self.gate.restart_wait(now);
+            self.gate.note_progress(now.mono_ms);
         }
         if keyspace.has_dirty() {
             self.ticks.pace_drain(self.settings().tick_ms);
@@ -362,6 +375,7 @@ impl ReplicationEngine {
             let context = BatchContext { keyspace, me, division, progress, now };
             let reports = VersionReports { identity, versions, view, peers };
             self.outbound.discard_confirmed(|within| reports.all_hold(within));
+            self.outbound.are_batches_held = peers.capabilities().all_read(Capability::HeldBatches);
             let needs_states =
                 keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
             let frames = self.outbound.drain(&context, extent, versions.may(), needs_states);

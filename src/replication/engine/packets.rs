@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, Now};
-use crate::wire::Packet;
+use crate::wire::{Packet, Service};
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
@@ -17,11 +17,17 @@ impl ReplicationEngine {
         let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
         match packet {
             Packet::Notice(notice) => {
+                if peer.service() == Service::Loading {
+                    self.second_round = SecondRound::AfterFirstRounds;
+                }
                 self.peers.noticed(node, notice);
-                self.second_round = SecondRound::AfterFirstRounds;
                 self.ticks.wake_soon();
             }
-            Packet::Marks(marks) => peer.marked(marks),
+            Packet::Marks(mut marks) => {
+                let needs = std::mem::take(&mut marks.needs);
+                peer.marked(marks);
+                self.hold_for(node, &needs);
+            }
             Packet::SlotMap(slot_map) => {
                 self.ticks.wake_soon();
                 self.learn_slot_map(keyspace, &slot_map);

@@ -34,13 +34,6 @@ struct Standing {
 }
 
 impl ReplicationEngine {
-    /// Serves clients if there is no other node to compare with, or none was reached in time.
-    pub(super) fn open_if_alone(&mut self, now: Now) {
-        let (is_alone, is_syncing) = (!self.peers.has_addresses(), self.peers.are_syncing());
-        let timeout_ms = self.settings().node_timeout_ms;
-        self.gate.open_without_peers(is_alone, is_syncing, timeout_ms, now);
-    }
-
     /// Sends this node's service notice to the peers if it has changed.
     pub(super) fn send_notice(&mut self, now: Now) {
         if let Some(frame) = self.notices.take_changed(self.gate.is_open(), now) {
@@ -188,7 +181,12 @@ impl ReplicationEngine {
             Some(_) => (drain_of(self.lacks_none_upto(node, peer)), drain_of(peer.holds(me))),
             None => (0, 0),
         };
-        Confirmed { node, is_in_my_group: self.view.is_in_my_group(node), has, keeps }
+        Confirmed {
+            node,
+            counts: self.view.is_in_my_group(node) && peer.is_connected(),
+            has,
+            keeps,
+        }
     }
 
     /// The batch of this node up to which a peer has all that it needs, at least in memory.

@@ -14,7 +14,7 @@ pub mod saving;
 
 pub use coverage::without_states;
 pub use replica_state::ReplicaState;
-pub(crate) use replica_state::{CannotResume, first_stamp};
+pub(crate) use replica_state::{CannotResume, Unfetched, first_stamp};
 
 use super::garbage::IncarnationStep;
 use super::progress::DrainProgress;

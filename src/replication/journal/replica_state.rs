@@ -40,13 +40,25 @@ pub struct ReplicaState {
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
     /// The encodings that all members have announced, so that a node which restarts while one is
-    /// away goes on using them. This number ends each record, unless it is 0.
+    /// away goes on using them. This number and the next field end each record, unless they are
+    /// empty.
     #[serde(skip)]
     pub(crate) common_encodings: u64,
+    #[serde(skip)]
+    pub(crate) unfetched: Unfetched,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
     pub(crate) stale_since_ms: Option<u64>,
+}
+
+/// What a node may lack although its version vectors do not show it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unfetched {
+    /// Whether the node has begun to fetch the data of its group, and has not finished.
+    pub(crate) is_partial: bool,
+    /// The members with which the node still has to compare itself.
+    pub(crate) nodes: Vec<u32>,
 }
 
 /// Why a node cannot continue with the data in its directory.
@@ -103,7 +115,11 @@ impl ReplicaState {
     }
 
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
-        if self.common_encodings != 0 {
+        if self.unfetched != Unfetched::default() {
+            payload.extend(
+                postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
+            );
+        } else if self.common_encodings != 0 {
             payload.extend(postcard::to_stdvec(&self.common_encodings).unwrap_or_default());
         }
         JournalRecord { kind, payload }
@@ -135,7 +151,8 @@ impl ReplicaState {
             (state.in_sync_replicas, rest) = postcard::take_from_bytes(rest).ok()?;
             (state.slot_map, rest) = SlotMap::take(rest)?;
         }
-        Some(ReplicaState { common_encodings: postcard::from_bytes(rest).unwrap_or(0), ..state })
+        (state.common_encodings, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        Some(ReplicaState { unfetched: postcard::from_bytes(rest).unwrap_or_default(), ..state })
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.

@@ -7,18 +7,19 @@
 //! Therefore a node announces ahead of each batch which of its keys multi-key commands have changed
 //! (`Marks`). The receivers remember these keys until all members have the batch. They do the
 //! same for the marked keys of an answer (see `recent_merges`). A node that writes to one of the
-//! keys meanwhile adds the current states of the others to its own batch, and marks them again.
+//! keys meanwhile says that its own batch *needs* the first one. A receiver that lacks it holds the
+//! later batch back, and asks for the states of the other keys unless they arrive soon
+//! (`engine::held_frames`).
 //!
-//! Nodes that keep writing to the same keys would send an ever growing set of states back and
-//! forth, for as long as confirmations lag. So the marks count how often a state has been
-//! forwarded, and a node discards it once it can have passed every node that keeps it.
+//! Earlier releases hold nothing back. While one is a member, a node adds the current states of the
+//! other keys to its batch, and marks them again. Only keys whose state was new to it make it do
+//! so, or a state that returns to its writer would echo for ever.
 //!
-//! A forwarded state also returns to its writer. If the writer's next write to that key forwarded
-//! the rest of the batch, which then returns to its writers, the echo would never end. So only keys
-//! whose state was new to a node make it forward the others.
+//! In both cases the marks count how often a state has been forwarded, and a node discards it once
+//! it can have passed every node that keeps it.
 
 use crate::wire::batch::DbKey;
-use crate::wire::{Marked, VersionVector};
+use crate::wire::{Marked, VersionVector, vector};
 use foldhash::fast::FixedState;
 use headcount_base::Name;
 use headcount_crdt::{Key, Tombstones};
@@ -31,6 +32,8 @@ const BYTES_MAX: usize = 4 << 20;
 /// States that were merged atomically.
 #[derive(Debug)]
 struct AtomicWrite {
+    /// Writes are numbered from 1.
+    number: u64,
     /// Upper bound of the states.
     within: VersionVector,
     deltas: Vec<Marked>,
@@ -41,8 +44,10 @@ struct AtomicWrite {
 #[derive(Debug, Default)]
 pub(crate) struct AtomicWrites {
     writes: VecDeque<AtomicWrite>,
-    /// For each key, the number of atomic writes that have a new state of it.
+    /// For each key, the number of atomic writes that have a new state of it, and that no batch
+    /// of this node has needed yet.
     keys: HashMap<DbKey, u32, FixedState>,
+    last: u64,
     bytes: usize,
 }
 
@@ -68,7 +73,8 @@ impl AtomicWrites {
         // In memory, a key takes several times as much as in a frame.
         let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + 4 * bytes;
         self.bytes += bytes;
-        self.writes.push_back(AtomicWrite { within, deltas, bytes });
+        self.last += 1;
+        self.writes.push_back(AtomicWrite { number: self.last, within, deltas, bytes });
         while self.bytes > BYTES_MAX {
             self.drop_first();
         }
@@ -84,6 +90,58 @@ impl AtomicWrites {
         while self.writes.front().is_some_and(|write| is_known(&write.within)) {
             self.drop_first();
         }
+    }
+
+    /// Returns the batches that a batch with the keys `written` needs. Later batches follow that
+    /// one, and do not name them again.
+    pub(crate) fn take_needs(&mut self, written: &[DbKey]) -> VersionVector {
+        let mut written: HashSet<&DbKey, FixedState> = written.iter().collect();
+        let mut needs = VersionVector::new();
+        for write in self.writes.iter_mut().rev() {
+            if write.deltas.iter().any(|marked| marked.is_new && written.contains(&marked.key)) {
+                vector::join(&mut needs, &write.within);
+                for marked in write.deltas.iter_mut().filter(|marked| marked.is_new) {
+                    marked.is_new = false;
+                    if release_key(&mut self.keys, &marked.key) {
+                        written.remove(&marked.key);
+                    }
+                }
+            }
+            if written.is_empty() {
+                break;
+            }
+        }
+        needs
+    }
+
+    /// The upper bound of the atomic writes after the one with the number `sent`.
+    pub(crate) fn bound_after(&self, sent: u64) -> VersionVector {
+        let mut bound = VersionVector::new();
+        self.after(sent).for_each(|write| vector::join(&mut bound, &write.within));
+        bound
+    }
+
+    /// Returns what a peer lacks that `has` the commands of these batches, and was `sent` the
+    /// atomic writes up to a number, which is raised. The result is that of
+    /// [`AtomicWrites::take_with`], and its upper bound.
+    pub(crate) fn lacked_by(
+        &self,
+        has: &VersionVector,
+        sent: &mut u64,
+    ) -> (BTreeMap<(DbKey, u8), Key>, VersionVector) {
+        let (mut lacked, mut bound) = (BTreeMap::<_, Key>::new(), VersionVector::new());
+        let later = self.after(std::mem::replace(sent, self.last));
+        for write in later.filter(|write| !vector::covers(has, &write.within)) {
+            vector::join(&mut bound, &write.within);
+            for Marked { key, state, hops, .. } in &write.deltas {
+                lacked.entry((key.clone(), hops + 1)).or_default().merge(state, Tombstones::KEEP);
+            }
+        }
+        (lacked, bound)
+    }
+
+    fn after(&self, number: u64) -> impl Iterator<Item = &AtomicWrite> {
+        self.writes.range(self.writes.partition_point(|write| write.number <= number)..)
     }
 
     /// Removes the atomic writes that have to be sent with the keys `written`: those with a
@@ -119,14 +177,16 @@ impl AtomicWrites {
     fn release(&mut self, write: &AtomicWrite) {
         self.bytes -= write.bytes;
         for Marked { key, .. } in write.deltas.iter().filter(|marked| marked.is_new) {
-            if let Some(count) = self.keys.get_mut(key) {
-                *count -= 1;
-                if *count == 0 {
-                    self.keys.remove(key);
-                }
-            }
+            release_key(&mut self.keys, key);
         }
     }
+}
+
+/// Counts one atomic write less for a key, and returns whether that was the last.
+fn release_key(keys: &mut HashMap<DbKey, u32, FixedState>, key: &DbKey) -> bool {
+    let Some(count) = keys.get_mut(key) else { return true };
+    *count -= 1;
+    *count == 0 && keys.remove(key).is_some()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use super::baselines::Baselines;
 use super::dropped_baselines::DroppedBaselines;
 use super::shared_batches::SharedBatches;
+use crate::timeline::Timeline;
 use crate::wire::EncodedFrame;
 use crate::wire::batch::DbKey;
 use headcount_base::{Name, Stamp};
@@ -11,6 +12,9 @@ use headcount_store::Baseline;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
+
+/// The time between two batches of which the log remembers when they were drained.
+const DROPPED_STEP_MS: u64 = 250;
 
 /// A drained batch that is still in the window.
 #[derive(Debug)]
@@ -21,6 +25,8 @@ struct RetainedBatch {
     /// Every local write up to this stamp is in this batch or an earlier one.
     upto: Stamp,
     drained_ms: u64,
+    /// The size of all earlier batches of this boot, as they are sent.
+    offset: u64,
     frames: BatchFrames,
     /// The frames for nodes of other groups; `None` if they get the whole batch.
     remote: Option<BatchFrames>,
@@ -119,7 +125,13 @@ pub(crate) struct BatchLog {
     /// Of the batches that left the window before all members had them, an early one and the latest
     /// one.
     dropped_unconfirmed: [ConfirmedPrefix; 2],
+    /// When these batches were drained.
+    dropped_times: Timeline,
     kept: VecDeque<RetainedBatch>,
+    /// The offset of the next batch.
+    end_offset: u64,
+    /// The last batch with a multi-key command, or with a part of one.
+    last_marked: u64,
     bytes: usize,
     /// Number of the last drain that has finished.
     finished: u64,
@@ -189,6 +201,21 @@ impl BatchLog {
         self.bytes
     }
 
+    /// The size of the kept batches from `seq` on, as they are sent.
+    pub(crate) fn sent_bytes_from(&self, seq: u64) -> u64 {
+        self.at(seq.max(self.first_kept())).map_or(0, |kept| self.end_offset - kept.offset)
+    }
+
+    /// Records that the next batch has a multi-key command, or a part of one.
+    pub(super) fn note_marked(&mut self) {
+        self.last_marked = self.last + 1;
+    }
+
+    /// Whether a batch from `seq` on has a multi-key command, or a part of one.
+    pub(crate) fn has_marks_from(&self, seq: u64) -> bool {
+        self.last_marked >= seq
+    }
+
     /// The prefix of this batch log that all members have confirmed.
     pub(crate) fn confirmed(&self) -> ConfirmedPrefix {
         self.confirmed
@@ -209,8 +236,18 @@ impl BatchLog {
         if remote.as_ref().is_none_or(|remote| !remote.is_empty) {
             self.shared.push(seq);
         }
-        let kept =
-            RetainedBatch { seq, finished, upto, drained_ms: now_ms, frames, remote, baselines };
+        let offset = self.end_offset;
+        self.end_offset += frames.bytes() as u64;
+        let kept = RetainedBatch {
+            seq,
+            offset,
+            finished,
+            upto,
+            drained_ms: now_ms,
+            frames,
+            remote,
+            baselines,
+        };
         self.bytes += kept.bytes();
         self.kept.push_back(kept);
     }
@@ -259,7 +296,15 @@ impl BatchLog {
             } else {
                 self.dropped_baselines.note(front.seq, &front.baselines, possible_ends, notes_max);
                 self.dropped_unconfirmed[1] = prefix;
+                let noted = self.dropped_times.last();
+                if noted.is_none_or(|(_, at_ms)| front.drained_ms >= at_ms + DROPPED_STEP_MS) {
+                    self.dropped_times.push(front.seq, front.drained_ms);
+                }
             }
+        }
+        match all_have.saturating_add(1) {
+            lacked if lacked < self.first_kept() => self.dropped_times.drop_before(lacked),
+            _ => self.dropped_times = Timeline::default(),
         }
         self.dropped_baselines.discard_if_confirmed(all_have);
     }
@@ -340,10 +385,13 @@ impl BatchLog {
 
     /// Describes the batches after `seq`, for a peer that has confirmed only those up to `seq`.
     pub(crate) fn unconfirmed(&self, seq: u64) -> Unconfirmed {
+        let (lacked, times) = (seq.saturating_add(1), &self.dropped_times);
+        let dropped_ms =
+            times.upto(lacked).or(times.after(seq)).filter(|_| lacked < self.first_kept());
         Unconfirmed {
             batches: self.last.saturating_sub(seq),
             deltas: self.later(seq).map(|kept| kept.baselines.len() as u64).sum(),
-            since_ms: self.later(seq).next().map(|kept| kept.drained_ms),
+            since_ms: dropped_ms.or(self.later(seq).next().map(|kept| kept.drained_ms)),
         }
     }
 
@@ -385,88 +433,4 @@ impl RetainedBatch {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use headcount_crdt::Delta;
-
-    fn own(added: u64) -> LocalContribution {
-        LocalContribution { added: added.into(), ..LocalContribution::default() }
-    }
-
-    fn frames() -> BatchFrames {
-        BatchFrames { marks: None, batch: EncodedFrame::new(2, vec![0; 100]), is_empty: false }
-    }
-
-    /// Adds batch `n`, in which this node increments one key from `n - 1` to `n`.
-    fn push(batch_log: &mut BatchLog, n: u64) {
-        let mut baselines = Baselines::default();
-        baselines.note(0, b"hot", &Baseline { own: own(n - 1), since: Stamp(n) }, &Delta::Removed);
-        batch_log.push(n, Stamp(n), (frames(), None), baselines);
-        batch_log.finish_drain(n);
-    }
-
-    #[test]
-    fn what_overflows_for_one_dead_peer_is_bounded() {
-        let mut batch_log = BatchLog::default();
-        for n in 1..=20_000 {
-            push(&mut batch_log, n);
-            // One peer was sent three batches and died; another has all but the last.
-            batch_log.trim(&[0..=3, n - 1..=n], 1_000, 1_000_000);
-        }
-        assert_eq!(batch_log.dropped_baselines.count(), 4);
-        for upto in 0..=3 {
-            assert_eq!(batch_log.as_of(0, b"hot", upto), AsOf::Was(own(upto)));
-        }
-        assert_eq!(batch_log.as_of(0, b"hot", 19_999), AsOf::Was(own(19_999)));
-        assert_eq!(batch_log.as_of(0, b"hot", 20_000), AsOf::Unchanged);
-        assert_eq!(batch_log.as_of(0, b"cold", 0), AsOf::Unchanged);
-        let baselines = batch_log.baselines_after(2);
-        let before = Baseline { own: own(2), since: Stamp(3) };
-        assert_eq!(
-            baselines.into_iter().collect::<Vec<_>>(),
-            [((0, Name::from_slice(b"hot")), (3, before))]
-        );
-        batch_log.trim(&[20_000..=20_000], 1_000, 1_000_000);
-        assert_eq!((batch_log.dropped_baselines.count(), batch_log.bytes()), (0, 0));
-    }
-
-    /// Adds a batch that increments `members` new fields of one key.
-    fn push_members(batch_log: &mut BatchLog, n: u64, members: u64) {
-        let mut own = LocalContribution::default();
-        let names = (0..members).map(|member| format!("member:{n}:{member}"));
-        names.for_each(|name| {
-            own.note_member(Kind::Hash, name.as_bytes(), &LocalContribution::default())
-        });
-        let mut baselines = Baselines::default();
-        baselines.note(0, b"hot", &Baseline { own, since: Stamp(n) }, &Delta::Removed);
-        batch_log.push(n, Stamp(n), (frames(), None), baselines);
-        batch_log.finish_drain(n);
-    }
-
-    #[test]
-    fn what_is_noted_of_members_is_bounded_too() {
-        let mut batch_log = BatchLog::default();
-        for n in 1..=100 {
-            push_members(&mut batch_log, n, 100);
-            batch_log.trim(&[0..=0], 100_000, 1_000);
-            assert!(batch_log.bytes() <= 100_000);
-        }
-        assert!(batch_log.later(0).count() < 10, "what is noted counts");
-        assert!(batch_log.dropped_baselines.count() <= 1_100);
-        assert!(batch_log.incomplete_from(0).is_some(), "and what is not noted is known");
-    }
-
-    #[test]
-    fn a_batch_confirms_what_was_drained_before_it_and_no_more() {
-        let mut batch_log = BatchLog::default();
-        batch_log.finish_drain(4);
-        push(&mut batch_log, 5);
-        push(&mut batch_log, 8);
-        assert_eq!([0, 1, 2].map(|seq| batch_log.drain_of(seq)), [4, 5, 8]);
-        batch_log.finish_drain(9);
-        assert_eq!(batch_log.drain_of(2), 9);
-        let mut fresh = BatchLog::default();
-        push(&mut fresh, 10);
-        assert_eq!(fresh.drain_of(0), 0, "no drain of the earlier batch log");
-    }
-}
+mod tests;

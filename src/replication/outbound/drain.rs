@@ -111,13 +111,16 @@ impl Outbound {
         };
         let stamp = keyspace.stamp(now_ms);
         let mut draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
-        let (mut frames, mut has_changes, mut splits_command) = (Vec::new(), false, false);
+        let (mut frames, mut has_changes, mut split) = (Vec::new(), false, Vec::new());
         keyspace.drain(target, extent, &mut |drained| {
             has_changes = true;
             if !needs_states {
                 return;
             }
-            splits_command |= self.atomic_writes.concerns(drained.db, drained.name);
+            if self.atomic_writes.concerns(drained.db, drained.name) && !is_planted!(ForwardedAlone)
+            {
+                split.push((drained.db, Name::from_slice(drained.name)));
+            }
             draft.add(drained);
             context.progress.set_encoding_bytes(draft.states.deltas.bytes());
             if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
@@ -128,7 +131,15 @@ impl Outbound {
         });
         // Multi-key commands cannot be blocked while a script runs.
         let is_whole = extent == DrainExtent::Whole;
-        if splits_command && is_whole {
+        if !split.is_empty() && self.are_batches_held {
+            let needs = self.atomic_writes.take_needs(&split);
+            if let Some((division, states)) = &mut draft.remote
+                && split.iter().any(|(db, name)| division.is_remote(*db, name))
+            {
+                states.marks.needs.clone_from(&needs);
+            }
+            draft.states.marks.needs = needs;
+        } else if !split.is_empty() && is_whole {
             self.complete_commands(context, &mut draft, may);
         }
         // The log needs even an empty batch: its number tells which states precede a deletion.
@@ -147,9 +158,6 @@ impl Outbound {
         draft: &mut Draft<'_>,
         may: &VersionVector,
     ) {
-        if is_planted!(ForwardedAlone) {
-            return;
-        }
         let keyspace = context.keyspace;
         let _blocked = keyspace.merge_together();
         let target = DrainTarget::Peers { now_ms: context.now.wall_ms };

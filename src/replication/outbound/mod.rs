@@ -10,6 +10,7 @@ mod baselines;
 mod batch_log;
 mod drain;
 mod dropped_baselines;
+mod round_cost;
 mod shared_batches;
 
 use super::settings::ReplicationSettings;
@@ -24,6 +25,7 @@ use std::ops::RangeInclusive;
 
 pub(crate) use batch_log::{AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed};
 pub(crate) use drain::BatchContext;
+pub(crate) use round_cost::is_round_cheaper;
 
 /// This node's batch log, and what is needed to write it.
 #[derive(Debug, Default)]
@@ -32,6 +34,8 @@ pub(crate) struct Outbound {
     /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
     atomic_writes: AtomicWrites,
+    /// Whether all members hold a batch back until they have the commands that it needs.
+    pub(crate) are_batches_held: bool,
     /// The keys that multi-key commands have changed in the latest batches.
     atomic_keys: Vec<DbKey>,
 }
@@ -39,6 +43,10 @@ pub(crate) struct Outbound {
 impl Outbound {
     pub(crate) fn batch_log(&self) -> &BatchLog {
         &self.batch_log
+    }
+
+    pub(crate) fn atomic_writes(&self) -> &AtomicWrites {
+        &self.atomic_writes
     }
 
     /// Begins a new batch log, or continues that of an earlier boot after its batch `last`. All
@@ -128,6 +136,9 @@ impl Outbound {
             deltas: deltas.count(),
         };
         let frame = self.buffers.encode(KIND_BATCH, deltas, &head);
+        if marks.shows_commands() {
+            self.batch_log.note_marked();
+        }
         let (marks, is_empty) = (marks.into_frame(head.seq), head.deltas == 0);
         let frames = BatchFrames { marks, batch: frame.clone(), is_empty };
         let remote = remote.map(|(_, MarkedStates { deltas, marks })| {

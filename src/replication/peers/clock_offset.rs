@@ -105,6 +105,7 @@ mod tests {
     fn half_of_the_round_trip_is_taken_off() {
         let mut offset = ClockOffset::default();
         let ack = Ack {
+            written: Default::default(),
             epoch: 0,
             delivered: 0,
             held: 0,
@@ -127,7 +128,16 @@ mod tests {
         let mut heard_ms = |wall_ms, echo_wall_ms, here_ms| {
             let (epoch, delivered, held, echo_age_ms) = (0, 0, 0, 0);
             let durable = TrailingField(0);
-            let ack = Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable };
+            let ack = Ack {
+                written: Default::default(),
+                epoch,
+                delivered,
+                held,
+                wall_ms,
+                echo_wall_ms,
+                echo_age_ms,
+                durable,
+            };
             let now = Now::new(here_ms, here_ms);
             offset.note(&ack, now);
             offset.peer_ms(now)
@@ -149,7 +159,16 @@ mod tests {
             let (epoch, delivered, held) = (0, 0, 0);
             let (echo_wall_ms, echo_age_ms) = (sent_ms, 0);
             let durable = TrailingField(0);
-            let ack = Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable };
+            let ack = Ack {
+                written: Default::default(),
+                epoch,
+                delivered,
+                held,
+                wall_ms,
+                echo_wall_ms,
+                echo_age_ms,
+                durable,
+            };
             offset.note(&ack, Now::new(sent_ms + trip_ms, sent_ms));
             offset.offset_ms()
         };

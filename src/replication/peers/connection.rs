@@ -1,6 +1,8 @@
 //! The connections between this node and a peer: one that this node dialled, on which it sends, and
 //! one that the peer dialled.
 
+use super::HeldFrames;
+use super::backlog::Backlog;
 use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
@@ -39,6 +41,9 @@ pub(crate) struct OutgoingLink {
     report_due_ms: u64,
     /// The last batch for which the peer was asked for an acknowledgement.
     requested: u64,
+    /// The number of the last atomic write that the peer was sent on its request.
+    pub(super) sent_commands: u64,
+    backlog: Backlog,
     /// When the connection was opened (monotonic ms).
     since_ms: u64,
 }
@@ -59,6 +64,11 @@ pub(crate) struct IncomingLink {
     duplicate_ms: Option<u64>,
     /// The marks that have arrived for the next batch or answer.
     marks: Option<Marks>,
+    pub(super) held: HeldFrames,
+    /// Whether a version report has arrived.
+    pub(super) has_reported: bool,
+    /// When a batch or a part of a frame last arrived (monotonic ms).
+    pub(super) data_ms: Option<u64>,
 }
 
 /// A queued frame, which is sent after the batches up to `after_seq`.
@@ -92,6 +102,9 @@ impl IncomingLink {
             pieces: 0,
             duplicate_ms: None,
             marks: None,
+            held: HeldFrames::default(),
+            has_reported: false,
+            data_ms: None,
         }
     }
 
@@ -158,6 +171,8 @@ impl OutgoingLink {
             ack_due_ms: 0,
             report_due_ms: 0,
             requested: 0,
+            sent_commands: 0,
+            backlog: Backlog::default(),
             since_ms: now.mono_ms,
         }
     }
@@ -226,10 +241,9 @@ impl OutgoingLink {
         epoch: u32,
         last: u64,
     ) -> Option<EncodedFrame> {
-        // Batches that were dropped from the window are skipped. The peer notices the gap, unless
-        // they were all empty for it.
+        // A peer that has missed a batch needs a round, which also brings the ones that are kept.
         if batch_log.empty_until(self.next_seq - 1, reader) + 1 < batch_log.first_kept() {
-            (self.next_seq, self.is_marked) = (batch_log.first_kept(), false);
+            self.skip_to(batch_log.first_kept().max(last.min(batch_log.last())));
         }
         let is_due =
             |queued: &QueuedFrame| queued.after_seq < self.next_seq && queued.after_seq <= last;
@@ -259,6 +273,18 @@ impl OutgoingLink {
         let frame = batch_log.frame(first, reader)?;
         self.note_sent(first);
         Some(frame)
+    }
+
+    /// Leaves out the batches before `seq`. The peer notices the gap, and closes it by a round.
+    pub(crate) fn skip_to(&mut self, seq: u64) {
+        if seq > self.next_seq {
+            (self.next_seq, self.is_marked) = (seq, false);
+        }
+    }
+
+    /// Returns the next batch to send, if it has just been found to begin a long backlog.
+    pub(crate) fn long_backlog(&mut self, batch_log: &BatchLog, now: Now) -> Option<u64> {
+        self.backlog.is_long(batch_log, self.next_seq, now).then_some(self.next_seq)
     }
 
     fn note_sent(&mut self, seq: u64) {

@@ -87,6 +87,11 @@ impl DialScheduler {
         self.targets.values_mut().filter(waits).for_each(|target| target.next_ms = 0);
     }
 
+    /// The addresses, each with the node that was last known to answer there.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (&str, Option<u32>)> {
+        self.targets.iter().map(|(address, target)| (address.as_str(), target.node))
+    }
+
     /// Whether there are no addresses to dial.
     pub(crate) fn is_empty(&self) -> bool {
         self.targets.is_empty()

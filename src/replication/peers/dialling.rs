@@ -31,6 +31,12 @@ impl PeerTable {
         !self.dials.is_empty()
     }
 
+    /// Whether the nodes at all addresses are connected, except at this node's `own`.
+    pub(crate) fn has_reached_all_addresses(&self, own: &str) -> bool {
+        let is_up = |node| self.get(&node).is_some_and(PeerState::is_up);
+        self.dials.nodes().all(|(address, node)| address == own || node.is_some_and(is_up))
+    }
+
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection
     /// to it is open.
     pub(crate) fn take_dials(&mut self, now: Now) -> Vec<Dial> {

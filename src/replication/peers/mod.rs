@@ -4,11 +4,14 @@
 //! Rule R2: a version report is queued after all batches that were drained before it, on the same
 //! connection ([`PeerState::acknowledge`]).
 
+mod backlog;
 mod clock_offset;
 mod clocks;
 mod connection;
 mod dial_scheduler;
 mod dialling;
+mod freshness;
+mod held_frames;
 mod member_capabilities;
 mod peer;
 mod position;
@@ -17,6 +20,7 @@ mod rounds;
 
 pub use clock_offset::ClockOffset;
 pub(crate) use connection::QueuedKind;
+pub(crate) use held_frames::{HeldFrame, HeldFrames};
 pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 
@@ -223,6 +227,13 @@ impl PeerTable {
     /// Asks the owner of the sockets to close these connections.
     pub(crate) fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
         self.closings.extend(links.into_iter().map(|link| (link, why.to_owned())));
+    }
+
+    /// Closes the connection on which a node sends.
+    pub(crate) fn close_incoming(&mut self, node: u32, why: &str) {
+        let Some(peer) = self.get_mut(&node) else { return };
+        let link = peer.link_in().inspect(|link| _ = peer.closed(*link));
+        self.close(link, why);
     }
 
     /// Returns the connections to close, each with the reason for the log.

@@ -1,11 +1,13 @@
 //! What this node knows about one other node, and the connections to and from it.
 
+mod catching_up;
 mod sending;
 mod standings;
 mod status;
 
 use super::clocks::PeerClock;
 use super::connection::{IncomingLink, OutgoingLink};
+use super::freshness::Freshness;
 use super::position::PeerPosition;
 use super::remote::OwedReports;
 use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
@@ -56,6 +58,9 @@ pub(crate) struct PeerState {
     pub(crate) has_sent_view: bool,
     position: PeerPosition,
     version_report: Option<ArrivedReport>,
+    /// Upper bound of the peer's state at the first report of its current boot.
+    first_bound: Option<VersionVector>,
+    pub(crate) freshness: Freshness,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.
     has_reported_collected: bool,
@@ -143,11 +148,6 @@ impl PeerState {
         self.out.is_some() && self.has_sent_frame()
     }
 
-    /// Whether an anti-entropy round with the peer is due, and can begin.
-    pub(crate) fn is_round_due(&self) -> bool {
-        self.sync.is_due() && self.is_up()
-    }
-
     fn has_sent_frame(&self) -> bool {
         self.incoming.as_ref().is_some_and(IncomingLink::is_used)
     }
@@ -170,6 +170,7 @@ impl PeerState {
     /// durable.
     pub(crate) fn note_lost_data(&mut self) {
         self.kept = 0;
+        self.sync.set_acquainted(false);
     }
 
     /// Whether the connected boot of the peer started from an older disk than `boot_id` has left
@@ -221,7 +222,9 @@ impl PeerState {
         self.standings = Standings::default();
         self.position.note_restart();
         let links = self.hang_up();
-        self.sync.clear_gap_keys();
+        self.sync.note_restart();
+        self.freshness.note_restart();
+        self.first_bound = None;
         links
     }
 
@@ -238,7 +241,7 @@ impl PeerState {
         let old = self.out.replace(OutgoingLink::new(link, address, next_seq, now));
         // Questions on the old connection may not have arrived.
         self.sync.interrupt();
-        self.sync.request_round();
+        self.held_mut().into_iter().for_each(|held| held.is_asked = false);
         old.map(|old| old.link())
     }
 
@@ -254,7 +257,6 @@ impl PeerState {
         self.met.clone_from(&greeting.met);
         self.heard_ms = Some(now.mono_ms);
         self.sync.interrupt();
-        self.sync.request_round();
         old.map(|old| old.link())
     }
 
@@ -272,6 +274,7 @@ impl PeerState {
     /// Detaches both connections with the peer, and returns them for closing.
     pub(crate) fn hang_up(&mut self) -> Vec<LinkId> {
         self.sync.interrupt();
+        self.sync.abandon_round();
         let out = self.out.take().map(|out| out.link());
         out.into_iter().chain(self.incoming.take().map(|incoming| incoming.link())).collect()
     }
@@ -332,8 +335,7 @@ impl PeerState {
             self.bytes_in += bytes;
             self.heard_ms = Some(now.mono_ms);
             if incoming.note_bytes() {
-                // The answer that the round waits for is in this frame or after it.
-                self.sync.extend_wait(now);
+                self.note_data(now);
             }
         }
     }
@@ -363,6 +365,10 @@ impl PeerState {
         let met_digest = boots_digest(report.met.iter().copied());
         let mut ahead = vector::beyond(&report.holds, holds);
         vector::join(&mut ahead, &report.may);
+        self.first_bound.get_or_insert_with(|| {
+            report.holds.clone().into_iter().chain(report.may.clone()).collect()
+        });
+        self.incoming.iter_mut().for_each(|incoming| incoming.has_reported = true);
         let (at_ms, held) = (now.mono_ms, (me, report.holds.get(&me).copied().unwrap_or(0)));
         self.version_report = Some(ArrivedReport { report, at_ms, held, met_digest, ahead });
         is_first

@@ -3,24 +3,55 @@
 use super::PeerTable;
 use super::peer::{ArrivedReport, PeerState};
 use crate::caller::Now;
-use crate::settings::ReplicationSettings;
-use crate::wire::VersionVector;
-use crate::wire::batch::{AnswerKind, StatesHead};
+use crate::capabilities::Capability;
+use crate::settings::{PageSize, ReplicationSettings};
+use crate::wire::batch::StatesHead;
+use crate::wire::{Service, VersionVector};
 use headcount_base::Replica;
 use headcount_store::Keyspace;
+
+/// A round waits while the kept batches of any peer arrive at shorter intervals than this.
+const REPLAY_PAUSE_MS: u64 = 1_000;
 
 impl PeerTable {
     /// Begins a round that is due, if none is in progress. Two rounds at once would pull the same
     /// states twice. `holds` is what this node has of each batch log.
-    pub(crate) fn begin_round(&mut self, holds: &VersionVector, now: Now) {
-        if self.are_syncing() || now.mono_ms < self.rounds_from_ms {
+    pub(crate) fn begin_round(
+        &mut self,
+        holds: &VersionVector,
+        (is_serving, page): (bool, PageSize),
+        now: Now,
+    ) {
+        self.values_mut().for_each(|peer| peer.sync.note_held(holds));
+        if self.are_syncing() || now.mono_ms < self.rounds_from_ms || !self.has_rounds(is_serving) {
             return;
         }
-        let due = self.of_nodes.values_mut().filter(|peer| peer.is_round_due());
-        let Some(peer) = due.min_by_key(|peer| peer.sync.last_round_ms()) else { return };
-        self.counts.rounds += 1;
-        let question = peer.sync.begin_round(self.counts.rounds, holds.clone(), now);
-        peer.send(question);
+        // A round would bring again what is on its way, or what a suspended round has brought.
+        let replayed_ms = self.values().filter_map(PeerState::replayed_ms).max();
+        let is_replaying = replayed_ms.is_some_and(|at_ms| now.mono_ms < at_ms + REPLAY_PAUSE_MS);
+        let may_resume = self.values().any(|peer| peer.sync.is_suspended());
+        let may_begin = |peer: &PeerState| {
+            peer.sync.is_urgent() || !(is_replaying || may_resume && peer.is_new_link(now))
+        };
+        let due = self.iter().filter(|(_, peer)| peer.is_round_due(is_serving) && may_begin(peer));
+        let rank = |it: &PeerState| {
+            (!it.sync.is_suspended(), it.sync.last_round_ms(), it.service() == Service::Loading)
+        };
+        let Some(first) = due.min_by_key(|(_, peer)| rank(peer)).map(|(node, _)| *node) else {
+            return;
+        };
+        for (node, peer) in &mut self.of_nodes {
+            if *node != first {
+                peer.sync.abandon_round();
+            } else if peer.sync.is_suspended() {
+                peer.sync.resume_round(now);
+            } else {
+                self.counts.rounds += 1;
+                let page = peer.knows(Capability::Transfers).then_some(page);
+                let questions = peer.sync.begin_round(self.counts.rounds, holds.clone(), page, now);
+                questions.into_iter().for_each(|question| peer.send(question));
+            }
+        }
     }
 
     /// Requests a round with a peer that begins later than `now`.
@@ -29,14 +60,15 @@ impl PeerTable {
         self.get_mut(&node).into_iter().for_each(|peer| peer.sync.request_round());
     }
 
-    /// Whether a round is in progress, or can begin.
-    pub(crate) fn has_rounds(&self) -> bool {
-        self.values().any(|peer| peer.sync.is_pulling() || peer.is_round_due())
+    /// Whether a round is in progress, or due.
+    pub(crate) fn has_rounds(&self, is_serving: bool) -> bool {
+        self.values().any(|peer| peer.sync.is_pulling() || peer.is_round_due(is_serving))
     }
 
     /// Requests a round with one peer, if any is wanted. This is called every `every_ms`.
     ///
-    /// A peer that has writes which no batch will bring here is asked every `sync_interval_ms`.
+    /// A peer that has writes which no batch will bring here is asked on each connection, and
+    /// then every `sync_interval_ms`.
     /// Otherwise nothing is known to be missing, and a round only scrubs. Peers of this node's
     /// group come first, because only they have its keys.
     pub(crate) fn plan_round(
@@ -51,7 +83,9 @@ impl PeerTable {
         };
         let scrubs = self.values().all(|peer| has_rested(peer, settings.scrub_interval_ms));
         let is_wanted = |peer: &PeerState| {
-            has_rested(peer, settings.sync_interval_ms) && self.has_missed_writes(peer, holds)
+            let is_first = Some(peer.sync.last_round_ms()) <= peer.link_since_ms();
+            (is_first || has_rested(peer, settings.sync_interval_ms))
+                && self.has_missed_writes(peer, holds, now)
         };
         let wanted = self.iter().filter(|(_, peer)| peer.is_up() && (scrubs || is_wanted(peer)));
         let first =
@@ -63,12 +97,9 @@ impl PeerTable {
 
     /// Whether a peer may have more than this node `holds` of a batch log that does not arrive
     /// here, because it has ended or its writer is not connected.
-    fn has_missed_writes(&self, peer: &PeerState, holds: &VersionVector) -> bool {
+    fn has_missed_writes(&self, peer: &PeerState, holds: &VersionVector, now: Now) -> bool {
         let Some(ArrivedReport { ahead, .. }) = peer.version_report() else { return false };
-        let arrives = |batch_log: Replica| {
-            let writer = self.get(&batch_log.node);
-            writer.is_some_and(|writer| writer.is_up() && writer.replica() == Some(batch_log))
-        };
+        let arrives = |it| self.arrives(it) || self.may_arrive_soon(it, peer, now);
         // A round with another group does not raise `holds`, but need not be repeated either.
         let held = |batch_log| {
             holds.get(batch_log).max(peer.sync.pulled_upto().get(batch_log)).copied().unwrap_or(0)
@@ -76,23 +107,50 @@ impl PeerTable {
         ahead.iter().any(|(batch_log, seq)| *seq > held(batch_log) && !arrives(*batch_log))
     }
 
-    /// Records that the states of a peer's answer are merged, and asks the next questions. If this
-    /// ends the round, returns what the peer held when it began: this node holds it now.
-    pub(crate) fn states_merged(
-        &mut self,
-        node: u32,
-        head: &StatesHead,
-        now: Now,
-    ) -> Option<VersionVector> {
-        let peer = self.of_nodes.get_mut(&node)?;
-        if !matches!(head.of, AnswerKind::Named { .. }) {
+    /// Whether the writer of a batch log is connected.
+    pub(crate) fn arrives(&self, batch_log: Replica) -> bool {
+        self.get(&batch_log.node).is_some_and(|it| it.is_up() && it.replica() == Some(batch_log))
+    }
+
+    /// Whether the writer of a batch log is likely to connect soon, because a `peer` that reaches
+    /// it has just done so.
+    pub(crate) fn may_arrive_soon(&self, batch_log: Replica, peer: &PeerState, now: Now) -> bool {
+        self.get(&batch_log.node).is_some_and(|writer| !writer.is_up())
+            && peer.is_new_link(now)
+            && (peer.reaches(batch_log.node) || !peer.has_reported_on_link())
+    }
+
+    /// Records that the states of a peer's answer are merged, and asks the next questions.
+    pub(crate) fn states_merged(&mut self, node: u32, head: &StatesHead, now: Now) {
+        let Some(peer) = self.of_nodes.get_mut(&node) else { return };
+        if head.round != 0 {
             self.counts.keys_pulled += u64::from(head.states);
         }
         let questions = peer.sync.merged(head, now);
         questions.into_iter().for_each(|question| peer.send(question));
-        let finished = peer.sync.finish_round(now)?;
+    }
+
+    /// Ends the round with a peer if it is complete, and returns what the peer held when it began:
+    /// this node holds it now.
+    pub(crate) fn finish_round(&mut self, node: u32, now: Now) -> Option<VersionVector> {
+        let finished = self.get_mut(&node)?.sync.finish_round(now)?;
         self.counts.full_resyncs += u64::from(finished.pulled_all);
         Some(finished.held)
+    }
+
+    /// Records that a round with a peer of this group has brought the writes of the nodes that only
+    /// the peer reaches.
+    pub(crate) fn note_relayed(&mut self, by: u32) {
+        let Some((peer, began_ms)) =
+            self.get(&by).and_then(|it| Some((it, it.sync.compared_ms()?)))
+        else {
+            return;
+        };
+        let cut_off =
+            self.iter().filter(|(node, it)| it.link_in().is_none() && peer.reaches(**node));
+        for node in cut_off.map(|(node, _)| *node).collect::<Vec<_>>() {
+            self.get_mut(&node).into_iter().for_each(|it| it.freshness.note_complete(began_ms));
+        }
     }
 
     /// Takes those steps of rounds that need no answer.
@@ -105,8 +163,9 @@ impl PeerTable {
 
     /// Gives up stalled rounds, and returns false if there are none. Time before `woke_ms`, when
     /// this node itself was stalled, does not count.
-    pub(crate) fn give_up_stalled_rounds(&mut self, woke_ms: u64) -> bool {
+    pub(crate) fn give_up_stalled_rounds(&mut self, woke_ms: u64, now: Now) -> bool {
         self.values_mut().fold(false, |any, peer| {
+            peer.sync.discard_unused(peer.is_up(), now);
             let heard_ms = peer.heard_ms();
             any | peer.sync.give_up_if_stalled(heard_ms, woke_ms)
         })

@@ -1,5 +1,6 @@
 //! Decides whether this node serves clients and whether it is the primary, and tells its peers.
 
+mod catch_up;
 mod notices;
 mod primary_role;
 mod readiness;
@@ -8,7 +9,7 @@ mod succession;
 
 pub(crate) use notices::ServiceNotices;
 pub use primary_role::PrimaryRole;
-pub(crate) use readiness::Gate;
 pub use readiness::Readiness;
+pub(crate) use readiness::{ALONE, Gate, LocalData};
 pub use stalls::{BUSY_TIMEOUTS, KEEPALIVE_MS, Stalls};
 pub(crate) use succession::{GroupFacts, PeerFacts, Succession};

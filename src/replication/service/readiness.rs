@@ -1,25 +1,31 @@
 //! Decides whether the node serves clients.
 //!
-//! A node that starts without its state first compares itself with a peer. Otherwise it would show
-//! counts that lack writes, and count in key incarnations that have expired on other nodes. A node
-//! that has kept its state compares itself with a peer as well: others may have written since, and
-//! they may hold writes that this node has lost in a crash. But no node refuses clients for long.
-//! One that can reach no peer serves what it has.
+//! A node that starts first catches up with its peers. Otherwise it would show counts that lack
+//! writes, and count in key incarnations that have expired on other nodes. It waits for as long as
+//! it makes progress. One that can reach no peer serves what it has.
 
+use super::catch_up::Estimator;
 use crate::caller::Now;
+use crate::wire::CatchUp;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The reason for which a node without peers serves clients. It is not logged, since such a node
 /// never waits.
-const ALONE: &str = "no other node is known";
-/// Longest time for which a node that has kept its state waits for a peer.
-const COMPARED_WITHIN_MS: u64 = 1_000;
+pub(crate) const ALONE: &str = "no other node is known";
+/// Longest time for which a node that has kept its state waits while no peer answers a dial.
+const ANSWERED_WITHIN_MS: u64 = 1_000;
+/// A node with a part of the data waits for this many times `cluster-node-timeout`.
+const PARTIAL_TIMEOUTS: u64 = 6;
+/// A node counts as current while writes take no longer than this to arrive.
+const CURRENT_MS: u64 = 1_000;
 
 /// Tells the command dispatcher, without the engine's lock, whether clients are served.
 #[derive(Debug, Default)]
 pub struct Readiness {
     is_ready: AtomicBool,
+    catch_up: Mutex<Option<CatchUp>>,
 }
 
 impl Readiness {
@@ -28,16 +34,44 @@ impl Readiness {
         // Relaxed ordering suffices: the locks of the shards make earlier merges visible.
         self.is_ready.load(Ordering::Relaxed)
     }
+
+    /// How far a node that refuses clients has come; `None` until it knows of anything to fetch.
+    pub fn catch_up(&self) -> Option<CatchUp> {
+        *self.catch_up.lock()
+    }
+}
+
+/// The data of a node that does not serve clients yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LocalData {
+    /// The node has nothing, or an old snapshot.
+    Lacking,
+    /// The node has begun to fetch the data, and has not finished.
+    Partial,
+    /// The node lacks only what others have written while it was away.
+    Kept,
+}
+
+/// What a closed gate waits for.
+#[derive(Debug)]
+struct Wait {
+    data: LocalData,
+    /// When the wait began, or last made progress (monotonic ms).
+    progress_ms: u64,
+    /// Whether anything has answered at the address of a peer.
+    has_contact: bool,
+    /// The shortest delay of writes so far, and when it was measured.
+    delay_ms: u64,
+    gained_ms: u64,
+    estimator: Estimator,
 }
 
 /// Decides whether clients are served, and publishes that as [`Readiness`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Gate {
     published: Arc<Readiness>,
-    /// Since when clients are refused (monotonic ms); `None` if they are served.
-    closed_ms: Option<u64>,
-    /// Whether the state is complete except for what other nodes have written meanwhile.
-    has_state: bool,
+    /// `None` while clients are served.
+    wait: Option<Wait>,
     /// Whether a node with its state waits for its peers as long as one without. It would otherwise
     /// become a second primary, on old data.
     pub(crate) is_patient: bool,
@@ -55,33 +89,80 @@ impl Gate {
 
     /// Creates the closed gate of a node that has just started.
     pub(crate) fn closed(now: Now) -> Gate {
-        Gate {
-            published: Arc::default(),
-            closed_ms: Some(now.mono_ms),
-            has_state: false,
-            is_patient: false,
-            is_held: false,
-            held_reason: None,
-        }
+        let mut gate = Gate::default();
+        gate.close(LocalData::Lacking, now);
+        gate
     }
 
     /// Whether clients are served.
     pub(crate) fn is_open(&self) -> bool {
-        self.closed_ms.is_none()
+        self.wait.is_none()
     }
 
-    /// Refuses clients. Closing a closed gate does not make the wait longer. `has_state` indicates
-    /// whether the node lacks only what other nodes have written meanwhile.
-    pub(crate) fn close(&mut self, has_state: bool, now: Now) {
+    /// Whether the gate would be closed even if it were not held.
+    pub(crate) fn is_waiting(&self) -> bool {
+        !self.is_open() && self.held_reason.is_none()
+    }
+
+    /// The data of the node; `None` while it serves clients.
+    pub(crate) fn data(&self) -> Option<LocalData> {
+        self.wait.as_ref().map(|wait| wait.data)
+    }
+
+    /// Refuses clients. Closing a closed gate does not make the wait longer.
+    pub(crate) fn close(&mut self, data: LocalData, now: Now) {
         self.published.is_ready.store(false, Ordering::Relaxed);
-        self.closed_ms.get_or_insert(now.mono_ms);
-        (self.has_state, self.held_reason) = (has_state, None);
+        let progress_ms = self.wait.as_ref().map_or(now.mono_ms, |wait| wait.progress_ms);
+        let estimator = Estimator::default();
+        self.wait = Some(Wait {
+            data,
+            progress_ms,
+            has_contact: false,
+            delay_ms: u64::MAX,
+            gained_ms: 0,
+            estimator,
+        });
+        self.held_reason = None;
     }
 
-    /// Restarts the wait of a closed gate. The node itself was busy, for example with a large merge
-    /// or with loading its data, and that time must not count as time without an answer from peers.
-    pub(crate) fn restart_wait(&mut self, now: Now) {
-        self.closed_ms = self.closed_ms.map(|_| now.mono_ms);
+    /// Restarts the wait of a closed gate. Either data has arrived at this time, or the node itself
+    /// was busy until then, which must not count as time without an answer from peers.
+    pub(crate) fn note_progress(&mut self, at_ms: u64) {
+        self.wait.iter_mut().for_each(|wait| wait.progress_ms = wait.progress_ms.max(at_ms));
+    }
+
+    /// Records that a handshake with a peer has begun.
+    pub(crate) fn note_contact(&mut self) {
+        self.wait.iter_mut().for_each(|wait| wait.has_contact = true);
+    }
+
+    /// Records that a round has begun to bring data, or that the node has all that its peers have.
+    pub(crate) fn note_partial(&mut self, is_partial: bool) {
+        if let Some(wait) = self.wait.as_mut().filter(|wait| wait.data != LocalData::Kept) {
+            wait.data = if is_partial { LocalData::Partial } else { LocalData::Lacking };
+        }
+    }
+
+    /// Publishes that `done` of `total` steps of the catch-up are.
+    pub(crate) fn note_done(&mut self, (done, total): (u64, u64), now: Now) {
+        if let Some(wait) = self.wait.as_mut().filter(|_| total > 0) {
+            *self.published.catch_up.lock() = Some(wait.estimator.estimate(done, total, now));
+        }
+    }
+
+    /// Serves clients once what was written during the catch-up has arrived, too. Writes now take
+    /// `delay_ms`. The node makes progress while that gets shorter, and during a round that has
+    /// begun right after it did (`round_ms`).
+    pub(crate) fn open_if_current(&mut self, delay_ms: u64, round_ms: Option<u64>, now: Now) {
+        let Some(wait) = self.wait.as_mut().filter(|_| delay_ms > CURRENT_MS) else {
+            return self.open("the node has caught up with the others");
+        };
+        if delay_ms < wait.delay_ms {
+            (wait.delay_ms, wait.gained_ms) = (delay_ms, now.mono_ms);
+        }
+        let is_pulling = round_ms.is_some_and(|began_ms| began_ms <= wait.gained_ms + CURRENT_MS);
+        wait.progress_ms =
+            wait.progress_ms.max(if is_pulling { now.mono_ms } else { wait.gained_ms });
     }
 
     /// Keeps the gate closed until [`Gate::release`]. A node does this while it asks the members
@@ -102,39 +183,28 @@ impl Gate {
     pub(crate) fn open(&mut self, why: &'static str) {
         if self.is_held {
             self.held_reason = Some(why);
-            return;
-        }
-        if self.closed_ms.take().is_some() {
-            if why != ALONE {
+        } else if let Some(wait) = self.wait.take() {
+            if wait.data == LocalData::Partial {
+                tracing::warn!("Accepting clients with only a part of the data: {why}");
+            } else if why != ALONE {
                 tracing::info!("Accepting clients: {why}");
             }
+            *self.published.catch_up.lock() = None;
             self.published.is_ready.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Serves clients if the node knows no other (`is_alone`), or has reached none in time. A node
-    /// that lacks its state waits longer while it compares itself with a peer (`is_syncing`).
-    pub(crate) fn open_without_peers(
-        &mut self,
-        is_alone: bool,
-        is_syncing: bool,
-        timeout_ms: u64,
-        now: Now,
-    ) {
-        if is_alone {
-            self.open(ALONE);
-        } else if self.has_state || !is_syncing {
-            self.open_if_overdue("no other node was reached in time", timeout_ms, now);
-        }
-    }
-
-    /// Serves clients if they have been refused for the longest time allowed, which is `timeout_ms`
-    /// or less.
+    /// Serves clients if the node has made no progress for the longest time allowed.
     pub(crate) fn open_if_overdue(&mut self, why: &'static str, timeout_ms: u64, now: Now) {
-        let is_brief = self.has_state && !self.is_patient;
-        let wait_ms = if is_brief { timeout_ms.min(COMPARED_WITHIN_MS) } else { timeout_ms };
-        if self.closed_ms.is_some_and(|closed_ms| now.mono_ms >= closed_ms.saturating_add(wait_ms))
-        {
+        let Some(wait) = &self.wait else { return };
+        let wait_ms = match wait.data {
+            LocalData::Kept if !wait.has_contact && !self.is_patient => {
+                timeout_ms.min(ANSWERED_WITHIN_MS)
+            }
+            LocalData::Kept | LocalData::Lacking => timeout_ms,
+            LocalData::Partial => timeout_ms.saturating_mul(PARTIAL_TIMEOUTS),
+        };
+        if now.mono_ms >= wait.progress_ms.saturating_add(wait_ms) {
             self.open(why);
         }
     }
@@ -144,15 +214,36 @@ impl Gate {
 mod tests {
     use super::*;
 
+    fn at(mono_ms: u64) -> Now {
+        Now::new(1, mono_ms)
+    }
+
+    /// Returns when the gate opens, if `step` runs in each millisecond.
+    fn opens_at_ms(data: LocalData, step: impl Fn(&mut Gate, u64)) -> Option<u64> {
+        let mut gate = Gate::default();
+        gate.close(data, at(0));
+        (0..100_000).find(|ms| {
+            step(&mut gate, *ms);
+            gate.open_if_overdue("overdue", 5_000, at(*ms));
+            gate.is_open()
+        })
+    }
+
     #[test]
-    fn a_node_that_could_become_a_primary_waits_the_whole_timeout() {
-        let at = |mono_ms| Now::new(1, mono_ms);
-        for (is_patient, wait_ms) in [(false, 1_000), (true, 5_000)] {
-            let mut gate = Gate { is_patient, has_state: true, ..Gate::closed(at(0)) };
-            gate.open_without_peers(false, false, 5_000, at(wait_ms - 1));
-            assert!(!gate.is_open());
-            gate.open_without_peers(false, false, 5_000, at(wait_ms));
-            assert!(gate.is_open());
-        }
+    fn the_wait_without_progress_depends_on_what_the_node_has_and_has_reached() {
+        assert_eq!(opens_at_ms(LocalData::Kept, |_, _| {}), Some(1_000));
+        assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.is_patient = true), Some(5_000));
+        assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.note_contact()), Some(5_000));
+        assert_eq!(opens_at_ms(LocalData::Lacking, |_, _| {}), Some(5_000));
+        assert_eq!(opens_at_ms(LocalData::Lacking, |it, _| it.note_partial(true)), Some(30_000));
+        assert_eq!(opens_at_ms(LocalData::Lacking, |it, ms| it.note_progress(ms)), None);
+    }
+
+    #[test]
+    fn a_node_waits_for_later_writes_only_while_it_gains_on_them() {
+        let gaining = |it: &mut Gate, ms| it.open_if_current(20_000 - ms / 2, None, at(ms));
+        let losing = |it: &mut Gate, ms| it.open_if_current(20_000 + ms / 2, None, at(ms));
+        assert_eq!(opens_at_ms(LocalData::Lacking, gaining), Some(38_000));
+        assert_eq!(opens_at_ms(LocalData::Lacking, losing), Some(5_000));
     }
 }

@@ -3,6 +3,7 @@
 //! A long command, or the replication of a huge value, stalls the engine and so its heartbeats.
 //! Another thread then sends *keepalives* in their place, which a frozen process cannot do.
 
+use parking_lot::Mutex;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -21,9 +22,19 @@ pub struct Stalls {
     /// The longest pause between keepalives that peers are sure to accept.
     pause_max_ms: AtomicU64,
     last_keepalive_ms: AtomicU64,
+    addresses: Mutex<Vec<String>>,
 }
 
 impl Stalls {
+    /// The addresses of the other members. The engine is locked during a stall.
+    pub fn addresses(&self) -> Vec<String> {
+        self.addresses.lock().clone()
+    }
+
+    pub(crate) fn set_addresses(&self, addresses: Vec<String>) {
+        *self.addresses.lock() = addresses;
+    }
+
     pub(crate) fn expect_tick(&self, due_ms: u64, lease_ms: u64, node_timeout_ms: u64) {
         self.due_ms.store(due_ms, Relaxed);
         self.end_ms.store(due_ms + BUSY_TIMEOUTS * node_timeout_ms, Relaxed);

@@ -42,6 +42,8 @@ pub struct PeerStatus {
     pub unconfirmed_deltas: u64,
     /// Age of the oldest write that the peer has not confirmed; 0 if it has confirmed all.
     pub lag_ms: u64,
+    /// Age of the oldest write of the peer that this node may lack.
+    pub data_age_ms: u64,
     /// The peer's wall clock minus this node's, as measured by round trips.
     pub clock_offset_ms: Option<i64>,
     /// A lower bound of the difference between the two clocks, which holds whatever the network
@@ -94,6 +96,10 @@ pub struct Status {
     pub service: Service,
     /// The other members, by node id.
     pub peers: Vec<PeerStatus>,
+    /// Age of the oldest write that this node may lack, of the nodes of its group that may be up.
+    pub data_age_ms: u64,
+    /// Whether this node receives nothing, because too much waits for its disk.
+    pub waits_for_disk: bool,
     /// The members that have to be back before this node can rejoin after its removal.
     pub awaited: Vec<u32>,
     /// Whether all members hold this node's membership view.

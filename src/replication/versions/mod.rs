@@ -26,6 +26,8 @@ pub(crate) struct Versions {
     /// For each batch log of a former member, the batch up to which this node held it when it
     /// learned that the log had ended.
     ends: VersionVector,
+    /// The batches whose multi-key commands other nodes have forwarded to this one.
+    forwarded: VersionVector,
 }
 
 impl Versions {
@@ -36,7 +38,7 @@ impl Versions {
         inbound: BTreeMap<Replica, Inbound>,
         ends: VersionVector,
     ) -> Versions {
-        Versions { durable: holds.clone(), holds, may, inbound, ends }
+        Versions { durable: holds.clone(), holds, may, inbound, ends, ..Versions::default() }
     }
 
     /// What this node has in memory.
@@ -78,6 +80,30 @@ impl Versions {
     /// How far this node held the batch logs of former members when they ended.
     pub(crate) fn ends(&self) -> &VersionVector {
         &self.ends
+    }
+
+    /// The batches whose multi-key commands this node has, or will get only key by key.
+    pub(crate) fn commands(&self) -> VersionVector {
+        self.may.keys().map(|batch_log| (*batch_log, self.commands_of(*batch_log))).collect()
+    }
+
+    /// The batch logs in which `needs` exceeds [`Versions::commands`].
+    pub(crate) fn lacked_commands(&self, needs: &VersionVector) -> impl Iterator<Item = Replica> {
+        needs.iter().filter(|(it, seq)| self.commands_of(**it) < **seq).map(|(it, _)| *it)
+    }
+
+    fn commands_of(&self, batch_log: Replica) -> u64 {
+        let forwarded = self.forwarded.get(&batch_log).copied().unwrap_or(0);
+        self.held(batch_log).max(self.delivered(batch_log)).max(forwarded)
+    }
+
+    /// The batches whose multi-key commands other nodes have forwarded to this one.
+    pub(crate) fn forwarded(&self) -> &VersionVector {
+        &self.forwarded
+    }
+
+    pub(crate) fn note_commands(&mut self, forwarded: &VersionVector) {
+        vector::join(&mut self.forwarded, forwarded);
     }
 
     /// Records that this node has added a batch to its own batch log.

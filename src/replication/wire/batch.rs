@@ -49,6 +49,13 @@ pub enum AnswerKind {
     Named { answered: u32 },
 }
 
+/// The kinds of states that a reply follows, which says what they answer.
+impl AnswerKind {
+    /// States that close the causal gaps of their keys, at the latest when their transfer ends.
+    pub(crate) const WHOLE: AnswerKind = AnswerKind::Page { answered: 0 };
+    pub(crate) const PARTS: AnswerKind = AnswerKind::Tombstones { next: None };
+}
+
 /// The state of a key as received from a peer.
 #[derive(Debug)]
 pub struct ReceivedState<'a> {

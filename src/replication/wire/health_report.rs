@@ -5,6 +5,7 @@ use super::packet_body::{Fields, PacketBody, append};
 use super::shared_settings::SharedSettings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::fmt;
 
 /// The load and the worst problem of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,32 @@ pub struct HealthReport {
     /// Whether the node writes the events of its group. This follows the settings.
     #[serde(skip)]
     pub is_recorder: bool,
+    /// The age of the oldest write that the node may lack. This follows `is_recorder`.
+    #[serde(skip)]
+    pub data_age_ms: Option<u64>,
+    /// How far the node has come, if it is loading. This follows the age.
+    #[serde(skip)]
+    pub catch_up: Option<CatchUp>,
+}
+
+/// How far a node has come that catches up before it serves clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatchUp {
+    /// The part of the work that is done, as far as the work is known.
+    pub percent: u8,
+    /// The estimated time for the rest; `None` until the speed is known.
+    pub left_s: Option<u64>,
+}
+
+impl fmt::Display for CatchUp {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}% done", self.percent)?;
+        match self.left_s {
+            None => Ok(()),
+            Some(left_s @ ..120) => write!(out, ", about {left_s} s left"),
+            Some(left_s) => write!(out, ", about {} min left", left_s.div_ceil(60)),
+        }
+    }
 }
 
 /// The statistics in a node's health report. New fields belong at the end of the packet.
@@ -80,7 +107,8 @@ pub struct WorstProblem {
 
 impl PacketBody<'_> for Box<HealthReport> {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
-        append(packet, &(self, &self.details, &self.settings, self.is_recorder))
+        let packet = append(packet, &(self, &self.details, &self.settings, self.is_recorder));
+        append(packet, &(self.data_age_ms, self.catch_up))
     }
 
     fn read_from(mut fields: Fields<'_>) -> Option<Box<HealthReport>> {
@@ -88,6 +116,7 @@ impl PacketBody<'_> for Box<HealthReport> {
         report.details = fields.take().unwrap_or_default();
         report.settings = fields.take().unwrap_or_default();
         report.is_recorder = fields.take().unwrap_or_default();
+        (report.data_age_ms, report.catch_up) = fields.take().unwrap_or_default();
         Some(report)
     }
 }

@@ -23,12 +23,17 @@ pub struct Marks {
     seq: u64,
     /// Positions of the keys in the batch.
     positions: Vec<u32>,
-    /// Upper bound of the states that the batch forwards for other nodes.
+    /// Upper bound of the states that the batch or answer forwards for other nodes.
     pub(crate) may: VersionVector,
     /// For each position, how many nodes have forwarded the state, including the sender. The list
     /// follows the other fields unless it is all zeros.
     #[serde(skip)]
     hops: Vec<u8>,
+    /// The batches of other nodes with multi-key commands of which the states may show a part. The
+    /// receiver holds the states back until it has these commands. This vector comes last, unless
+    /// it is empty.
+    #[serde(skip)]
+    pub(crate) needs: VersionVector,
 }
 
 /// A state that was written atomically with others.
@@ -52,10 +57,11 @@ impl Marks {
 
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
-    pub(crate) fn into_frame(self, seq: u64) -> Option<EncodedFrame> {
-        (2..=MARKED_MAX)
-            .contains(&self.positions.len())
-            .then(|| Packet::Marks(Marks { seq, ..self }).to_frame())
+    pub(crate) fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
+        if !(2..=MARKED_MAX).contains(&self.positions.len()) {
+            (self.positions, self.hops) = (Vec::new(), Vec::new());
+        }
+        self.shows_commands().then(|| Packet::Marks(Marks { seq, ..self }).to_frame())
     }
 
     /// Returns the frame that has to precede an answer; `None` if there are too many marks. Without
@@ -63,6 +69,11 @@ impl Marks {
     pub(crate) fn into_answer_frame(self) -> Option<EncodedFrame> {
         (self.positions.len() <= MARKED_MAX)
             .then(|| Packet::Marks(Marks { seq: OF_ANSWER, ..self }).to_frame())
+    }
+
+    /// Whether the states have a multi-key command, or a part of one.
+    pub(crate) fn shows_commands(&self) -> bool {
+        self.positions.len() >= 2 || !self.needs.is_empty()
     }
 
     /// Whether these are the marks of batch `seq`.
@@ -90,14 +101,17 @@ impl Marks {
 
 impl PacketBody<'_> for Marks {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
-        match self.hops.iter().all(|hops| *hops == 0) {
-            true => append(packet, self),
-            false => append(packet, &(self, &self.hops)),
+        let hops = if self.hops.iter().all(|hops| *hops == 0) { &[] } else { &self.hops[..] };
+        match (hops.is_empty(), self.needs.is_empty()) {
+            (true, true) => append(packet, self),
+            (false, true) => append(packet, &(self, hops)),
+            (_, false) => append(packet, &(self, hops, &self.needs)),
         }
     }
 
     fn read_from(mut fields: Fields<'_>) -> Option<Marks> {
         let marks = fields.take()?;
-        Some(Marks { hops: fields.take().unwrap_or_default(), ..marks })
+        let hops = fields.take().unwrap_or_default();
+        Some(Marks { hops, needs: fields.take().unwrap_or_default(), ..marks })
     }
 }

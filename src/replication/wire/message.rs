@@ -3,8 +3,9 @@
 //! Control messages are encoded by postcard, whose format is stable and specified. Batches and
 //! pulled states are encoded by hand (`batch`), because there are many of them.
 
-use super::frame::EncodedFrame;
+use super::frame::{EncodedFrame, PeerFrame};
 use super::member::ViewEntry;
+use super::transfer::{LargeCollection, TransferQuestion, TransferReply};
 use super::vector::VersionVector;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
@@ -37,6 +38,11 @@ pub enum ControlMessage {
     Leaving,
 }
 
+/// Whether a frame has a [`ControlMessage::Ask`] or a [`ControlMessage::Answer`].
+pub fn is_of_round(frame: &PeerFrame) -> bool {
+    frame.kind == KIND_CONTROL && matches!(frame.payload.first(), Some(4 | 5))
+}
+
 /// An acknowledgement: how much of the receiver's batch log has arrived, and readings of both
 /// clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +62,8 @@ pub struct Ack {
     /// The batch up to which the sender durably has all of the receiver's batch log. It is 0 unless
     /// the receiver is in another group, and so gets few version reports.
     pub durable: TrailingField<u64>,
+    /// The sender's own last batch, which may not have been sent yet.
+    pub written: TrailingField<Option<u64>>,
 }
 
 /// A range of batches that have nothing for the receiver's group.
@@ -209,6 +217,12 @@ pub enum SyncQuestion {
     Tombstones { from: u32 },
     /// Asks for the states of these keys, outside of any round.
     Named { keys: Vec<(u16, Vec<u8>)> },
+    /// A question of a transfer, which takes the place of `Slots`, `Keys`, `States` and
+    /// `Tombstones`. Its reply repeats the `turn`.
+    Transfer { turn: u32, what: TransferQuestion },
+    /// Asks, outside of any round, for what third nodes have written by multi-key commands beyond
+    /// the batches whose commands the asking node `has`.
+    Commands { has: VersionVector },
 }
 
 /// An answer to a [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
@@ -223,11 +237,30 @@ pub struct SyncResponse {
 pub enum SyncReply {
     /// Digests of the databases that are in use, and what the answering node held when it read
     /// them.
-    Roots { roots: Vec<(u16, u64)>, holds: VersionVector },
+    Roots {
+        roots: Vec<(u16, u64)>,
+        holds: VersionVector,
+    },
     /// Digests of the slots that have any key.
-    Slots { slots: Vec<(u16, u64)> },
+    Slots {
+        slots: Vec<(u16, u64)>,
+    },
     /// A page of fingerprints, and the position of the next page; `None` after the last one.
-    Keys { fingerprints: Vec<u64>, next: Option<u64> },
+    Keys {
+        fingerprints: Vec<u64>,
+        next: Option<u64>,
+    },
+    Transfer {
+        turn: u32,
+        what: TransferReply,
+    },
+    /// The large collections that the following answer to `Named` leaves out.
+    Large(Vec<LargeCollection>),
+    /// Follows the states that answer `Commands`. With them, the asking node has the multi-key
+    /// commands of all these batches.
+    Commands {
+        upto: VersionVector,
+    },
 }
 
 impl ControlMessage {

@@ -18,6 +18,7 @@ mod recorder_message;
 mod shared_settings;
 mod short_frames;
 mod standing;
+pub mod transfer;
 pub(crate) mod vector;
 mod view_packet;
 
@@ -26,7 +27,7 @@ pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
 pub(crate) use greeting::{Awaiting, Away};
 pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume};
 pub use health_report::{
-    HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
+    CatchUp, HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
 };
 pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};
 pub use member::BootId;

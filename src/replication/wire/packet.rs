@@ -99,12 +99,19 @@ impl<'p> Packet<'p> {
         ControlMessage::Gossip(self.to_bytes()).to_frame()
     }
 
-    /// Whether the receiver may read or change keys, and so has to wait for a running script.
+    /// Whether the receiver has to handle the packet after the batches that were sent before it.
+    pub(crate) fn follows_batches(&self) -> bool {
+        matches!(
+            self,
+            Packet::Marks(_) | Packet::AckRequest(()) | Packet::Standing(_) | Packet::Recorder(_)
+        )
+    }
+
+    /// Whether the packet concerns keys, and so has to wait for a running script.
     pub(crate) fn needs_keys(&self) -> bool {
         match self {
-            Packet::SlotMap(_) | Packet::Recorder(_) => true,
+            Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) => true,
             Packet::Notice(_)
-            | Packet::Marks(_)
             | Packet::AckRequest(())
             | Packet::Standing(_)
             | Packet::View(_)

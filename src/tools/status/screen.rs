@@ -195,8 +195,22 @@ fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> NodeTableRow {
 
 fn node_state(node: &NodeView) -> TableCell {
     let (tone, name) = match node.state {
-        NodeState::Up => return TableCell::new(Tone::Good, "up"),
-        NodeState::Loading => return TableCell::new(Tone::Doubtful, "loading"),
+        NodeState::Up => {
+            return match node.data_age_ms {
+                Some(age_ms @ 1..) => {
+                    TableCell::new(Tone::Doubtful, format!("up, data {} old", time(age_ms)))
+                }
+                _ => TableCell::new(Tone::Good, "up"),
+            };
+        }
+        NodeState::Loading => {
+            let done = node.loading_percent.map(|percent| format!(" {percent} %"));
+            let left = node
+                .loading_seconds_left
+                .map(|s| format!(", {} left", time(s.saturating_mul(1_000))));
+            let text = format!("loading{}{}", done.unwrap_or_default(), left.unwrap_or_default());
+            return TableCell::new(Tone::Doubtful, text);
+        }
         NodeState::Unreachable => return TableCell::new(Tone::Doubtful, "unreachable"),
         NodeState::Unknown => return TableCell::plain(UNKNOWN),
         NodeState::Silent => (Tone::Doubtful, "silent"),

@@ -7,6 +7,7 @@ use headcount_replication::message::{
     ControlMessage, EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES, KIND_STATES, MoveProgress,
     SyncQuestion, SyncReply, VersionReport,
 };
+use headcount_replication::transfer::{Subject, TransferQuestion};
 use headcount_replication::{EncodedFrame, FrameReader, LinkId, Packet, SlotMap};
 use std::collections::BTreeMap;
 
@@ -52,12 +53,15 @@ impl Describer {
                 Packet::SlotMap(map) => Some(slot_map(&map)),
                 _ => None,
             },
-            ControlMessage::Ask(ask) => Some(format!("  asks for {}", question(&ask.what))),
+            ControlMessage::Ask(ask) => Some(format!("  asks for {}", question(&ask.what)?)),
             ControlMessage::Answer(answer) => Some(match answer.what {
                 SyncReply::Roots { roots, .. } => format!("  digests of {} databases", roots.len()),
                 SyncReply::Slots { slots } => format!("  digests of {} slots", slots.len()),
                 SyncReply::Keys { fingerprints, .. } => {
                     format!("  {} fingerprints", fingerprints.len())
+                }
+                SyncReply::Transfer { .. } | SyncReply::Large(_) | SyncReply::Commands { .. } => {
+                    return None;
                 }
             }),
             ControlMessage::Leaving => Some("leaves".to_owned()),
@@ -118,12 +122,21 @@ fn slot_map(map: &SlotMap) -> String {
     format!("slot map: {}", list(moved))
 }
 
-fn question(question: &SyncQuestion) -> &'static str {
-    match question {
+fn question(question: &SyncQuestion) -> Option<&'static str> {
+    Some(match question {
         SyncQuestion::Roots { .. } => "digests of databases",
         SyncQuestion::Slots { .. } => "digests of slots",
         SyncQuestion::Keys { .. } => "fingerprints",
         SyncQuestion::States { .. } | SyncQuestion::Named { .. } => "states",
         SyncQuestion::Tombstones { .. } => "tombstones",
-    }
+        SyncQuestion::Commands { .. } => "commands on several keys",
+        SyncQuestion::Transfer { what: TransferQuestion::Begin { subject, .. }, .. } => {
+            match subject {
+                Subject::Keys { .. } => "the keys that differ",
+                Subject::Tombstones => "tombstones",
+                Subject::Members(_) => "the members that differ",
+            }
+        }
+        SyncQuestion::Transfer { .. } => return None,
+    })
 }

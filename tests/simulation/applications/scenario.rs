@@ -59,6 +59,7 @@ impl Scenario {
             seed,
             delays_ms: [[0; NODES]; NODES].map(|row| row.map(|_| random.between(0, delay_ms))),
             offsets_ms: [0; NODES].map(|_| random.between(0, skew_ms) as i64),
+            ..Conditions::default()
         };
         let ahead_ms = random.pick(&[2 * HOUR_MS, -2 * HOUR_MS, 3_000, -3_000]);
         let trouble = random.pick(&[

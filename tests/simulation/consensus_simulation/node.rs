@@ -240,6 +240,7 @@ impl Node {
         let heard = self.peer_clocks.get(&to).map(|other| other.echo(now));
         let (echo_wall_ms, echo_age_ms) = heard.unwrap_or_default();
         let ack = Ack {
+            written: Default::default(),
             epoch: 0,
             delivered: 0,
             held: 0,

@@ -1,12 +1,12 @@
-//! Three nodes in virtual time. Their work takes no time, and their disks never fail.
+//! Three nodes in virtual time. Only their merges may take time, and their disks never fail.
 
 use super::clock::Clock;
 use super::commands::execute;
-use super::network::Connection;
+use super::network::{BYTES_PER_MS, Connection};
 use super::process::{Process, address_of};
 use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
-use headcount_replication::{JournalRecord, LinkId, Now};
+use headcount_replication::{JournalRecord, LinkId, Now, ReplicationSettings, Status};
 use headcount_store::{KeyRef, Keys, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
@@ -40,6 +40,12 @@ pub struct Conditions {
     pub delays_ms: [[u64; NODES]; NODES],
     /// How far the clock of each machine is ahead.
     pub offsets_ms: [i64; NODES],
+    /// The bandwidth of each connection, unless it is the usual one.
+    pub bytes_per_ms: Option<u64>,
+    /// How long a node does nothing else for each kilobyte of a frame that it receives.
+    pub merge_us_per_kb: u64,
+    /// `cluster-window`, unless it is the default.
+    pub window_bytes: Option<usize>,
 }
 
 #[derive(Default)]
@@ -50,6 +56,8 @@ struct Machine {
     state: State,
     log: Vec<JournalRecord>,
     next_sync_ms: u64,
+    /// When the latest merge ends, in microseconds.
+    busy_until_us: u64,
     /// The connections that have closed since the process last ran.
     closed: Vec<LinkId>,
 }
@@ -76,6 +84,7 @@ pub struct SimulatedCluster {
     /// Draws ids and epochs, which thus take as many bytes as real ones.
     random: Random,
     totals: Usage,
+    pub longest_merge_ms: u64,
 }
 
 impl SimulatedCluster {
@@ -92,6 +101,7 @@ impl SimulatedCluster {
             cut_off: None,
             random,
             totals: Usage::default(),
+            longest_merge_ms: 0,
         };
         (0..NODES).for_each(|node| cluster.start_process(node));
         cluster.wait_until(FORMED_MS).expect("the nodes meet");
@@ -123,11 +133,21 @@ impl SimulatedCluster {
         self.machines[node].serving()?.run(|_, keyspace| keyspace.state(0, name.as_bytes()))
     }
 
+    pub fn status(&self, node: usize) -> Status {
+        let process = self.machines[node].process.as_ref().expect("a running node");
+        process.engine().status_without_keys(self.now(node))
+    }
+
     fn start_process(&mut self, node: usize) {
         let seeds = [address_of(self.machines[if node == 0 { 2 } else { 0 }].id)];
         let (now, machine) = (self.now(node), &mut self.machines[node]);
         let replica = Replica { node: machine.id, epoch: self.random.next() as u32 };
-        machine.process = Some(Process::start(replica, &seeds, &machine.log, now));
+        let process = machine.process.insert(Process::start(replica, &seeds, &machine.log, now));
+        if let Some(window_bytes) = self.conditions.window_bytes {
+            process.run(|it, _| {
+                it.configure(ReplicationSettings { window_bytes, ..it.settings().clone() })
+            });
+        }
         machine.state = State::Running;
         machine.closed.clear();
         self.sync(node);
@@ -166,6 +186,7 @@ impl SimulatedCluster {
         match (&machine.process, machine.state) {
             (_, State::StartsAt(at_ms)) => at_ms,
             (None, _) | (_, State::Paused) => u64::MAX,
+            _ if machine.busy_until_us / 1_000 > self.now_ms => machine.busy_until_us / 1_000,
             (_, State::StopsAt(_)) => self.now_ms,
             _ if !machine.closed.is_empty() => self.now_ms,
             (Some(process), State::Running) => {
@@ -200,23 +221,31 @@ impl SimulatedCluster {
 
     fn receive(&mut self, node: usize) -> io::Result<()> {
         let (now, closed) = (self.now(node), take(&mut self.machines[node].closed));
+        let mut busy_until_us = self.machines[node].busy_until_us.max(1_000 * self.now_ms);
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
         process.run(|engine, _| closed.iter().for_each(|link| engine.closed(*link, now)));
         let mut blocked_senders = Vec::new();
         for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.to == node) {
             blocked_senders.extend((!connection.has_room()).then_some(connection.from));
-            let bytes = connection.arrive(self.now_ms) as u64;
-            if bytes == 0 {
-                continue;
+            if !take(&mut connection.has_unread) {
+                let bytes @ 1.. = connection.arrive(self.now_ms) as u64 else { continue };
+                process.run(|engine, _| engine.transferred(*link, bytes, now));
             }
-            process.run(|engine, _| engine.transferred(*link, bytes, now));
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
                 let received = process.run(|engine, keyspace| {
                     engine.receive(keyspace, *link, frame.kind, &frame.payload, now)
                 });
                 received.map_err(io::Error::other)?;
+                let took_us = frame.payload.len() as u64 * self.conditions.merge_us_per_kb / 1_000;
+                self.longest_merge_ms = self.longest_merge_ms.max(took_us / 1_000);
+                busy_until_us += took_us;
+                if busy_until_us / 1_000 > self.now_ms {
+                    connection.has_unread = true;
+                    break;
+                }
             }
         }
+        self.machines[node].busy_until_us = busy_until_us;
         blocked_senders.into_iter().for_each(|sender| self.send(sender));
         Ok(())
     }
@@ -256,8 +285,9 @@ impl SimulatedCluster {
                 .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), then)))
         });
         if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
-            self.connections
-                .insert(link, Connection::new(from, to, 1 + self.conditions.delays_ms[from][to]));
+            let Conditions { delays_ms, bytes_per_ms, .. } = self.conditions;
+            let rate = bytes_per_ms.unwrap_or(BYTES_PER_MS);
+            self.connections.insert(link, Connection::new(from, to, 1 + delays_ms[from][to], rate));
         }
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, keyspace| match answer.clone() {

@@ -4,7 +4,7 @@ use headcount_replication::{FrameReader, FrameWriter};
 use std::collections::VecDeque;
 
 /// 4 Mbit/s, so that catching up takes seconds although there is little data.
-const BYTES_PER_MS: u64 = 500;
+pub const BYTES_PER_MS: u64 = 500;
 /// The sockets take no further frame while they hold this much.
 const BUFFER_BYTES: usize = 256 << 10;
 /// A large frame arrives in segments, each of which is a sign of life.
@@ -15,6 +15,9 @@ pub struct Connection {
     pub from: usize,
     pub to: usize,
     delay_ms: u64,
+    bytes_per_ms: u64,
+    /// Whether the reader may have frames for which the receiver had no time.
+    pub has_unread: bool,
     pub writer: FrameWriter,
     pub reader: FrameReader,
     /// The segments in transit, each with the time of its arrival.
@@ -25,12 +28,14 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(from: usize, to: usize, delay_ms: u64) -> Connection {
+    pub fn new(from: usize, to: usize, delay_ms: u64, bytes_per_ms: u64) -> Connection {
         let (reader, segments) = (FrameReader::new(1 << 30), VecDeque::new());
         Connection {
             from,
             to,
             delay_ms,
+            bytes_per_ms,
+            has_unread: false,
             writer: FrameWriter::default(),
             reader,
             segments,
@@ -46,14 +51,15 @@ impl Connection {
     pub fn send(&mut self, frame: &[u8], now_ms: u64) {
         self.buffered_bytes += frame.len();
         for segment in frame.chunks(SEGMENT_BYTES) {
-            self.busy_until = self.busy_until.max(now_ms * BYTES_PER_MS) + segment.len() as u64;
+            self.busy_until =
+                self.busy_until.max(now_ms * self.bytes_per_ms) + segment.len() as u64;
             self.segments
-                .push_back((self.busy_until / BYTES_PER_MS + self.delay_ms, segment.to_vec()));
+                .push_back((self.busy_until / self.bytes_per_ms + self.delay_ms, segment.to_vec()));
         }
     }
 
     pub fn next_arrival_ms(&self) -> Option<u64> {
-        self.segments.front().map(|(at_ms, _)| *at_ms)
+        self.has_unread.then_some(0).or(self.segments.front().map(|(at_ms, _)| *at_ms))
     }
 
     /// Gives the reader what has arrived, and returns the number of bytes.

@@ -10,7 +10,7 @@ use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
 use headcount_log::LogIdentity;
-use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
+use headcount_replication::{Now, PageSize, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace, Retries};
 
 /// Unix time at which runs begin, in milliseconds.
@@ -278,6 +278,11 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         tick_ms: setting.tick_ms,
         window_bytes: setting.window_bytes,
         notes_max: setting.notes_max,
+        page: if setting.has_tiny_pages && setting.window_bytes < 1_000 {
+            PageSize(64)
+        } else {
+            PageSize::USUAL
+        },
         sync_interval_ms: setting.sync_interval_ms,
         // Scrubbing would hide defects by repairing their effects.
         scrub_interval_ms: u64::MAX,

@@ -43,6 +43,8 @@ pub struct Setting {
     pub snapshot_step_ms: u64,
     pub window_bytes: usize,
     pub notes_max: usize,
+    /// Whether a tiny window comes with pages so small that two members are a large collection.
+    pub has_tiny_pages: bool,
     pub sync_interval_ms: u64,
     pub forget_after_ms: u64,
     pub max_stamp_ahead_ms: u64,

@@ -204,6 +204,7 @@ impl Profile {
             snapshot_step_ms: [40, 500][seed as usize % 2],
             window_bytes: random.pick(&self.window_bytes),
             notes_max: self.notes_max,
+            has_tiny_pages: seed % 5 < 3,
             sync_interval_ms: random.pick(&[500, 2_000, 5_000]),
             forget_after_ms: 600_000,
             max_stamp_ahead_ms: 60_000,

@@ -29,6 +29,10 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
     if let Some(cluster) = &node.cluster {
         let status = cluster.status(&node.keyspace);
         write(&status, node.config().cluster_clocks.warning_ms.into(), report);
+        if let Some(catch_up) = node.catch_up() {
+            report.field("catch_up_percent", u64::from(catch_up.percent));
+            catch_up.left_s.inspect(|left_s| report.field("catch_up_seconds_left", *left_s));
+        }
         let claims = &node.keyspace.claims;
         report.field("pop_conflicts", claims.conflicts(ClaimKind::Pop));
         report.field("set_nx_conflicts", claims.conflicts(ClaimKind::SetNx));
@@ -56,6 +60,7 @@ fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
     report.field("clocks_off", status.peers.iter().filter(skewed).count());
     let awaited: Vec<String> = status.awaited.iter().map(|node| format!("{node:08x}")).collect();
     report.field("rejoin_waits_for", awaited.join(","));
+    report.field("data_age_ms", status.data_age_ms);
     report.field("view_agreed", status.view_agreed);
     report.field("stream_batches", status.stream_batches);
     report.field("window_bytes", status.window_bytes);
@@ -113,6 +118,7 @@ pub fn peer_value(peer: &PeerStatus) -> InfoValue {
         ("bytes_out", peer.bytes_out.into()),
         ("syncing", peer.syncing.into()),
         ("group", peer.group.clone().into()),
+        ("data_age_ms", peer.data_age_ms.into()),
     ])
 }
 
@@ -156,6 +162,7 @@ mod tests {
             unconfirmed_batches: 1,
             unconfirmed_deltas: 20,
             lag_ms: 3,
+            data_age_ms: 6,
             clock_offset_ms: Some(-501),
             clocks_differ_ms: 501,
             stamps_refused: false,
@@ -171,7 +178,7 @@ mod tests {
             peer_value(&peer(0xb)).to_string(),
             "node=0000000b,addr=b:7000,health=alive,link=up,last_contact_ms=12,\
              unconfirmed_batches=1,unconfirmed_deltas=20,lag_ms=3,clock_offset_ms=-501,bytes_in=4,\
-             bytes_out=5,syncing=1,group=main"
+             bytes_out=5,syncing=1,group=main,data_age_ms=6"
         );
         let met = PeerStatus {
             health: Health::Suspect,

@@ -93,6 +93,31 @@ impl PeerState {
         frame
     }
 
+    /// Skips a long backlog up to batch `last`, if a round `is_cheaper` than the batches from some
+    /// number on. Returns whether it has. Multi-key commands are never skipped, because a round
+    /// would bring them key by key.
+    pub(crate) fn skip_backlog(
+        &mut self,
+        (batch_log, last): (&BatchLog, u64),
+        is_cheaper: impl FnOnce(u64) -> bool,
+        now: Now,
+    ) -> bool {
+        let has_transfers = self.knows(Capability::Transfers);
+        let Some(out) = self.out.as_mut().filter(|_| has_transfers) else { return false };
+        let first = out.long_backlog(batch_log, now);
+        let skips =
+            first.filter(|it| *it < last && !batch_log.has_marks_from(*it)).is_some_and(is_cheaper);
+        if skips {
+            out.skip_to(last);
+        }
+        skips
+    }
+
+    /// The number of the last atomic write that the peer was sent on the current connection.
+    pub(crate) fn sent_commands(&mut self) -> Option<&mut u64> {
+        self.out.as_mut().map(|out| &mut out.sent_commands)
+    }
+
     /// Number of the last batch that was sent on the current connection, 0 for none.
     pub(crate) fn last_sent(&self) -> u64 {
         self.out.as_ref().map_or(0, OutgoingLink::sent)
@@ -156,7 +181,16 @@ impl PeerState {
             let (echo_wall_ms, echo_age_ms) = self.clock.offset.echo(now);
             let ([delivered, held, durable], wall_ms) = (arrived(replica), now.system_ms);
             let (epoch, durable) = (replica.epoch, TrailingField(durable));
-            Ack { epoch, delivered, held, wall_ms, echo_wall_ms, echo_age_ms, durable }
+            Ack {
+                epoch,
+                delivered,
+                held,
+                wall_ms,
+                echo_wall_ms,
+                echo_age_ms,
+                durable,
+                written: TrailingField(Some(last)),
+            }
         };
         out.push_ack(ack, last, now);
         report.into_iter().for_each(|report| out.push_report(report, last, now));

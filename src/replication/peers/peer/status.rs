@@ -25,6 +25,16 @@ impl PeerState {
         age_ms(self.heard_ms, now)
     }
 
+    /// The time since this node has known of the peer.
+    pub(crate) fn known_for_ms(&self, now: Now) -> u64 {
+        now.mono_ms.saturating_sub(self.known_ms)
+    }
+
+    /// Whether the peer has last reported a connection from a node.
+    pub(crate) fn reaches(&self, node: u32) -> bool {
+        self.version_report().is_some_and(|it| it.report.met.iter().any(|(met, _)| *met == node))
+    }
+
     /// Whether a keepalive has arrived in the last `period_ms`.
     pub(crate) fn has_sent_keepalive(&self, period_ms: u64, now: Now) -> bool {
         age_ms(self.keepalive_ms, now).is_some_and(|age_ms| age_ms <= period_ms)
@@ -34,7 +44,7 @@ impl PeerState {
         &self,
         (node, group): (u32, String),
         health: Health,
-        unconfirmed: Unconfirmed,
+        (unconfirmed, data_age_ms): (Unconfirmed, u64),
         now: Now,
     ) -> PeerStatus {
         PeerStatus {
@@ -50,6 +60,7 @@ impl PeerState {
             unconfirmed_batches: unconfirmed.batches,
             unconfirmed_deltas: unconfirmed.deltas,
             lag_ms: age_ms(unconfirmed.since_ms, now).unwrap_or(0),
+            data_age_ms,
             clock_offset_ms: self.clock.offset.offset_ms(),
             clocks_differ_ms: self.clock.offset.surely_off_ms().unwrap_or(0),
             stamps_refused: self.clock.is_refused(),

@@ -46,12 +46,12 @@ fn notice(service: Service, tls_port: u16) -> Notice {
 
 fn notices() -> [(Notice, &'static str); 3] {
     [
-        (notice(Service::Loading, 0), "ffffffffff 00 0168 eb31 00 07 01 01 01 01 01 01 01"),
+        (notice(Service::Loading, 0), "ffffffffff 00 0168 eb31 00 07 01 01 01 01 01 01 01 01 01"),
         (
             notice(Service::Since(300), 6390),
-            "ffffffffff 01ac02 0168 eb31 f631 07 01 01 01 01 01 01 01",
+            "ffffffffff 01ac02 0168 eb31 f631 07 01 01 01 01 01 01 01 01 01",
         ),
-        (notice(Service::Ending, 0), "ffffffffff 02 0168 eb31 00 07 01 01 01 01 01 01 01"),
+        (notice(Service::Ending, 0), "ffffffffff 02 0168 eb31 00 07 01 01 01 01 01 01 01 01 01"),
     ]
 }
 
@@ -131,8 +131,20 @@ fn health_report() -> (HealthReport, &'static str) {
     });
     let hex = "fffffffffe 01 02 03 04 01 01 0174 05 \
         01 0176 06 07 01 0161 0162 08 09 0a 010b0c 01 016b 0165 0161 010163 0164 \
-        01 010170 01 01 01 0175 0d0e 0f10 01 0172 0173 01";
-    (HealthReport { details, settings, is_recorder: true, ..short_report() }, hex)
+        01 010170 01 01 01 0175 0d0e 0f10 01 0172 0173 01 0111 01 12 0113";
+    let (data_age_ms, catch_up) =
+        (Some(17), Some(crate::wire::CatchUp { percent: 18, left_s: Some(19) }));
+    (
+        HealthReport {
+            details,
+            settings,
+            is_recorder: true,
+            data_age_ms,
+            catch_up,
+            ..short_report()
+        },
+        hex,
+    )
 }
 
 fn view_packet() -> (ViewPacket<'static>, &'static str) {
@@ -166,7 +178,10 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
 
 /// Returns packets of all kinds, each with its bytes.
 fn pinned() -> Vec<(Packet<'static>, &'static str)> {
+    let mut needing = marks(3);
+    needing.needs = vector(8);
     let mut all = vec![
+        (Packet::Marks(needing), "fefefefefe 00 0201ac02 01070209 020003 01070208"),
         (Packet::Marks(marks(3)), "fefefefefe 00 0201ac02 01070209 020003"),
         (Packet::AckRequest(()), "fcfcfcfcfc"),
         (Packet::Claims(vec![1, 0x302]), "ffffffffc1 0100000000000000 0203000000000000"),

@@ -1,0 +1,243 @@
+//! Collects the states that a node sends in answer to a question.
+
+use super::recent_merges::{Lacked, RecentMerges};
+use crate::garbage::Collector;
+use crate::settings::PageSize;
+use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
+use crate::wire::message::{KIND_STATES, SyncReply};
+use crate::wire::transfer::LargeCollection;
+use crate::wire::{EncodedFrame, Marks, VersionVector};
+use headcount_base::{Name, Stamp, key_slot};
+use headcount_crdt::Key;
+use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, TOKENS, is_hidden};
+use std::collections::HashSet;
+
+/// Approximate maximum size of the requested states in an answer to a node without transfers.
+const UNPAGED_BYTES: usize = 1 << 20;
+/// Approximate maximum size of the states that are added to an answer because they were merged
+/// atomically with requested ones.
+const ATOMIC_KEYS_BYTES: usize = 1 << 20;
+
+/// What the answering node knows.
+#[derive(Clone, Copy)]
+pub(crate) struct AnswerContext<'a> {
+    pub(crate) keyspace: &'a Keyspace,
+    /// The key slots that the asking node keeps; `None` if all nodes keep all keys.
+    pub(crate) needed: Option<&'a SlotSet>,
+    /// Whether both nodes are in the same group.
+    pub(crate) is_in_my_group: bool,
+    /// Tells whether the ONCE tokens written by a node are withheld from the asking node. It has to
+    /// get those from its own group, together with the effects of their commands.
+    pub(crate) withholds_tokens_of: &'a dyn Fn(u32) -> bool,
+    /// What the answering node holds.
+    pub(crate) holds: &'a VersionVector,
+    pub(crate) recent_merges: &'a RecentMerges,
+    pub(crate) collector: &'a Collector,
+    /// What the asking node holds according to its latest version report. `PeerState::answer` fills
+    /// this in.
+    pub(crate) client_holds: Option<&'a VersionVector>,
+    /// Whether the asking node knows transfers, so that it can compare large collections.
+    pub(crate) has_transfers: bool,
+    pub(crate) page: PageSize,
+    /// Unix time in milliseconds.
+    pub(crate) now_ms: u64,
+}
+
+impl AnswerContext<'_> {
+    /// Appends a state to an answer, unless it is withheld.
+    fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
+        if db != TOKENS || !state.has_record_of(self.withholds_tokens_of, self.now_ms) {
+            deltas.push(db, name, state);
+        }
+    }
+
+    /// Whether the asking node keeps a key slot of a database. All nodes keep the hidden databases.
+    pub(super) fn is_needed(&self, db: u16, slot: u16) -> bool {
+        self.needed.is_none_or(|needed| is_hidden(db) || needed.contains(slot))
+    }
+}
+
+/// An answer to a question. Its parts are sent in this order.
+#[derive(Default)]
+pub(crate) struct PreparedAnswer {
+    /// A reply that may overtake batches.
+    pub(crate) reply: Option<SyncReply>,
+    pub(crate) states: Option<FoundStates>,
+    /// A reply that has to follow the states of this answer and of earlier ones.
+    pub(crate) ending: Option<SyncReply>,
+}
+
+impl From<SyncReply> for PreparedAnswer {
+    fn from(reply: SyncReply) -> PreparedAnswer {
+        PreparedAnswer { reply: Some(reply), ..PreparedAnswer::default() }
+    }
+}
+
+impl From<FoundStates> for PreparedAnswer {
+    fn from(states: FoundStates) -> PreparedAnswer {
+        PreparedAnswer { states: Some(states), ..PreparedAnswer::default() }
+    }
+}
+
+/// The states of keys in an answer.
+pub(crate) struct FoundStates {
+    pub(super) deltas: Deltas,
+    /// The states that multi-key commands have changed; `None` if that may be any of them.
+    marks: Option<Marks>,
+    pub(super) of: AnswerKind,
+    /// Whether the states may show a part of a command on a large collection and other keys.
+    pub(crate) splits_commands: bool,
+}
+
+impl FoundStates {
+    /// Collects what multi-key commands `within` these batches have written. Each of the `parts`
+    /// has the number of nodes that have forwarded it.
+    pub(crate) fn of_commands(
+        parts: impl IntoIterator<Item = ((DbKey, u8), Key)>,
+        within: VersionVector,
+        known: AnswerContext<'_>,
+    ) -> FoundStates {
+        let (mut deltas, mut marks) = (Deltas::new(Stamp::at_ms(known.now_ms)), Marks::default());
+        marks.may = within;
+        for (((db, name), hops), written) in parts {
+            let first = deltas.count();
+            let part = known.keyspace.part(db, &name, &written);
+            if let Some(part) = part.filter(|_| known.is_needed(db, key_slot(&name))) {
+                known.push(&mut deltas, db, &name, &part);
+            }
+            (first..deltas.count()).for_each(|position| marks.add(position, hops));
+        }
+        FoundStates { deltas, marks: Some(marks), of: AnswerKind::PARTS, splits_commands: false }
+    }
+
+    /// Encodes the answer and its marks. `may` is an upper bound of the states in it, and it
+    /// `needs` the commands of these batches. Peers must get the frames after all batches that were
+    /// drained when the states were read. Otherwise a peer could learn of only one of the keys that
+    /// a command wrote, and if this node died then, no peer would ever learn of the others.
+    pub(crate) fn into_frames(
+        self,
+        round: u64,
+        may: &VersionVector,
+        needs: VersionVector,
+    ) -> impl Iterator<Item = EncodedFrame> + use<> {
+        let FoundStates { deltas, mut marks, of, .. } = self;
+        let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
+        marks.take_if(|_| head.states <= 1);
+        if !needs.is_empty() {
+            marks.get_or_insert_with(|| Marks::all(head.states)).needs = needs;
+        }
+        let marks = marks.and_then(Marks::into_answer_frame);
+        marks.into_iter().chain([EncodedFrame::new(KIND_STATES, deltas.finish(&head))])
+    }
+}
+
+/// An answer whose states are being collected.
+pub(super) struct AnswerDraft<'a> {
+    pub(super) known: AnswerContext<'a>,
+    /// The collections that were left out, because their members have to be compared.
+    pub(super) large: Vec<LargeCollection>,
+    deltas: Deltas,
+    marks: Option<Marks>,
+    lacked: Lacked<'a>,
+    /// The keys of `lacked` that are in the answer.
+    atomic_keys: HashSet<DbKey>,
+    splits_commands: bool,
+    /// The number of keys that were looked up.
+    lookups: usize,
+}
+
+impl<'a> AnswerDraft<'a> {
+    pub(super) fn new(known: AnswerContext<'a>, lacked: Lacked<'a>) -> AnswerDraft<'a> {
+        AnswerDraft {
+            known,
+            large: Vec::new(),
+            deltas: Deltas::new(Stamp::at_ms(known.now_ms)),
+            marks: lacked.is_complete.then(Marks::default),
+            lacked,
+            atomic_keys: HashSet::new(),
+            splits_commands: false,
+            lookups: 0,
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        let budget = self.known.page.budget();
+        match self.known.has_transfers {
+            true => self.deltas.bytes() >= budget.bytes || self.lookups >= budget.members,
+            false => self.deltas.bytes() >= UNPAGED_BYTES,
+        }
+    }
+
+    /// Adds the whole state of a key, if it exists.
+    pub(super) fn add_whole(&mut self, db: u16, name: &[u8]) {
+        let (known, first) = (self.known, self.deltas.count());
+        let is_large = self.add_if_large(db, name);
+        if !is_large {
+            known.keyspace.read_state(db, name, |it| known.push(&mut self.deltas, db, name, it));
+        }
+        if self.lacked.contains((db, name)) {
+            self.splits_commands |= is_large;
+            self.atomic_keys.insert((db, Name::from_slice(name)));
+            if let Some(marks) = &mut self.marks {
+                (first..self.deltas.count()).for_each(|position| marks.add(position, 0));
+            }
+        }
+    }
+
+    /// Adds the tombstones of a key.
+    pub(super) fn add_tombstones(&mut self, db: u16, name: &[u8]) {
+        // A partial state of an atomically merged key could be half of what a command did.
+        if self.lacked.contains((db, name)) {
+            self.add_whole(db, name);
+        } else if !self.add_if_large(db, name)
+            && let Some(state) = self.known.keyspace.tombstones_of(db, name, self.known.now_ms)
+        {
+            self.known.push(&mut self.deltas, db, name, &state);
+        }
+    }
+
+    /// Adds a part of a large collection.
+    pub(super) fn add_members(&mut self, id: &CollectionId, part: Option<Key>) {
+        part.iter().for_each(|part| self.known.push(&mut self.deltas, id.db, &id.name, part));
+        self.marks.get_or_insert_default();
+        self.splits_commands = true;
+    }
+
+    /// Lists the large collections of a key, and adds the rest. Returns false if it has none.
+    fn add_if_large(&mut self, db: u16, name: &[u8]) -> bool {
+        self.lookups += 1;
+        let AnswerContext { keyspace, page, has_transfers, .. } = self.known;
+        // Tokens are withheld as a whole.
+        let is_paged = has_transfers && db != TOKENS;
+        let large = is_paged.then(|| keyspace.large_key(db, name, page.small_max())).flatten();
+        let Some(LargeKey { collections, rest }) = large else { return false };
+        rest.iter().for_each(|rest| self.deltas.push(db, name, rest));
+        self.large.extend(collections.into_iter().map(LargeCollection::from));
+        true
+    }
+
+    /// Adds the other lacked keys if the answer has one of them, because the asking node could
+    /// otherwise see half of a command. Returns the number of the last merge that is dealt with. If
+    /// the keys do not fit, they would not fit into any later answer either.
+    pub(super) fn complete_commands(&mut self) -> Option<u64> {
+        if self.atomic_keys.is_empty() {
+            return None;
+        }
+        let bytes_max = self.deltas.bytes() + ATOMIC_KEYS_BYTES;
+        let is_left = |(db, name): &(u16, &[u8])| {
+            self.known.is_needed(*db, key_slot(name))
+                && !self.atomic_keys.contains(&(*db, Name::from_slice(name)))
+        };
+        for (db, name) in self.lacked.keys().filter(is_left).collect::<Vec<_>>() {
+            if self.deltas.bytes() < bytes_max {
+                self.add_whole(db, name);
+            }
+        }
+        Some(self.lacked.upto)
+    }
+
+    pub(super) fn finish(self, of: AnswerKind) -> FoundStates {
+        let AnswerDraft { deltas, marks, splits_commands, .. } = self;
+        FoundStates { deltas, marks, of, splits_commands }
+    }
+}

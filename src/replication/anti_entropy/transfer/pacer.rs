@@ -1,0 +1,82 @@
+//! Decides how many questions of a transfer are open at once: enough to keep a distant peer busy,
+//! and so few that fresh writes hardly wait behind the answers. Like LEDBAT (RFC 6817), it goes by
+//! how much longer an answer takes than the fastest one did.
+
+use std::collections::VecDeque;
+
+pub(super) const OPEN_MAX: usize = 128;
+/// Answers may queue up, on the network or on either node, for this time and for this fraction
+/// (1/8) of a round trip.
+const QUEUED_MS: u64 = 4;
+const QUEUED_PART: u64 = 8;
+
+/// The open questions.
+#[derive(Debug)]
+pub(super) struct Pacer {
+    /// When each was asked (monotonic ms), and how many were open with it.
+    asked: VecDeque<(u64, u64)>,
+    open_max: usize,
+    fastest_ms: u64,
+    /// Whether an answer has been queued for too long.
+    is_full: bool,
+}
+
+impl Default for Pacer {
+    fn default() -> Pacer {
+        Pacer { asked: VecDeque::new(), open_max: 1, fastest_ms: u64::MAX, is_full: false }
+    }
+}
+
+impl Pacer {
+    pub(super) fn open(&self) -> usize {
+        self.asked.len()
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.open() < self.open_max
+    }
+
+    pub(super) fn note_question(&mut self, now_ms: u64) {
+        self.asked.push_back((now_ms, self.open() as u64 + 1));
+    }
+
+    pub(super) fn note_answer(&mut self, now_ms: u64) {
+        let Some((asked_ms, open)) = self.asked.pop_front() else { return };
+        let took_ms = now_ms.saturating_sub(asked_ms);
+        self.fastest_ms = self.fastest_ms.min(took_ms);
+        let target_ms = self.fastest_ms + self.fastest_ms / QUEUED_PART + QUEUED_MS;
+        let is_queued = took_ms > target_ms;
+        let fitting = open * target_ms / took_ms.max(1);
+        let fitting = fitting as usize + usize::from(!is_queued);
+        self.is_full |= is_queued;
+        // Until the link is full, the number doubles in each round trip.
+        let fitting = if self.is_full { fitting } else { usize::MAX };
+        // Two open questions let both nodes work at the same time.
+        self.open_max = fitting.min(self.open_max + 1).clamp(2, OPEN_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_stays_busy_and_its_queue_short() {
+        for (round_trip_ms, page_ms) in [(1, 1), (1, 26), (160, 3), (160, 26), (240, 5)] {
+            let (mut pacer, mut answers) = (Pacer::default(), VecDeque::new());
+            let (mut now_ms, mut free_ms, mut queued_ms) = (0, 0, 0);
+            for _ in 0..5_000 {
+                while pacer.has_room() {
+                    pacer.note_question(now_ms);
+                    free_ms = now_ms.max(free_ms) + page_ms;
+                    queued_ms = queued_ms.max(free_ms - now_ms);
+                    answers.push_back(free_ms + round_trip_ms);
+                }
+                now_ms = answers.pop_front().expect("an open question");
+                pacer.note_answer(now_ms);
+            }
+            let figures = format!("{round_trip_ms}, {page_ms}: {now_ms} ms, {queued_ms} queued");
+            assert!(now_ms < 7_000 * page_ms && queued_ms < 110 + round_trip_ms, "{figures}");
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Tells the gate (`service::readiness`) how far this node has caught up, and operators how old its
+//! data may be.
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::peers::PeerState;
+use crate::service::{ALONE, LocalData};
+use crate::wire::Service;
+
+fn has_data(peer: &PeerState) -> bool {
+    peer.service() != Service::Loading
+}
+
+impl ReplicationEngine {
+    /// Records that something has answered a dial, so that a handshake begins.
+    pub fn note_contact(&mut self) {
+        self.gate.note_contact();
+    }
+
+    /// Whether this node may still lack data of a connected node of its group that serves clients,
+    /// which that node had when they met.
+    pub fn awaits_comparison(&self) -> bool {
+        let mut serving = self.group_peers().filter(|it| it.is_up() && has_data(it));
+        serving.any(|peer| !self.has_data_of(peer))
+    }
+
+    fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
+        let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
+        group.map(|(_, peer)| peer)
+    }
+
+    /// Whether this node has all that a peer had when they met.
+    fn has_data_of(&self, peer: &PeerState) -> bool {
+        // The version vectors do not show the keys that have come with a move. A removed node needs
+        // every round, to compare its own writes with.
+        let is_one_round_enough = || {
+            self.moves.division().is_none()
+                && self.rejoining.waiting() == 0
+                && self.group_peers().any(|other| has_data(other) && other.sync.is_acquainted())
+        };
+        peer.sync.compared_ms().is_some()
+            || peer.was_empty() && self.rejoining.waiting() == 0
+            || peer.is_covered_by(self.versions.holds())
+                && (peer.sync.is_acquainted() || is_one_round_enough())
+    }
+
+    /// Serves clients once this node has caught up, or has made no progress for long.
+    pub(super) fn review_gate(&mut self, now: Now) {
+        if self.gate.is_open() || !self.peers.has_addresses() {
+            return self.gate.open(ALONE);
+        }
+        let sources = self.sources();
+        let lacked: Vec<_> = sources.iter().filter(|peer| !self.has_data_of(peer)).collect();
+        let is_alone_in_group = self.group_peers().next().is_none();
+        let has_fetched = lacked.len() < sources.len() && (lacked.is_empty() || is_alone_in_group);
+        let is_complete =
+            has_fetched && (sources.iter().any(|it| has_data(it)) || self.has_reached_all());
+        let progress_ms = match !lacked.is_empty() && self.peers.are_syncing() {
+            true => Some(now.mono_ms),
+            false => self.peers.values().filter_map(PeerState::replayed_ms).max(),
+        };
+        let round = lacked.iter().find_map(|peer| peer.sync.progress());
+        let batches = self.replayed_of(&sources);
+        let awaited =
+            sources.iter().filter_map(|it| it.freshness.awaited_since_ms(self.held_of(it)));
+        let delay_ms = awaited.min().map_or(0, |since_ms| now.mono_ms.saturating_sub(since_ms));
+        let why = match (sources.is_empty(), has_fetched && !is_complete) {
+            (true, _) => "no other node was reached in time",
+            (false, true) => "the nodes that were reached in time have just started, too",
+            (false, false) => "the node does not gain on the others",
+        };
+        if is_complete || round.is_some() && lacked.iter().any(|it| has_data(it)) {
+            self.gate.note_partial(!is_complete);
+        }
+        self.gate.note_done(round.unwrap_or(batches), now);
+        if is_complete {
+            let pulling = self.peers.values().find(|peer| peer.sync.is_pulling());
+            self.gate.open_if_current(delay_ms, pulling.map(|it| it.sync.last_round_ms()), now);
+        } else if let Some(progress_ms) = progress_ms {
+            self.gate.note_progress(progress_ms);
+        }
+        self.gate.open_if_overdue(why, self.settings().node_timeout_ms, now);
+    }
+
+    /// The number of batches that have arrived from the peers that need no round, and of all that
+    /// have to.
+    fn replayed_of(&self, sources: &[&PeerState]) -> (u64, u64) {
+        let known =
+            sources.iter().filter(|it| it.sync.is_acquainted() && it.sync.compared_ms().is_none());
+        let each = known
+            .filter_map(|it| Some(it.freshness.progress(self.versions.delivered(it.replica()?))));
+        each.fold((0, 0), |sum, it| (sum.0.saturating_add(it.0), sum.1.saturating_add(it.1)))
+    }
+
+    /// Serves clients although a connected peer has not answered in a round, unless this node has
+    /// only a part of the data.
+    pub(super) fn open_after_stall(&mut self) {
+        if self.gate.data() != Some(LocalData::Partial) {
+            self.gate.open("the other node did not answer in time");
+        }
+    }
+
+    /// The connected peers with which this node has to catch up: those of its group, if it has any,
+    /// and of them those that serve clients, if any does.
+    fn sources(&self) -> Vec<&PeerState> {
+        let mut sources: Vec<&PeerState> = self.group_peers().collect();
+        if sources.is_empty() {
+            sources.extend(self.peers.values());
+        }
+        sources.retain(|peer| peer.is_up());
+        if sources.iter().any(|peer| has_data(peer)) {
+            sources.retain(|peer| has_data(peer));
+        }
+        sources
+    }
+
+    /// Whether every node is connected that may have this group's data. Any node that serves
+    /// clients has named all members.
+    fn has_reached_all(&self) -> bool {
+        let knows_members = |peer: &PeerState| has_data(peer) && peer.has_reported_on_link();
+        self.group_peers().all(PeerState::is_up)
+            && (self.peers.values().any(knows_members)
+                || self.peers.has_reached_all_addresses(&self.settings().address))
+    }
+
+    fn held_of(&self, peer: &PeerState) -> u64 {
+        peer.replica().map_or(0, |batch_log| self.versions.held(batch_log))
+    }
+
+    /// The age of the oldest write of a peer that this node may lack.
+    pub(super) fn data_age_of(&self, peer: &PeerState, now: Now) -> u64 {
+        match peer.freshness.complete_ms(self.held_of(peer)) {
+            Some(complete_ms) => now.mono_ms.saturating_sub(complete_ms),
+            None if peer.sync.is_acquainted() => peer.known_for_ms(now) + self.downtime_ms,
+            None => peer.known_for_ms(now),
+        }
+    }
+
+    /// The age of the oldest write to its group's keys that this node may lack.
+    ///
+    /// A member that no connected node reaches is taken to be down, and to write nothing. That does
+    /// not hold if this node is the one that is cut off: from most members, or by its own disk.
+    pub(super) fn data_age_ms(&self, now: Now) -> u64 {
+        let is_heard =
+            |peer: &PeerState| peer.link_in().is_some() && peer.away_ms(now) <= self.silent_ms();
+        let heard = || self.other_members().map(|(_, peer)| peer).filter(|peer| is_heard(peer));
+        let is_cut_off =
+            2 * (1 + heard().count()) < 1 + self.peer_count() || self.is_under_back_pressure();
+        let is_there = |(node, peer): &(u32, &PeerState)| {
+            is_cut_off || peer.link_in().is_some() || heard().any(|other| other.reaches(*node))
+        };
+        let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
+        group.filter(is_there).map(|(_, peer)| self.data_age_of(peer, now)).max().unwrap_or(0)
+    }
+}

@@ -1,0 +1,47 @@
+//! Estimates how far a node has come that catches up before it serves clients.
+
+use crate::caller::Now;
+use crate::wire::CatchUp;
+
+/// The speed is not estimated from a shorter time than this.
+const MEASURED_MS_MIN: u64 = 300;
+
+/// Measures the speed of a catch-up.
+#[derive(Debug, Default)]
+pub(super) struct Estimator {
+    /// The steps that were done when the measurement began, and its time (monotonic ms).
+    first: Option<(u64, u64)>,
+    done: u64,
+}
+
+impl Estimator {
+    /// Records that `done` of `total` steps are. Fewer than before begin another measurement.
+    pub(super) fn estimate(&mut self, done: u64, total: u64, now: Now) -> CatchUp {
+        self.first.take_if(|_| done < self.done);
+        self.done = done;
+        let (first, began_ms) = *self.first.get_or_insert((done, now.mono_ms));
+        let took_ms = Some(now.mono_ms - began_ms).filter(|ms| *ms >= MEASURED_MS_MIN);
+        let left_ms =
+            |ms: u64| ms.saturating_mul(total.saturating_sub(done)).checked_div(done - first);
+        CatchUp {
+            percent: (done.saturating_mul(100) / total.max(1)).min(99) as u8,
+            left_s: took_ms.and_then(left_ms).map(|ms| ms.div_ceil(1_000).max(1)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_left_follows_from_the_speed_so_far() {
+        let mut estimator = Estimator::default();
+        let mut text = |done, ms| estimator.estimate(done, 200, Now::new(0, ms)).to_string();
+        assert_eq!(text(20, 1_000), "10% done");
+        assert_eq!(text(80, 4_000), "40% done, about 6 s left");
+        assert_eq!(text(0, 5_000), "0% done");
+        assert_eq!(text(1, 8_000), "0% done, about 10 min left");
+        assert_eq!(text(200, 9_000), "99% done, about 1 s left");
+    }
+}
