@@ -3,12 +3,13 @@
 //! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
 //! and events and history.
 //!
-//! `cargo bench --bench cluster` takes about 25 minutes and stores the results in
+//! `cargo bench --bench cluster` takes about 35 minutes and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
 //! docs/benchmarks/running.md has the options.
 //!
 //! All nodes run on this machine, as does the load generator, whose CPU time is not counted.
 
+mod catch_up;
 mod cost;
 mod divided;
 mod forwarding;
@@ -68,12 +69,13 @@ const QUICK: Extent = Extent {
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 11] = [
+const PARTS: [Part<Extent>; 12] = [
     ("life", life::compare),
     ("cost", cost::compare),
     ("many-nodes", cost::many_nodes::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
+    ("catch-up", catch_up::measure),
     ("keys", keys::measure),
     ("memory", memory::measure),
     ("groups", divided::compare),
