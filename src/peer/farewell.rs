@@ -50,3 +50,31 @@ pub(crate) fn outcome(status: &Status, survives: bool) -> Option<&'static str> {
         (false, _) => Some("They get these from the others"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::tests::engine;
+    use headcount_replication::Now;
+
+    /// Returns after how many seconds a node stops waiting for a peer that never confirms.
+    fn waits_s(survives: bool, sent_by: fn(u64) -> u64) -> Option<u64> {
+        let (now, mut farewell) = (Now::new(1, 0), Farewell::default());
+        let mut mine = engine(1, now);
+        mine.accept(1, engine(2, now).greeting(), now).expect("admission");
+        let mut status = mine.status_without_keys(now);
+        (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
+        (0..10_000).find(|second| {
+            status.peers[0].bytes_out = sent_by(*second);
+            !farewell.waits(&status, survives, Duration::from_secs(*second))
+        })
+    }
+
+    #[test]
+    fn writes_that_would_be_lost_are_sent_for_as_long_as_that_advances() {
+        assert_eq!(waits_s(true, |second| second << 20), Some(10));
+        assert_eq!(waits_s(false, |second| 500 * second), Some(10));
+        assert_eq!(waits_s(false, |second| second.min(100) << 20), Some(110));
+        assert_eq!(waits_s(false, |second| second << 20), Some(3_600));
+    }
+}

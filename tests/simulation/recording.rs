@@ -81,6 +81,11 @@ fn nobody_leaves_at_the_end_of_an_interrupted_hand_over() {
 }
 
 #[test]
+fn events_go_on_while_a_hand_over_waits_for_a_node() {
+    explore("events_go_on", &[AwayInHandOver]);
+}
+
+#[test]
 fn moving_counters_agree_with_their_sums_after_retries() {
     for_all_seeds("after_retries", retried_sums::play);
 }

@@ -87,6 +87,21 @@ impl Checks {
         Ok(())
     }
 
+    /// Checks that the last event of each user is right.
+    pub fn are_announced(world: &World<'_>, clients: &Clients) -> Result<(), String> {
+        for (user, state) in clients.users.iter().enumerate() {
+            let stream = Derived::Events.name(room_of(user).as_bytes());
+            for node in servers(world, room_of(user)) {
+                let last = events(world, node, &stream).into_iter().rfind(|it| it.user == user);
+                require!(
+                    last.is_some_and(|it| it.is_join) == state.is_on,
+                    "user {user} still has {last:?}"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Checks what has to hold some time after a fault.
     pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {

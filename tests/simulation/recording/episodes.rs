@@ -31,6 +31,8 @@ pub enum Trouble {
     Pause,
     /// A node of the second group is paused while slots are handed over to it.
     PauseInHandOver,
+    /// A node of the first group dies in a hand-over, and is down for longer than events may wait.
+    AwayInHandOver,
     Clock,
     Kill,
     /// The node comes back with events that nobody else has, and is not the recorder any more.
@@ -54,8 +56,9 @@ struct Run<'p> {
 pub fn play(seed: u64, troubles: &[Trouble]) -> Result<Usage, String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 48);
-    let has_groups =
-        troubles.iter().any(|it| matches!(it, Trouble::Move | Trouble::PauseInHandOver));
+    let has_groups = troubles
+        .iter()
+        .any(|it| matches!(it, Trouble::Move | Trouble::PauseInHandOver | Trouble::AwayInHandOver));
     let setting = setting(seed, &mut random, has_groups);
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("events-prefix", &["room:"]).expect("a prefix");
@@ -117,7 +120,11 @@ impl Run<'_> {
         let any = self.random.index(nodes);
         let recorder = (0..nodes).map(|it| (any + it) % nodes).find(|it| self.status(*it).0);
         let node = recorder.filter(|_| self.random.chance(750)).unwrap_or(any);
-        let node = if trouble == Trouble::PauseInHandOver { 3 } else { node };
+        let node = match trouble {
+            Trouble::PauseInHandOver => 3,
+            Trouble::AwayInHandOver => 2,
+            _ => node,
+        };
         (self.clients.avoided, self.clients.is_healed) = (Some(node), false);
         self.pass(1_000)?;
         if has_groups {
@@ -126,6 +133,7 @@ impl Run<'_> {
                 Trouble::PauseInHandOver => {
                     self.await_hand_over(node).map(|()| self.random.below(2_000))?
                 }
+                Trouble::AwayInHandOver => self.await_hand_over(node).map(|()| 0)?,
                 _ => self.random.below(4_000),
             };
             self.pass(wait_ms)?;
@@ -191,6 +199,13 @@ impl Run<'_> {
         let (first, last) = match trouble {
             Trouble::Nothing | Trouble::Move => (vec![], None),
             Trouble::Isolate | Trouble::IsolateAtPeak => (vec![split], None),
+            Trouble::AwayInHandOver => {
+                self.world.fault(Fault::Kill { node })?;
+                self.pass(4_000)?;
+                self.clients.are_changing = false;
+                self.pass(8_000)?;
+                return Checks::are_announced(&self.world, &self.clients);
+            }
             Trouble::CutLink => (
                 vec![Fault::Cut { from: node, to: other }, Fault::Cut { from: other, to: node }],
                 None,
