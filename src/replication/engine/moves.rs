@@ -83,24 +83,29 @@ impl ReplicationEngine {
                 }
                 MoveEffect::RecordInSyncReplicas => self.view.note_exchanged(),
                 MoveEffect::ChangeSlotMap(next) => self.learn_slot_map(keyspace, &next),
-                MoveEffect::DropSlots(slots) => {
-                    let journal = self.journal.as_ref().filter(|_| keyspace.has_keys_in(&slots));
-                    let record_group = journal.map(|journal| journal.total_taken() + 1);
-                    let has_dropped_all = self.drop_slots(keyspace, &slots);
-                    self.moves.note_dropped(has_dropped_all, record_group);
-                    if has_dropped_all {
-                        self.peers.report_to_all();
-                    }
-                }
+                MoveEffect::DropSlots(slots, cursor) => self.drop_some(keyspace, &slots, cursor),
             }
         }
     }
 
-    /// Drops the keys in these slots without tombstones, and records that in the journal. Returns
-    /// false if some keys are left.
-    pub(super) fn drop_slots(&mut self, keyspace: &Keyspace, slots: &SlotSet) -> bool {
+    /// Drops some keys of slots that have moved away, and records the drop once none is left.
+    fn drop_some(&mut self, keyspace: &Keyspace, slots: &SlotSet, cursor: u32) {
+        let (had_keys, limit) =
+            (keyspace.has_keys_in(slots), self.settings().page.budget().members);
+        let next = keyspace.drop_some_slots(slots, cursor, limit);
+        // A key may have been written in an earlier shard meanwhile.
+        if let Some(next) = next.or_else(|| keyspace.has_keys_in(slots).then_some(0)) {
+            return self.moves.note_dropped_some(next);
+        }
         self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
-        keyspace.drop_slots(slots)
+        self.moves.note_dropped(had_keys, self.journal.as_ref().map(|it| it.total_taken() + 1));
+        self.peers.report_to_all();
+    }
+
+    /// Drops the keys in these slots at once, without tombstones, and records that in the journal.
+    pub(super) fn drop_slots(&mut self, keyspace: &Keyspace, slots: &SlotSet) {
+        self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
+        keyspace.drop_slots(slots);
     }
 }
 

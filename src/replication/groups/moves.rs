@@ -79,8 +79,9 @@ pub(crate) enum MoveEffect {
     RecordInSyncReplicas,
     /// Merge this slot map, which begins the next step.
     ChangeSlotMap(SlotMap),
-    /// Drop all keys in these slots, and call [`Moves::note_dropped`].
-    DropSlots(SlotSet),
+    /// Drop keys in these slots, from a shard on. Call [`Moves::note_dropped`] if none is left, and
+    /// otherwise [`Moves::note_dropped_some`].
+    DropSlots(SlotSet, u32),
 }
 
 /// This node's side of the move protocol.
@@ -98,6 +99,8 @@ pub(crate) struct Moves {
     dropped_all_but: Option<SlotSet>,
     /// The record group that contains the last drop of keys.
     dropped_in: u64,
+    /// The shard with which a drop continues; `None` if the journal has all that was dropped.
+    drop_cursor: Option<u32>,
     /// The slots that are being handed over to this node's group.
     arriving: SlotSet,
     /// See [`Moves::undelivered_slots`].
@@ -138,7 +141,7 @@ impl Moves {
     /// Restarts the current step on a node of `group`, because the slot map or the members have
     /// changed.
     pub(crate) fn restart_step(&mut self, slot_map: &SlotMap, group: &str) {
-        self.step = MoveStep::Announced;
+        (self.step, self.drop_cursor) = (MoveStep::Announced, self.drop_cursor.and(Some(0)));
         self.division = Division::of(slot_map, group);
         self.table.publish(slot_map, &self.step, group);
         let arrives =
@@ -197,6 +200,7 @@ impl Moves {
             fetched_in: (!needs_comparison).then_some(0),
             progress: MoveProgress::Begun,
         };
+        self.drop_cursor = self.drop_cursor.and(Some(0));
         self.set_step(MoveStep::Settling(exchange), facts);
         let compare = needs_comparison.then_some(MoveEffect::CompareWithAll);
         compare.into_iter().chain([MoveEffect::Drain]).collect()
@@ -288,18 +292,24 @@ impl Moves {
                 exchange.progress = MoveProgress::Dropped;
                 effects.push(MoveEffect::Report);
             } else {
-                effects.push(MoveEffect::DropSlots(foreign));
+                effects.push(MoveEffect::DropSlots(foreign, self.drop_cursor.unwrap_or(0)));
             }
         }
     }
 
-    /// Records the outcome of [`MoveEffect::DropSlots`]. `record_group` contains the drop; it is
-    /// `None` if there was no key to drop, or there is no journal.
-    pub(crate) fn note_dropped(&mut self, has_dropped_all: bool, record_group: Option<u64>) {
-        self.dropped_in = record_group.unwrap_or(self.dropped_in);
-        self.dropped_all_but =
-            self.division().filter(|_| has_dropped_all).map(Division::kept).cloned();
-        if has_dropped_all && let Some(exchange) = self.step.exchange_mut() {
+    /// Records that [`MoveEffect::DropSlots`] has to continue with a shard. A drop that never ends
+    /// does no harm: nothing is collected meanwhile, so a restart may bring the keys back.
+    pub(crate) fn note_dropped_some(&mut self, cursor: u32) {
+        (self.drop_cursor, self.dropped_all_but) = (Some(cursor), None);
+    }
+
+    /// Records the end of [`MoveEffect::DropSlots`], whose last step `had_keys` or not.
+    /// `record_group` contains the drop; it is `None` if there is no journal.
+    pub(crate) fn note_dropped(&mut self, had_keys: bool, record_group: Option<u64>) {
+        let had_keys = self.drop_cursor.take().is_some() || had_keys;
+        self.dropped_in = record_group.filter(|_| had_keys).unwrap_or(self.dropped_in);
+        self.dropped_all_but = self.division().map(Division::kept).cloned();
+        if let Some(exchange) = self.step.exchange_mut() {
             exchange.progress = MoveProgress::Dropped;
         }
     }
@@ -319,7 +329,7 @@ impl Moves {
     pub(crate) fn check_for_foreign_states(&mut self, states: &[ReceivedState<'_>]) {
         let Some(division) = &self.division else { return };
         if states.iter().any(|state| !division.keeps(state.db, &state.name)) {
-            self.dropped_all_but = None;
+            (self.dropped_all_but, self.drop_cursor) = (None, self.drop_cursor.and(Some(0)));
             if let Some(exchange) = self.step.exchange_at(MoveProgress::Dropped) {
                 exchange.progress = MoveProgress::Exchanged;
             }

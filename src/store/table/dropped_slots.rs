@@ -1,7 +1,7 @@
 //! Drops the keys of hash slots that have moved to another node group.
 
 use super::deferred_frees::Garbage;
-use super::keyspace::{Keyspace, lock_number};
+use super::keyspace::{Keyspace, db_of};
 use crate::forms::{DIRTY, Entry};
 use crate::key::{KeyRef, is_hidden};
 use crate::table::SlotSet;
@@ -9,17 +9,28 @@ use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
 
 impl Keyspace {
-    /// Removes all keys of these hash slots, without tombstones. Hidden databases stay. Returns
-    /// false if some keys remain because they were written since the last drain.
-    pub fn drop_slots(&self, slots: &SlotSet) -> bool {
-        let databases = self.databases_in_use().into_iter().filter(|db| !is_hidden(*db));
-        let shards = databases
-            .flat_map(|db| (0..self.shards_in_use(db).len() as u32).map(move |shard| (db, shard)));
-        shards.fold(true, |all, (db, shard)| self.drop_from_shard(db, shard, slots) && all)
+    /// Removes all keys of these hash slots, without tombstones. Hidden databases stay, and so do
+    /// keys that were written since the last drain.
+    pub fn drop_slots(&self, slots: &SlotSet) {
+        let locks = self.locks_in_use().filter(|lock| !is_hidden(db_of(*lock)));
+        locks.for_each(|lock| _ = self.drop_from_shard(lock, slots));
     }
 
-    fn drop_from_shard(&self, db: u16, shard: u32, slots: &SlotSet) -> bool {
-        let mut shard = self.shard(lock_number(db, shard)).write();
+    /// Takes a step of [`Keyspace::drop_slots`], which looks at about `limit` entries from the
+    /// shard `cursor` on. Returns the shard to continue with, or `None` after the last one. The
+    /// step ends at a shard in which keys remain.
+    pub fn drop_some_slots(&self, slots: &SlotSet, cursor: u32, limit: usize) -> Option<u32> {
+        let mut looked_at = 0;
+        let mut locks = self.locks_in_use().filter(|it| *it >= cursor && !is_hidden(db_of(*it)));
+        locks.find(|lock| {
+            let is_over = looked_at >= limit;
+            looked_at += self.shard(*lock).read().len();
+            is_over || !self.drop_from_shard(*lock, slots)
+        })
+    }
+
+    fn drop_from_shard(&self, lock: u32, slots: &SlotSet) -> bool {
+        let (db, mut shard) = (db_of(lock), self.shard(lock).write());
         let meant = shard.iter().filter(|entry| slots.contains(key_slot(&entry.name)));
         let (left, dropped): (Vec<&Entry>, Vec<&Entry>) =
             meant.partition(|entry| entry.flags.has(DIRTY));
