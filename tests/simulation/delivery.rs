@@ -252,3 +252,15 @@ fn a_count_without_its_record_is_counted_again() {
     ];
     replay(&DELIVERY, 12_500_313, &steps);
 }
+
+/// A node trims entries that have arrived in a page before the ledger of their writer.
+#[test]
+fn entries_that_are_trimmed_before_their_ledger_arrives_count_once() {
+    let steps = [
+        (1_048, Action::Command(1, Command::Delivery { dice: 6_527_233_362_122_188_181 })),
+        (1_094, Action::Command(2, Command::Delivery { dice: 13_835_031_066_558_760_403 })),
+        (1_172, Action::Command(2, Command::Delivery { dice: 10_534_634_425_330_523_083 })),
+        (1_346, Action::Command(1, Command::Delivery { dice: 858_672_055_685_945_540 })),
+    ];
+    replay(&DELIVERY, 74_000_075, &steps);
+}

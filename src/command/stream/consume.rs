@@ -4,7 +4,8 @@ use super::reply::{reply_delivered_entry, reply_entry, reply_id};
 use crate::CommandError;
 use headcount_base::Replica;
 use headcount_crdt::{
-    ConsumerActivity, ConsumerGroup, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
+    ConsumerActivity, ConsumerGroup, GcEpoch, GroupProgress, PartName, PendingEntry, Stream,
+    StreamEntry,
 };
 use headcount_resp::ReplyWriter;
 use headcount_store::{BlockedConsumer, Claimant, EntryId, KeyRef, Keys, Missing, StreamEdit};
@@ -39,11 +40,13 @@ pub(super) fn consume(
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
 ) -> Result<Consumed, CommandError> {
-    let (now_ms, claimant) = (keys.now_ms(), keys.claimant(key));
+    let (now_ms, gap_epoch, claimant) = (keys.now_ms(), keys.gap_epoch(), keys.claimant(key));
     let consumed = keys.edit_stream(key, Missing::Skip, |stream| {
         let count = count.unwrap_or(usize::MAX);
         let entries = match wanted {
-            ConsumerRead::New => deliver(stream, reader, &claimant, count, now_ms, reply)?,
+            ConsumerRead::New => {
+                deliver(stream, reader, &claimant, count, (now_ms, gap_epoch), reply)?
+            }
             ConsumerRead::History(after) => redeliver(stream, reader, after, count, now_ms, reply)?,
         };
         let is_active = entries > 0 && !reader.acknowledges;
@@ -86,14 +89,14 @@ fn deliver(
     reader: &BlockedConsumer,
     claimant: &Claimant<'_>,
     count: usize,
-    now_ms: u64,
+    (now_ms, gap_epoch): (u64, GcEpoch),
     reply: &mut ReplyWriter<'_>,
 ) -> Option<usize> {
     let (claimed, ids, progress) = {
         let view = stream.view();
         let mut group = view.all().group(&reader.group)?;
         let claimed = find_idle(view.all(), &group, reader, count, now_ms);
-        let deliverable = group.deliverable(stream.write.tombstones.gc_epoch());
+        let deliverable = group.deliverable(gap_epoch);
         let entries: Vec<_> = deliverable.take(count - claimed.len()).collect();
         if entries.is_empty() && claimed.is_empty() {
             return Some(0);

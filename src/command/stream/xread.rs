@@ -169,7 +169,7 @@ pub(crate) fn has_new_entries(
         return stream.all().entries_after(seen_of(read, key)).next().is_some();
     };
     let Some(group) = stream.all().group(&reader.group) else { return true };
-    if group.deliverable(keys.gc_epoch()).next().is_some() {
+    if group.deliverable(keys.gap_epoch()).next().is_some() {
         return true;
     }
     let now_ms = keys.now_ms();

@@ -6,7 +6,7 @@
 
 use super::bodies::{put_id, read_id};
 use super::{EntryId, Stream, StreamPart};
-use crate::ReplicaMap;
+use crate::{GcEpoch, ReplicaMap};
 use headcount_base::codec::{Malformed, Reader, put_varint};
 use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
@@ -204,9 +204,13 @@ impl Stream {
         self.index().writers().get(writer).map_or(0, |added| added.live)
     }
 
-    /// The replicas that count the entries which they add.
-    pub fn counting_writers(&self) -> impl ExactSizeIterator<Item = Replica> {
-        self.ledgers().added.iter().map(|(writer, _)| writer)
+    /// The replicas that count the entries which they add. Pages of entries arrive before the
+    /// ledgers, so a writer with a causal gap and without a ledger is taken to be one of them.
+    pub fn counting_writers(&self) -> impl Iterator<Item = Replica> {
+        let writes = &self.index().ledgers().writes;
+        let awaited = self.gaps_since(GcEpoch(0)).map(|known| known.replica);
+        let awaited = awaited.filter(|writer| writes.iter().all(|it| it.writer != *writer));
+        self.ledgers().added.iter().map(|(writer, _)| writer).chain(awaited)
     }
 
     /// Whether a node has added an entry without knowing all earlier ones, or this node lacks some.

@@ -35,10 +35,9 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// The current GC epoch, by which consumer groups measure how long they have waited for a
-    /// causal gap to close.
-    pub fn gc_epoch(&self) -> GcEpoch {
-        self.keyspace.gc_epoch()
+    /// The GC epoch up to which consumer groups count as having waited for a causal gap to close.
+    pub fn gap_epoch(&self) -> GcEpoch {
+        self.keyspace.gap_epoch()
     }
 
     /// How this node chooses the ids of entries.
@@ -95,7 +94,7 @@ impl StreamView<'_> {
     /// Whether any replica keeps a count, in its ledger, of the entries that it adds.
     fn has_counting_writers(&self) -> bool {
         match self.either() {
-            Right(full) => full.counting_writers().len() > 0,
+            Right(full) => full.counting_writers().next().is_some(),
             Left(packed) => {
                 let names =
                     packed.iter().filter(|it| it.first() == Some(&(PartKind::Ledger as u8)));

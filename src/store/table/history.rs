@@ -160,6 +160,17 @@ impl Keyspace {
     pub(crate) fn gc_epoch(&self) -> GcEpoch {
         GcEpoch(self.gc_epoch.load(SeqCst))
     }
+
+    /// Records whether missed writes are on their way. While they are, consumer groups do not give
+    /// up waiting for them.
+    pub fn set_awaits_writes(&self, awaits_writes: bool) {
+        let since = if awaits_writes { self.gap_epoch().0 } else { u32::MAX };
+        self.awaits_writes_since.store(since, SeqCst);
+    }
+
+    pub(crate) fn gap_epoch(&self) -> GcEpoch {
+        self.gc_epoch().min(GcEpoch(self.awaits_writes_since.load(SeqCst)))
+    }
 }
 
 #[cfg(test)]

@@ -58,6 +58,8 @@ pub struct Keyspace {
     pub(crate) has_external_writers: AtomicBool,
     /// The current GC epoch, to which new tombstones belong.
     pub(crate) gc_epoch: AtomicU32,
+    /// The GC epoch since which missed writes are on their way, or `u32::MAX` if none are.
+    pub(crate) awaits_writes_since: AtomicU32,
     /// The removals without tombstones, summed up over all shards.
     pub removals: Removals,
     /// The keys that got tombstones in the current GC epoch.
@@ -118,6 +120,7 @@ impl Keyspace {
             history: HistoryPolicy::new(history),
             has_external_writers: AtomicBool::new(false),
             gc_epoch: AtomicU32::new(1),
+            awaits_writes_since: AtomicU32::new(u32::MAX),
             removals: Removals::default(),
             noted: Mutex::default(),
             noted_ms: AtomicU64::new(0),
