@@ -1,6 +1,7 @@
 //! Nodes catch up on slow links, with merges that take time and with large keys, while clients
 //! write. That has to cost about the difference, and traffic and lag have to return to normal.
 
+mod consumers;
 mod data;
 mod run;
 
@@ -8,7 +9,7 @@ use crate::life::cluster::Conditions;
 use crate::random::Random;
 use crate::seeds::seeds;
 use data::Shape;
-use headcount_testkit::life::{Fault, NODES};
+use headcount_testkit::life::{Cluster, Fault, NODES};
 use run::{Run, VICTIM};
 
 const SHAPES: [Shape; 5] =
@@ -180,4 +181,38 @@ fn a_node_knows_how_old_its_data_may_be() {
         assert!(run.until("the data is current", |run| ages_s(run) == [0, 0]) > 2_000);
         assert!(run.data.is_on(&mut run.cluster, VICTIM, &earlier));
     }
+}
+
+#[test]
+fn data_is_old_while_a_peer_has_more_writes_of_a_node_that_has_failed() {
+    for faults in [&[Fault::Kill][..], &[Fault::Kill, Fault::Replace]] {
+        let mut run = Run::start(Shape::Sessions, 100, conditions(None));
+        run.fault(Fault::Cut);
+        (run.items, run.writers) = (100_000, 1);
+        (0..300).for_each(|_| _ = (run.change(15), run.work(100)));
+        run.rest(2_000);
+        faults.iter().for_each(|it| run.cluster.apply(*it, 0).expect("a simulated cluster"));
+        let earlier = run.data.counts.clone();
+        run.fault(Fault::Heal);
+        run.rest(5_000);
+        run.until("the data is current", |run| run.cluster.status(VICTIM).data_age_ms < 1_000);
+        assert!(run.data.is_on(&mut run.cluster, VICTIM, &earlier), "{faults:?}");
+    }
+}
+
+#[test]
+fn a_transfer_does_not_begin_again_with_another_peer_after_each_short_outage() {
+    let mut run = Run::start(Shape::Hash, 100_000, conditions(None));
+    [Fault::Kill, Fault::Replace].into_iter().for_each(|fault| run.fault(fault));
+    let (before, mut outages) = (run.bytes(), 0);
+    while !run.serves() {
+        assert!(run.bytes() - before < run.data_bytes * 2, "after {outages} outages");
+        for (fault, ms) in [(Fault::Cut, 300), (Fault::Heal, 2_500)] {
+            run.cluster.apply(fault, outages % 2).expect("a simulated cluster");
+            run.rest(ms);
+        }
+        outages += 1;
+    }
+    assert!(outages >= 3);
+    run.finish();
 }

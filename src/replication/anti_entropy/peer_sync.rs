@@ -112,6 +112,15 @@ impl PeerSync {
         self.is_requested || self.is_suspended()
     }
 
+    pub(crate) fn is_requested(&self) -> bool {
+        self.is_requested
+    }
+
+    /// How many items the suspended round has done, and when it last advanced (monotonic ms).
+    pub(crate) fn suspension(&self) -> Option<(u64, u64)> {
+        self.suspended.as_ref().map(|client| (client.progress().0, client.stepped_ms))
+    }
+
     pub(crate) fn is_suspended(&self) -> bool {
         self.suspended.is_some()
     }

@@ -6,6 +6,8 @@ use crate::caller::Now;
 use crate::peers::PeerState;
 use crate::service::{ALONE, LocalData};
 use crate::wire::Service;
+use headcount_base::Replica;
+use headcount_store::Keyspace;
 
 fn has_data(peer: &PeerState) -> bool {
     peer.service() != Service::Loading
@@ -59,12 +61,17 @@ impl ReplicationEngine {
             true => Some(now.mono_ms),
             false => self.peers.values().filter_map(PeerState::replayed_ms).max(),
         };
-        let round = lacked.iter().find_map(|peer| peer.sync.progress());
+        let round =
+            lacked.iter().filter_map(|it| Some((it.sync.is_pulling(), it.sync.progress()?))).max();
+        let round = round.map(|(_, progress)| progress);
         let batches = self.replayed_of(&sources);
         let awaited =
             sources.iter().filter_map(|it| it.freshness.awaited_since_ms(self.held_of(it)));
         let delay_ms = awaited.min().map_or(0, |since_ms| now.mono_ms.saturating_sub(since_ms));
         let why = match (sources.is_empty(), has_fetched && !is_complete) {
+            (true, _) if self.gate.data() == Some(LocalData::Partial) => {
+                "the nodes that have the rest are away"
+            }
             (true, _) => "no other node was reached in time",
             (false, true) => "the nodes that were reached in time have just started, too",
             (false, false) => "the node does not gain on the others",
@@ -136,20 +143,61 @@ impl ReplicationEngine {
         }
     }
 
+    fn heard_members(&self, now: Now) -> impl Iterator<Item = &PeerState> {
+        let members = self.other_members().map(|(_, peer)| peer);
+        members.filter(move |it| it.link_in().is_some() && it.away_ms(now) <= self.silent_ms())
+    }
+
+    /// Whether this node is cut off from most members, or by its own disk.
+    fn is_cut_off(&self, now: Now) -> bool {
+        2 * (1 + self.heard_members(now).count()) < 1 + self.peer_count()
+            || self.is_under_back_pressure()
+    }
+
+    /// The batch logs of which a connected node of this group holds more than this one.
+    fn lacked_logs(&self) -> impl Iterator<Item = Replica> {
+        let reports =
+            self.group_peers().filter(|it| it.is_up()).filter_map(PeerState::version_report);
+        reports.flat_map(move |it| {
+            let is_lacked =
+                move |log: &Replica| it.report.holds.get(log) > Some(&self.versions.held(*log));
+            it.ahead.keys().copied().filter(is_lacked)
+        })
+    }
+
+    /// Records whether this node lacks writes that it can expect to get.
+    pub(super) fn review_missed_writes(&mut self, keyspace: &Keyspace, now: Now) {
+        let is_suspended = || self.peers.values().any(|peer| peer.sync.is_suspended());
+        keyspace.set_awaits_writes(
+            self.peers.values().any(|peer| peer.sync.has_gap())
+                && (self.has_rounds() || is_suspended() || self.is_cut_off(now)),
+        );
+        let has_ended =
+            |log: Replica| self.peers.get(&log.node).and_then(PeerState::replica) != Some(log);
+        let lacks_ended = self.lacked_logs().any(has_ended);
+        self.lacks_ended_since_ms =
+            lacks_ended.then(|| self.lacks_ended_since_ms.unwrap_or(now.mono_ms));
+    }
+
     /// The age of the oldest write to its group's keys that this node may lack.
     ///
-    /// A member that no connected node reaches is taken to be down, and to write nothing. That does
-    /// not hold if this node is the one that is cut off: from most members, or by its own disk.
+    /// A member that no connected node reaches is taken to be down, and to write nothing, unless
+    /// this node is the one that is cut off.
     pub(super) fn data_age_ms(&self, now: Now) -> u64 {
-        let is_heard =
-            |peer: &PeerState| peer.link_in().is_some() && peer.away_ms(now) <= self.silent_ms();
-        let heard = || self.other_members().map(|(_, peer)| peer).filter(|peer| is_heard(peer));
-        let is_cut_off =
-            2 * (1 + heard().count()) < 1 + self.peer_count() || self.is_under_back_pressure();
-        let is_there = |(node, peer): &(u32, &PeerState)| {
-            is_cut_off || peer.link_in().is_some() || heard().any(|other| other.reaches(*node))
+        let is_cut_off = self.is_cut_off(now);
+        let counts = |(node, peer): &(u32, &PeerState)| {
+            is_cut_off
+                || peer.link_in().is_some()
+                || self.heard_members(now).any(|other| other.reaches(*node))
+                || self.lacked_logs().any(|log| peer.replica() == Some(log))
         };
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        group.filter(is_there).map(|(_, peer)| self.data_age_of(peer, now)).max().unwrap_or(0)
+        let of_ended = self.lacks_ended_since_ms.map(|at_ms| now.mono_ms.saturating_sub(at_ms));
+        group
+            .filter(counts)
+            .map(|(_, it)| self.data_age_of(it, now))
+            .chain(of_ended)
+            .max()
+            .unwrap_or(0)
     }
 }

@@ -34,6 +34,7 @@ impl ReplicationEngine {
         if !self.has_rounds() {
             self.plan_rounds(now);
         }
+        self.review_missed_writes(keyspace, now);
         self.peers.warn_of_clocks(self.settings().clock_warning_ms);
         self.report_regularly(keyspace, now);
     }

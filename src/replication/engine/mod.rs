@@ -98,6 +98,8 @@ pub struct ReplicationEngine {
     gate: Gate,
     /// How long ago the data on disk had last changed when this node started.
     downtime_ms: u64,
+    /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
+    lacks_ended_since_ms: Option<u64>,
     notices: ServiceNotices,
     succession: Succession,
     recorder: EventRecorder,
@@ -151,6 +153,7 @@ impl ReplicationEngine {
             moves: Moves::default(),
             gate: Gate::closed(now),
             downtime_ms: 0,
+            lacks_ended_since_ms: None,
             notices: ServiceNotices::default(),
             succession: Succession::default(),
             recorder: EventRecorder::default(),

@@ -9,9 +9,12 @@ use crate::wire::batch::StatesHead;
 use crate::wire::{Service, VersionVector};
 use headcount_base::Replica;
 use headcount_store::Keyspace;
+use std::cmp::Reverse;
 
 /// A round waits while the kept batches of any peer arrive at shorter intervals than this.
 const REPLAY_PAUSE_MS: u64 = 1_000;
+/// Other rounds wait this long for an interrupted one to continue.
+const RESUMED_WITHIN_MS: u64 = 2_000;
 
 impl PeerTable {
     /// Begins a round that is due, if none is in progress. Two rounds at once would pull the same
@@ -29,20 +32,32 @@ impl PeerTable {
         // A round would bring again what is on its way, or what a suspended round has brought.
         let replayed_ms = self.values().filter_map(PeerState::replayed_ms).max();
         let is_replaying = replayed_ms.is_some_and(|at_ms| now.mono_ms < at_ms + REPLAY_PAUSE_MS);
-        let may_resume = self.values().any(|peer| peer.sync.is_suspended());
-        let may_begin = |peer: &PeerState| {
-            peer.sync.is_urgent() || !(is_replaying || may_resume && peer.is_new_link(now))
+        let suspended = self.iter().filter_map(|(node, it)| Some((it.sync.suspension()?, *node)));
+        let (suspension, furthest) = suspended.max().unzip();
+        let may_begin = |node: u32, peer: &PeerState| {
+            let awaits_other = suspension.is_some_and(|(_, stepped_ms)| {
+                peer.is_new_link(now) || now.mono_ms < stepped_ms + RESUMED_WITHIN_MS
+            });
+            Some(node) == furthest || peer.sync.is_requested() || !(is_replaying || awaits_other)
         };
-        let due = self.iter().filter(|(_, peer)| peer.is_round_due(is_serving) && may_begin(peer));
+        let due =
+            self.iter().filter(|(node, it)| it.is_round_due(is_serving) && may_begin(**node, it));
         let rank = |it: &PeerState| {
-            (!it.sync.is_suspended(), it.sync.last_round_ms(), it.service() == Service::Loading)
+            (
+                Reverse(it.sync.suspension()),
+                it.sync.last_round_ms(),
+                it.service() == Service::Loading,
+            )
         };
         let Some(first) = due.min_by_key(|(_, peer)| rank(peer)).map(|(node, _)| *node) else {
             return;
         };
         for (node, peer) in &mut self.of_nodes {
             if *node != first {
-                peer.sync.abandon_round();
+                // Each round takes memory, so only the one that has come furthest is kept.
+                if Some(*node) != furthest {
+                    peer.sync.abandon_round();
+                }
             } else if peer.sync.is_suspended() {
                 peer.sync.resume_round(now);
             } else {
@@ -134,6 +149,7 @@ impl PeerTable {
     /// this node holds it now.
     pub(crate) fn finish_round(&mut self, node: u32, now: Now) -> Option<VersionVector> {
         let finished = self.get_mut(&node)?.sync.finish_round(now)?;
+        self.values_mut().for_each(|peer| peer.sync.abandon_round());
         self.counts.full_resyncs += u64::from(finished.pulled_all);
         Some(finished.held)
     }

@@ -5,19 +5,28 @@ use crate::wire::CatchUp;
 
 /// The speed is not estimated from a shorter time than this.
 const MEASURED_MS_MIN: u64 = 300;
+/// The speed differs between the steps of a round, so a measurement ends after twice this time.
+const RECENT_MS: u64 = 5_000;
 
 /// Measures the speed of a catch-up.
 #[derive(Debug, Default)]
 pub(super) struct Estimator {
     /// The steps that were done when the measurement began, and its time (monotonic ms).
     first: Option<(u64, u64)>,
+    /// The same for the next measurement, which overlaps this one.
+    next: Option<(u64, u64)>,
     done: u64,
 }
 
 impl Estimator {
     /// Records that `done` of `total` steps are. Fewer than before begin another measurement.
     pub(super) fn estimate(&mut self, done: u64, total: u64, now: Now) -> CatchUp {
-        self.first.take_if(|_| done < self.done);
+        if done < self.done {
+            *self = Estimator::default();
+        }
+        self.first =
+            self.next.take_if(|(_, at_ms)| now.mono_ms >= *at_ms + RECENT_MS).or(self.first);
+        self.next.get_or_insert((done, now.mono_ms));
         self.done = done;
         let (first, began_ms) = *self.first.get_or_insert((done, now.mono_ms));
         let took_ms = Some(now.mono_ms - began_ms).filter(|ms| *ms >= MEASURED_MS_MIN);
@@ -35,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_left_follows_from_the_speed_so_far() {
+    fn the_time_left_follows_from_the_recent_speed() {
         let mut estimator = Estimator::default();
         let mut text = |done, ms| estimator.estimate(done, 200, Now::new(0, ms)).to_string();
         assert_eq!(text(20, 1_000), "10% done");
@@ -43,5 +52,7 @@ mod tests {
         assert_eq!(text(0, 5_000), "0% done");
         assert_eq!(text(1, 8_000), "0% done, about 10 min left");
         assert_eq!(text(200, 9_000), "99% done, about 1 s left");
+        [(0, 10_000), (100, 15_000)].into_iter().for_each(|(done, ms)| _ = text(done, ms));
+        assert_eq!(text(120, 20_000), "60% done, about 20 s left");
     }
 }

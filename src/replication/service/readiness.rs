@@ -138,7 +138,8 @@ impl Gate {
 
     /// Records that a round has begun to bring data, or that the node has all that its peers have.
     pub(crate) fn note_partial(&mut self, is_partial: bool) {
-        if let Some(wait) = self.wait.as_mut().filter(|wait| wait.data != LocalData::Kept) {
+        if let Some(wait) = self.wait.as_mut().filter(|it| is_partial || it.data != LocalData::Kept)
+        {
             wait.data = if is_partial { LocalData::Partial } else { LocalData::Lacking };
         }
     }
@@ -234,6 +235,7 @@ mod tests {
         assert_eq!(opens_at_ms(LocalData::Kept, |_, _| {}), Some(1_000));
         assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.is_patient = true), Some(5_000));
         assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.note_contact()), Some(5_000));
+        assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.note_partial(true)), Some(30_000));
         assert_eq!(opens_at_ms(LocalData::Lacking, |_, _| {}), Some(5_000));
         assert_eq!(opens_at_ms(LocalData::Lacking, |it, _| it.note_partial(true)), Some(30_000));
         assert_eq!(opens_at_ms(LocalData::Lacking, |it, ms| it.note_progress(ms)), None);

@@ -21,6 +21,8 @@ const NAMES_BYTES: usize = 256 << 10;
 const QUESTION_COLUMNS: usize = 384;
 /// Maximum number of sections in one question, each of which may have to be folded.
 const QUESTION_SECTIONS: usize = 64;
+/// The comparison counts as this fraction (1/4) of a transfer's progress.
+const SKETCH_PART: u64 = 4;
 
 /// Some columns of a section.
 type Columns = (u32, Range<u32>);
@@ -89,9 +91,11 @@ impl Pull {
     pub(crate) fn progress(&self) -> (u64, u64) {
         let done = match &self.stage {
             Stage::Beginning | Stage::Done => 0,
-            Stage::Sketching { theirs, .. } => theirs.items / 2,
-            Stage::Comparing { .. } => self.current / 2,
-            Stage::Paging { scanned, .. } if self.is_sketched => self.current.midpoint(*scanned),
+            Stage::Sketching { theirs, .. } => theirs.items / SKETCH_PART,
+            Stage::Comparing { .. } => self.current / SKETCH_PART,
+            Stage::Paging { scanned, .. } if self.is_sketched => {
+                scanned + self.current.saturating_sub(*scanned) / SKETCH_PART
+            }
             Stage::Paging { scanned, .. } => *scanned,
         };
         let total = |current| self.finished.saturating_add(current);

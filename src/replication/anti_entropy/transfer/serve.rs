@@ -35,7 +35,8 @@ impl ServedTransfer {
         items.iter_mut().for_each(|items| items.restrict(&slots));
         // A comparison would cost about as much as it saves.
         let lacks_most = theirs <= extent.items / 4;
-        let shape = (items.is_some() && !lacks_most).then(|| SketchShape::for_subject(extent));
+        let shape = (items.is_some() && !lacks_most)
+            .then(|| SketchShape::for_subject(extent, extent.items.abs_diff(theirs)));
         let mut transfer = ServedTransfer {
             items,
             sketching: shape.map(Sketching::new),

@@ -28,6 +28,8 @@ const SECTIONS_MAX: u64 = 1 << 14;
 const ALLOCATED_AT_ONCE: usize = 16;
 /// A sketch takes about this fraction (1/25) of its subject's memory, or one section.
 const MEMORY_PART: u64 = 25;
+/// It takes up to this many times as much if many items are known to differ.
+const GROWTH_MAX: u64 = 4;
 
 fn sum(one: u64, other: u64) -> u64 {
     let sum = one + other;
@@ -100,9 +102,11 @@ fn decode(mut columns: Vec<Column>) -> Option<Vec<u64>> {
 
 impl SketchShape {
     /// The shape for a subject. It has room for differences in a tenth of small items, and in all
-    /// large ones.
-    pub(super) fn for_subject(Extent { items, bytes }: Extent) -> SketchShape {
+    /// large ones. It also has room for the items that one node is known to lack, if it can.
+    pub(super) fn for_subject(Extent { items, bytes }: Extent, lacked: u64) -> SketchShape {
         let affordable = (bytes / MEMORY_PART / size_of::<Column>() as u64).max(WIDTH_MAX);
+        let larger = affordable + lacked / 2;
+        let affordable = if larger <= GROWTH_MAX * affordable { larger } else { affordable };
         let columns = affordable.clamp(items / 24, items / 2).max(WIDTH_MIN);
         SketchShape {
             sections: columns.div_ceil(WIDTH_MAX).min(SECTIONS_MAX) as u32,
@@ -231,7 +235,7 @@ mod tests {
     /// Compares two sketches, in which a third each of the first `changed` items is missing on one
     /// side, missing on the other, and different. Returns the items found and the bytes sent.
     fn compare(items: u64, changed: u64) -> (Vec<u64>, usize) {
-        let shape = SketchShape::for_subject(Extent { items, bytes: 60 * items });
+        let shape = SketchShape::for_subject(Extent { items, bytes: 60 * items }, 0);
         let id = |item: u64| item_id(changed as usize, &item.to_le_bytes());
         let [mut mine, mut theirs] = [0, 1].map(|side| {
             let mut sketch = Sketch::new(shape);
@@ -275,7 +279,7 @@ mod tests {
 
     #[test]
     fn a_part_that_does_not_fit_decides_nothing() {
-        let mut sketch = Sketch::new(SketchShape::for_subject(Extent::default()));
+        let mut sketch = Sketch::new(SketchShape::for_subject(Extent::default(), 0));
         for (section, first, len) in
             [(1, 0, 1), (0, 1, 1), (0, 0, 0), (0, 0, 3), (0, 0, 32), (0, 0, 16)]
         {
