@@ -28,6 +28,10 @@ const STAMP_PAUSE: Duration = Duration::from_secs(1);
 /// Other tasks get a turn after frames of this many bytes. A peer may send several small frames for
 /// each tick, and a busy node ticks after every turn, so one frame in a turn would not keep up.
 const TURN_BYTES: usize = 4096;
+
+/// Other tasks get this many turns after each frame of a round. A fresh write needs several, to be
+/// drained, sent and confirmed, and would otherwise wait for a page in each.
+const ROUND_TURNS: usize = 4;
 /// Maximum number of frames in a turn, however small they are.
 const TURN_FRAMES: usize = 8;
 
@@ -162,9 +166,8 @@ async fn receive_some(
             *turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
         }
         // A question of a round is short, but its answer takes milliseconds.
-        if is_of_round(&frame) {
-            *turn_bytes += TURN_BYTES;
-        }
+        let turns =
+            if is_of_round(&frame) { ROUND_TURNS } else { usize::from(*turn_bytes >= TURN_BYTES) };
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
@@ -173,7 +176,7 @@ async fn receive_some(
                 None => deferred_frames.take_in(link, frame)?,
             },
         }
-        if *turn_bytes >= TURN_BYTES {
+        for _ in 0..turns {
             *turn_bytes = 0;
             yield_now().await;
         }
