@@ -57,7 +57,7 @@ impl ReplicationEngine {
     /// Carries out a CLUSTER RESET that is due.
     pub(super) fn reset_if_due(&mut self, keyspace: &Keyspace, now: Now) {
         let Some(Departure::Reset { due_ms, hard, since }) = self.departure else { return };
-        // The peers hear of it after the batches that wait for them.
+        // Each peer receives the reset only after the batches that are queued for it.
         let lags = |(node, peer): (u32, &PeerState)| {
             peer.is_up() && self.lacks_none_upto(node, peer) < since
         };
