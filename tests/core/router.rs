@@ -48,24 +48,22 @@ impl Two {
     }
 
     fn run_connected(&mut self, duration_ms: u64) {
-        for _ in 0..duration_ms / 5 {
-            self.now_ms += 5;
-            self.asking.tick(self.now());
-            let to_voter = self.take(ASKING);
-            self.voting.tick(self.now());
-            to_voter.into_iter().for_each(|envelope| self.deliver(VOTING, envelope));
-            let answers = self.take(VOTING);
-            answers.into_iter().for_each(|envelope| self.deliver(ASKING, envelope));
-        }
+        self.run(duration_ms, &[ASKING, VOTING]);
     }
 
     fn run_apart(&mut self, duration_ms: u64) {
+        self.run(duration_ms, &[]);
+    }
+
+    /// Lets time pass, and delivers the envelopes for the `receivers`.
+    fn run(&mut self, duration_ms: u64, receivers: &[PeerId]) {
         for _ in 0..duration_ms / 5 {
             self.now_ms += 5;
-            for id in [ASKING, VOTING] {
-                let now = self.now();
-                self.router(id).tick(now);
-                self.take(id);
+            self.asking.tick(self.now());
+            self.voting.tick(self.now());
+            for (from, to) in [(ASKING, VOTING), (VOTING, ASKING)] {
+                let envelopes = self.take(from).into_iter().filter(|_| receivers.contains(&to));
+                envelopes.for_each(|envelope| self.deliver(to, envelope));
             }
         }
     }
@@ -228,4 +226,29 @@ fn a_node_is_called_a_voter_already_only_once_it_is_heard_again() {
     assert_eq!(two.change_ended(ASKING), None);
     two.run_connected(200);
     assert_eq!(two.change_ended(ASKING), Some(Err(ChangeError::AlreadyVoter.into())));
+}
+
+/// The messages of the removed voter get lost from some moment on, as if it were stopped before it
+/// had sent them.
+#[test]
+fn a_voter_can_be_stopped_as_soon_as_it_has_confirmed_its_removal() {
+    let mut confirmed = 0;
+    for connected_ms in (0..2000).step_by(25) {
+        let mut two = Two::new();
+        two.change(VOTING, &MembershipChange::Add(address(ASKING)));
+        two.run_connected(3000);
+        assert_eq!(two.change_ended(VOTING), Some(Ok(())));
+        two.change(VOTING, &MembershipChange::Remove(address(VOTING)));
+        two.run_connected(connected_ms);
+        two.run(2000, &[VOTING]);
+        if two.change_ended(VOTING) == Some(Ok(())) {
+            confirmed += 1;
+            let request = Request { operation: Operation::Add { by: 1 }, token: None };
+            let (requests, now) = (vec![(Name::from_slice(b"exact:a"), request)], two.now());
+            two.asking.submit(BatchId(1), requests, two.now_ms + 3000, now);
+            two.run_apart(3000);
+            assert_eq!(two.ended, [Outcome::Done(Reply::Integer(1))], "after {connected_ms} ms");
+        }
+    }
+    assert!(confirmed > 0);
 }

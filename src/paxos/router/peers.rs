@@ -20,9 +20,9 @@ pub(super) const SILENCE_MS: u64 = 750;
 struct KnownPeer {
     node: NodeId,
     address: Name,
-    /// Whether the peer has adopted a configuration. Until then, messages of its engine are
-    /// ignored.
-    has_configuration: bool,
+    /// The number of the configuration that the peer has adopted. Until it has one, messages of its
+    /// engine are ignored.
+    configuration: Option<u64>,
     /// The boot id of the peer's process.
     start: u64,
     heard_ms: u64,
@@ -39,7 +39,7 @@ impl KnownPeers {
             // A node that was wiped returns as another node with the same address.
             node: hello.node,
             address: hello.address.clone(),
-            has_configuration: hello.adopted_configuration().is_some(),
+            configuration: hello.adopted_configuration().map(|it| it.number),
             start: hello.start,
             heard_ms: now_ms,
         };
@@ -57,7 +57,7 @@ impl KnownPeers {
     pub(super) fn note_contact(&mut self, peer: PeerId, now_ms: u64) -> Option<(NodeId, bool)> {
         let known = self.0.get_mut(&peer)?;
         known.heard_ms = now_ms;
-        Some((known.node, known.has_configuration))
+        Some((known.node, known.configuration.is_some()))
     }
 
     /// Does not count a pause of this process as silence of its peers.
@@ -77,6 +77,11 @@ impl KnownPeers {
 
     pub(super) fn is_reachable(&self, node: NodeId, now_ms: u64) -> bool {
         self.find(node).is_some_and(|peer| self.is_alive(peer, now_ms))
+    }
+
+    /// Whether a node has adopted the configuration with this number, or a later one.
+    pub(super) fn has_adopted(&self, node: NodeId, number: u64) -> bool {
+        self.0.values().any(|peer| peer.node == node && peer.configuration >= Some(number))
     }
 
     /// The node that is reached at an address.

@@ -238,6 +238,17 @@ impl Router {
         voter.collect()
     }
 
+    /// Whether a quorum of the voters has adopted a stable configuration. If only this node knew of
+    /// it and stopped, the others would still need a quorum of the old voters.
+    fn is_change_complete(&self) -> bool {
+        self.engine.as_ref().map(Engine::configuration).is_some_and(|configuration| {
+            let has_adopted = |node| {
+                node == self.me.process.node || self.peers.has_adopted(node, configuration.number)
+            };
+            configuration.is_stable() && configuration.missing_quorum(has_adopted).is_none()
+        })
+    }
+
     /// Takes the pending change as far as it can go now.
     pub(super) fn poll_change(&mut self, now: Now) {
         use ChangeStage::{AwaitsNodes, Decided, Ended, Proposed};
@@ -246,20 +257,20 @@ impl Router {
             return;
         };
         let is_late = deadline_ms <= now.elapsed_ms;
-        let is_stable = self.engine.as_ref().is_some_and(|it| it.configuration().is_stable());
+        let is_complete = self.is_change_complete();
         let stage = match stage {
             AwaitsNodes(_, error) if is_late => Ended(Err(error)),
             AwaitsNodes(request, _) => self.try_change(request, deadline_ms, now),
             Proposed => match self.engine.as_mut().and_then(Engine::change_ended) {
                 None => Proposed,
                 Some(Err(error)) => Ended(Err(error.into())),
-                Some(Ok(())) if is_stable => Ended(Ok(())),
+                Some(Ok(())) if is_complete => Ended(Ok(())),
                 Some(Ok(())) => {
                     deadline_ms = now.elapsed_ms + HANDOVER_TIMEOUT_MS;
                     Decided
                 }
             },
-            Decided if is_stable => Ended(Ok(())),
+            Decided if is_complete => Ended(Ok(())),
             Decided if is_late => Ended(Err(MembershipChangeError::InProgress)),
             Decided | Ended(_) => stage,
         };
