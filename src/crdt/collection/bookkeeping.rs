@@ -49,20 +49,6 @@ impl<V: Value> Collection<V> {
         self.tracking.as_ref().is_some_and(|tracking| tracking.has_reset_parts())
     }
 
-    /// Starts the dot ranges of `me` before its first change since this process started. A crash
-    /// may have lost some of its dots although later ones are known here. So the first range starts
-    /// at its latest known dot, not at the stamp up to which all dots were seen.
-    pub(super) fn begin_dot_range(&mut self, me: Replica) {
-        if self.tracking.as_ref().is_some_and(|tracking| tracking.is_first_change_by(me)) {
-            let mut latest = Stamp::NEVER;
-            for (_, member) in self.known() {
-                let own = member.dots().iter().filter(|dot| me.has_written_as(dot.replica));
-                latest = own.fold(latest, |latest, dot| latest.max(dot.stamp));
-            }
-            self.tracking.iter_mut().for_each(|tracking| tracking.begin_dot_range(me, latest));
-        }
-    }
-
     /// Records that this node changed a member, for the next delta.
     pub(super) fn note_change(&mut self, name: &[u8]) {
         let known = self.len() + self.tombstones.len();

@@ -33,6 +33,7 @@ impl<V: Value> Collection<V> {
             self.reset_vector.join(theirs);
             self.apply_reset_vector(gc_epoch);
         }
+        self.begin_latest_dots(head.members);
         V::begin_merge(self);
         for (name, theirs) in members() {
             self.merge_member(&name, &theirs, gc_epoch);
@@ -52,6 +53,7 @@ impl<V: Value> Collection<V> {
     }
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
+        self.note_latest_dots(theirs);
         let mut is_forwarded = false;
         let merge = |mine: &mut Member<V>| is_forwarded = mine.merge_and_check(theirs);
         if let Err(location) = self.edit_live(name, gc_epoch, merge) {

@@ -14,6 +14,7 @@ mod dots;
 mod emptied;
 mod expiry;
 mod external;
+mod first_change;
 mod gaps;
 mod member;
 mod members;

@@ -48,6 +48,8 @@ pub(super) struct DeltaTracking {
     pub(crate) unbounded: usize,
     /// The local replica, and the stamp up to which its changes were drained.
     pub(crate) drained: Tag,
+    /// The latest dot of each replica, while a large collection has only been merged into.
+    pub(crate) latest_dots: Option<Box<ReplicaMap<Stamp>>>,
     /// The sum of the digests of all live members. It is computed on first use, because only nodes
     /// with peers need it.
     digest: OnceLock<u64>,
@@ -181,7 +183,7 @@ impl DeltaTracking {
 
     /// Clears the running sums after all members were removed.
     pub(crate) fn clear_sums(&mut self) {
-        self.digest = OnceLock::new();
+        (self.digest, self.latest_dots) = (OnceLock::new(), None);
         self.clear_reset_parts();
     }
 
@@ -274,6 +276,8 @@ impl DeltaTracking {
             digest: _,
             partly_reset: _,
             reset_digest: _,
+            // This field can be computed from the tombstones.
+            latest_dots: _,
         } = self;
         dot_range.is_none()
             && ahead.is_empty()

@@ -241,6 +241,24 @@ fn a_lost_part_is_noticed_until_the_whole_is_pulled() {
     assert_eq!(a, b);
 }
 
+/// A crash has lost two writes of a node, and a peer has given back only the second.
+#[test]
+fn the_first_part_after_a_crash_does_not_hide_a_lost_write() {
+    for size in [1, 2000u16] {
+        let (mut crashed, mut restarted, mut peer) = <(Set, Set, Set)>::default();
+        (0..size).for_each(|name| insert(&mut crashed, 0, 1, &name.to_le_bytes()));
+        let first = crashed.take_delta(replica(0));
+        assert!(restarted.merge(&first, Tombstones::KEEP) && peer.merge(&first, Tombstones::KEEP));
+        let [_, second] = [(2, b"x"), (3, b"y")].map(|(ms, name)| {
+            insert(&mut crashed, 0, ms, name);
+            crashed.take_delta(replica(0))
+        });
+        assert!(!restarted.merge(&second, Tombstones::KEEP));
+        insert(&mut restarted, 0, 4, b"z");
+        assert!(!peer.merge(&restarted.take_delta(replica(0)), Tombstones::KEEP), "{size} members");
+    }
+}
+
 #[test]
 fn a_part_tells_what_changed_and_no_more() {
     let mut a = Set::default();
