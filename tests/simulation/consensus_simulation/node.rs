@@ -100,8 +100,9 @@ pub struct Process {
     changes: Vec<(BatchId, MembershipChange, u64)>,
     /// The requests that clients wait for, with their deadlines.
     waiting: BTreeMap<Ticket, u64>,
-    /// The membership changes that operators wait for, with the time by which each must be decided.
-    changes_pending: BTreeMap<BatchId, u64>,
+    /// The membership changes that operators wait for, each with its deadline, and whether that is
+    /// the later one of a decided change.
+    changes_pending: BTreeMap<BatchId, (u64, bool)>,
     next_tick_ms: u64,
     busy_until_ms: u64,
     /// What the process sends, each with the time at which it does.
@@ -295,8 +296,7 @@ impl Node {
         if ticks {
             process.next_tick_ms = now.elapsed_ms + TICK_MS;
             process.router.tick(now);
-            process.note_changes(now_ms);
-            if let Some((overdue, _)) = process.overdue_change(now.elapsed_ms) {
+            if let Some(overdue) = process.note_changes(now_ms, now.elapsed_ms) {
                 return Err(format!(
                     "node {}: {overdue:?} has not ended by its deadline",
                     self.index
@@ -361,7 +361,7 @@ impl Process {
         // the change would leave too few.
         for (batch, change, patience_ms) in std::mem::take(&mut self.changes) {
             let deadline_ms = now.elapsed_ms + patience_ms;
-            self.changes_pending.insert(batch, deadline_ms);
+            self.changes_pending.insert(batch, (deadline_ms, false));
             self.router.change(batch, &change, deadline_ms, now);
         }
         for (from, envelope) in std::mem::take(&mut self.envelopes) {
@@ -386,19 +386,20 @@ impl Process {
         }
     }
 
-    fn note_changes(&mut self, now_ms: u64) {
+    /// Returns a membership change that was not decided by its deadline, or has got no reply in the
+    /// further time that a decided one may take.
+    fn note_changes(&mut self, now_ms: u64, elapsed_ms: u64) -> Option<BatchId> {
         for (batch, ended) in self.router.changes_ended() {
-            self.changes_pending.remove(&batch);
+            let is_late = self.changes_pending.remove(&batch).is_some_and(|(_, is_late)| is_late);
+            if is_late && !matches!(ended, Ok(()) | Err(MembershipChangeError::InProgress)) {
+                return Some(batch);
+            }
             self.outputs.push((now_ms, Output::RequestedMembershipChange { batch, ended }));
         }
-    }
-
-    /// Finds a membership change that was not decided by its deadline. A decided change may take
-    /// longer to complete.
-    fn overdue_change(&self, elapsed_ms: u64) -> Option<(BatchId, u64)> {
-        let is_changing = self.router.engine().is_some_and(|it| !it.configuration().is_stable());
-        let mut pending = self.changes_pending.iter().map(|(batch, until_ms)| (*batch, *until_ms));
-        pending.find(|(_, until_ms)| *until_ms <= elapsed_ms && !is_changing)
+        let mut due = self.changes_pending.iter_mut().filter(|(_, it)| it.0 <= elapsed_ms);
+        due.find_map(|(batch, it)| {
+            std::mem::replace(it, (elapsed_ms + 30_000, true)).1.then_some(*batch)
+        })
     }
 
     /// The configuration, if it is stable and no membership change is pending.
