@@ -18,7 +18,7 @@ impl PageSize {
 
     /// What one step of a scan may do.
     pub(crate) fn budget(self) -> ScanBudget {
-        ScanBudget { members: self.0 / 8, bytes: self.0 }
+        ScanBudget { members: self.0 / 16, bytes: self.0 }
     }
 
     /// The number of members and tombstones up to which a collection is sent whole.

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The number of keys and members whose fingerprints the first steps compute. That takes a few
 /// milliseconds. Tests and simulators have few keys, and have to see deferred messages too.
-const STEP: usize = if cfg!(debug_assertions) { 16 } else { 8_192 };
+const STEP: usize = if cfg!(debug_assertions) { 16 } else { 4_096 };
 /// After this many steps, each takes one more [`STEP`], so that they overtake clients that keep
 /// writing.
 const STEPS_PER_GROWTH: usize = if cfg!(debug_assertions) { 8 } else { 1_024 };

@@ -45,10 +45,9 @@ impl Pacer {
         let took_ms = now_ms.saturating_sub(asked_ms);
         self.fastest_ms = self.fastest_ms.min(took_ms);
         let target_ms = self.fastest_ms + self.fastest_ms / QUEUED_PART + QUEUED_MS;
-        let is_queued = took_ms > target_ms;
-        let fitting = open * target_ms / took_ms.max(1);
-        let fitting = fitting as usize + usize::from(!is_queued);
-        self.is_full |= is_queued;
+        // One more page is allowed for, because the fastest answer may have been an empty one.
+        let fitting = ((open * target_ms + took_ms / 2) / took_ms.max(1)) as usize + 1;
+        self.is_full |= took_ms > target_ms;
         // Until the link is full, the number doubles in each round trip.
         let fitting = if self.is_full { fitting } else { usize::MAX };
         // Two open questions let both nodes work at the same time.
@@ -62,9 +61,12 @@ mod tests {
 
     #[test]
     fn a_link_stays_busy_and_its_queue_short() {
-        for (round_trip_ms, page_ms) in [(1, 1), (1, 26), (160, 3), (160, 26), (240, 5)] {
+        for (round_trip_ms, page_ms) in [(1, 1), (1, 26), (80, 26), (160, 3), (160, 26), (240, 5)] {
             let (mut pacer, mut answers) = (Pacer::default(), VecDeque::new());
             let (mut now_ms, mut free_ms, mut queued_ms) = (0, 0, 0);
+            // The first page is empty.
+            pacer.note_question(0);
+            answers.push_back(round_trip_ms);
             for _ in 0..5_000 {
                 while pacer.has_room() {
                     pacer.note_question(now_ms);

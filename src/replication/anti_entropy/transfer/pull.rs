@@ -183,11 +183,15 @@ impl Pull {
         }
     }
 
-    /// Takes a step of this node's own scan, if one is in progress. Returns whether it has.
+    /// Takes a step of this node's own scan, if one is in progress. Returns whether it has. The
+    /// scan waits while the pacer does, so that ticks add no steps to those after each reply.
     pub(crate) fn scan(&mut self, keyspace: &Keyspace, page: PageSize, now: Now) -> bool {
         let (Stage::Sketching { mine, .. }, Some(items)) = (&mut self.stage, &self.items) else {
             return false;
         };
+        if !self.pacer.has_room() {
+            return false;
+        }
         let has_more = !mine.progress().is_done;
         mine.step(items, keyspace, page, now.wall_ms);
         match std::mem::replace(&mut self.stage, Stage::Done) {
