@@ -1,18 +1,31 @@
 //! Decides how long a node that stops waits for peers that lack some of its writes.
 
-use headcount_replication::{PeerStatus, Status};
+use headcount_replication::{PeerStatus, Service, Status};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long connected peers have to confirm the last writes.
 pub(crate) const CONFIRMATION: Duration = Duration::from_secs(10);
 /// The longest wait for writes that would be lost, however steadily they are sent.
 pub(crate) const RESCUE: Duration = Duration::from_secs(3_600);
-/// Heartbeats and reports take fewer bytes than this within [`CONFIRMATION`].
+/// Heartbeats and reports to one peer take fewer bytes than this within [`CONFIRMATION`].
 const PROGRESS_BYTES: u64 = 64 << 10;
 
+/// The data of a node that stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OwnData {
+    OnDisk,
+    InMemory,
+    /// The node keeps nothing on disk, and is still loading.
+    Lacking,
+}
+
 /// The wait of a node that stops. Times count from its beginning.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Farewell {
+    data: OwnData,
+    /// The nodes that were connected while data would have been lost.
+    receivers: BTreeSet<u32>,
     /// When writes that would be lost were last seen to advance, and the bytes sent by then.
     advanced: (Duration, u64),
 }
@@ -21,8 +34,9 @@ fn lags(peer: &PeerStatus) -> bool {
     peer.out_up() && peer.unconfirmed_batches > 0
 }
 
+/// The other nodes of the group, except those that stop, too.
 fn group(status: &Status) -> impl Iterator<Item = &PeerStatus> {
-    status.peers.iter().filter(|peer| peer.group == status.group)
+    status.peers.iter().filter(|peer| peer.group == status.group && peer.service != Service::Ending)
 }
 
 /// Whether the group has other nodes, and none of them has all writes of this one.
@@ -31,23 +45,45 @@ fn is_only_copy(status: &Status) -> bool {
 }
 
 impl Farewell {
-    /// Whether to wait longer. The node's data `survives` if it is on disk.
-    pub(crate) fn waits(&mut self, status: &Status, survives: bool, elapsed: Duration) -> bool {
-        let sent = group(status).map(|peer| peer.bytes_out).max().unwrap_or(0);
-        if !survives && is_only_copy(status) && sent >= self.advanced.1 + PROGRESS_BYTES {
-            self.advanced = (elapsed, sent);
-        }
-        status.peers.iter().any(lags) && elapsed < (self.advanced.0 + CONFIRMATION).min(RESCUE)
+    pub(crate) fn new(data: OwnData) -> Farewell {
+        Farewell { data, receivers: BTreeSet::new(), advanced: Default::default() }
     }
-}
 
-/// Says what becomes of the writes that peers lack; `None` if that needs no warning.
-pub(crate) fn outcome(status: &Status, survives: bool) -> Option<&'static str> {
-    match (is_only_copy(status), survives) {
-        (true, false) => Some("These are lost, as the node keeps nothing on disk"),
-        _ if !status.peers.iter().any(lags) => None,
-        (true, true) => Some("They get these when it is back"),
-        (false, _) => Some("They get these from the others"),
+    fn is_fetched_from(&self, status: &Status) -> bool {
+        self.data == OwnData::InMemory && status.is_only_source
+    }
+
+    /// Whether data would be lost if the node stopped now.
+    fn would_lose(&self, status: &Status) -> bool {
+        self.data != OwnData::OnDisk && is_only_copy(status) || self.is_fetched_from(status)
+    }
+
+    /// Whether to wait longer.
+    pub(crate) fn waits(&mut self, status: &Status, elapsed: Duration) -> bool {
+        let sent = group(status).map(|peer| peer.bytes_out).sum::<u64>();
+        let least = PROGRESS_BYTES * group(status).count() as u64;
+        if self.would_lose(status) {
+            self.receivers.extend(group(status).filter(|it| it.out_up()).map(|it| it.node));
+            // The number falls when a peer leaves.
+            if sent.abs_diff(self.advanced.1) >= least {
+                self.advanced = (elapsed, sent);
+            }
+        }
+        let is_interrupted = !group(status).any(PeerStatus::out_up)
+            && group(status).any(|peer| self.receivers.contains(&peer.node));
+        (status.peers.iter().any(lags) || self.is_fetched_from(status) || is_interrupted)
+            && elapsed < (self.advanced.0 + CONFIRMATION).min(RESCUE)
+    }
+
+    /// Says what becomes of the writes that peers lack; `None` if that needs no warning.
+    pub(crate) fn outcome(&self, status: &Status) -> Option<&'static str> {
+        if self.would_lose(status) {
+            return Some("These are lost, as the node keeps nothing on disk");
+        }
+        status.peers.iter().any(lags).then(|| match is_only_copy(status) {
+            true => "They get these when it is back",
+            false => "They get these from the others",
+        })
     }
 }
 
@@ -57,24 +93,56 @@ mod tests {
     use crate::shared::tests::engine;
     use headcount_replication::Now;
 
-    /// Returns after how many seconds a node stops waiting for a peer that never confirms.
-    fn waits_s(survives: bool, sent_by: fn(u64) -> u64) -> Option<u64> {
-        let (now, mut farewell) = (Now::new(1, 0), Farewell::default());
+    /// Returns after how many seconds a node stops waiting for a peer that never confirms. `change`
+    /// is called in each second.
+    fn waits_s(data: OwnData, change: impl Fn(&mut Status, u64)) -> Option<u64> {
+        let (now, mut farewell) = (Now::new(1, 0), Farewell::new(data));
         let mut mine = engine(1, now);
         mine.accept(1, engine(2, now).greeting(), now).expect("admission");
         let mut status = mine.status_without_keys(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
         (0..10_000).find(|second| {
-            status.peers[0].bytes_out = sent_by(*second);
-            !farewell.waits(&status, survives, Duration::from_secs(*second))
+            let mut status = status.clone();
+            status.peers[0].bytes_out = (*second).min(100) << 20;
+            change(&mut status, *second);
+            !farewell.waits(&status, Duration::from_secs(*second))
         })
     }
 
     #[test]
     fn writes_that_would_be_lost_are_sent_for_as_long_as_that_advances() {
-        assert_eq!(waits_s(true, |second| second << 20), Some(10));
-        assert_eq!(waits_s(false, |second| 500 * second), Some(10));
-        assert_eq!(waits_s(false, |second| second.min(100) << 20), Some(110));
-        assert_eq!(waits_s(false, |second| second << 20), Some(3_600));
+        assert_eq!(waits_s(OwnData::OnDisk, |_, _| {}), Some(10));
+        assert_eq!(waits_s(OwnData::InMemory, |_, _| {}), Some(110));
+        assert_eq!(waits_s(OwnData::InMemory, |it, s| it.peers[0].bytes_out = 500 * s), Some(10));
+        assert_eq!(
+            waits_s(OwnData::InMemory, |it, s| it.peers[0].bytes_out = s << 20),
+            Some(3_600)
+        );
+    }
+
+    #[test]
+    fn the_only_copy_of_other_nodes_writes_is_sent_too() {
+        let relays =
+            |it: &mut Status, _| (it.is_only_source, it.peers[0].unconfirmed_batches) = (true, 0);
+        let all = [OwnData::InMemory, OwnData::OnDisk, OwnData::Lacking];
+        assert_eq!(all.map(|data| waits_s(data, relays)), [110, 0, 0].map(Some));
+    }
+
+    #[test]
+    fn a_peer_that_stops_too_is_no_copy() {
+        let stops = |it: &mut Status, _| {
+            let (service, bytes_out, peer) = (Service::Ending, 1 << 40, it.peers[0].clone());
+            it.peers.push(PeerStatus { service, bytes_out, unconfirmed_batches: 0, ..peer });
+        };
+        assert_eq!(waits_s(OwnData::InMemory, stops), Some(110));
+    }
+
+    #[test]
+    fn a_connection_that_breaks_meanwhile_is_waited_for() {
+        for (away, expected_s) in [(0..999, 0), (3..6, 110), (100..999, 110)] {
+            let breaks =
+                |it: &mut Status, s| it.peers[0].out_age_ms = (!away.contains(&s)).then_some(1);
+            assert_eq!(waits_s(OwnData::InMemory, breaks), Some(expected_s));
+        }
     }
 }

@@ -17,6 +17,8 @@ use tokio::task::yield_now;
 const BATCH_BYTES: usize = 256 << 10;
 /// Size of a write after which other tasks have their turn.
 const TURN_BYTES: usize = 16 << 10;
+/// A large frame is counted as sent in pieces of this size, so that its progress shows.
+const COUNTED_BYTES: usize = 256 << 10;
 /// Maximum number of frames that are written together. One system call writes no more, with two
 /// pieces for each frame.
 const BATCH_FRAMES: usize = 32;
@@ -64,6 +66,11 @@ async fn send(
         pull(link, &mut outbox, may_shorten);
         let written = outbox.remaining();
         if written > 0 {
+            while outbox.remaining() > COUNTED_BYTES {
+                writer.write_all_buf(&mut (&mut outbox).take(COUNTED_BYTES)).await?;
+                let next = outbox.remaining().min(COUNTED_BYTES) as u64;
+                link.shared.engine(|engine, now| engine.transferred(link.id, next, now));
+            }
             writer.write_all_buf(&mut outbox).await?;
             // A socket that takes everything at once must not keep other tasks waiting.
             if written >= TURN_BYTES {
@@ -101,6 +108,6 @@ fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
             outbox.push(&frame);
         }
         of_view.iter().for_each(|frame| outbox.push(frame));
-        engine.transferred(link.id, outbox.remaining() as u64, now);
+        engine.transferred(link.id, outbox.remaining().min(COUNTED_BYTES) as u64, now);
     });
 }

@@ -1,6 +1,6 @@
 //! The thread that runs the connections to peers, from the first to the last.
 
-use super::farewell::{self, CONFIRMATION, Farewell, RESCUE};
+use super::farewell::{CONFIRMATION, Farewell, OwnData, RESCUE};
 use super::listener::{PeerListener, is_denied};
 use super::shared::PeerContext;
 use super::ticker::Ticker;
@@ -156,7 +156,6 @@ impl PeerTasks {
 
     /// Waits until the peers have this node's writes, and tells them that it stops.
     async fn leave(mut self) {
-        self.listener.close();
         let shared = self.shared.clone();
         let is_hurried = shared.node.shutdown.requested().is_some_and(|request| request.now);
         let survives = shared.engine(|engine, _| engine.settings().survives);
@@ -170,6 +169,7 @@ impl PeerTasks {
         if !is_hurried {
             self.await_confirmations(survives).await;
         }
+        self.listener.close();
         // A node with a disk comes back as the same incarnation, so it is away, and has not left.
         if !survives && let Some(beside) = shared.block_scripts() {
             shared.engine_with_keys(&beside, ReplicationEngine::leave);
@@ -183,18 +183,24 @@ impl PeerTasks {
     }
 
     async fn await_confirmations(&mut self, survives: bool) {
-        let (shared, began, mut wait) = (self.shared.clone(), Instant::now(), Farewell::default());
+        let (shared, began) = (self.shared.clone(), Instant::now());
+        let mut wait = Farewell::new(match (survives, shared.node.is_loading()) {
+            (true, _) => OwnData::OnDisk,
+            (false, false) => OwnData::InMemory,
+            (false, true) => OwnData::Lacking,
+        });
         let status = || shared.engine(|engine, now| engine.status_without_keys(now));
-        while wait.waits(&status(), survives, began.elapsed()) {
+        while wait.waits(&status(), began.elapsed()) {
             // A confirmation does not make a tick due.
             tokio::select! {
                 () = self.ticker.due() => yield_now().await,
                 () = shared.cluster.confirmed.notified() => {}
+                accepted = self.listener.accept() => self.welcome(accepted),
+                Some(ended) = self.tasks.join_next() => report(ended),
             }
-            // The addresses to dial are ignored from now on.
-            self.ticker.tick();
+            self.tick();
         }
-        if let Some(outcome) = farewell::outcome(&status(), survives) {
+        if let Some(outcome) = wait.outcome(&status()) {
             tracing::warn!("Stopped before all peers had this node's last writes. {outcome}");
         }
     }

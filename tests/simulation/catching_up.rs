@@ -3,6 +3,7 @@
 
 mod consumers;
 mod data;
+mod new_nodes;
 mod run;
 
 use crate::life::cluster::Conditions;
@@ -214,5 +215,31 @@ fn a_transfer_does_not_begin_again_with_another_peer_after_each_short_outage() {
         outages += 1;
     }
     assert!(outages >= 3);
+    run.finish();
+}
+
+#[test]
+fn a_restart_does_not_make_old_data_current() {
+    let mut run = Run::start(Shape::Counters, 100, conditions(None));
+    run.fault(Fault::Cut);
+    run.work(40_000);
+    [Fault::Kill, Fault::Start].into_iter().for_each(|fault| run.fault(fault));
+    run.rest(2_000);
+    assert_eq!(run.cluster.status(VICTIM).data_age_ms / 1_000, 42);
+}
+
+#[test]
+fn a_restart_in_the_middle_of_a_return_does_not_take_a_part_for_all() {
+    let mut run = Run::start(Shape::Sessions, 1_000, conditions(SMALL_WINDOW));
+    run.writers = VICTIM;
+    run.fault(Fault::Cut);
+    (0..100).for_each(|_| _ = (run.change(20), run.work(100)));
+    run.fault(Fault::Heal);
+    run.rest(2_000);
+    [Fault::Cut, Fault::Kill, Fault::Start].into_iter().for_each(|fault| run.fault(fault));
+    run.rest(20_000);
+    assert!(!run.serves());
+    run.fault(Fault::Heal);
+    run.until("the node serves clients", Run::serves);
     run.finish();
 }

@@ -7,7 +7,7 @@ use super::text::size;
 use super::{Problem, Severity};
 use crate::ScriptKind;
 
-pub(crate) const CHECKS: &[Check] = &[loading, busy_script, clients_refused, certificate];
+pub(crate) const CHECKS: &[Check] = &[loading, partial, busy_script, clients_refused, certificate];
 
 /// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;
@@ -29,6 +29,15 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
         .docs("cluster/joining.md#a-node-that-starts")
         .since(facts.started_ms);
     facts.is_loading.then_some(problem)
+}
+
+fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let title = "This node serves clients with only a part of the data";
+    let problem = Problem::new(Severity::Critical, "data-partial", title)
+        .effect("It lost contact while it was catching up. Keys may be missing or out of date.")
+        .advice("Bring another node of its group back. This one then fetches the rest by itself.")
+        .docs("cluster/joining.md#a-node-that-starts");
+    (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
 }
 
 fn busy_script(facts: &Facts, _: &Rises) -> Option<Problem> {

@@ -9,6 +9,9 @@ use crate::wire::Service;
 use headcount_base::Replica;
 use headcount_store::Keyspace;
 
+/// The age of the data from which a restart does not forget it.
+const STORED_AGE_MS: u64 = 3_000;
+
 fn has_data(peer: &PeerState) -> bool {
     peer.service() != Service::Loading
 }
@@ -40,7 +43,7 @@ impl ReplicationEngine {
                 && self.rejoining.waiting() == 0
                 && self.group_peers().any(|other| has_data(other) && other.sync.is_acquainted())
         };
-        peer.sync.compared_ms().is_some()
+        peer.is_compared()
             || peer.was_empty() && self.rejoining.waiting() == 0
             || peer.is_covered_by(self.versions.holds())
                 && (peer.sync.is_acquainted() || is_one_round_enough())
@@ -57,6 +60,7 @@ impl ReplicationEngine {
         let has_fetched = lacked.len() < sources.len() && (lacked.is_empty() || is_alone_in_group);
         let is_complete =
             has_fetched && (sources.iter().any(|it| has_data(it)) || self.has_reached_all());
+        let awaits_member = sources.iter().any(|it| self.reaches_more(it));
         let progress_ms = match !lacked.is_empty() && self.peers.are_syncing() {
             true => Some(now.mono_ms),
             false => self.peers.values().filter_map(PeerState::replayed_ms).max(),
@@ -74,19 +78,47 @@ impl ReplicationEngine {
             }
             (true, _) => "no other node was reached in time",
             (false, true) => "the nodes that were reached in time have just started, too",
+            (false, false) if awaits_member => {
+                "a node that the others reach has not answered in time"
+            }
             (false, false) => "the node does not gain on the others",
         };
         if is_complete || round.is_some() && lacked.iter().any(|it| has_data(it)) {
             self.gate.note_partial(!is_complete);
         }
+        self.partial_sources = self.unfetched_members();
         self.gate.note_done(round.unwrap_or(batches), now);
-        if is_complete {
+        if is_complete && !awaits_member {
             let pulling = self.peers.values().find(|peer| peer.sync.is_pulling());
             self.gate.open_if_current(delay_ms, pulling.map(|it| it.sync.last_round_ms()), now);
         } else if let Some(progress_ms) = progress_ms {
             self.gate.note_progress(progress_ms);
         }
         self.gate.open_if_overdue(why, self.settings().node_timeout_ms, now);
+    }
+
+    /// The members that may have the rest, while this node has fetched only a part of the data.
+    fn unfetched_members(&self) -> Vec<u32> {
+        let has_rest = |(node, peer): &(u32, &PeerState)| {
+            self.gate.data() == Some(LocalData::Partial)
+                && self.view.is_in_my_group(*node)
+                && (has_data(peer) || !peer.is_up())
+                && !self.has_data_of(peer)
+        };
+        self.other_members().filter(has_rest).map(|(node, _)| node).collect()
+    }
+
+    /// Whether this node has yet to get the rest of the data from one of `partial_sources`.
+    pub(super) fn is_partial(&self) -> bool {
+        let sources = || self.partial_sources.iter().filter_map(|node| self.peers.get(node));
+        sources().next().is_some() && !sources().any(|peer| self.has_data_of(peer))
+    }
+
+    /// Whether a round has begun to bring data that this node lacks, and has not brought all.
+    pub(super) fn has_unfinished_fetch(&self) -> bool {
+        self.gate.data() == Some(LocalData::Partial)
+            || self.is_partial()
+            || self.group_peers().any(|it| it.sync.has_gap() && it.sync.progress().is_some())
     }
 
     /// The number of batches that have arrived from the peers that need no round, and of all that
@@ -121,13 +153,47 @@ impl ReplicationEngine {
         sources
     }
 
-    /// Whether every node is connected that may have this group's data. Any node that serves
-    /// clients has named all members.
+    /// Whether a node that serves clients has named all members.
+    fn knows_members(&self) -> bool {
+        self.peers.values().any(|peer| has_data(peer) && peer.has_reported_on_link())
+    }
+
+    /// Whether this node is loading, and may have yet to find the nodes that have the data.
+    pub(super) fn is_searching(&self) -> bool {
+        !self.gate.is_open()
+            && !self.knows_members()
+            && !self.peers.has_reached_all_addresses(&self.settings().address)
+    }
+
+    /// Whether every node is connected that may have this group's data.
     fn has_reached_all(&self) -> bool {
-        let knows_members = |peer: &PeerState| has_data(peer) && peer.has_reported_on_link();
         self.group_peers().all(PeerState::is_up)
-            && (self.peers.values().any(knows_members)
-                || self.peers.has_reached_all_addresses(&self.settings().address))
+            && !self.is_searching()
+            && (self.knows_members() || !self.peers.values().any(PeerState::is_searching))
+    }
+
+    /// Whether a source may reach a node of this group that is not connected here. That node may
+    /// have writes which the source still lacks.
+    fn reaches_more(&self, source: &PeerState) -> bool {
+        let is_awaited = |(node, peer): (u32, &PeerState)| {
+            !peer.is_up() && self.view.is_in_my_group(node) && source.reaches(node)
+        };
+        source.version_report().is_none() || self.other_members().any(is_awaited)
+    }
+
+    /// Whether each connected node of this group that is not stopping is loading, or lacks what
+    /// this one holds of a batch log whose writer is gone.
+    pub(super) fn is_only_source(&self) -> bool {
+        let lacks = |peer: &PeerState| {
+            let theirs = |log| peer.version_report().and_then(|it| it.report.holds.get(log));
+            let is_gone = |log: Replica| log != self.me() && !self.peers.arrives(log);
+            let mut held = self.versions.holds().iter();
+            !has_data(peer)
+                || held.any(|(log, seq)| theirs(log).unwrap_or(&0) < seq && is_gone(*log))
+        };
+        let stays = |peer: &&PeerState| peer.is_connected() && peer.service() != Service::Ending;
+        let mut staying = self.group_peers().filter(stays).peekable();
+        staying.peek().is_some() && staying.all(lacks)
     }
 
     fn held_of(&self, peer: &PeerState) -> u64 {
@@ -172,21 +238,28 @@ impl ReplicationEngine {
             self.peers.values().any(|peer| peer.sync.has_gap())
                 && (self.has_rounds() || is_suspended() || self.is_cut_off(now)),
         );
+        if !self.partial_sources.is_empty() && !self.is_partial() {
+            self.partial_sources.clear();
+        }
         let has_ended =
             |log: Replica| self.peers.get(&log.node).and_then(PeerState::replica) != Some(log);
         let lacks_ended = self.lacked_logs().any(has_ended);
         self.lacks_ended_since_ms =
             lacks_ended.then(|| self.lacks_ended_since_ms.unwrap_or(now.mono_ms));
+        let age_ms = self.data_age_ms(now);
+        self.old_since_ms = (age_ms >= STORED_AGE_MS)
+            .then(|| self.old_since_ms.unwrap_or(now.wall_ms.saturating_sub(age_ms)));
     }
 
     /// The age of the oldest write to its group's keys that this node may lack.
     ///
     /// A member that no connected node reaches is taken to be down, and to write nothing, unless
-    /// this node is the one that is cut off.
+    /// this node is the one that is cut off, or has fetched only a part of its data.
     pub(super) fn data_age_ms(&self, now: Now) -> u64 {
         let is_cut_off = self.is_cut_off(now);
         let counts = |(node, peer): &(u32, &PeerState)| {
             is_cut_off
+                || self.partial_sources.contains(node)
                 || peer.link_in().is_some()
                 || self.heard_members(now).any(|other| other.reaches(*node))
                 || self.lacked_logs().any(|log| peer.replica() == Some(log))

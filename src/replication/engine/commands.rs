@@ -189,6 +189,8 @@ impl ReplicationEngine {
             service: notice.service,
             peers: peers.collect(),
             data_age_ms: self.data_age_ms(now),
+            is_partial: self.is_partial(),
+            is_only_source: self.is_only_source(),
             waits_for_disk: self.is_under_back_pressure(),
             awaited: self.rejoining.awaited().to_vec(),
             view_agreed: self.reports().agreed(),

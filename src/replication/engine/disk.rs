@@ -204,7 +204,8 @@ impl ReplicationEngine {
             record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
             common_encodings: self.peers.capabilities().common_encodings(),
             unfetched: Unfetched {
-                is_partial: self.gate.data() == Some(LocalData::Partial),
+                since_ms: self.old_since_ms,
+                is_partial: self.has_unfinished_fetch(),
                 nodes: uncompared.map(|(node, _)| *node).collect(),
             },
             stale_since_ms: None,
@@ -261,12 +262,14 @@ impl ReplicationEngine {
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
-        let Unfetched { is_partial, nodes } = replica_state.unfetched;
+        let Unfetched { is_partial, nodes, since_ms } = replica_state.unfetched;
         let is_whole = !is_stale && !is_partial && engine.rejoining.waiting() == 0;
         for (node, peer) in engine.peers.iter_mut() {
             peer.sync.set_acquainted(is_whole && !nodes.contains(node));
         }
-        engine.downtime_ms = now.wall_ms.saturating_sub(replica_state.reserved.ms());
+        engine.old_since_ms = since_ms;
+        engine.downtime_ms =
+            now.wall_ms.saturating_sub(since_ms.unwrap_or(replica_state.reserved.ms()));
         engine.identity.restart(
             replica_state.epochs,
             replica_state.record_groups,

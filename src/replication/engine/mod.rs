@@ -96,7 +96,11 @@ pub struct ReplicationEngine {
     moves: Moves,
     /// Decides whether clients are served.
     gate: Gate,
-    /// How long ago the data on disk had last changed when this node started.
+    /// The members that may have the rest, if this node has fetched only a part of the data.
+    partial_sources: Vec<u32>,
+    /// The Unix time in milliseconds since which writes may be missing, while the data is old.
+    old_since_ms: Option<u64>,
+    /// The age of the data on disk when this node started.
     downtime_ms: u64,
     /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
     lacks_ended_since_ms: Option<u64>,
@@ -152,6 +156,8 @@ impl ReplicationEngine {
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
+            partial_sources: Vec::new(),
+            old_since_ms: None,
             downtime_ms: 0,
             lacks_ended_since_ms: None,
             notices: ServiceNotices::default(),

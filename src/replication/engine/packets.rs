@@ -19,6 +19,12 @@ impl ReplicationEngine {
             Packet::Notice(notice) => {
                 if peer.service() == Service::Loading {
                     self.second_round = SecondRound::AfterFirstRounds;
+                    if matches!(notice.service, Service::Since(_))
+                        && !self.gate.is_open()
+                        && self.view.is_in_my_group(node)
+                    {
+                        peer.note_loaded(now);
+                    }
                 }
                 self.peers.noticed(node, notice);
                 self.ticks.wake_soon();

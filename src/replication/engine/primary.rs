@@ -100,6 +100,11 @@ impl ReplicationEngine {
             silence_ms: self.ticks.silence_ms(peer.away_ms(now), now),
             standing: peer.standing().cloned().unwrap_or_default(),
             is_caught_up_with: peer.is_caught_up_with(self.versions.holds()),
+            backlog_since_ms: peer
+                .replica()
+                .filter(|_| peer.has_sent_data(self.silent_ms(), now))
+                .and_then(|it| peer.freshness.awaited_since_ms(self.versions.delivered(it))),
+            is_pulled_from: peer.sync.is_pulling(),
         };
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
         GroupFacts {

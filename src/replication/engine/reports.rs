@@ -31,6 +31,8 @@ struct Standing {
     met: Vec<(u32, u64)>,
     move_progress: MoveProgress,
     empty_start: Option<EmptyStart>,
+    is_searching: bool,
+    is_serving: bool,
 }
 
 impl ReplicationEngine {
@@ -48,6 +50,8 @@ impl ReplicationEngine {
             met: self.peers.met(),
             move_progress: self.moves.progress(&self.move_facts()),
             empty_start: self.empty_start,
+            is_searching: self.is_searching(),
+            is_serving: self.gate.is_open(),
         };
         if self.reported.standing != standing {
             self.reported.standing = standing;
@@ -152,6 +156,7 @@ impl ReplicationEngine {
             empty_start: TrailingField(self.empty_start),
             is_at_rest: TrailingField(self.reported.is_at_rest),
             passed_ms: TrailingField(Some(self.collector.passed_ms())),
+            is_searching: TrailingField(self.is_searching()),
         }
     }
 

@@ -59,6 +59,9 @@ pub(crate) struct Unfetched {
     pub(crate) is_partial: bool,
     /// The members with which the node still has to compare itself.
     pub(crate) nodes: Vec<u32>,
+    /// The Unix time in milliseconds since which writes of others may be missing, if that is long
+    /// ago.
+    pub(crate) since_ms: Option<u64>,
 }
 
 /// Why a node cannot continue with the data in its directory.

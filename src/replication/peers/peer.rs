@@ -58,8 +58,11 @@ pub(crate) struct PeerState {
     pub(crate) has_sent_view: bool,
     position: PeerPosition,
     version_report: Option<ArrivedReport>,
-    /// Upper bound of the peer's state at the first report of its current boot.
+    /// Upper bound of the peer's state at the first report of its current boot, or since
+    /// `loaded_ms`.
     first_bound: Option<VersionVector>,
+    /// When the peer began to serve clients while this node was loading (monotonic ms).
+    loaded_ms: u64,
     pub(crate) freshness: Freshness,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.

@@ -46,6 +46,10 @@ pub(crate) struct PeerFacts {
     pub(crate) standing: Standing,
     /// Whether this node has all data that the peer had when it said so.
     pub(crate) is_caught_up_with: bool,
+    /// Since when the peer's next batch is known to exist, while its batches keep arriving.
+    pub(crate) backlog_since_ms: Option<u64>,
+    /// Whether this node pulls from the peer in an anti-entropy round.
+    pub(crate) is_pulled_from: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -68,6 +72,8 @@ pub(crate) struct Succession {
     role: Role,
     /// The number of this node's last bid.
     bid: u64,
+    /// When a bid was last seen to get the data that it waits for (monotonic ms).
+    fetched_ms: u64,
     last_served: u64,
     /// Whether another node may have become the primary without this one's consent.
     has_rival: bool,
@@ -120,6 +126,9 @@ impl Succession {
                 Role::Bids { since_ms: now_ms }
             }
         };
+        if matches!(self.role, Role::Bids { since_ms } if self.is_fetching(facts, since_ms)) {
+            self.fetched_ms = now_ms;
+        }
         if let Role::Bids { since_ms } = self.role
             && self.may_serve(facts, now_ms.saturating_sub(since_ms))
         {
@@ -177,6 +186,15 @@ impl Succession {
         standing.consent.as_ref().filter(|it| it.bid == self.bid && self.is_bidding())
     }
 
+    /// Whether data is arriving that a bid of this time has to wait for: the batches ahead of a
+    /// consent, or what a consent has named.
+    fn is_fetching(&self, facts: &GroupFacts, since_ms: u64) -> bool {
+        facts.peers.iter().any(|peer| match self.consent_in(&peer.standing) {
+            Some(_) => !peer.is_caught_up_with && facts.peers.iter().any(|it| it.is_pulled_from),
+            None => peer.backlog_since_ms.is_some_and(|at_ms| at_ms <= since_ms),
+        })
+    }
+
     /// Whether a bid that was made `age_ms` ago has to wait for no peer any more.
     fn may_serve(&self, facts: &GroupFacts, age_ms: u64) -> bool {
         let consents = || facts.peers.iter().filter_map(|peer| self.consent_in(&peer.standing));
@@ -196,7 +214,8 @@ impl Succession {
         let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };
         let is_any_busy = facts.peers.iter().filter(is_awaited).any(|peer| peer.is_busy);
         let timeouts = if is_any_busy { BUSY_TIMEOUTS } else { 1 };
-        let is_overdue = age_ms >= (timeouts * facts.node_timeout_ms).max(2 * facts.silent_ms);
+        let waited_ms = age_ms.min(facts.now_ms.saturating_sub(self.fetched_ms));
+        let is_overdue = waited_ms >= (timeouts * facts.node_timeout_ms).max(2 * facts.silent_ms);
         if is_overdue {
             tracing::warn!(
                 "Node {node:08x} has not handed over in time. Commands on keys of primary-prefix \

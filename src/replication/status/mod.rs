@@ -98,6 +98,10 @@ pub struct Status {
     pub peers: Vec<PeerStatus>,
     /// Age of the oldest write that this node may lack, of the nodes of its group that may be up.
     pub data_age_ms: u64,
+    /// Whether this node has fetched only a part of what it lacked at its start.
+    pub is_partial: bool,
+    /// Whether the connected nodes of the group still need other nodes' writes from this one.
+    pub is_only_source: bool,
     /// Whether this node receives nothing, because too much waits for its disk.
     pub waits_for_disk: bool,
     /// The members that have to be back before this node can rejoin after its removal.

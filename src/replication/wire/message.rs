@@ -126,6 +126,8 @@ pub struct VersionReport {
     pub(crate) is_at_rest: TrailingField<bool>,
     /// The sender has drained all that it wrote before its clock showed this Unix time.
     pub(crate) passed_ms: TrailingField<Option<u64>>,
+    /// Whether the sender is loading, and may have yet to find the nodes that have the data.
+    pub(crate) is_searching: TrailingField<bool>,
 }
 
 /// Records that a group's first node has started without data, and has received none from its

@@ -322,8 +322,8 @@ impl SimulatedCluster {
 
     fn replace(&mut self, node: usize) {
         let lost = self.machines[node].id;
-        let member = self.machines.iter_mut().find_map(Machine::awake).expect("a running node");
-        assert!(member.run(|engine, _| engine.forget(lost)), "the lost node was a member");
+        let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
+        assert!(awake.any(|it| it.run(|engine, _| engine.forget(lost))), "the node was a member");
         self.machines[node] = Machine { id: self.random.next() as u32, ..Machine::default() };
         self.start_process(node);
     }

@@ -46,6 +46,33 @@ impl PeerState {
         self.sync.extend_wait(now);
     }
 
+    /// Whether a batch or a part of a frame has arrived in the last `period_ms`.
+    pub(crate) fn has_sent_data(&self, period_ms: u64, now: Now) -> bool {
+        let data_ms = self.incoming.as_ref().and_then(|incoming| incoming.data_ms);
+        data_ms.is_some_and(|at_ms| now.mono_ms <= at_ms + period_ms)
+    }
+
+    /// Whether the peer may have yet to find the nodes that have the data.
+    pub(crate) fn is_searching(&self) -> bool {
+        self.version_report().is_none_or(|it| it.report.is_searching.0)
+    }
+
+    /// Records that the peer has finished loading before this node. What it had until then is not
+    /// all that this node needs.
+    pub(crate) fn note_loaded(&mut self, now: Now) {
+        (self.first_bound, self.loaded_ms) = (None, now.mono_ms);
+        if self.sync.is_pulling() || self.sync.is_suspended() {
+            self.sync.request_round();
+        } else if self.sync.compared_ms().is_some() {
+            self.sync.set_acquainted(false);
+        }
+    }
+
+    /// Whether a round with the peer has ended that began after [`PeerState::note_loaded`].
+    pub(crate) fn is_compared(&self) -> bool {
+        self.sync.compared_ms() >= Some(self.loaded_ms)
+    }
+
     /// Whether a node that `holds` these batches has all that the peer had at its first report.
     pub(crate) fn is_covered_by(&self, holds: &VersionVector) -> bool {
         self.first_bound.as_ref().is_some_and(|bound| vector::covers(holds, bound))

@@ -108,3 +108,18 @@ fn a_majority_that_has_just_started_waits_for_the_other_member() {
         assert_eq!(succession.published.serves(0), serves);
     }
 }
+
+#[test]
+fn a_bid_waits_for_as_long_as_earlier_writes_keep_arriving() {
+    let mute = connected(1, Service::Since(2));
+    assert_eq!(serves_after_ms(&PeerFacts { backlog_since_ms: Some(0), ..mute.clone() }), None);
+    assert_eq!(
+        serves_after_ms(&PeerFacts { backlog_since_ms: Some(1), ..mute.clone() }),
+        Some(5000)
+    );
+    assert_eq!(serves_after_ms(&PeerFacts { is_pulled_from: true, ..mute.clone() }), Some(5000));
+    let consent = Some(Consent { bid: 1, connected: vec![1] });
+    let ahead = PeerFacts { standing: Standing { consent, ..Standing::default() }, ..mute };
+    assert_eq!(serves_after_ms(&ahead), Some(5000));
+    assert_eq!(serves_after_ms(&PeerFacts { is_pulled_from: true, ..ahead }), None);
+}
