@@ -10,6 +10,8 @@ use headcount_base::{Name, Stamp};
 
 /// The estimated length of an encoded member, without its name and a long value.
 const MEMBER_BYTES: usize = 16;
+/// Short members count as this long, because the time to read or merge a page goes by their number.
+const MEMBER_BYTES_MIN: usize = 64;
 
 /// Where the scan of a collection continues. It stays valid whatever happens to the collection, but
 /// only in this process.
@@ -79,7 +81,8 @@ impl MemberScan<'_> {
             }
             MemberVisitor::Picks(is_picked) if is_picked(name) => {
                 let member = member();
-                self.budget.spend(1, MEMBER_BYTES + name.len() + member.value.heap_bytes());
+                let bytes = MEMBER_BYTES + name.len() + member.value.heap_bytes();
+                self.budget.spend(1, bytes.max(MEMBER_BYTES_MIN));
                 part.put(name, member);
             }
             MemberVisitor::Picks(_) => self.budget.spend(1, 0),

@@ -17,6 +17,8 @@ const UNPAGED_BYTES: usize = 1 << 20;
 /// Approximate maximum size of the states that are added to an answer because they were merged
 /// atomically with requested ones.
 const ATOMIC_KEYS_BYTES: usize = 1 << 20;
+/// Reading the state of a key takes as long as scanning this many.
+const LOOKUP_COST: usize = 4;
 
 /// What the answering node knows.
 #[derive(Clone, Copy)]
@@ -163,7 +165,9 @@ impl<'a> AnswerDraft<'a> {
     pub(super) fn is_full(&self) -> bool {
         let budget = self.known.page.budget();
         match self.known.has_transfers {
-            true => self.deltas.bytes() >= budget.bytes || self.lookups >= budget.members,
+            true => {
+                self.deltas.bytes() >= budget.bytes || self.lookups >= budget.members / LOOKUP_COST
+            }
             false => self.deltas.bytes() >= UNPAGED_BYTES,
         }
     }

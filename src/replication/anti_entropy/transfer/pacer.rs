@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-pub(super) const OPEN_MAX: usize = 128;
+pub(super) const OPEN_MAX: usize = 256;
 /// Answers may queue up, on the network or on either node, for this time and for this fraction
 /// (1/8) of a round trip.
 const QUEUED_MS: u64 = 4;
