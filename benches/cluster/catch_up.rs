@@ -88,6 +88,8 @@ fn rows_of(
         pipeline: 64,
         requests: items,
     })?;
+    // The first two nodes may still be comparing themselves, which is no cost of the third.
+    until(PATIENCE, STEP, || Ok(group.sum_of_peers("syncing")? == 0))?;
     let (clients, writers) = (&Clients::default(), group.writers());
     let row = |case: &str, runs: &[[f64; 6]]| -> Vec<String> {
         let column = |at: usize| median(&runs.iter().map(|run| run[at]).collect::<Vec<_>>());

@@ -8,7 +8,7 @@ use super::wire::{DialledBy, FramedSocket, LinkError};
 use super::{consensus, forwarding, keepalives, posts, secure};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
-use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, is_of_round};
+use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round};
 use headcount_replication::{Affected, InputFault, Packet, PeerFrame, PeerRefusal};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
@@ -168,6 +168,7 @@ async fn receive_some(
         // A question of a round is short, but its answer takes milliseconds.
         let turns =
             if is_of_round(&frame) { ROUND_TURNS } else { usize::from(*turn_bytes >= TURN_BYTES) };
+        let is_page = frame.kind == KIND_STATES;
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
             KIND_POSTS => posts::receive(link, &frame.payload)?,
@@ -175,6 +176,10 @@ async fn receive_some(
                 Some(packet) => posts::receive_packet(link, &packet)?,
                 None => deferred_frames.take_in(link, frame)?,
             },
+        }
+        // A client that waits for a key on the same core would find it locked for the next page.
+        if is_page && !link.shared.node.is_loading() {
+            std::thread::yield_now();
         }
         for _ in 0..turns {
             *turn_bytes = 0;

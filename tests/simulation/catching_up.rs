@@ -239,7 +239,34 @@ fn a_restart_in_the_middle_of_a_return_does_not_take_a_part_for_all() {
     [Fault::Cut, Fault::Kill, Fault::Start].into_iter().for_each(|fault| run.fault(fault));
     run.rest(20_000);
     assert!(!run.serves());
+    assert!(run.cluster.status(VICTIM).data_age_ms >= 32_000);
     run.fault(Fault::Heal);
     run.until("the node serves clients", Run::serves);
     run.finish();
+}
+
+/// A restart is followed by a round between all nodes.
+#[test]
+fn a_round_does_not_send_a_bulk_load_again() {
+    let [alone, with_round] = [false, true].map(|restarts| {
+        let delays_ms = [[120; NODES]; NODES];
+        let conditions =
+            Conditions { delays_ms, bytes_per_ms: Some(12_500), ..Conditions::default() };
+        let mut run = Run::start(Shape::Set, 1_000, conditions);
+        if restarts {
+            [Fault::Kill, Fault::Start].into_iter().for_each(|fault| run.fault(fault));
+            run.writers = 1;
+            run.until("a round", |run| run.cluster.status(0).peers.iter().any(|it| it.syncing));
+        }
+        let before = run.bytes();
+        for item in 1_000..101_000 {
+            run.data.write(&mut run.cluster, 0, item);
+            run.rest(if item % 200 == 0 { 10 } else { 0 });
+        }
+        run.rest(30_000);
+        run.finish();
+        run.bytes() - before
+    });
+    println!("{with_round} bytes, and {alone} without a round");
+    assert!(with_round < alone * 3 / 2);
 }

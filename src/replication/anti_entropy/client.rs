@@ -89,7 +89,7 @@ impl SyncClient {
                 self.compare_roots(&roots, keyspace)
             }
             (Method::Transfers(pull), SyncReply::Transfer { turn, what }) => {
-                pull.answered((turn, what), large, now.mono_ms).then(Vec::new)?
+                pull.answered((turn, what), large, keyspace, now.mono_ms).then(Vec::new)?
             }
             (Method::Listing(listing), reply) => listing.answered(reply, keyspace),
             _ => return None,

@@ -20,6 +20,9 @@ use std::collections::{HashSet, VecDeque};
 /// Memory limit in bytes. Beyond it the oldest merges are discarded, and an answer may contain only
 /// some of their keys.
 const BYTES_MAX: usize = 1 << 20;
+/// More keys than this would hold up an answer in vain if the peer gets other commands in halves
+/// anyway.
+const INCOMPLETE_MAX: usize = 4_096;
 
 /// The keys of the multi-key commands that some member may lack.
 #[derive(Debug, Default)]
@@ -101,9 +104,13 @@ impl RecentMerges {
         let first = self.last - self.merged.len() as u64 + 1;
         let new = self.merged.iter().skip(sent.saturating_sub(first - 1) as usize);
         let lacked = new.filter(|atomic_writes| !vector::covers(held, &atomic_writes.within));
-        let keys =
-            lacked.flat_map(|atomic_writes| &atomic_writes.keys).map(|(db, name)| (*db, &**name));
         let is_complete = vector::covers(held, &self.unlisted);
+        let is_in_vain =
+            !is_complete && lacked.clone().map(|it| it.keys.len()).sum::<usize>() > INCOMPLETE_MAX;
+        let keys = lacked
+            .filter(|_| !is_in_vain)
+            .flat_map(|atomic_writes| &atomic_writes.keys)
+            .map(|(db, name)| (*db, &**name));
         Lacked { keys: keys.collect(), upto: self.last, is_complete }
     }
 }
@@ -167,5 +174,16 @@ mod tests {
         recent_merges.discard_confirmed(|within| vector::covers(&upto(4), within));
         assert!(is_complete(&recent_merges, 0));
         assert_eq!(lacked(&recent_merges, 0, 0), ["5", &long]);
+    }
+
+    #[test]
+    fn no_long_answer_is_built_for_a_peer_that_lacks_more_than_is_listed() {
+        let mut recent_merges = RecentMerges::default();
+        for seq in 1..=100 {
+            let keys =
+                (0..1_000).map(|key| (0, Name::from_slice(format!("{seq}:{key}").as_bytes())));
+            recent_merges.note(&upto(seq), keys.collect());
+        }
+        assert_eq!([0, 90].map(|held| lacked(&recent_merges, held, 0).len()), [0, 10_000]);
     }
 }

@@ -204,7 +204,9 @@ impl ReplicationEngine {
     pub(super) fn data_age_of(&self, peer: &PeerState, now: Now) -> u64 {
         match peer.freshness.complete_ms(self.held_of(peer)) {
             Some(complete_ms) => now.mono_ms.saturating_sub(complete_ms),
-            None if peer.sync.is_acquainted() => peer.known_for_ms(now) + self.downtime_ms,
+            None if peer.sync.is_acquainted() || self.old_since_ms.is_some() => {
+                peer.known_for_ms(now) + self.downtime_ms
+            }
             None => peer.known_for_ms(now),
         }
     }

@@ -235,6 +235,9 @@ impl ReplicationEngine {
         } else if is_awaited {
             self.outbound.request_acks();
         }
+        if self.outbound.batch_log().is_freeing() {
+            self.trim_batch_log();
+        }
         self.skip_backlogs(keyspace, now);
         self.release_frames(keyspace, now);
         self.receive_deferred_roots(keyspace, now);
@@ -291,6 +294,7 @@ impl ReplicationEngine {
             || self.departure.is_some()
             || self.succession.is_bidding()
             || self.has_rounds()
+            || self.outbound.batch_log().is_freeing()
             || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())

@@ -309,6 +309,11 @@ impl BatchLog {
         self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
+    /// Whether [`BatchLog::trim`] has left memory for its next calls to free.
+    pub(crate) fn is_freeing(&self) -> bool {
+        self.dropped_baselines.is_freeing()
+    }
+
     /// Records that all members hold the batch log up to batch `seq`, including batches that had
     /// left the window and that they have pulled by anti-entropy.
     pub(crate) fn note_held_by_all(&mut self, seq: u64) {

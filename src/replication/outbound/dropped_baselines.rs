@@ -3,13 +3,18 @@
 use super::baselines::Baselines;
 use crate::wire::batch::DbKey;
 use headcount_store::Baseline;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
 use std::ops::RangeInclusive;
+
+/// The number of keys whose baselines are freed in one step, which takes about a millisecond.
+const FREED_AT_ONCE: usize = 4_096;
 
 /// The baselines of dropped batches: for each key, a list in ascending order of batch numbers.
 #[derive(Debug, Default)]
 pub(crate) struct DroppedBaselines {
     notes: BTreeMap<DbKey, Vec<(u64, Baseline)>>,
+    /// Discarded baselines whose memory has yet to be freed.
+    discarded: Vec<btree_map::IntoIter<DbKey, Vec<(u64, Baseline)>>>,
     /// Number of baselines, counting both keys and collection members.
     count: usize,
     /// The last batch whose baselines were recorded.
@@ -68,9 +73,17 @@ impl DroppedBaselines {
 
     /// Discards all baselines if none is of a batch after `all_have`, which all members have.
     pub(crate) fn discard_if_confirmed(&mut self, all_have: u64) {
-        if all_have >= self.last {
-            *self = DroppedBaselines::default();
+        if self.last > 0 && all_have >= self.last {
+            let DroppedBaselines { notes, mut discarded, .. } = std::mem::take(self);
+            discarded.push(notes.into_iter());
+            self.discarded = discarded;
         }
+        self.discarded.pop_if(|notes| notes.nth(FREED_AT_ONCE).is_none());
+    }
+
+    /// Whether further calls of [`DroppedBaselines::discard_if_confirmed`] would free memory.
+    pub(crate) fn is_freeing(&self) -> bool {
+        !self.discarded.is_empty()
     }
 
     /// The first recorded batch after `seq` that changes a key, and the baseline before it.

@@ -9,7 +9,7 @@ use crate::wire::message::SyncQuestion;
 use crate::wire::transfer::{
     LargeCollection, ScanProgress, Subject, TransferPlan, TransferQuestion, TransferReply,
 };
-use headcount_store::Keyspace;
+use headcount_store::{Extent, Keyspace};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
@@ -23,6 +23,8 @@ const QUESTION_COLUMNS: usize = 384;
 const QUESTION_SECTIONS: usize = 64;
 /// The comparison counts as this fraction (1/4) of a transfer's progress.
 const SKETCH_PART: u64 = 4;
+/// A comparison may be repeated if its subject has grown by this fraction (1/8) meanwhile.
+const GROWN_PART: u64 = 8;
 
 /// Some columns of a section.
 type Columns = (u32, Range<u32>);
@@ -64,6 +66,10 @@ pub(in crate::anti_entropy) struct Pull {
     current: u64,
     /// Whether the current transfer scans its items twice.
     is_sketched: bool,
+    /// This node's number of items when the current transfer began.
+    own_items: u64,
+    /// Whether a section has had more differences than it can tell.
+    has_overflowed: bool,
 }
 
 impl Pull {
@@ -80,6 +86,8 @@ impl Pull {
             finished: 0,
             current: 0,
             is_sketched: false,
+            own_items: 0,
+            has_overflowed: false,
         }
     }
 
@@ -121,6 +129,7 @@ impl Pull {
         &mut self,
         (turn, reply): (u32, TransferReply),
         large: &mut BTreeSet<LargeCollection>,
+        keyspace: &Keyspace,
         now_ms: u64,
     ) -> bool {
         if turn != self.turn {
@@ -134,12 +143,14 @@ impl Pull {
             }
             (Stage::Comparing { mine, open, rest }, TransferReply::Undecided(sections)) => {
                 let sent = open.pop_front().into_iter().flatten();
-                let needed = sent.filter(|(section, it)| {
-                    sections.contains(section) && it.end < mine.sketch.shape.width
-                });
-                rest.extend(needed.map(|(section, sent)| (section, sent.end..2 * sent.end)));
+                for (section, sent) in sent.filter(|(section, _)| sections.contains(section)) {
+                    match sent.end < mine.sketch.shape.width {
+                        true => rest.push_back((section, sent.end..2 * sent.end)),
+                        false => self.has_overflowed = true,
+                    }
+                }
                 if open.is_empty() && rest.is_empty() {
-                    self.enter(Stage::Paging { merged: 0, scanned: 0 });
+                    self.end_comparison(keyspace);
                 }
             }
             (Stage::Paging { merged, scanned }, TransferReply::Page { progress, large: more }) => {
@@ -152,6 +163,20 @@ impl Pull {
             _ => return false,
         }
         true
+    }
+
+    /// Goes on to the pages, unless a bulk load has overflowed the sketches. Its batches bring its
+    /// items, and the pages would bring all of them again.
+    fn end_comparison(&mut self, keyspace: &Keyspace) {
+        let has_grown =
+            |(_, it): (_, Extent)| it.items > self.own_items + self.current / GROWN_PART;
+        let is_repeated =
+            self.has_overflowed && Items::of(&self.subject, keyspace).is_some_and(has_grown);
+        self.enter(if is_repeated {
+            Stage::Beginning
+        } else {
+            Stage::Paging { merged: 0, scanned: 0 }
+        });
     }
 
     fn follow(&mut self, plan: &TransferPlan) {
@@ -226,6 +251,7 @@ impl Pull {
                 let (items, extent) = Items::of(&self.subject, keyspace).unzip();
                 self.items = items;
                 let items = extent.unwrap_or_default().items;
+                (self.own_items, self.has_overflowed) = (items, false);
                 Some(TransferQuestion::Begin { subject: self.subject.clone(), items })
             }
             Stage::Sketching { theirs, .. } => {

@@ -83,3 +83,23 @@ fn a_batch_confirms_what_was_drained_before_it_and_no_more() {
     push(&mut fresh, 10);
     assert_eq!(fresh.drain_of(0), 0, "no drain of the earlier batch log");
 }
+
+#[test]
+fn the_baselines_of_many_keys_are_freed_in_steps() {
+    let (mut batch_log, mut baselines) = (BatchLog::default(), Baselines::default());
+    for key in 0..20_000u32 {
+        baselines.note(
+            0,
+            &key.to_le_bytes(),
+            &Baseline { own: own(1), since: Stamp(1) },
+            &Delta::Removed,
+        );
+    }
+    batch_log.push(1, Stamp(1), (frames(), None), baselines);
+    batch_log.trim(&[0..=0], 0, 1_000_000);
+    let steps = (1..100).find(|_| {
+        batch_log.trim(&[1..=1], 0, 1_000_000);
+        !batch_log.is_freeing()
+    });
+    assert_eq!(steps, Some(5));
+}
