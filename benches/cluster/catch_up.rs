@@ -82,14 +82,12 @@ fn rows_of(
     extent: &Extent,
 ) -> io::Result<Vec<Vec<String>>> {
     let (mut group, request) = (Group::nodes_behind_proxies(2, &[])?, Request::new(command));
-    group.take(&Load {
-        request: &request,
-        numbers: Numbers::RISING,
-        pipeline: 64,
-        requests: items,
-    })?;
+    Load { request: &request, numbers: Numbers::RISING, pipeline: 64, requests: items }
+        .run(&group.writers())?;
     // The first two nodes may still be comparing themselves, which is no cost of the third.
-    until(PATIENCE, STEP, || Ok(group.sum_of_peers("syncing")? == 0))?;
+    until(PATIENCE, STEP, || {
+        Ok(group.sum_of_peers("syncing")? + group.sum_of_peers("unconfirmed_batches")? == 0)
+    })?;
     let (clients, writers) = (&Clients::default(), group.writers());
     let row = |case: &str, runs: &[[f64; 6]]| -> Vec<String> {
         let column = |at: usize| median(&runs.iter().map(|run| run[at]).collect::<Vec<_>>());
