@@ -101,6 +101,7 @@ mod tests {
         mine.accept(1, engine(2, now).greeting(), now).expect("admission");
         let mut status = mine.status_without_keys(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
+        status.is_only_source = false;
         (0..10_000).find(|second| {
             let mut status = status.clone();
             status.peers[0].bytes_out = (*second).min(100) << 20;
