@@ -77,3 +77,13 @@ fn all_have_the_same_soon_after_a_partition() {
         heals_in_time,
     );
 }
+
+/// The first batch of each peer needs a skipped one of the other.
+#[test]
+fn batches_that_wait_for_each_other_are_merged() {
+    explore_by(
+        "healing",
+        [7_310_036, 7_310_038, 7_310_057, 7_310_058].into_iter().map(plan),
+        heals_in_time,
+    );
+}

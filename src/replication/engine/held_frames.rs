@@ -13,6 +13,7 @@ use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion, SyncReply
 use crate::wire::{Packet, VersionVector, vector};
 use headcount_base::Replica;
 use headcount_store::Keyspace;
+use std::collections::BTreeSet;
 
 /// How long a frame waits for a batch whose writer is connected, before its sender is asked.
 const IN_FLIGHT_MS: u64 = 200;
@@ -95,11 +96,15 @@ impl ReplicationEngine {
         }
         let is_stuck = held.is_full() && now.mono_ms >= held.changed_ms + STUCK_MS;
         // The answer would come after the peer's backlog, and repeat that of the writer.
-        let is_late = held.waited_ms(now) >= IN_FLIGHT_MS && peer.has_reported_on_link();
+        let is_late =
+            held.waited_ms(now) >= IN_FLIGHT_MS && (held.has_report || peer.has_reported_on_link());
         let is_absent = |batch_log: &Replica| {
             !self.peers.arrives(*batch_log) && !self.peers.may_arrive_soon(*batch_log, peer, now)
         };
-        let is_due = is_stuck || is_late && !peer.is_new_link(now) || lacked.iter().any(is_absent);
+        let is_due = is_stuck
+            || is_late && !peer.is_new_link(now)
+            || lacked.iter().any(is_absent)
+            || self.waits_for_itself(node);
         let asks = is_due && !held.is_asked && peer.is_up();
         let question = asks.then(|| SyncQuestion::Commands { has: self.versions.commands() });
         let peer = self.peers.get_mut(&node)?;
@@ -109,6 +114,18 @@ impl ReplicationEngine {
         let held = peer.held_mut()?;
         (held.is_asked, held.is_overrun) = (held.is_asked || asks, is_stuck);
         None
+    }
+
+    /// Whether the frames of a peer wait for those of others that in turn wait for them. That
+    /// happens if the batches that they need were skipped.
+    fn waits_for_itself(&self, node: u32) -> bool {
+        let (mut awaited, mut next) = (BTreeSet::new(), vec![node]);
+        while let Some(waiting) = next.pop() {
+            let held = self.peers.get(&waiting).and_then(|peer| peer.held());
+            let lacked = held.into_iter().flat_map(|it| self.versions.lacked_commands(&it.needs));
+            next.extend(lacked.map(|it| it.node).filter(|writer| awaited.insert(*writer)));
+        }
+        awaited.contains(&node)
     }
 
     /// Handles the end of a peer's answer with commands, which are those of the batches `upto`. All

@@ -3,6 +3,7 @@
 
 use crate::caller::Now;
 use crate::wire::VersionVector;
+use crate::wire::message::{ControlMessage, KIND_CONTROL};
 use std::collections::VecDeque;
 
 /// Size of the held frames at which no more are read from the connection.
@@ -25,6 +26,8 @@ pub(crate) struct HeldFrames {
     bytes: usize,
     /// When a frame was last added or taken (monotonic ms).
     pub(crate) changed_ms: u64,
+    /// Whether a version report has been held, which follows the backlog of the sender.
+    pub(crate) has_report: bool,
     /// Whether the sender was asked for the commands, and has not answered yet.
     pub(crate) is_asked: bool,
     /// Whether frames no longer wait for that answer, because too many come before it.
@@ -50,6 +53,8 @@ impl HeldFrames {
         if !self.is_full() {
             self.changed_ms = now.mono_ms;
         }
+        self.has_report |= kind == KIND_CONTROL
+            && matches!(ControlMessage::read(payload), Some(ControlMessage::VersionReport(_)));
         self.bytes += size_of::<HeldFrame>() + payload.len();
         self.frames.push_back(HeldFrame {
             kind,
