@@ -12,6 +12,7 @@
 mod catch_up;
 mod cost;
 mod divided;
+mod fan_out;
 mod forwarding;
 mod group;
 mod healing;
@@ -69,13 +70,14 @@ const QUICK: Extent = Extent {
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 12] = [
+const PARTS: [Part<Extent>; 13] = [
     ("life", life::compare),
     ("cost", cost::compare),
     ("many-nodes", cost::many_nodes::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("catch-up", catch_up::measure),
+    ("fan-out", fan_out::measure),
     ("keys", keys::measure),
     ("memory", memory::measure),
     ("groups", divided::compare),
