@@ -178,7 +178,6 @@ fn check_group(stream: &Stream, group: &ConsumerGroup<'_>) {
 }
 
 fn check_ledgers(stream: &Stream) {
-    let mut with_ledger = Vec::new();
     let (mut last, mut max_deleted) = (EntryId::MIN, EntryId::MIN);
     let (mut deleted, mut counting) = (0u64, BTreeSet::new());
     for name in stream.names() {
@@ -188,17 +187,13 @@ fn check_ledgers(stream: &Stream) {
             (NodeLedger::of_body(part.body()).expect("a ledger"), part.tag().replica);
         (last, max_deleted) = (last.max(own.ledger.last), max_deleted.max(own.ledger.max_deleted));
         deleted = deleted.wrapping_add(own.ledger.deleted - own.deleted_counted);
-        with_ledger.push(writer);
         if own.added > 0 {
             counting.insert(writer);
             deleted = deleted.wrapping_add(own.added).wrapping_sub(stream.length_of(writer));
         }
     }
     assert_eq!(stream.ledger(), Ledger { last, max_deleted, deleted });
-    let (known, awaited): (Vec<_>, Vec<_>) =
-        stream.counting_writers().partition(|writer| with_ledger.contains(writer));
-    assert!(known.into_iter().eq(counting));
-    assert!(awaited.is_empty() || stream.has_gaps(), "only a causal gap can hide a ledger");
+    assert!(stream.counting_writers().eq(counting));
 }
 
 fn check(stream: &Stream) {

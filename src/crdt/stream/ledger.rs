@@ -204,13 +204,18 @@ impl Stream {
         self.index().writers().get(writer).map_or(0, |added| added.live)
     }
 
-    /// The replicas that count the entries which they add. Pages of entries arrive before the
-    /// ledgers, so a writer with a causal gap and without a ledger is taken to be one of them.
+    /// The replicas whose ledgers count the entries which they add.
     pub fn counting_writers(&self) -> impl Iterator<Item = Replica> {
+        self.ledgers().added.iter().map(|(writer, _)| writer)
+    }
+
+    /// The counting writers, and those with a causal gap and without a ledger. Pages of entries
+    /// arrive before the ledgers, so these are taken to count, too.
+    pub fn presumed_counting_writers(&self) -> impl Iterator<Item = Replica> {
         let writes = &self.index().ledgers().writes;
         let awaited = self.gaps_since(GcEpoch(0)).map(|known| known.replica);
         let awaited = awaited.filter(|writer| writes.iter().all(|it| it.writer != *writer));
-        self.ledgers().added.iter().map(|(writer, _)| writer).chain(awaited)
+        self.counting_writers().chain(awaited)
     }
 
     /// Whether a node has added an entry without knowing all earlier ones, or this node lacks some.

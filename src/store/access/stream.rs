@@ -94,7 +94,7 @@ impl StreamView<'_> {
     /// Whether any replica keeps a count, in its ledger, of the entries that it adds.
     fn has_counting_writers(&self) -> bool {
         match self.either() {
-            Right(full) => full.counting_writers().next().is_some(),
+            Right(full) => full.presumed_counting_writers().next().is_some(),
             Left(packed) => {
                 let names =
                     packed.iter().filter(|it| it.first() == Some(&(PartKind::Ledger as u8)));
@@ -110,7 +110,7 @@ impl StreamView<'_> {
             return 0;
         }
         let length_of = |writer: Replica| self.all().length_of(writer);
-        self.all().counting_writers().map(length_of).sum()
+        self.all().presumed_counting_writers().map(length_of).sum()
     }
 
     /// Number of entries.
