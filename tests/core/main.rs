@@ -29,6 +29,7 @@ mod quiet_groups;
 mod readiness;
 mod records;
 mod rejoining;
+mod renewals;
 mod resp_replies;
 mod resp_requests;
 mod retries;

@@ -45,6 +45,15 @@ impl<V: Value> Collection<V> {
         }
     }
 
+    /// Records the scores of other replicas before this node changes their member.
+    pub(super) fn note_replaced(&mut self, member: &Member<V>, me: Replica) {
+        member.value.for_each_base(&mut |tag| {
+            if let Some(tracking) = self.tracking.as_mut().filter(|_| tag.replica != me) {
+                tracking.replaced.insert(tag.stamp);
+            }
+        });
+    }
+
     pub(super) fn has_reset_parts(&self) -> bool {
         self.tracking.as_ref().is_some_and(|tracking| tracking.has_reset_parts())
     }

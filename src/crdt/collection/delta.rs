@@ -8,7 +8,7 @@ use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
 use super::series::{NameRef, Series};
-use super::tracking::{DeltaTracking, DotRange};
+use super::tracking::DeltaTracking;
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, Value};
@@ -27,6 +27,7 @@ impl<V: Value> Collection<V> {
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         self.begin_dot_range(me);
         let Some(tracking) = &mut self.tracking else { return self.clone() };
+        let replaced = std::mem::take(&mut tracking.replaced);
         let (unsent, dot_range) = tracking.take_changes();
         let mut context = DeltaTracking::default();
         context.baselines = tracking.take_baselines();
@@ -38,11 +39,10 @@ impl<V: Value> Collection<V> {
             UnsentMembers::Names(names) => {
                 context.dot_range = Some(dot_range);
                 let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
-                self.with_context(
-                    context,
-                    changed
-                        .map(|(name, it)| (name, dot_range.renewal_of(&it).map_or(it, Cow::Owned))),
-                )
+                let changed = changed.map(|(name, it)| {
+                    (name, dot_range.renewal_of(&it, &replaced).map_or(it, Cow::Owned))
+                });
+                self.with_context(context, changed)
             }
         }
     }
@@ -93,7 +93,8 @@ impl<V: Value> Collection<V> {
         CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
             .encode(out);
         for (name, member) in &changed {
-            encode_member(out, name, range.renewal_of(member).as_ref().unwrap_or(member));
+            let renewal = range.renewal_of(member, &tracking.replaced);
+            encode_member(out, name, renewal.as_ref().unwrap_or(member));
         }
     }
 
@@ -112,6 +113,7 @@ impl<V: Value> Collection<V> {
         if let Some(tracking) = &mut self.tracking {
             let _ = tracking.take_changes();
             let _ = tracking.take_baselines();
+            tracking.replaced.clear();
         }
     }
 
@@ -257,25 +259,5 @@ impl<V: Value> Collection<V> {
         // A part is only ever merged, so its tracking needs no digest.
         part.tracking = Some(Box::new(context));
         part
-    }
-}
-
-impl DotRange {
-    /// Returns a member without the value and the additions of others, if the value is long and an
-    /// earlier delta or another node sends it.
-    #[inline]
-    pub(super) fn renewal_of<V: Value>(&self, member: &Member<V>) -> Option<Member<V>> {
-        let (written, me) = (member.value.long_write()?, self.replica);
-        let is_sent = match written.replica == me {
-            true => written.stamp <= self.since,
-            false => member.dots().iter().any(|dot| dot.replica == written.replica),
-        };
-        let dots = member.dots().iter().copied();
-        let is_renewed = dots.clone().any(|it| it.replica == me && it.stamp > self.since);
-        // The writes of external writers are not part of any dot range.
-        let is_external = dots.clone().any(|it| it.replica != me && me.reports(it.replica));
-        let changed = dots.filter(|dot| dot.replica == me || !dot.is_addition());
-        (is_sent && is_renewed && !is_external)
-            .then(|| Member::new(changed.collect(), V::default()))
     }
 }

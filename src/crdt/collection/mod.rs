@@ -22,6 +22,7 @@ mod merge;
 mod packed;
 mod purge_expired;
 mod recreation;
+mod renewal;
 mod scan;
 mod sequence;
 mod series;

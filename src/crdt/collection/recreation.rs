@@ -18,7 +18,7 @@ const ARRIVAL_MS: u64 = 500;
 /// The replica of a live dot just before the creation of a score, if that came after a deadline
 /// which its node had not seen. Merging the expired increments would hide that the deadline does
 /// not apply.
-const CREATED_LATER: Replica = Replica::reserved(4);
+pub(super) const CREATED_LATER: Replica = Replica::reserved(4);
 
 /// A stamp that tells peers why a value was reset. It is stored as the dead dot of a reserved
 /// replica, so it merges by maximum, and is collected once all members have the reset.

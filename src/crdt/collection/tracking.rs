@@ -5,12 +5,14 @@ use super::Value;
 use super::dots::Dot;
 use super::gaps::DotGaps;
 use super::member::Member;
+use super::renewal::REPEATED_DOTS;
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
 use crate::wire::{Decoder, Encoder};
 use crate::{LocalContribution, ReplicaMap};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -39,6 +41,8 @@ pub(super) struct DeltaTracking {
     /// The causal gaps, which are recorded only for streams.
     pub(crate) gaps: DotGaps,
     pub(crate) unsent: UnsentMembers,
+    /// The stamps of other replicas' scores that the unsent changes may have reset.
+    pub(crate) replaced: BTreeSet<Stamp>,
     /// The baselines: what this node had contributed to the value of a member before it changed it.
     /// Of several baselines of a member the first one is valid. A delta has only that one.
     pub(crate) baselines: Vec<(Name, LocalContribution)>,
@@ -178,6 +182,8 @@ impl DeltaTracking {
             + self.seen.heap_bytes()
             + self.unsent.heap_bytes()
             + self.gaps.heap_bytes()
+            + self.latest_dots.as_deref().map_or(0, |it| size_of_val(it) + it.heap_bytes())
+            + self.replaced.len() * size_of::<Stamp>()
             + baselines
     }
 
@@ -225,7 +231,11 @@ impl DeltaTracking {
     /// Records that this node changed a member. `known` is the number of members and tombstones in
     /// the collection.
     pub(crate) fn note(&mut self, name: &[u8], known: usize) {
-        self.unsent.add(name, known);
+        // The whole collection has the dots of all writers, so with many it is no cheap delta.
+        match self.seen.len() > 1 + REPEATED_DOTS {
+            true => self.unsent.add_distinct(name, known),
+            false => self.unsent.add(name, known),
+        }
     }
 
     /// Records that no peer has received any of the collection.
@@ -267,6 +277,7 @@ impl DeltaTracking {
             gaps,
             baselines,
             unsent,
+            replaced,
             // These fields are encoded.
             seen: _,
             drained: _,
@@ -283,6 +294,7 @@ impl DeltaTracking {
             && ahead.is_empty()
             && gaps.is_empty()
             && baselines.is_empty()
+            && replaced.is_empty()
             && !matches!(unsent, UnsentMembers::From(..))
     }
 
@@ -308,9 +320,10 @@ impl DeltaTracking {
     }
 }
 
-/// The digest of a live member, which is the same in every process. It covers only the latest live
-/// dot, the one that decides the deadline, and the live dots without a deadline: if a member
-/// expires and is added again, nodes that have collected it in between lack the earlier dots.
+/// The digest of a live member, which is the same in every process. It covers the latest live dot,
+/// the one that decides the deadline, and those that would keep the member alive after a removal
+/// that has missed them. It leaves out dots that had expired before the latest one: nodes that have
+/// collected the member in between lack these.
 pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let disputed = || Some([member.latest()?, member.decided()?.0]);
     let Some([latest, decider]) = member.undisputed().map(|it| [it; 2]).or_else(disputed) else {
@@ -321,13 +334,17 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     if let [only] = member.dots() {
         return value.wrapping_add(hash_dot(seed, only));
     }
-    let all = member.dots().iter();
-    let counted = all.filter(|dot| {
-        std::ptr::eq(*dot, latest)
-            || std::ptr::eq(*dot, decider)
-            || dot.is_live() && dot.deadline_ms().is_none()
-    });
-    counted.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
+    // A field or a score ends with its value, whichever dots are left.
+    let is_set = V::STAMPS_DEADLINES && !V::COUNTS;
+    let of_dot = |dot: &Dot| match dot.deadline_ms() {
+        _ if std::ptr::eq(dot, latest) || std::ptr::eq(dot, decider) => hash_dot(seed, dot),
+        None if dot.is_live() => hash_dot(seed, dot),
+        Some(at_ms) if is_set && dot.is_addition() && at_ms > latest.stamp.ms() => {
+            xxh3_64_with_seed(&dot.stamp.0.to_le_bytes(), seed ^ u64::from(dot.replica.node))
+        }
+        _ => 0,
+    };
+    member.dots().iter().map(of_dot).fold(value, u64::wrapping_add)
 }
 
 /// A digest of all that is known of a member, whether it is live or not.

@@ -47,6 +47,16 @@ impl UnsentMembers {
         }
     }
 
+    /// Like [`UnsentMembers::add`], but repeated changes of a member count as one.
+    pub(crate) fn add_distinct(&mut self, name: &[u8], known: usize) {
+        let most = known.saturating_mul(2);
+        let is_full = self.names().is_some_and(|names| names.len() > most);
+        if is_full {
+            self.tidy();
+        }
+        self.add(name, if is_full { known } else { most });
+    }
+
     /// The names of the changed members, or `None` if the next delta includes unchanged members
     /// too.
     pub(crate) fn names(&self) -> Option<&[Name]> {

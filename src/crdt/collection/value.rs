@@ -148,6 +148,12 @@ pub trait Value:
         None
     }
 
+    /// Visits the live bases of a value that has one for each replica.
+    fn for_each_base(&self, _visit: &mut dyn FnMut(Tag)) {}
+
+    /// Drops some of the reset bases of such a value.
+    fn drop_reset_bases(&mut self, _is_meant: &dyn Fn(Tag) -> bool) {}
+
     /// Returns a value that repeats the live parts which `theirs` resets, of those that were begun
     /// `after` a stamp. It is blank if a client has overwritten the value in `theirs`.
     fn restored(&self, _theirs: &Self, _after: Stamp) -> Self {

@@ -27,6 +27,7 @@ impl<V: Value> Collection<V> {
         let mut member =
             known.or_else(|| Some(self.tombstones.remove(name)?.member)).unwrap_or_default();
         self.note_baseline(name, &member, write.replica());
+        self.note_replaced(&member, write.replica());
         let is_indexed = present.is_some() && !V::Index::depends_on_value(name);
         match present {
             Some(_) if is_indexed => self.remove_from_sums(name, &member),

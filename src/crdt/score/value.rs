@@ -8,7 +8,7 @@ use crate::{
     Unpacker, Value, Write,
 };
 use headcount_base::codec::Malformed;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// A sorted set: members with scores, in the order of their scores.
 pub type SortedSet = Collection<Score>;
@@ -90,6 +90,25 @@ impl Value for Score {
 
     fn ages(&self) -> Option<Ages> {
         self.shares(restored::ages)
+    }
+
+    fn for_each_base(&self, visit: &mut dyn FnMut(Tag)) {
+        match &self.0 {
+            ScoreForm::Written { tag, .. } => visit(*tag),
+            ScoreForm::Counted { .. } => {}
+            ScoreForm::Shared(shares) => {
+                let live = shares.iter().filter(|(_, share)| share.base.score.is_some());
+                live.for_each(|(replica, share)| visit(Tag::new(share.base.stamp, replica)));
+            }
+        }
+    }
+
+    fn drop_reset_bases(&mut self, is_meant: &dyn Fn(Tag) -> bool) {
+        self.change(|shares| {
+            shares.retain(|replica, ScoreShare { base, cell }| {
+                base.score.is_some() || cell.exists() || !is_meant(Tag::new(base.stamp, replica))
+            });
+        });
     }
 
     fn restored(&self, theirs: &Score, after: Stamp) -> Score {

@@ -12,6 +12,7 @@ use crate::{LocalContribution, Tombstones, Write};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The capacity with which a record is begun. It suffices for a counter of three replicas.
@@ -199,7 +200,8 @@ impl<V: Value> Packed<V> {
             .encode(out);
         for record in changed {
             let member: Member<V> = record.member(&header);
-            let renewal = dot_range.and_then(|range| range.renewal_of(&member));
+            let renewal =
+                dot_range.and_then(|range| range.renewal_of(&member, const { &BTreeSet::new() }));
             encode_member(
                 out,
                 &record.full_name::<V>(&header),
