@@ -224,3 +224,18 @@ fn wait_counts_nobody_who_has_an_earlier_stream_only() {
         ("1".into(), 1)
     );
 }
+
+/// A node that takes only snapshots may confirm nothing for an hour.
+#[test]
+fn a_batch_beyond_the_window_is_fetched_before_it_is_durable() {
+    let mut mesh = Mesh::default();
+    for node in [1, 2] {
+        let settings =
+            ReplicationSettings { window_bytes: 0, survives: true, ..settings(node, node) };
+        mesh.join(Node::with(settings, 0), 0);
+    }
+    mesh.run(0..10_000);
+    mesh.nodes[0].count(b"views", 10_000);
+    mesh.run(10_000..11_500);
+    assert_eq!(mesh.nodes[1].value(b"views", 11_500), "1");
+}

@@ -364,6 +364,13 @@ impl ReplicationEngine {
                 let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node == node);
                 own.for_each(|(batch_log, seq)| peer.sync.note_gap(*batch_log, *seq));
             }
+            // The report also follows the batches that are not durable yet.
+            if let Some((batch_log, last)) =
+                peer.replica().and_then(|it| report.may.get_key_value(&it))
+                && self.versions.delivered(*batch_log).max(self.versions.held(*batch_log)) < *last
+            {
+                peer.sync.note_gap(*batch_log, *last);
+            }
             if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
                 // From now on the member collects only with this node's consent, so later reports
                 // add nothing.
