@@ -194,6 +194,17 @@ fn a_count_that_has_arrived_without_its_record_is_repeated() {
 }
 
 #[test]
+fn an_expired_count_comes_back_if_the_members_lack_an_earlier_batch() {
+    let steps = [
+        on(1_900, 2, Command::Count { key_id: 1, down: false }),
+        on(2_750, 2, COUNT),
+        on(3_500, 0, EXPIRE),
+    ];
+    let setting = Setting { window_bytes: 2_000, ..plain() };
+    assert_needed(Allowance::VagueRefusal, setting, &[&gap(), &removal(), &steps]);
+}
+
+#[test]
 fn a_deleted_count_comes_back_if_the_members_lack_an_earlier_batch() {
     let steps = [
         on(1_900, 2, Command::Count { key_id: 1, down: false }),
