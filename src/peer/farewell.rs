@@ -77,12 +77,15 @@ impl Farewell {
 
     /// Says what becomes of the writes that peers lack; `None` if that needs no warning.
     pub(crate) fn outcome(&self, status: &Status) -> Option<&'static str> {
+        const LOST: &str = "These are lost, as the node keeps nothing on disk";
         if self.would_lose(status) {
-            return Some("These are lost, as the node keeps nothing on disk");
+            return Some(LOST);
         }
-        status.peers.iter().any(lags).then(|| match is_only_copy(status) {
-            true => "They get these when it is back",
-            false => "They get these from the others",
+        let has_copy = group(status).any(|peer| peer.unconfirmed_batches == 0);
+        status.peers.iter().any(lags).then_some(match (has_copy, self.data) {
+            (true, _) => "They get these from the others",
+            (false, OwnData::OnDisk) => "They get these when it is back",
+            (false, _) => LOST,
         })
     }
 }
@@ -93,15 +96,20 @@ mod tests {
     use crate::shared::tests::engine;
     use headcount_replication::Now;
 
-    /// Returns after how many seconds a node stops waiting for a peer that never confirms. `change`
-    /// is called in each second.
-    fn waits_s(data: OwnData, change: impl Fn(&mut Status, u64)) -> Option<u64> {
-        let (now, mut farewell) = (Now::new(1, 0), Farewell::new(data));
+    /// The status of a node whose only peer lacks a batch.
+    fn with_lagging_peer() -> Status {
+        let now = Now::new(1, 0);
         let mut mine = engine(1, now);
         mine.accept(1, engine(2, now).greeting(), now).expect("admission");
         let mut status = mine.status_without_keys(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
-        status.is_only_source = false;
+        Status { is_only_source: false, ..status }
+    }
+
+    /// Returns after how many seconds a node stops waiting for a peer that never confirms. `change`
+    /// is called in each second.
+    fn waits_s(data: OwnData, change: impl Fn(&mut Status, u64)) -> Option<u64> {
+        let (status, mut farewell) = (with_lagging_peer(), Farewell::new(data));
         (0..10_000).find(|second| {
             let mut status = status.clone();
             status.peers[0].bytes_out = (*second).min(100) << 20;
@@ -136,6 +144,15 @@ mod tests {
             it.peers.push(PeerStatus { service, bytes_out, unconfirmed_batches: 0, ..peer });
         };
         assert_eq!(waits_s(OwnData::InMemory, stops), Some(110));
+    }
+
+    #[test]
+    fn nobody_is_said_to_have_the_writes_if_all_nodes_stop() {
+        let mut status = with_lagging_peer();
+        status.peers[0].service = Service::Ending;
+        let outcome = |data| Farewell::new(data).outcome(&status).expect("a warning");
+        assert!(outcome(OwnData::OnDisk).contains("when it is back"));
+        assert!(outcome(OwnData::InMemory).contains("lost"));
     }
 
     #[test]
