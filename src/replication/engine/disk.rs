@@ -11,6 +11,7 @@ use crate::rejoin::Rejoining;
 use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
+use crate::wire::message::TrailingField;
 use headcount_base::{Stamp, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -204,7 +205,7 @@ impl ReplicationEngine {
             record_groups: self.journal.as_ref().map_or(0, |journal| journal.counted().0),
             common_encodings: self.peers.capabilities().common_encodings(),
             unfetched: Unfetched {
-                since_ms: self.old_since_ms,
+                since_ms: TrailingField(self.old_since_ms),
                 is_partial: self.has_unfinished_fetch(),
                 nodes: uncompared.map(|(node, _)| *node).collect(),
             },
@@ -262,7 +263,8 @@ impl ReplicationEngine {
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
-        let Unfetched { is_partial, nodes, since_ms } = replica_state.unfetched;
+        let Unfetched { is_partial, nodes, since_ms: TrailingField(since_ms) } =
+            replica_state.unfetched;
         let is_whole = !is_stale && !is_partial && engine.rejoining.waiting() == 0;
         for (node, peer) in engine.peers.iter_mut() {
             peer.sync.set_acquainted(is_whole && !nodes.contains(node));

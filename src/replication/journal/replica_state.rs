@@ -9,6 +9,7 @@ use crate::identity::Epochs;
 use crate::members::InSyncReplicas;
 use crate::rejoin::UnreplicatedKeys;
 use crate::versions::Inbound;
+use crate::wire::message::TrailingField;
 use crate::wire::{VersionVector, ViewEntry, vector};
 use headcount_base::{Replica, Stamp, is_planted};
 use serde::{Deserialize, Serialize};
@@ -61,7 +62,7 @@ pub(crate) struct Unfetched {
     pub(crate) nodes: Vec<u32>,
     /// The Unix time in milliseconds since which writes of others may be missing, if that is long
     /// ago.
-    pub(crate) since_ms: Option<u64>,
+    pub(crate) since_ms: TrailingField<Option<u64>>,
 }
 
 /// Why a node cannot continue with the data in its directory.
