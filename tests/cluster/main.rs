@@ -52,6 +52,7 @@ mod removals;
 mod secret;
 mod sentinel;
 mod status;
+mod stopping;
 mod streams;
 mod tls;
 mod together;

@@ -57,7 +57,9 @@ fn a_seed_that_is_catching_up_is_not_enough() {
             run.rest(5);
         }
         apply(&mut run, &[(Fault::Heal, NEAR)]);
+        let healed_ms = run.cluster.now_ms();
         while !run.cluster.status(NEAR).peers.iter().all(|peer| peer.in_up()) {
+            assert!(run.cluster.now_ms() < healed_ms + 10_000, "the links stay down");
             run.rest(10);
         }
         apply(&mut run, &[(Fault::Kill, NEW), (Fault::Replace, NEW), (Fault::Pause, FAR)]);
