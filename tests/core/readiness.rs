@@ -370,3 +370,21 @@ fn handles_of_an_engine_outlive_its_resumption() {
     assert!(Arc::ptr_eq(&slot_table, &node.engine.slot_table()));
     assert!(Arc::ptr_eq(&role, node.engine.primary_role()));
 }
+
+#[test]
+fn a_slow_round_with_another_group_does_not_hold_up_the_own_data() {
+    let mut mesh = Mesh::default();
+    mesh.join(elder(100), MET_MS);
+    let far = ReplicationSettings { group: "far".to_owned(), ..settings(3, 3) };
+    mesh.join(Node::with(far, MET_MS), MET_MS);
+    mesh.run(MET_MS..5_000);
+    mesh.nodes.push(newcomer(&["node-1:7000"], 5_000));
+    mesh.slow_down(1, 2, KIND_STATES);
+    mesh.connect(1, 2, 5_000);
+    mesh.run(5_000..5_500);
+    mesh.connect(0, 2, 5_500);
+    mesh.run(5_500..7_000);
+    assert!(is_ready(&mesh.nodes[2]));
+    assert_eq!(mesh.nodes[2].value(&name(99), 7_000), "1");
+    assert!(mesh.speed_up(7_000) > 0, "the other group's answer was under way");
+}

@@ -19,11 +19,12 @@ impl ReplicationEngine {
     /// Begins or continues a round, if one is due.
     pub(super) fn begin_round(&mut self, now: Now) {
         let (holds, settings) = (self.versions.holds(), self.identity.settings());
+        let is_in_my_group = |node| self.view.is_in_my_group(node);
         // Clients are waiting, so this cannot wait for housekeeping.
         if !self.gate.is_open() && !self.has_rounds() {
-            self.peers.plan_round(holds, |node| self.view.is_in_my_group(node), settings, (0, now));
+            self.peers.plan_round(holds, is_in_my_group, settings, (0, now));
         }
-        self.peers.begin_round(holds, (self.gate.is_open(), settings.page), now);
+        self.peers.begin_round(holds, is_in_my_group, (self.gate.is_open(), settings.page), now);
     }
 
     pub(super) fn receive_reply(

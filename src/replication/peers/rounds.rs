@@ -22,15 +22,18 @@ impl PeerTable {
     pub(crate) fn begin_round(
         &mut self,
         holds: &VersionVector,
+        is_in_my_group: impl Fn(u32) -> bool,
         (is_serving, page): (bool, PageSize),
         now: Now,
     ) {
         self.values_mut().for_each(|peer| peer.sync.note_held(holds));
+        let is_pressing = self.make_way_for_group(&is_in_my_group, is_serving);
         if self.are_syncing() || now.mono_ms < self.rounds_from_ms || !self.has_rounds(is_serving) {
             return;
         }
+        let candidates = || self.iter().filter(|(node, _)| !is_pressing || is_in_my_group(**node));
         // A round would bring again what is on its way, or what a suspended round has brought.
-        let replayed_ms = self.values().filter_map(PeerState::replayed_ms).max();
+        let replayed_ms = candidates().filter_map(|(_, peer)| peer.replayed_ms()).max();
         let is_replaying = replayed_ms.is_some_and(|at_ms| now.mono_ms < at_ms + REPLAY_PAUSE_MS);
         let suspended = self.iter().filter_map(|(node, it)| Some((it.sync.suspension()?, *node)));
         let (suspension, furthest) = suspended.max().unzip();
@@ -41,7 +44,7 @@ impl PeerTable {
             Some(node) == furthest || peer.sync.is_requested() || !(is_replaying || awaits_other)
         };
         let due =
-            self.iter().filter(|(node, it)| it.is_round_due(is_serving) && may_begin(**node, it));
+            candidates().filter(|(node, it)| it.is_round_due(is_serving) && may_begin(**node, it));
         let rank = |it: &PeerState| {
             (
                 Reverse(it.sync.suspension()),
@@ -67,6 +70,26 @@ impl PeerTable {
                 questions.into_iter().for_each(|question| peer.send(question));
             }
         }
+    }
+
+    /// Abandons the rounds with other groups if one with this group cannot wait, because this node
+    /// is loading or the peer is stopping. Returns whether that is so.
+    fn make_way_for_group(
+        &mut self,
+        is_in_my_group: impl Fn(u32) -> bool,
+        is_serving: bool,
+    ) -> bool {
+        let is_pressing = self.iter().any(|(node, peer)| {
+            let service = peer.service();
+            (service == Service::Ending || !is_serving && service != Service::Loading)
+                && peer.is_round_due(is_serving)
+                && is_in_my_group(*node)
+        });
+        if is_pressing {
+            let others = self.iter_mut().filter(|(node, _)| !is_in_my_group(**node));
+            others.for_each(|(_, peer)| peer.sync.abandon_round());
+        }
+        is_pressing
     }
 
     /// Requests a round with a peer that begins later than `now`.
