@@ -30,6 +30,11 @@ const ZADD: Write = |keys, key, name| {
     let score = keys.now_ms() as f64;
     keys.edit_sorted(key, Missing::Create, |it| it.write(name, score)).expect("a sorted set");
 };
+const EXPIREMEMBER: Write = |keys, key, name| {
+    let at_ms = Some(keys.now_ms() + 600_000);
+    keys.edit_sorted(key, Missing::Create, |it| it.set_deadline(name, at_ms))
+        .expect("a sorted set");
+};
 
 struct Group {
     mesh: Mesh,
@@ -98,6 +103,17 @@ fn a_write_takes_no_more_bytes_on_nine_nodes_than_on_three() {
             assert!(many <= few * 21 / 20, "{name} on {members} members: {few}, then {many} bytes");
         }
     }
+}
+
+#[test]
+fn a_score_with_a_deadline_takes_no_more_bytes_on_nine_nodes_than_on_three() {
+    let [few, many] = [3, 9].map(|nodes| {
+        let mut group = Group::start(nodes);
+        let mut turn = |node| group.write_on([node], ZADD) + group.write_on([node], EXPIREMEMBER);
+        let bytes: Vec<usize> = (0..27).map(|count| turn(count % nodes)).collect();
+        bytes[26] / (nodes - 1)
+    });
+    assert!(many <= few * 21 / 20, "{few}, then {many} bytes");
 }
 
 #[test]

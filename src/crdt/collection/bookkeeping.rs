@@ -49,7 +49,7 @@ impl<V: Value> Collection<V> {
     pub(super) fn note_replaced(&mut self, member: &Member<V>, me: Replica) {
         member.value.for_each_base(&mut |tag| {
             if let Some(tracking) = self.tracking.as_mut().filter(|_| tag.replica != me) {
-                tracking.replaced.insert(tag.stamp);
+                tracking.resets.replaced.insert(tag.stamp);
             }
         });
     }
@@ -64,6 +64,12 @@ impl<V: Value> Collection<V> {
         if let Some(tracking) = &mut self.tracking {
             tracking.note(name, known);
         }
+    }
+
+    /// Records that this node removed a member, for the next delta.
+    pub(super) fn note_removed(&mut self, name: &[u8]) {
+        self.tracking.iter_mut().for_each(|tracking| tracking.resets.has_removals = true);
+        self.note_change(name);
     }
 
     /// Stores a live member, and adds it to the digest, the index and the expiry queue. `before` is

@@ -39,6 +39,7 @@ impl<V: Value> Collection<V> {
                 tombstone.gc_epoch = now;
                 count += 1;
                 if let Some(tracking) = &mut self.tracking {
+                    tracking.resets.has_removals = true;
                     tracking.note(name, usize::MAX);
                 }
             }

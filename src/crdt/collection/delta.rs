@@ -7,6 +7,7 @@
 use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
+use super::renewal::UnsentResets;
 use super::series::{NameRef, Series};
 use super::tracking::DeltaTracking;
 use super::unsent::UnsentMembers;
@@ -27,7 +28,7 @@ impl<V: Value> Collection<V> {
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         self.begin_dot_range(me);
         let Some(tracking) = &mut self.tracking else { return self.clone() };
-        let replaced = std::mem::take(&mut tracking.replaced);
+        let resets = std::mem::take(&mut tracking.resets);
         let (unsent, dot_range) = tracking.take_changes();
         let mut context = DeltaTracking::default();
         context.baselines = tracking.take_baselines();
@@ -40,7 +41,7 @@ impl<V: Value> Collection<V> {
                 context.dot_range = Some(dot_range);
                 let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
                 let changed = changed.map(|(name, it)| {
-                    (name, dot_range.renewal_of(&it, &replaced).map_or(it, Cow::Owned))
+                    (name, dot_range.renewal_of(&it, &resets).map_or(it, Cow::Owned))
                 });
                 self.with_context(context, changed)
             }
@@ -93,7 +94,7 @@ impl<V: Value> Collection<V> {
         CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
             .encode(out);
         for (name, member) in &changed {
-            let renewal = range.renewal_of(member, &tracking.replaced);
+            let renewal = range.renewal_of(member, &tracking.resets);
             encode_member(out, name, renewal.as_ref().unwrap_or(member));
         }
     }
@@ -113,7 +114,7 @@ impl<V: Value> Collection<V> {
         if let Some(tracking) = &mut self.tracking {
             let _ = tracking.take_changes();
             let _ = tracking.take_baselines();
-            tracking.replaced.clear();
+            tracking.resets = UnsentResets::default();
         }
     }
 

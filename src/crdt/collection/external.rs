@@ -92,7 +92,7 @@ impl<V: Value> Collection<V> {
         if let Some(mut tombstone) = self.tombstones.remove(name) {
             tombstone.member.remove();
             self.add_tombstone(name, tombstone.member, write.tombstones);
-            self.note_change(name);
+            self.note_removed(name);
         }
     }
 

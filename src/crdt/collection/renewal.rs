@@ -13,14 +13,35 @@ use std::collections::BTreeSet;
 /// them may be the receiver's own, so it takes two to get round a broken link.
 pub(super) const REPEATED_DOTS: usize = 2;
 
+/// The scores of other replicas that this node may have reset since its last delta.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnsentResets {
+    /// The stamps of the scores that were live when this node wrote their members.
+    pub(super) replaced: BTreeSet<Stamp>,
+    /// Whether this node has also removed members.
+    pub(super) has_removals: bool,
+}
+
+impl UnsentResets {
+    pub(super) const NONE: &UnsentResets =
+        &UnsentResets { replaced: BTreeSet::new(), has_removals: false };
+
+    /// Whether a reset score belongs to the writer of this live dot, and is not among these. A
+    /// removal would have killed the dot that came with the score.
+    fn excludes(&self, base: Tag, dot: &Dot) -> bool {
+        base.replica == dot.replica
+            && (base.stamp == dot.stamp || !self.has_removals)
+            && !self.replaced.contains(&base.stamp)
+    }
+}
+
 impl DotRange {
-    /// Returns what the delta needs of a member, unless that is all of it. `replaced` has the
-    /// stamps of other replicas' scores that this node may have reset since its last delta.
+    /// Returns what the delta needs of a member, unless that is all of it.
     #[inline]
     pub(super) fn renewal_of<V: Value>(
         &self,
         member: &Member<V>,
-        replaced: &BTreeSet<Stamp>,
+        resets: &UnsentResets,
     ) -> Option<Member<V>> {
         if let Some(written) = member.value.long_write()
             && let Some(renewal) = self.without_value(member, written)
@@ -28,7 +49,7 @@ impl DotRange {
             return Some(renewal);
         }
         let has_many = V::STAMPS_DEADLINES && member.dots().len() > 1 + REPEATED_DOTS;
-        has_many.then(|| self.without_old_dots(member, replaced))?
+        has_many.then(|| self.without_old_dots(member, resets))?
     }
 
     /// Whether this range has a dot of the member. It says nothing of this node's external writers,
@@ -54,7 +75,7 @@ impl DotRange {
     fn without_old_dots<V: Value>(
         &self,
         member: &Member<V>,
-        replaced: &BTreeSet<Stamp>,
+        resets: &UnsentResets,
     ) -> Option<Member<V>> {
         member.undisputed().filter(|_| self.renews(member))?;
         let (mut old, mut kept): (Vec<Dot>, Vec<Dot>) = member.dots().iter().partition(|dot| {
@@ -71,8 +92,7 @@ impl DotRange {
         let mut value = member.value.clone();
         // An amendment resets scores, too, and does not record which.
         if !member.is_recreated() {
-            let is_old = |tag: Tag| old.iter().any(|dot| dot.tag() == tag);
-            value.drop_reset_bases(&|tag| is_old(tag) && !replaced.contains(&tag.stamp));
+            value.drop_reset_bases(&|base| old.iter().any(|dot| resets.excludes(base, dot)));
         }
         Some(Member::new(Dots::from_vec(kept), value))
     }

@@ -5,14 +5,13 @@ use super::Value;
 use super::dots::Dot;
 use super::gaps::DotGaps;
 use super::member::Member;
-use super::renewal::REPEATED_DOTS;
+use super::renewal::{REPEATED_DOTS, UnsentResets};
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
 use crate::wire::{Decoder, Encoder};
 use crate::{LocalContribution, ReplicaMap};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
-use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -41,8 +40,7 @@ pub(super) struct DeltaTracking {
     /// The causal gaps, which are recorded only for streams.
     pub(crate) gaps: DotGaps,
     pub(crate) unsent: UnsentMembers,
-    /// The stamps of other replicas' scores that the unsent changes may have reset.
-    pub(crate) replaced: BTreeSet<Stamp>,
+    pub(crate) resets: UnsentResets,
     /// The baselines: what this node had contributed to the value of a member before it changed it.
     /// Of several baselines of a member the first one is valid. A delta has only that one.
     pub(crate) baselines: Vec<(Name, LocalContribution)>,
@@ -183,7 +181,7 @@ impl DeltaTracking {
             + self.unsent.heap_bytes()
             + self.gaps.heap_bytes()
             + self.latest_dots.as_deref().map_or(0, |it| size_of_val(it) + it.heap_bytes())
-            + self.replaced.len() * size_of::<Stamp>()
+            + self.resets.replaced.len() * size_of::<Stamp>()
             + baselines
     }
 
@@ -277,7 +275,7 @@ impl DeltaTracking {
             gaps,
             baselines,
             unsent,
-            replaced,
+            resets,
             // These fields are encoded.
             seen: _,
             drained: _,
@@ -294,7 +292,7 @@ impl DeltaTracking {
             && ahead.is_empty()
             && gaps.is_empty()
             && baselines.is_empty()
-            && replaced.is_empty()
+            && resets.replaced.is_empty()
             && !matches!(unsent, UnsentMembers::From(..))
     }
 
@@ -316,7 +314,8 @@ impl DeltaTracking {
                 UnsentMembers::Names(names.collect::<Result<_, _>>()?)
             }
         };
-        Ok(DeltaTracking { seen, drained, unbounded, unsent, ..DeltaTracking::default() })
+        let resets = UnsentResets { has_removals: !unsent.is_empty(), ..UnsentResets::default() };
+        Ok(DeltaTracking { seen, drained, unbounded, unsent, resets, ..DeltaTracking::default() })
     }
 }
 

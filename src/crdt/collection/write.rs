@@ -87,7 +87,7 @@ impl<V: Value> Collection<V> {
             member.delete();
             self.add_tombstone(name, member, tombstones);
         }
-        self.note_change(name);
+        self.note_removed(name);
         true
     }
 
@@ -104,6 +104,7 @@ impl<V: Value> Collection<V> {
             return;
         };
         tracking.clear_sums();
+        tracking.resets.has_removals = true;
         let mut deadlines = ReplicaMap::default();
         if !V::COUNTS {
             self.reset_vector.join(&tracking.seen);

@@ -7,12 +7,12 @@ use super::super::{Collection, MemberDeadline, MemberRemoval, Value};
 use super::body::PackedHeader;
 use super::record::{self, PackedRecord};
 use super::{FLAGS, LOGGED, MEMBERS, ONE_REMOVAL, Packed, REMOVALS, REWRITTEN, is_changed};
+use crate::collection::renewal::UnsentResets;
 use crate::wire::Encoder;
 use crate::{LocalContribution, Tombstones, Write};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The capacity with which a record is begun. It suffices for a counter of three replicas.
@@ -200,8 +200,7 @@ impl<V: Value> Packed<V> {
             .encode(out);
         for record in changed {
             let member: Member<V> = record.member(&header);
-            let renewal =
-                dot_range.and_then(|range| range.renewal_of(&member, const { &BTreeSet::new() }));
+            let renewal = dot_range.and_then(|range| range.renewal_of(&member, UnsentResets::NONE));
             encode_member(
                 out,
                 &record.full_name::<V>(&header),
