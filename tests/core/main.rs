@@ -9,6 +9,7 @@ mod clocks;
 mod comeback;
 mod drains;
 mod forwarded_writes;
+mod hand_over;
 mod journal;
 mod laws;
 mod limit_convergence;

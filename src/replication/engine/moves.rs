@@ -69,6 +69,12 @@ impl ReplicationEngine {
         for effect in moves.advance(&facts, keyspace, now) {
             match effect {
                 MoveEffect::CompareWithAll => self.peers.compare_with_all_after(now),
+                MoveEffect::CompareWith(node) => {
+                    let is_idle = |it: &PeerState| !it.sync.is_pulling() && !it.sync.is_urgent();
+                    if self.peers.get(&node).is_some_and(is_idle) {
+                        self.peers.compare_after(node, now);
+                    }
+                }
                 MoveEffect::Drain => {
                     keyspace.await_commands();
                     self.drain(keyspace, now);
@@ -150,6 +156,18 @@ impl MoveFacts for EngineFacts<'_> {
     fn has_batch(&self, node: u32, seq: u64) -> bool {
         let me = self.reports.identity.replica();
         self.reports.peers.get(&node).is_some_and(|peer| peer.has(me) >= seq)
+    }
+
+    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool {
+        let complete_ms = |peer: &PeerState| {
+            peer.freshness.complete_ms(self.reports.versions.held(peer.replica()?))
+        };
+        self.reports.peers.get(&node).and_then(complete_ms) > Some(until_ms)
+    }
+
+    fn is_copying(&self, node: u32) -> bool {
+        let arrived = self.reports.peers.get(&node).and_then(PeerState::version_report);
+        arrived.is_some_and(|it| it.report.is_copying.0)
     }
 
     fn has_compared(&self, node: u32, since_ms: u64) -> bool {

@@ -32,6 +32,7 @@ struct Standing {
     move_progress: MoveProgress,
     empty_start: Option<EmptyStart>,
     is_searching: bool,
+    is_copying: bool,
     is_serving: bool,
 }
 
@@ -51,6 +52,7 @@ impl ReplicationEngine {
             move_progress: self.moves.progress(&self.move_facts()),
             empty_start: self.empty_start,
             is_searching: self.is_searching(),
+            is_copying: self.moves.is_copying(&self.move_facts()),
             is_serving: self.gate.is_open(),
         };
         if self.reported.standing != standing {
@@ -157,6 +159,7 @@ impl ReplicationEngine {
             is_at_rest: TrailingField(self.reported.is_at_rest),
             passed_ms: TrailingField(Some(self.collector.passed_ms())),
             is_searching: TrailingField(self.is_searching()),
+            is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
         }
     }
 

@@ -2,6 +2,7 @@
 //! and what follows for this node. docs/design/groups.md explains the design.
 
 mod division;
+mod hand_back;
 mod moves;
 mod owners;
 mod slot_table;

@@ -14,6 +14,7 @@
 //! and every step has the consent of all. Any change of the view restarts the step.
 
 use super::division::Division;
+use super::hand_back::HandBack;
 use super::slot_table::SlotTable;
 use super::step::{MoveStep, SlotExchange};
 use crate::caller::Now;
@@ -27,7 +28,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Commands on slots that change hands wait for at most this many times `cluster-node-timeout`.
-const SETTLING_TIMEOUTS: u64 = 6;
+pub(super) const SETTLING_TIMEOUTS: u64 = 6;
 
 /// What the move protocol has to know about this node and the other members.
 pub(crate) trait MoveFacts {
@@ -45,6 +46,11 @@ pub(crate) trait MoveFacts {
     fn is_up(&self, node: u32) -> bool;
     /// Whether a member has this node's batches up to `seq`, at least in memory.
     fn has_batch(&self, node: u32, seq: u64) -> bool;
+    /// Whether this node has all batches that a member had drained until after this time
+    /// (monotonic ms).
+    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool;
+    /// Whether a member has reported that it [is copying](Moves::is_copying).
+    fn is_copying(&self, node: u32) -> bool;
     /// Whether this node has finished an anti-entropy round with a member that began after
     /// `since_ms` (monotonic).
     fn has_compared(&self, node: u32, since_ms: u64) -> bool;
@@ -68,6 +74,8 @@ pub(crate) trait MoveFacts {
 pub(crate) enum MoveEffect {
     /// Begin an anti-entropy round with every member.
     CompareWithAll,
+    /// Begin an anti-entropy round with this member, unless one is under way.
+    CompareWith(u32),
     /// Drain the store, call [`Moves::note_drained`], and advance again.
     Drain,
     /// Send version reports, because this node's progress has changed.
@@ -95,12 +103,18 @@ pub(crate) struct Moves {
     /// The hash of the members at the last exchange. While they stay the same, their batches bring
     /// every change to the slots that this node has.
     exchanged_with: Option<u64>,
+    /// Whether slots were moving at the last exchange.
+    has_copied: bool,
     /// The slots that this node kept when it last dropped all others.
     dropped_all_but: Option<SlotSet>,
     /// The record group that contains the last drop of keys.
     dropped_in: u64,
     /// The shard with which a drop continues; `None` if the journal has all that was dropped.
     drop_cursor: Option<u32>,
+    /// The slots that are being handed over; `None` if there are none.
+    handed_over: Option<SlotSet>,
+    /// Set while the new groups may have writes to these slots that the old groups lack.
+    hand_back: Option<HandBack>,
     /// The slots that are being handed over to this node's group.
     arriving: SlotSet,
     /// See [`Moves::undelivered_slots`].
@@ -141,7 +155,14 @@ impl Moves {
     /// Restarts the current step on a node of `group`, because the slot map or the members have
     /// changed.
     pub(crate) fn restart_step(&mut self, slot_map: &SlotMap, group: &str) {
-        (self.step, self.drop_cursor) = (MoveStep::Announced, self.drop_cursor.and(Some(0)));
+        let slots = slot_map.slots(|it| it.phase() == SlotPhase::HandingOver);
+        let handed_over = Some(slots).filter(|it| !it.is_empty());
+        if handed_over != self.handed_over {
+            (self.handed_over, self.hand_back) = (handed_over, None);
+        }
+        self.step =
+            if self.hand_back.is_some() { MoveStep::HandingBack } else { MoveStep::Announced };
+        self.drop_cursor = self.drop_cursor.and(Some(0));
         self.division = Division::of(slot_map, group);
         self.table.publish(slot_map, &self.step, group);
         let arrives =
@@ -173,11 +194,9 @@ impl Moves {
         if self.division.is_none() {
             return effects;
         }
-        if !facts.is_view_agreed() {
-            if self.step.exchange().is_some() {
-                self.restart_step(facts.slot_map(), &facts.settings().group);
-            }
-            return effects;
+        let is_copying = |node| self.handed_over.is_some() && facts.is_copying(node);
+        if !facts.is_view_agreed() || self.is_copying(facts) || facts.others().any(is_copying) {
+            return self.await_members(facts, now);
         }
         if self.step.exchange().is_none_or(|exchange| exchange.view != facts.view_hash()) {
             return self.begin_exchange(facts, now);
@@ -186,6 +205,30 @@ impl Moves {
         self.settle(facts, now);
         self.exchange(facts, &mut effects);
         self.finish_step(facts, keyspace, &mut effects);
+        effects
+    }
+
+    /// Whether this node has started or joined in a hand-over, and has yet to compare itself with
+    /// every member. That may take as long as the first copy, so the old groups serve meanwhile.
+    pub(crate) fn is_copying(&self, facts: &impl MoveFacts) -> bool {
+        self.handed_over.is_some()
+            && !self.has_copied
+            && !facts.others().all(|node| facts.has_compared(node, 0))
+    }
+
+    /// Has the old groups serve until all members are ready for the step.
+    fn await_members(&mut self, facts: &impl MoveFacts, now: Now) -> Vec<MoveEffect> {
+        let mut effects = Vec::new();
+        if self.step.exchange().is_some() {
+            self.restart_step(facts.slot_map(), &facts.settings().group);
+        }
+        if self.hand_back.take_if(|it| it.advance(facts, now, &mut effects)).is_some() {
+            self.set_step(MoveStep::Announced, facts);
+        }
+        if self.is_copying(facts) && facts.is_view_agreed() {
+            let lacked = facts.others().filter(|node| !facts.has_compared(*node, 0));
+            effects.extend(lacked.map(MoveEffect::CompareWith));
+        }
         effects
     }
 
@@ -210,6 +253,8 @@ impl Moves {
     pub(crate) fn note_drained(&mut self, last_batch: u64) {
         if let Some(exchange) = self.step.exchange_mut() {
             exchange.last_batch = last_batch;
+        } else if let Some(hand_back) = &mut self.hand_back {
+            hand_back.last_batch = last_batch;
         }
     }
 
@@ -242,6 +287,7 @@ impl Moves {
         let have_delivered = exchange.progress >= MoveProgress::Delivered
             && facts.have_reached(MoveProgress::Delivered);
         if have_delivered || is_late {
+            self.hand_back = self.handed_over.is_some().then(HandBack::default);
             self.set_step(MoveStep::Settled(exchange), facts);
         }
     }
@@ -261,6 +307,7 @@ impl Moves {
         {
             exchange.progress = MoveProgress::Exchanged;
             self.exchanged_with = Some(facts.members_hash());
+            self.has_copied = facts.slot_map().is_moving();
             effects.extend([MoveEffect::WithdrawStable, MoveEffect::Report]);
         }
     }
@@ -357,6 +404,7 @@ impl Moves {
         let has_exchanged =
             matches!(self.step, MoveStep::Settled(it) if it.progress == MoveProgress::Exchanged);
         self.is_in_step() && !(has_exchanged && slot_map.is_moving())
+            || matches!(self.step, MoveStep::HandingBack)
     }
 
     /// Whether tombstones may be collected. Until all members have dropped, one of them may have
@@ -385,6 +433,10 @@ impl Moves {
         };
         let Some(exchange) = self.step.exchange() else {
             wait_for("to be back", &|node| facts.is_up(node));
+            wait_for("to fetch its keys", &|node| !facts.is_up(node) || !facts.is_copying(node));
+            if self.is_copying(facts) {
+                wait_for("to send its keys", &|it| !facts.is_up(it) || facts.has_compared(it, 0));
+            }
             if awaited.is_empty() {
                 awaited.push("all nodes to hear of the move".to_owned());
             }

@@ -19,7 +19,7 @@ pub enum Owner {
     ThisNode,
     /// The group with this index in [`Owners::groups`].
     Group(usize),
-    /// Requests wait until the new group has every write that the old group had acknowledged.
+    /// Requests wait until the next group to serve has every write that the other has acknowledged.
     Settling,
 }
 

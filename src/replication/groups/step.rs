@@ -16,6 +16,9 @@ pub(super) enum MoveStep {
     Settling(SlotExchange),
     /// The new groups serve the slots that are being handed over.
     Settled(SlotExchange),
+    /// The step has restarted after the new groups had served. Commands on slots that are being
+    /// handed over wait until the old groups have those writes.
+    HandingBack,
 }
 
 /// This node's part of a step that all members know of.
@@ -35,14 +38,14 @@ pub(super) struct SlotExchange {
 impl MoveStep {
     pub(crate) fn exchange(&self) -> Option<&SlotExchange> {
         match self {
-            MoveStep::Announced => None,
+            MoveStep::Announced | MoveStep::HandingBack => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
         }
     }
 
     pub(crate) fn exchange_mut(&mut self) -> Option<&mut SlotExchange> {
         match self {
-            MoveStep::Announced => None,
+            MoveStep::Announced | MoveStep::HandingBack => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
         }
     }
@@ -69,7 +72,7 @@ impl MoveStep {
         }
         match self {
             MoveStep::Announced => Some(assignment.from()),
-            MoveStep::Settling(_) => None,
+            MoveStep::Settling(_) | MoveStep::HandingBack => None,
             MoveStep::Settled(_) => Some(assignment.to()),
         }
     }
