@@ -180,6 +180,9 @@ impl World {
         let tag = Tag::new(at.clock.stamp(now_ms), replica(node));
         let tombstones = Tombstones::Keep(GcEpoch(at.gc_epoch));
         let write = Write::new(now_ms, tag, tombstones);
+        // A string is sent whole, so a SET may have come with a third node's batch.
+        let shown = at.key.incarnations().first().map(|it| it.counter().base().tag());
+        let shown = self.history.0.iter().position(|event| Some(event.tag) == shown);
         match op {
             Op::Bit(place, bit) => at.key.put_bits(&write, [(*place, *bit)]),
             Op::Raise(register, rank) => {
@@ -193,7 +196,7 @@ impl World {
             Op::Delete => at.key.delete(&write),
         }
         at.note();
-        let seen = at.seen.clone();
+        let seen = at.seen.iter().copied().chain(shown).collect();
         at.seen.insert(self.history.0.len());
         self.history.0.push(Event { tag, op: op.clone(), seen });
     }
@@ -205,8 +208,7 @@ impl World {
         let mut got = at.got;
         got[node] = at.stream.len() + 1;
         at.got = got;
-        // A batch does not forward what the node merged from others: each node sends its own
-        // writes.
+        // A batch does not forward the cells that the node has merged from others.
         let own = at.seen.iter().copied();
         let own = own.filter(|id| self.history.0[*id].tag.replica == replica(node)).collect();
         at.stream.push((batch.finish(), got, own));
@@ -367,6 +369,14 @@ fn told_and_collected_they_are_what_happened(steps: &[Step]) -> Result<(), TestC
     }
     prop_assert_eq!(world.fingerprints(), [world.fingerprints()[0]; NODES]);
     Ok(())
+}
+
+#[test]
+fn a_deletion_covers_a_string_that_has_come_through_a_third_node() -> Result<(), TestCaseError> {
+    use Step::{Deliver, Drain, Pull, Write};
+    let steps =
+        [Write(0, Op::Set(b'a')), Pull(0, 2), Drain(2), Deliver(2, 1), Write(1, Op::Delete)];
+    told_and_collected_they_are_what_happened(&steps)
 }
 
 proptest! {
