@@ -388,3 +388,21 @@ fn a_slow_round_with_another_group_does_not_hold_up_the_own_data() {
     assert_eq!(mesh.nodes[2].value(&name(99), 7_000), "1");
     assert!(mesh.speed_up(7_000) > 0, "the other group's answer was under way");
 }
+
+#[test]
+fn a_node_that_restarts_before_it_has_met_anybody_still_waits() {
+    for (has_data, wait_ms) in [(false, TIMEOUT_MS), (true, 1_000)] {
+        let [mut before, mut node] = [0, 0].map(|ms| newcomer(&["node-1:7000"], ms));
+        if has_data {
+            before.count(b"views", 0);
+            before.tick(0);
+        }
+        let state = before.engine.replica_state();
+        node.engine.resume(&node.keyspace, state, at(0)).expect("its state");
+        let ready_ms = (0..2 * TIMEOUT_MS).step_by(50).find(|ms| {
+            node.tick(*ms);
+            is_ready(&node)
+        });
+        assert_eq!(ready_ms, Some(wait_ms));
+    }
+}

@@ -324,9 +324,11 @@ impl ReplicationEngine {
         self.peers.publish_capabilities_to(before.peers.capabilities());
         self.collector.replace(before.collector);
         self.report_collected();
-        self.gate.close(data, now);
+        let is_alone = self.view.others().next().is_none();
+        let is_new = is_alone && self.versions.may().is_empty();
+        self.gate.close(if is_new { LocalData::Lacking } else { data }, now);
         self.gate.note_progress(now.mono_ms);
-        if self.view.others().next().is_none() {
+        if is_alone && self.settings().seeds.is_empty() {
             self.gate.open("the data was loaded");
         } else if self.identity.is_asking() {
             self.gate.hold();
