@@ -151,9 +151,11 @@ impl PeerTable {
     }
 
     /// Whether the writer of a batch log is likely to connect soon, because a `peer` that reaches
-    /// it has just done so.
+    /// it has just done so. One whose connection has broken since is not.
     pub(crate) fn may_arrive_soon(&self, batch_log: Replica, peer: &PeerState, now: Now) -> bool {
-        self.get(&batch_log.node).is_some_and(|writer| !writer.is_up())
+        let has_broken =
+            |it: &PeerState| it.link_in().is_none() && it.heard_ms() > peer.link_since_ms();
+        self.get(&batch_log.node).is_some_and(|writer| !writer.is_up() && !has_broken(writer))
             && peer.is_new_link(now)
             && (peer.reaches(batch_log.node) || !peer.has_reported_on_link())
     }
