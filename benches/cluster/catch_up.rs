@@ -64,12 +64,13 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     let head = ["", "s", "missed, MB", "sent, MB", "write, ms", "replication, ms", "peak memory"];
     Ok(format!(
         "## Catching up\n\nTwo nodes without a log have counters, or one sorted set. A client on each \
-         writes to them every {PAUSE:?}, and then calls WAIT 1. A third node joins. Later it is paused \
+         writes to them every {PAUSE:?}, and then calls WAIT 1. As soon as both have all data, \
+         a third node joins. Later it is paused \
          while a hundredth of the data changes. The columns are: the time until it has everything and no node \
          compares any more; the size of the batches that it has missed; what all nodes have sent in that time, \
          without the usual cost of the clients' writes; the longest write and the longest WAIT; and the \
          highest ratio of a node's peak resident memory to that before, or for the new node to that afterwards. The \
-         returns are medians of {} runs.\n\n{}",
+         join is one run, and the returns are medians of {} runs.\n\n{}",
         extent.repeats,
         table(&head, &rows)
     ))
@@ -84,10 +85,8 @@ fn rows_of(
     let (mut group, request) = (Group::nodes_behind_proxies(2, &[])?, Request::new(command));
     Load { request: &request, numbers: Numbers::RISING, pipeline: 64, requests: items }
         .run(&group.writers())?;
-    // The first two nodes may still be comparing themselves, which is no cost of the third.
-    until(PATIENCE, STEP, || {
-        Ok(group.sum_of_peers("syncing")? + group.sum_of_peers("unconfirmed_batches")? == 0)
-    })?;
+    // The load outruns replication, and the first WAIT would measure its backlog.
+    until(PATIENCE, STEP, || Ok(group.sum_of_peers("unconfirmed_batches")? == 0))?;
     let (clients, writers) = (&Clients::default(), group.writers());
     let row = |case: &str, runs: &[[f64; 6]]| -> Vec<String> {
         let column = |at: usize| median(&runs.iter().map(|run| run[at]).collect::<Vec<_>>());

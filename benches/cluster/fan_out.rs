@@ -7,12 +7,13 @@ use super::tools::{median, table};
 use headcount_client::Client;
 use std::io;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const COUNTERS: usize = 16;
-/// The writes of each node in a run, and the pause after each.
+/// The writes of each node in a run, and the time from one to the next. The rate is the same in
+/// all groups, because it decides how many writes share a batch.
 const WRITES: usize = 400;
-const PAUSE: Duration = Duration::from_millis(1);
+const PERIOD: Duration = Duration::from_millis(4);
 
 /// Returns the table of results.
 ///
@@ -24,6 +25,8 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
         let (group, mut row) = (Group::nodes_behind_proxies(nodes, &[])?, vec![nodes.to_string()]);
         for command in [
             &["SADDEX", "online", "60", "user:#"][..],
+            &["ZADD", "seen", "number", "user:#"],
+            &["SET", "session:#", "number", "EX", "60"],
             &["INCR", "usage:#"],
             &["ONCE", "token", "INCR", "usage:#"],
         ] {
@@ -33,11 +36,11 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
         rows.push(row);
     }
     Ok(format!(
-        "## Bytes per write and peer\n\nAll nodes of one group write to the same {COUNTERS} members or counters in turn, \
-         with a pause of {PAUSE:?} after each round. The bytes include heartbeats and reports. A counter is sent with a \
-         cell, and a member with a dot, for each node that has written it. Medians of {} runs.\n\n{}",
+        "## Bytes per write and peer\n\nAll nodes of one group write to the same {COUNTERS} members or keys in turn, \
+         each every {PERIOD:?}. The bytes include heartbeats and reports. A counter is sent with a \
+         cell for each node that has written it. Medians of {} runs.\n\n{}",
         extent.repeats,
-        table(&["nodes", "SADDEX", "INCR", "ONCE with INCR"], &rows)
+        table(&["nodes", "SADDEX", "ZADD", "SET with EX", "INCR", "ONCE with INCR"], &rows)
     ))
 }
 
@@ -45,16 +48,17 @@ fn bytes_per_peer(group: &Group, command: &[&str], run: usize) -> io::Result<f64
     let mut clients =
         group.writers().into_iter().map(Client::connect).collect::<io::Result<Vec<_>>>()?;
     let bytes = || group.proxies.iter().map(|proxy| proxy.bytes()).sum::<u64>();
-    let (before, nodes) = (bytes(), clients.len());
+    let (before, nodes, began) = (bytes(), clients.len(), Instant::now());
     for write in 0..WRITES {
         for (node, client) in clients.iter_mut().enumerate() {
             let word = |word: &&str| match *word {
                 "token" => format!("{run}:{node}:{write:08}"),
+                "number" => (write * nodes + node).to_string(),
                 other => numbered(other, (write + node) % COUNTERS),
             };
             client.call(&command.iter().map(word).collect::<Vec<_>>())?;
         }
-        sleep(PAUSE);
+        sleep((PERIOD * (write as u32 + 1)).saturating_sub(began.elapsed()));
     }
     group.settle()?;
     Ok((bytes() - before) as f64 / (WRITES * nodes * (nodes - 1)) as f64)
