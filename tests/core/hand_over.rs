@@ -73,3 +73,16 @@ fn the_old_group_answers_while_a_restarted_node_copies_the_keys_again() {
     let shown = [OLD, NEW].map(|node| read(&mesh, node, ms + 27_000));
     assert_eq!(shown, [None, Some("1".to_owned())]);
 }
+
+#[test]
+fn an_old_group_that_has_lost_its_keys_does_not_answer_while_it_copies_them() {
+    let (mut mesh, ms) = until_handed_over();
+    mesh.restart(OLD, Node::with(settings(1, 10), ms), ms);
+    mesh.slow_down(NEW, OLD, KIND_STATES);
+    mesh.connect(OLD, NEW, ms);
+    mesh.run(ms..ms + 300);
+    for ms in (ms + 300..ms + 3_000).step_by(50) {
+        mesh.run(ms..ms + 50);
+        assert_ne!(read(&mesh, OLD, ms).as_deref(), Some(""));
+    }
+}

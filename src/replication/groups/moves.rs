@@ -210,10 +210,19 @@ impl Moves {
 
     /// Whether this node has started or joined in a hand-over, and has yet to compare itself with
     /// every member. That may take as long as the first copy, so the old groups serve meanwhile.
+    ///
+    /// A node of an old group needs only its own group. If that has lost the keys, it must not
+    /// serve while it copies them back.
     pub(crate) fn is_copying(&self, facts: &impl MoveFacts) -> bool {
-        self.handed_over.is_some()
-            && !self.has_copied
-            && !facts.others().all(|node| facts.has_compared(node, 0))
+        if self.handed_over.is_none() || self.has_copied {
+            return false;
+        }
+        let (slot_map, group) = (facts.slot_map(), &facts.settings().group);
+        let mut assignments = slot_map.ranges().map(|range| range.assignment);
+        let is_old =
+            assignments.any(|it| it.phase() == SlotPhase::HandingOver && it.from() == group);
+        let mut sources = facts.others().filter(|it| !is_old || slot_map.group_of(*it) == group);
+        sources.any(|node| !facts.has_compared(node, 0))
     }
 
     /// Has the old groups serve until all members are ready for the step.

@@ -128,7 +128,7 @@ pub struct VersionReport {
     pub(crate) passed_ms: TrailingField<Option<u64>>,
     /// Whether the sender is loading, and may have yet to find the nodes that have the data.
     pub(crate) is_searching: TrailingField<bool>,
-    /// Whether the sender has started in a hand-over, and has yet to fetch from every member.
+    /// Whether the sender has started in a hand-over, and has yet to fetch its keys.
     pub(crate) is_copying: TrailingField<bool>,
 }
 
