@@ -7,7 +7,7 @@ use headcount_replication::JournalReplay;
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
 use headcount_store::{
-    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadPartition, Mode,
+    ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadPartition, Mode, is_hidden,
 };
 use std::convert::Infallible;
 
@@ -49,7 +49,7 @@ pub fn states_are_taken_or_refused(states: &[u8], count: u32) {
 pub fn is_a_state(keyspace: &Keyspace) {
     let mut names: Vec<(u16, Name)> = Vec::new();
     for db in keyspace.databases_in_use() {
-        assert!(db < DATABASES, "a database that is not there");
+        assert!(db < DATABASES || is_hidden(db), "a database that is not there");
         for part in 0..keyspace.parts() {
             let saved = keyspace.save(db, part, |name: &Name, _: &Key, _: &[Tag]| {
                 names.push((db, name.clone()));
