@@ -86,6 +86,8 @@ fn each_side_of_a_partition_has_the_whole_limit() {
     for slot in ["before", "0:0", "0:1", "1:0", "1:1"] {
         assert!(takes(&mut clients[1], &format!("LIMIT slots 3 1000 ID {slot}")));
     }
+    // Within one millisecond, a renewal that has not arrived yet may count as the later write.
+    assert_eq!(ask::<u64>(&mut clients[1], "WAIT 1 0"), 1);
     for (slot, passes) in [("0:0", false), ("1:0", false), ("before", true)] {
         ask::<[u64; 4]>(&mut clients[0], &format!("LIMIT slots 3 1000 BY 0 ID {slot}"));
         assert_eq!(takes(&mut clients[0], "LIMIT slots 3 1000 ID more"), passes);
