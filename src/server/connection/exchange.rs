@@ -179,11 +179,15 @@ impl Connection<'_> {
     /// longer than [`TARGET_TIMEOUT`].
     async fn await_drain(&mut self, drain: u64, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
-        let lacks = |member: &Listing| {
-            let is_online = matches!(member.presence, Presence::Online { .. });
-            is_online && is_meant(member.node) && cluster.progress.lacks(member.node, drain)
+        let lacks = |node| is_meant(node) && cluster.progress.lacks(node, drain);
+        let is_awaited =
+            |it: &Listing| matches!(it.presence, Presence::Online { .. }) && lacks(it.node);
+        // A node that forwards requests serves clients, even if the listings do not show that yet.
+        let origin = self.session.forwarding.origin;
+        let is_lacking = || {
+            origin.is_some_and(lacks)
+                || cluster.directory.read(|listings| listings.members.iter().any(is_awaited))
         };
-        let is_lacking = || cluster.directory.read(|listings| listings.members.iter().any(lacks));
         if is_lacking() {
             cluster.await_peers();
         }
