@@ -62,7 +62,7 @@ fn every_increment_counts_while_keys_move() {
         let mut client = cluster.connect(node);
         let mut counted = [0i64; KEYS];
         let mut key = node;
-        while !is_over.load(Relaxed) {
+        while !is_over.load(Relaxed) || counted.contains(&0) {
             key = (key + 1) % KEYS;
             let _: i64 = ask(&mut client, &format!("INCR key:{key}"));
             counted[key] += 1;
