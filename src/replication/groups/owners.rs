@@ -24,17 +24,17 @@ pub enum Owner {
 }
 
 /// The owners of all slots at one moment.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct Owners {
     /// The names of this node's group, and then of all others that keep any slot.
     pub groups: Vec<String>,
-    /// The number of this snapshot. Later snapshots have greater numbers.
+    /// A number that rises with each step of a move, and whenever an owner changes.
     pub version: u64,
     ranges: Vec<OwnedRange>,
 }
 
 /// Consecutive slots with the same owner.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 struct OwnedRange {
     last: u16,
     for_clients: Owner,

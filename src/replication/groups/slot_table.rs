@@ -94,10 +94,29 @@ impl SlotTable {
         // The bitmaps change under the lock, so that no reader gets owners that are newer than they
         // are.
         let mut published = self.published.write();
-        let owners = Owners::new(slot_map, step, group, published.owners.version + 1);
+        let mut owners = Owners::new(slot_map, step, group, published.owners.version);
+        // The steps that follow a change of members move no keys.
+        let has_moved = slot_map.is_moving() || slot_map.ranges().ne(published.slot_map.ranges());
+        owners.version += u64::from(has_moved || owners != *published.owners);
         *published = Published { slot_map: Arc::new(slot_map.clone()), owners: Arc::new(owners) };
         self.for_clients.set(&for_clients);
         self.for_peers.set(&for_peers);
         self.is_partial.store(!for_clients.others().is_empty(), Ordering::Release);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A flush runs again if the version has changed meanwhile.
+    #[test]
+    fn the_version_changes_only_with_the_owners() {
+        let table = SlotTable::default();
+        let versions = ["b", "b", headcount_base::FIRST_GROUP].map(|group| {
+            table.publish(&SlotMap::default(), &MoveStep::default(), group);
+            table.owners().version
+        });
+        assert_eq!(versions, [1, 1, 2]);
     }
 }
