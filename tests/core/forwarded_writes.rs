@@ -4,8 +4,8 @@ use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, at, settings};
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_crdt::{Deadline, MemberDeadline};
-use headcount_replication::message::{KIND_BATCH, KIND_STATES};
-use headcount_replication::{ReplicationSettings, Sender};
+use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_STATES};
+use headcount_replication::{Packet, ReplicationSettings, Sender};
 use headcount_store::{KeyRef, Keys, Missing, Mode, Scope, SlotSet};
 use headcount_testkit::random::Random;
 use std::ops::Range;
@@ -156,6 +156,47 @@ fn forwarding_ends_when_nodes_no_longer_share_keys() {
         100 * run(&mut mesh, BEGUN_MS + 400..BEGUN_MS + 600, apart) / before
     });
     assert!(percentages.iter().all(|it| *it < 150), "{percentages:?} % of the bytes before");
+}
+
+#[test]
+fn the_marks_of_a_shared_counter_take_no_more_bytes_on_nine_nodes_than_on_three() {
+    let [few, many] = [3, 9].map(|nodes| {
+        let (mut mesh, mut marks) = (start(&vec!["main"; nodes], 1 << 20), Vec::new());
+        for (turn, ms) in (BEGUN_MS..BEGUN_MS + 300).step_by(5).enumerate() {
+            for (at, node) in mesh.nodes.iter().enumerate() {
+                let name = ((turn + at) % nodes) as u8;
+                count_with_token(node, &[name], |keys, key, _| keys.add(key, 1).is_ok(), ms);
+            }
+            marks.extend(mesh.step_and_list(ms).iter().filter_map(|sent| match sent.message()? {
+                ControlMessage::Gossip(it) => {
+                    matches!(Packet::read(&it), Packet::Marks(_)).then_some(it.len())
+                }
+                _ => None,
+            }));
+        }
+        marks.iter().sum::<usize>() / marks.len()
+    });
+    assert!(many <= few, "{few} bytes with 3 nodes, {many} with 9");
+}
+
+/// Node 2 names only the batch of node 1, which needs that of node 0 in turn.
+#[test]
+fn a_command_is_whole_although_only_another_needed_batch_names_it() {
+    for unreached in [&[0][..], &[1], &[0, 1]] {
+        let mut mesh = start(&["main"; 4], 1 << 20);
+        unreached.iter().for_each(|node| mesh.cut(3, *node, BEGUN_MS));
+        let mut seen = [0; 4];
+        for (turn, ms) in (BEGUN_MS..BEGUN_MS + 500).step_by(5).enumerate() {
+            if turn < 3 {
+                let count: Count = |keys, key, _| keys.add(key, 1).is_ok();
+                count_with_token(&mesh.nodes[turn], &[turn as u8, 3], count, ms);
+            }
+            mesh.step(ms);
+            seen = [0, 1, 2, 3].map(|key| mesh.nodes[3].value(&[key], ms).parse().unwrap_or(0));
+            assert_eq!(seen[..3].iter().sum::<u8>(), seen[3], "without {unreached:?}: {seen:?}");
+        }
+        assert_eq!(seen, [1, 1, 1, 3]);
+    }
 }
 
 /// Counter cells would grow with the nodes, so the shared key is a set.

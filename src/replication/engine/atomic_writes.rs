@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use crate::capabilities::Capability;
 use crate::wire::batch::ReceivedState;
-use crate::wire::{MARKED_MAX, Marked, Marks, VersionVector};
+use crate::wire::{MARKED_MAX, Marked, Marks, OF_ANSWER, VersionVector};
 use headcount_base::Replica;
 use headcount_crdt::{Key, Tombstones};
 use headcount_store::Keyspace;
@@ -49,7 +49,10 @@ impl ReplicationEngine {
             let may_echo = !self.peers.capabilities().all_read(Capability::HeldBatches);
             let marked =
                 marked.map(|(state, hops)| to_marked(keyspace, state, hops, may_echo)).collect();
-            self.outbound.note_atomic_write(within.clone(), marked, bytes, nodes);
+            // Only this node has waited for the needs of an answer.
+            let follows =
+                if marks.are_of(OF_ANSWER) { VersionVector::new() } else { marks.needs.clone() };
+            self.outbound.note_atomic_write(within.clone(), follows, marked, bytes, nodes);
         }
     }
 

@@ -29,8 +29,8 @@ impl ReplicationEngine {
                 self.peers.noticed(node, notice);
                 self.ticks.wake_soon();
             }
-            Packet::Marks(mut marks) => {
-                let needs = std::mem::take(&mut marks.needs);
+            Packet::Marks(marks) => {
+                let needs = marks.needs.clone();
                 peer.marked(marks);
                 self.hold_for(node, &needs);
             }

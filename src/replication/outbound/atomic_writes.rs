@@ -36,8 +36,19 @@ struct AtomicWrite {
     number: u64,
     /// Upper bound of the states.
     within: VersionVector,
+    /// The batches that the nodes of this group merge before this write.
+    follows: VersionVector,
     deltas: Vec<Marked>,
     bytes: usize,
+}
+
+/// The batches of other nodes that a batch of this node needs.
+#[derive(Debug, Default)]
+pub(crate) struct Needs {
+    pub(crate) all: VersionVector,
+    /// Those that no other needed batch needs in turn. That is enough only for this node's group,
+    /// because other groups get batches without most keys and their needs.
+    pub(crate) direct: VersionVector,
 }
 
 /// The atomic writes of other nodes that some member has not confirmed.
@@ -53,10 +64,12 @@ pub(crate) struct AtomicWrites {
 
 impl AtomicWrites {
     /// Records deltas that were merged atomically, from a frame of `bytes`. `within` is their upper
-    /// bound, and `nodes` is the number of nodes that they can have passed.
+    /// bound, `follows` is what the whole group merges before them, and `nodes` is the number of
+    /// nodes that they can have passed.
     pub(crate) fn note(
         &mut self,
         within: VersionVector,
+        follows: VersionVector,
         mut deltas: Vec<Marked>,
         bytes: usize,
         nodes: usize,
@@ -74,7 +87,7 @@ impl AtomicWrites {
         let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + 4 * bytes;
         self.bytes += bytes;
         self.last += 1;
-        self.writes.push_back(AtomicWrite { number: self.last, within, deltas, bytes });
+        self.writes.push_back(AtomicWrite { number: self.last, within, follows, deltas, bytes });
         while self.bytes > BYTES_MAX {
             self.drop_first();
         }
@@ -94,12 +107,20 @@ impl AtomicWrites {
 
     /// Returns the batches that a batch with the keys `written` needs. Later batches follow that
     /// one, and do not name them again.
-    pub(crate) fn take_needs(&mut self, written: &[DbKey]) -> VersionVector {
+    pub(crate) fn take_needs(&mut self, written: &[DbKey]) -> Needs {
         let mut written: HashSet<&DbKey, FixedState> = written.iter().collect();
-        let mut needs = VersionVector::new();
+        let (mut needs, mut implied) = (Needs::default(), VersionVector::new());
         for write in self.writes.iter_mut().rev() {
-            if write.deltas.iter().any(|marked| marked.is_new && written.contains(&marked.key)) {
-                vector::join(&mut needs, &write.within);
+            let is_needed = write.deltas.iter().any(|it| it.is_new && written.contains(&it.key));
+            if is_needed && !vector::covers(&implied, &write.within) {
+                vector::join(&mut needs.direct, &write.within);
+                vector::join(&mut implied, &write.within);
+            }
+            if vector::covers(&implied, &write.within) {
+                vector::join(&mut implied, &write.follows);
+            }
+            if is_needed {
+                vector::join(&mut needs.all, &write.within);
                 for marked in write.deltas.iter_mut().filter(|marked| marked.is_new) {
                     marked.is_new = false;
                     if release_key(&mut self.keys, &marked.key) {
@@ -203,6 +224,7 @@ mod tests {
             let forwards = (0..100).take_while(|_| {
                 let mut atomic_writes = AtomicWrites::default();
                 atomic_writes.note(
+                    VersionVector::new(),
                     VersionVector::new(),
                     sent.drain(..).map(marked).collect(),
                     0,

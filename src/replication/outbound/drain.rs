@@ -136,9 +136,9 @@ impl Outbound {
             if let Some((division, states)) = &mut draft.remote
                 && split.iter().any(|(db, name)| division.is_remote(*db, name))
             {
-                states.marks.needs.clone_from(&needs);
+                states.marks.needs = needs.all;
             }
-            draft.states.marks.needs = needs;
+            draft.states.marks.needs = needs.direct;
         } else if !split.is_empty() && is_whole {
             self.complete_commands(context, &mut draft, may);
         }

@@ -97,11 +97,12 @@ impl Outbound {
     pub(crate) fn note_atomic_write(
         &mut self,
         within: VersionVector,
+        follows: VersionVector,
         states: Vec<Marked>,
         bytes: usize,
         nodes: usize,
     ) {
-        self.atomic_writes.note(within, states, bytes, nodes);
+        self.atomic_writes.note(within, follows, states, bytes, nodes);
     }
 
     /// Takes the keys that this node's multi-key commands have changed in the batches since the
