@@ -4,7 +4,7 @@ use super::collection::Value;
 use super::members::FullMembers;
 use super::wire::Decoder;
 use super::{Collection, CollectionDelta, DeliveredWrites, Kind, Members, Tombstones, Write};
-use crate::for_collection_types;
+use crate::{GcEpoch, for_collection_types};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 
@@ -75,6 +75,16 @@ macro_rules! collections {
                     $($(#[$only])* $field: map(&self.$field, Collection::tombstones_to_send),)*
                 };
                 only.without_blank()
+            }
+
+            /// Applies [`Collection::tombstones_for`] to each type.
+            pub(super) fn tombstones_for(&self, node: u32, upto: GcEpoch, whole: bool) -> Vec<Self> {
+                let mut all = Vec::new();
+                $($(#[$only])* if let Some(members) = &self.$field {
+                    let each = members.tombstones_for(node, upto, whole);
+                    all.extend(each.map(|part| Collections::from(Box::new(part))));
+                })*
+                all
             }
 
             /// Applies [`Collection::undelivered`] to each type.

@@ -23,6 +23,8 @@ pub const TOKENS: u16 = u16::MAX;
 /// The name of the set of duplicate increments in [`TOKENS`]. No token can collide with it, because
 /// it is the name of a reserved token's hash.
 pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
+/// The prefix of the archives of tombstones in [`TOKENS`], which is reserved in the same way.
+pub(super) const ARCHIVES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
 /// Hidden database of function libraries: each key is a library's name, and its value is the code.
 pub const FUNCTIONS: u16 = u16::MAX - 1;
 

@@ -4,6 +4,7 @@ use headcount_testkit::{engines, faulty_storage, linearizability as checker, ran
 
 mod cpu_time;
 
+mod archived_tombstones;
 mod cells;
 mod clocks;
 mod comeback;

@@ -79,7 +79,7 @@ fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<KeyTombstones>)>
 
 /// Collects a GC epoch: its tombstones and its expired incarnations.
 fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[KeyTombstones], now_ms: u64) {
-    let ended = node.collect(keys, gc_epoch, now_ms, now_ms);
+    let ended = node.collect(keys, gc_epoch, now_ms, &[], now_ms);
     node.drop_stable(&ended, now_ms);
 }
 

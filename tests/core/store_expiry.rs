@@ -348,7 +348,7 @@ fn a_field_that_has_expired_on_one_clock_only_comes_back() {
     let (node, ahead_ms) = (&mesh.nodes[2], START_MS + 7_200_000);
     assert!(node.expire_all(ahead_ms));
     let (gc_epoch, keys) = node.close_gc_epoch(ahead_ms);
-    node.collect(&keys, gc_epoch, START_MS, ahead_ms);
+    node.collect(&keys, gc_epoch, START_MS, &[], ahead_ms);
     mesh.spread();
     assert_eq!(deadlines(&mesh), [Some(None), Some(None), None]);
     mesh.collect(&[true; 3]);

@@ -135,9 +135,9 @@ fn what_a_newcomer_has_added_survives_the_deadlines_of_others() {
 }
 
 /// The members had received a count in a round of anti-entropy, but not the batch with it, and then
-/// deleted it. This is one of the limits that the design names.
+/// deleted it.
 #[test]
-fn what_was_deleted_may_come_back_with_its_writer() {
+fn what_was_deleted_does_not_come_back_with_its_writer() {
     let typed = Command::Typed { key_id: 27, dice: 12_007_997_639_736_197_100, ttl_max_ms: 1_500 };
     let steps = [
         (1_022, Action::Command(0, typed)),

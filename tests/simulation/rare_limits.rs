@@ -194,28 +194,26 @@ fn a_count_that_has_arrived_without_its_record_is_repeated() {
 }
 
 #[test]
-fn an_expired_count_comes_back_if_the_members_lack_an_earlier_batch() {
-    let steps = [
-        on(1_900, 2, Command::Count { key_id: 1, down: false }),
-        on(2_750, 2, COUNT),
-        on(3_500, 0, EXPIRE),
-    ];
-    let setting = Setting { window_bytes: 2_000, ..plain() };
-    assert_needed(Allowance::VagueRefusal, setting, &[&gap(), &removal(), &steps]);
+fn a_count_stays_removed_although_the_members_lack_an_earlier_batch() {
+    for remove in [EXPIRE, Command::Delete { key_id: 0 }] {
+        let mut steps = [&gap()[..], &removal()].concat();
+        steps.push(on(1_900, 2, Command::Count { key_id: 1, down: false }));
+        steps.extend([on(2_750, 2, COUNT), on(3_500, 0, remove)]);
+        steps.sort_by_key(|(at_ms, _)| *at_ms);
+        for seed in 0..SEEDS {
+            let outcome =
+                run(&Plan::fixed(Setting { window_bytes: 2_000, ..plain() }, seed, &steps));
+            let usage = outcome.unwrap_or_else(|error| panic!("seed {seed}: {error}")).usage;
+            assert!(!usage.uses.contains_key(&Allowance::DeletedComesBack), "seed {seed}");
+        }
+    }
 }
 
 #[test]
-fn a_deleted_count_comes_back_if_the_members_lack_an_earlier_batch() {
-    let steps = [
-        on(1_900, 2, Command::Count { key_id: 1, down: false }),
-        on(2_750, 2, COUNT),
-        on(3_500, 0, Command::Delete { key_id: 0 }),
-    ];
-    assert_needed(
-        Allowance::VagueRefusal,
-        Setting { window_bytes: 2_000, ..plain() },
-        &[&gap(), &removal(), &steps],
-    );
+fn a_string_comes_back_if_a_later_one_has_replaced_it_and_was_deleted() {
+    let steps = [on(2_750, 2, SET), on(3_300, 0, SET), on(3_500, 0, Command::Delete { key_id: 0 })];
+    let setting = Setting { window_bytes: 2_000, ..plain() };
+    assert_needed(Allowance::VagueRefusal, setting, &[&gap(), &removal(), &steps]);
 }
 
 #[test]

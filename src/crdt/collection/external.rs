@@ -171,7 +171,7 @@ impl<V: Value> Member<V> {
     }
 
     /// The part of the member that the replicas of `node` have written.
-    fn written_by(&self, node: u32) -> Member<V> {
+    pub(super) fn written_by(&self, node: u32) -> Member<V> {
         let dots = self.dots().iter().filter(|dot| dot.replica.node == node).copied();
         Member::new(dots.collect(), self.value.written_by(node))
     }

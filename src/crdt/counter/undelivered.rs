@@ -27,6 +27,26 @@ impl Counter {
         part.merge_with_overlays(&self.only_tombstones(), Tombstones::KEEP);
         part
     }
+
+    /// The tombstones of the writes of `node`.
+    pub(crate) fn tombstones_for(&self, node: u32) -> Counter {
+        let all = self.only_tombstones();
+        let overlays = all.overlays.as_ref().map(|it| Box::new(it.tombstones_for(node)));
+        Counter { overlays: overlays.filter(|it| !it.is_blank()), ..all.written_by(node) }
+    }
+
+    /// Removes the undelivered writes that the `archived` tombstones cover.
+    pub(crate) fn remove_archived(&mut self, archived: &Counter) {
+        if *self == Counter::default() {
+            return;
+        }
+        let created = self.created;
+        self.merge(archived);
+        self.created = created;
+        if let Some((mine, archived)) = self.overlays.as_mut().zip(archived.overlays.as_ref()) {
+            **mine = mine.without_archived(archived);
+        }
+    }
 }
 
 fn cell(

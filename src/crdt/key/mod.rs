@@ -1,5 +1,6 @@
 //! Keys: their incarnations, and what users see of them.
 
+mod archive;
 mod collect;
 mod delta;
 mod external;

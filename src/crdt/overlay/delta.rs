@@ -154,6 +154,28 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
+    /// The reset parts of the cells of `node`.
+    pub(crate) fn tombstones_for(&self, node: u32) -> Overlay<C> {
+        let mut part = self.only_tombstones();
+        for stamps in [&mut part.reset_vector, &mut part.stable_reset, &mut part.seen] {
+            stamps.retain(|replica, _| replica.node == node);
+        }
+        part.unstable.retain(|_, unstable| unstable.tag.replica.node == node);
+        part
+    }
+
+    /// The undelivered cells without those that the `archived` tombstones cover. These tombstones
+    /// are left out, too, because they would count as a late reset of the members' cells.
+    pub(crate) fn without_archived(&self, archived: &Overlay<C>) -> Overlay<C> {
+        let mut part = self.only_tombstones();
+        for (key, unstable) in &self.unstable {
+            if unstable.value.is_some() && !archived.has_seen(*key, unstable) {
+                part.add_unstable(*key, *unstable);
+            }
+        }
+        part
+    }
+
     /// Whether this state has seen an unstable cell of another state, as live or as reset. A later
     /// cell of the same writer does not prove that, because there may have been a causal gap. So if
     /// the cell is stable here, its position must also have a visible value.

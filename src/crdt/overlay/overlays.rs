@@ -108,6 +108,15 @@ impl Overlays {
         Overlays::of(bits, self.registers.undelivered(delivered, theirs.map(|it| &it.registers)))
     }
 
+    pub(crate) fn tombstones_for(&self, node: u32) -> Overlays {
+        Overlays::of(self.bits.tombstones_for(node), self.registers.tombstones_for(node))
+    }
+
+    pub(crate) fn without_archived(&self, archived: &Overlays) -> Overlays {
+        let bits = self.bits.without_archived(&archived.bits);
+        Overlays::of(bits, self.registers.without_archived(&archived.registers))
+    }
+
     pub(crate) fn max_stamp(&self) -> Stamp {
         self.bits.max_stamp().max(self.registers.max_stamp())
     }

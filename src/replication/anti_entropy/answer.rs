@@ -9,7 +9,7 @@ use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, Marks, VersionVector};
 use headcount_base::{Name, Stamp, key_slot};
 use headcount_crdt::Key;
-use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, TOKENS, is_hidden};
+use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, TOKENS, is_hidden, once_tokens};
 use std::collections::HashSet;
 
 /// Approximate maximum size of the requested states in an answer to a node without transfers.
@@ -212,7 +212,7 @@ impl<'a> AnswerDraft<'a> {
         self.lookups += 1;
         let AnswerContext { keyspace, page, has_transfers, .. } = self.known;
         // Tokens are withheld as a whole.
-        let is_paged = has_transfers && db != TOKENS;
+        let is_paged = has_transfers && !once_tokens::is_of_once(db, name);
         let large = is_paged.then(|| keyspace.large_key(db, name, page.small_max())).flatten();
         let Some(LargeKey { collections, rest }) = large else { return false };
         rest.iter().for_each(|rest| self.deltas.push(db, name, rest));

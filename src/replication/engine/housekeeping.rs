@@ -27,6 +27,9 @@ impl ReplicationEngine {
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
         self.merge_undelivered(keyspace, now);
+        if self.rejoining.unreplicated().is_empty() {
+            keyspace.delete_archive(now.wall_ms);
+        }
         self.remove_missing(now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms(), now) {
             self.open_after_stall();

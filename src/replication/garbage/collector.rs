@@ -77,6 +77,8 @@ pub(crate) trait Confirmations {
     /// The Unix time before which this node has all that the other members have written, each by
     /// its own clock. Members that report no such time are left out.
     fn passed_ms(&self) -> u64;
+    /// The removed nodes that cannot be told exactly which of their writes have arrived.
+    fn partly_delivered(&self) -> Vec<u32>;
     /// The latest version report of each other member, or `None` if it names another view. The
     /// collector asserts its rules on these.
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
@@ -319,6 +321,7 @@ impl ClosedGcEpoch {
                 &self.keys,
                 upto,
                 members.passed_ms().min(now_ms),
+                &members.partly_delivered(),
                 now_ms,
             ));
             self.phase = GcPhase::Confirmed;
@@ -338,6 +341,7 @@ impl ClosedGcEpoch {
             && members.passed_ms() >= self.closed.wall_ms
             && members.confirmed(&self.may, grace_over_ms);
         is_due.then(|| {
+            keyspace.archive_expired(&self.keys, &members.partly_delivered(), now.wall_ms);
             keyspace.mark_stable(&self.keys, self.gc_epoch, now.wall_ms);
             self.phase = GcPhase::Stable;
             IncarnationStep::Stable(self.keys.clone())
@@ -389,6 +393,10 @@ mod tests {
 
         fn passed_ms(&self) -> u64 {
             u64::MAX
+        }
+
+        fn partly_delivered(&self) -> Vec<u32> {
+            Vec::new()
         }
 
         fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {

@@ -18,7 +18,7 @@ use super::wire::{BootId, VersionVector};
 use headcount_base::{Replica, key_slot};
 use headcount_crdt::{Key, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use unreplicated::UnreplicatedKey;
 
 pub(crate) use own_logs::OwnBatchLogs;
@@ -179,6 +179,9 @@ impl Rejoining {
         if !self.unreplicated.waiting().any(|key| fetched.missing(key).is_some()) {
             return batches;
         }
+        if keyspace.has_archive(now.wall_ms) {
+            self.remove_archived(keyspace, now);
+        }
         self.unreplicated.all_mut().retain_mut(|key| {
             let Some(missing) = fetched.missing(key).filter(|_| key.sent_in.is_none()) else {
                 return true;
@@ -202,6 +205,18 @@ impl Rejoining {
             self.sent.insert(fetched.reports.identity.replica(), last + batches.len() as u64);
         }
         batches
+    }
+
+    /// Applies the tombstones that the members have archived for this node.
+    fn remove_archived(&mut self, keyspace: &Keyspace, now: Now) {
+        let name_of = |key: &UnreplicatedKey| (key.db, key.name.clone());
+        let wanted: BTreeSet<_> = self.unreplicated.waiting().map(name_of).collect();
+        let archived = keyspace.read_archive(&wanted, now.wall_ms);
+        for key in self.unreplicated.all_mut() {
+            if let Some(archived) = archived.get(&name_of(key)) {
+                key.remove_archived(archived);
+            }
+        }
     }
 
     /// Drops the writes that were sent, once all members hold them.

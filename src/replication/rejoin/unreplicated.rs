@@ -58,6 +58,13 @@ impl UnreplicatedKey {
         })
     }
 
+    /// Removes the writes that the members had received, and whose tombstones they have archived.
+    pub(super) fn remove_archived(&mut self, archived: &Key) {
+        let mut state = self.state.decode().unwrap_or_default();
+        state.remove_archived(archived);
+        self.state = EncodedKey::of(&state);
+    }
+
     /// The state to merge into `theirs`, which is all that the members have of the key.
     pub(super) fn part(&self, theirs: &Key, missing: MissingWrites, now_ms: u64) -> Key {
         if compat::has_repeated_counts(self.batch_log, self.renamed, theirs) {

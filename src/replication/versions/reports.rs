@@ -7,7 +7,7 @@ use crate::members::MembershipView;
 use crate::peers::{ArrivedReport, PeerState, PeerTable, boots_digest};
 use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};
-use crate::wire::{BootId, VersionVector};
+use crate::wire::{BootId, MemberState, VersionVector};
 use headcount_base::{Replica, is_planted};
 use std::collections::BTreeMap;
 
@@ -243,6 +243,20 @@ impl Confirmations for VersionReports<'_> {
             _ => Some(0),
         };
         self.others().filter_map(passed_ms).min().unwrap_or(u64::MAX)
+    }
+
+    fn partly_delivered(&self) -> Vec<u32> {
+        let view = self.view;
+        // A node whose group has no members rejoins with all its data.
+        let is_meant = |it: &&Replica| {
+            view.get(it.node).is_some_and(|entry| entry.state == MemberState::Removed)
+                && self.held_at_end(**it).is_some_and(|held| held < self.furthest(**it))
+                && view.members().any(|member| view.are_in_one_group(member.node, it.node))
+        };
+        let mut nodes: Vec<u32> =
+            self.versions.may().keys().filter(is_meant).map(|it| it.node).collect();
+        nodes.dedup();
+        nodes
     }
 
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {

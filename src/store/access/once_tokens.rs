@@ -11,7 +11,7 @@
 //!
 //! The shared record is written whenever it is free (see `compat`).
 
-use crate::key::{KeyRef, REPEATS, TOKENS};
+use crate::key::{ARCHIVES, KeyRef, REPEATS, TOKENS};
 use headcount_base::hash::hash_name;
 
 /// The prefix that turns a token into the name of its hash.
@@ -42,6 +42,11 @@ pub fn to_lock(token: &[u8]) -> [KeyRef<'_>; 2] {
 /// Whether the key is the set of duplicate increments, which nodes derive from the tokens' notes.
 pub fn is_derived(db: u16, name: &[u8]) -> bool {
     (db, name) == (TOKENS, REPEATS)
+}
+
+/// Whether the key belongs to ONCE. Archives of tombstones share its database.
+pub fn is_of_once(db: u16, name: &[u8]) -> bool {
+    db == TOKENS && !name.starts_with(ARCHIVES)
 }
 
 /// The key of the set of duplicate increments.

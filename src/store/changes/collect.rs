@@ -5,6 +5,7 @@
 //! of the epoch. Expired incarnations take two more steps: the caller marks them as *causally
 //! stable*, and *drops* them once all members have done the same.
 
+use super::archive::NodeTombstones;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Garbage, Keyspace};
@@ -51,10 +52,10 @@ struct Confirmed<'a> {
     upto: GcEpoch,
     /// The Unix time that all clocks have reached.
     passed_ms: u64,
-    /// Whether the key's latest tombstone is confirmed, too.
-    is_whole: bool,
     /// The deadline tags of the incarnations that are causally stable on all members.
     expired: &'a [Tag],
+    /// The removed nodes for which tombstones are archived.
+    removed: &'a [u32],
 }
 
 /// The time that a caller is expected to take at most from reading the clock to closing a GC epoch.
@@ -67,6 +68,7 @@ struct Collected {
     resets: bool,
     /// Whether an unused deadline waits for one more confirmation.
     waits: bool,
+    to_archive: NodeTombstones,
 }
 
 /// Sorts tags, and removes duplicates.
@@ -167,16 +169,22 @@ impl Keyspace {
 
     /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
     /// Expired members stay unless their deadlines are at most `passed_ms`, which is past by all
-    /// clocks. Returns the keys with expired incarnations, which have to become causally stable.
+    /// clocks. Tombstones of the writes of the `removed` nodes move to their archives. Returns the
+    /// keys with expired incarnations, which have to become causally stable.
     pub fn collect(
         &self,
         keys: &[KeyTombstones],
         upto: GcEpoch,
         passed_ms: u64,
+        removed: &[u32],
         now_ms: u64,
     ) -> Vec<KeyTombstones> {
         for key_tombstones in keys {
-            self.collect_key(key_tombstones, upto, passed_ms, &[], now_ms);
+            self.collect_key(
+                key_tombstones,
+                &Confirmed { upto, passed_ms, expired: &[], removed },
+                now_ms,
+            );
         }
         keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
     }
@@ -202,18 +210,14 @@ impl Keyspace {
     /// Drops the incarnations that all members have marked as causally stable.
     pub fn drop_stable(&self, keys: &[KeyTombstones], now_ms: u64) {
         for key_tombstones in keys {
-            self.collect_key(key_tombstones, GcEpoch(0), 0, &key_tombstones.expired, now_ms);
+            let expired = &key_tombstones.expired;
+            let confirmed = Confirmed { upto: GcEpoch(0), passed_ms: 0, expired, removed: &[] };
+            self.collect_key(key_tombstones, &confirmed, now_ms);
         }
     }
 
-    fn collect_key(
-        &self,
-        key_tombstones: &KeyTombstones,
-        upto: GcEpoch,
-        passed_ms: u64,
-        expired: &[Tag],
-        now_ms: u64,
-    ) {
+    fn collect_key(&self, key_tombstones: &KeyTombstones, confirmed: &Confirmed<'_>, now_ms: u64) {
+        let Confirmed { upto, expired, .. } = *confirmed;
         let key = KeyRef::new(key_tombstones.db, &key_tombstones.name);
         self.purge_in_steps(key, now_ms);
         let mut guard = self.shard(self.lock_of(key)).write();
@@ -226,8 +230,9 @@ impl Keyspace {
         let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
-        let confirmed = Confirmed { upto, passed_ms, is_whole: entry.renewed() <= upto.0, expired };
-        let Collected { resets, waits } = self.collect_state(key, &mut state, &confirmed, now_ms);
+        let is_whole = entry.renewed() <= upto.0;
+        let Collected { resets, waits, to_archive } =
+            self.collect_state(key, &mut state, confirmed, is_whole, now_ms);
         entry.drop_superseded(expired);
         entry.recall_newest(&mut state);
         let has_offers = state.has_offers(now_ms);
@@ -258,20 +263,26 @@ impl Keyspace {
         } else {
             self.set_aside_superseded(key.db, shard, position);
         }
+        drop(guard);
+        self.archive(key_tombstones, to_archive, now_ms);
     }
 
+    /// `is_whole` means that the key's latest tombstone is confirmed, too.
     fn collect_state(
         &self,
         key: KeyRef<'_>,
         state: &mut Key,
         confirmed: &Confirmed<'_>,
+        is_whole: bool,
         now_ms: u64,
     ) -> Collected {
-        let Confirmed { upto, passed_ms, is_whole, expired } = *confirmed;
+        let Confirmed { upto, passed_ms, expired, removed } = *confirmed;
         let resets = self.record_reset(key, state, now_ms, |state| {
             state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms)
         });
         let had_member_tombstones = state.has_member_tombstones();
+        let of = |node: &u32| (*node, state.tombstones_for(*node, upto, is_whole, now_ms));
+        let to_archive = removed.iter().map(of).collect();
         state.collect(now_ms, upto, is_whole, expired);
         state.drop_old_offers(passed_ms);
         let is_unused =
@@ -283,7 +294,7 @@ impl Keyspace {
         if is_unused && !waits {
             self.record_reset(key, state, now_ms, |state| state.reset_unused_deadlines(now_ms));
         }
-        Collected { resets: resets || is_unused, waits }
+        Collected { resets: resets || is_unused, waits, to_archive }
     }
 
     /// Runs `reset`, and records what it has changed if a test asks for amendments.

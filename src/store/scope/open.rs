@@ -111,6 +111,16 @@ impl Keyspace {
         mode: Mode,
         now_ms: u64,
     ) -> Keys<'_> {
+        self.open_while_blocked(keys, mode, now_ms)
+    }
+
+    /// As [`Keyspace::open_beside`], for replication, whose caller holds the guard.
+    pub(crate) fn open_while_blocked(
+        &self,
+        keys: &[KeyRef<'_>],
+        mode: Mode,
+        now_ms: u64,
+    ) -> Keys<'_> {
         loop {
             let scope = self.open_keys(keys, mode, WaitPolicy::Beside, now_ms);
             if let Some(scope) = scope.filter(|scope| !scope.needs_purge) {

@@ -85,7 +85,7 @@ impl Mesh {
         for ((node, (gc_epoch, keys)), _) in
             self.nodes.iter().zip(&closed).zip(collecting).filter(|(_, collects)| **collects)
         {
-            let ended = node.collect(keys, *gc_epoch, self.now_ms, self.now_ms);
+            let ended = node.collect(keys, *gc_epoch, self.now_ms, &[], self.now_ms);
             node.drop_stable(&ended, self.now_ms);
         }
     }

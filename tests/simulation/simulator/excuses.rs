@@ -249,15 +249,19 @@ impl World<'_> {
 
     /// Whether the event's node has rejoined without knowing which of its counts had arrived.
     pub fn has_no_baselines(&self, id: EventId) -> bool {
+        let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
+        let boot = &self.boots[self.history.event(id).origin.process];
+        let is_confirmed_remotely = || is_divided && self.knows_too_little(boot);
+        self.history.has_returned(id) && (self.has_dropped_baselines(id) || is_confirmed_remotely())
+    }
+
+    /// Whether the event's node has restarted, or has written too many keys to keep baselines.
+    fn has_dropped_baselines(&self, id: EventId) -> bool {
         let (setting, process) = (&self.plan.setting, self.history.event(id).origin.process);
         let all = (0..self.history.len()).map(|id| self.history.event(id));
         let written = all.filter(|event| event.origin.process == process).count();
         let may_overflow = setting.notes_max < written && !self.delivers_in_order();
-        let is_divided = setting.groups.iter().any(|group| *group != 0);
-        let boot = &self.boots[process];
-        let is_confirmed_remotely = || is_divided && self.knows_too_little(boot);
-        self.history.has_returned(id)
-            && (may_overflow || boot.was_restarted || is_confirmed_remotely())
+        may_overflow || self.boots[process].was_restarted
     }
 
     /// Whether a refusal has left the node unsure. The oracle takes the engine's word for that.
@@ -275,10 +279,22 @@ impl World<'_> {
             return false;
         }
         let is_unsure = self.history.was_kept(id)
-            || self.has_no_baselines(id)
+            || self.history.has_returned(id) && self.has_dropped_baselines(id)
             || self.history.has_returned(id)
-                && (self.have_receivers_lost(id) || self.knows_too_little(boot));
+                && (self.have_receivers_lost(id)
+                    || (boot.missed_members || self.is_overwritten(id))
+                        && self.knows_too_little(boot));
         is_unsure && self.tolerance.allows(Allowance::DeletedComesBack)
+    }
+
+    /// Whether the event has written a string that another node's string has replaced, which
+    /// leaves no tombstone.
+    fn is_overwritten(&self, id: EventId) -> bool {
+        let event = self.history.event(id);
+        let Effect::Base(written, _) = &event.effect else { return false };
+        self.history.of(event.key_id).any(|(_, other)| {
+            matches!(&other.effect, Effect::Base(it, _) if it > written && it.node != written.node)
+        })
     }
 
     /// Whether the members may lack an event although all had confirmed it: they have lost data

@@ -105,6 +105,7 @@ impl World<'_> {
             kept_drain: None,
             was_restarted: false,
             knows_too_little: false,
+            missed_members: false,
             shared_drains: [0; 2],
             has_touched_pair: false,
             is_refused: false,

@@ -104,6 +104,8 @@ impl World<'_> {
                     matches!(refusal, Some(PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)));
                 self.boots[number].knows_too_little |=
                     refusal.as_ref().is_some_and(says_too_little);
+                self.boots[number].missed_members |=
+                    matches!(refusal, Some(PeerRefusal::Awaiting(_)));
                 process.engine.refused(&process.keyspace, &address, refusal, now);
                 self.drop_link(link);
                 return self.follow_up(from);

@@ -193,10 +193,11 @@ impl World<'_> {
         let memories = std::iter::successors(Some(memory), |it| self.memories[it - 1].copied_from);
         let memories: Vec<usize> = memories.collect();
         let boots = self.boots.iter().filter(|other| memories.contains(&other.memory)).count();
-        let knows_too_little = self.boots[boot].knows_too_little;
+        let Boot { knows_too_little, missed_members, .. } = self.boots[boot];
         for other in 0..self.boots.len() {
             if memories.contains(&self.boots[other].memory) {
                 self.boots[other].knows_too_little |= knows_too_little;
+                self.boots[other].missed_members |= missed_members;
                 self.boots[other].fetched_ms = u64::MAX;
                 self.boots[other].was_restarted |= boots > 1;
                 self.history.note_return(other);

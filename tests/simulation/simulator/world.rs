@@ -71,6 +71,8 @@ pub struct Boot {
     pub was_restarted: bool,
     /// Whether the node was refused as removed and not told exactly what the members had.
     pub knows_too_little: bool,
+    /// Whether a refusal has named members that were absent.
+    pub missed_members: bool,
     /// The last drain that all members had confirmed at the latest look, and at the one before.
     pub shared_drains: [u64; 2],
     /// Whether the process has written to one key of the pair alone.

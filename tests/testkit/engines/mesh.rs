@@ -59,6 +59,7 @@ impl Mesh {
     pub fn cut_off(&mut self, node: usize, ms: u64) {
         for other in (0..self.nodes.len()).filter(|other| *other != node) {
             let links = [link(node, other), link(other, node)];
+            self.slow.take_if(|slow| links.contains(&slow.link));
             while self.nodes[node].engine.next_frame(links[0]).is_some() {}
             self.nodes[node].closed(&links, ms);
             self.nodes[other].closed(&links, ms);

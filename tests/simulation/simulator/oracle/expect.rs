@@ -64,10 +64,7 @@ struct Events<'h> {
 pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>) -> KeyContents {
     let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
     let mut events: Vec<_> = history.of(key_id).map(|(id, event)| (id, fate(id), event)).collect();
-    let has_deadline = events.iter().any(|(.., event)| !event.set_deadlines.is_empty());
-    // A write that comes back had also reached the members in time.
-    let came_back = |id| has_deadline && is_present(id) && may_come_back(id);
-    let timely = events.iter().filter(|(id, fate, _)| *fate != Fate::Recreated || came_back(*id));
+    let timely = events.iter().filter(|(_, fate, _)| *fate != Fate::Recreated);
     let begun = timely.flat_map(|(.., event)| &event.incarnations).map(|it| it.write_id).collect();
     events.retain(|(_, fate, _)| *fate != Fate::Missing);
     let events = Events { events, begun, now_ms };

@@ -260,6 +260,11 @@ impl<V: Value> MemberBlock<V> {
         others.into_iter().map(|other| (other.name, other.member))
     }
 
+    /// The members that have no packed form.
+    pub(crate) fn unpacked(&self) -> impl Iterator<Item = (&[u8], &Member<V>)> {
+        self.others().iter().map(|other| (&*other.name, &other.member))
+    }
+
     /// The heap bytes of the block, without those of unpacked names and values.
     pub(crate) fn heap_bytes(&self) -> usize {
         let others = self.others.as_ref().map_or(0, |others| {
