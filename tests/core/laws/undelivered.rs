@@ -95,7 +95,9 @@ fn undelivered(lost: &Key, had: Option<&LocalContribution>, since: Stamp, theirs
     let delivered =
         DeliveredWrites { writer: LOST, upto: since, counts: had, missing: MissingWrites::Deleted };
     let aside = DeliveredWrites { missing: MissingWrites::Unknown, ..delivered };
-    lost.undelivered(&aside, &Key::default(), START_MS).undelivered(&delivered, theirs, START_MS)
+    // What has expired is not brought, so the node rejoins before the earliest deadline.
+    let now_ms = START_MS - 1;
+    lost.undelivered(&aside, &Key::default(), now_ms).undelivered(&delivered, theirs, now_ms)
 }
 
 fn merged(one: &Key, other: &Key) -> Key {
