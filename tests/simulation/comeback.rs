@@ -2,10 +2,14 @@
 //! contributed, and with nothing that was deleted meanwhile: rule R8 in
 //! `docs/design/replication.md`.
 
+use crate::rare_limits::{gap, plain, removal};
+use crate::seeds::seeds;
 use crate::simulator::keys::key_id_of;
 use crate::simulator::oracle::View;
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl, Plan, Setting, Step};
-use crate::simulator::profiles::{AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG};
+use crate::simulator::profiles::{
+    AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, AWAY_FOR_LONG, DELIVERY_AND_AWAY, TYPES_AWAY,
+};
 use crate::simulator::runner::{explore, fix_hash_seed, replay, replay_in, run};
 use crate::simulator::world::World;
 use headcount_crdt::Deadline;
@@ -28,6 +32,40 @@ fn who_has_lost_count_of_what_it_told_comes_back() {
 #[test]
 fn who_comes_back_may_lose_its_data() {
     explore("may_lose_its_data", &AWAY_AND_EMPTIED);
+}
+
+/// Node 2 runs its commands before, in and after a gap in its batches, which the others cannot
+/// close before it is cut off.
+#[test]
+fn who_was_removed_during_a_catch_up_comes_back() {
+    for seed in seeds(12).chain([10, 489, 495, 550, 1_576]) {
+        println!("seed {seed}");
+        let random = [&AWAY, &TYPES_AWAY, &DELIVERY_AND_AWAY][seed as usize % 3].plan(seed);
+        let mut steps = [&gap()[..], &removal()].concat();
+        for Step { at_ms, action } in random.steps {
+            let Action::Command(node, command) = action else { continue };
+            let (node, at_ms) = match at_ms % 8 {
+                0..3 => (2, 2_800 + at_ms % 170),
+                3 => (2, 1_200 + at_ms % 3_000),
+                _ => (node % 2, 2_000 + at_ms % 8_000),
+            };
+            steps.push((at_ms, Action::Command(node, command)));
+        }
+        steps.sort_by_key(|(at_ms, _)| *at_ms);
+        replay_in(Setting { window_bytes: 2_000, ..plain() }, seed, &steps);
+    }
+}
+
+#[test]
+fn what_was_removed_stays_so_although_the_members_lack_an_earlier_batch() {
+    for remove in [Command::Expire { key_id: 0, in_ms: Some(2_000) }, Command::Delete { key_id: 0 }]
+    {
+        let count = |key_id| Action::Command(2, Command::Count { key_id, down: false });
+        let mut steps = [&gap()[..], &removal()].concat();
+        steps.extend([(1_900, count(1)), (2_750, count(0)), (3_500, Action::Command(0, remove))]);
+        steps.sort_by_key(|(at_ms, _)| *at_ms);
+        (0..5).for_each(|seed| replay_in(Setting { window_bytes: 2_000, ..plain() }, seed, &steps));
+    }
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn fault(at_ms: u64, fault: Fault) -> Step {
 }
 
 /// Three nodes without disks, with right clocks, on a fast network.
-fn plain() -> Setting {
+pub fn plain() -> Setting {
     Setting {
         nodes: 3,
         skew_ms: vec![0; NODES_MAX],
@@ -62,13 +62,13 @@ fn plain() -> Setting {
 }
 
 /// Node 2 is cut off from 3 s to 18 s, and is removed meanwhile.
-fn removal() -> [Step; 3] {
+pub fn removal() -> [Step; 3] {
     [fault(3_000, Split { side: 4 }), fault(4_000, Forget { on: 0, node: 2 }), fault(18_000, Heal)]
 }
 
 /// With a window of 2,000 bytes, the others miss what node 2 writes at 1,900 ms and get what it
 /// writes at 2,750 ms. Their requests are too slow to close the gap by 3 s.
-fn gap() -> Vec<Step> {
+pub fn gap() -> Vec<Step> {
     let mut steps = vec![fault(1_721, Split { side: 4 }), fault(2_780, Heal)];
     for other in [0, 1] {
         steps.push(fault(1_700, Reset { a: other, b: 2 }));
@@ -191,22 +191,6 @@ fn a_count_that_has_arrived_without_its_record_is_repeated() {
         Setting { window_bytes: 2_000, ..plain() },
         &[&gap(), &steps],
     );
-}
-
-#[test]
-fn a_count_stays_removed_although_the_members_lack_an_earlier_batch() {
-    for remove in [EXPIRE, Command::Delete { key_id: 0 }] {
-        let mut steps = [&gap()[..], &removal()].concat();
-        steps.push(on(1_900, 2, Command::Count { key_id: 1, down: false }));
-        steps.extend([on(2_750, 2, COUNT), on(3_500, 0, remove)]);
-        steps.sort_by_key(|(at_ms, _)| *at_ms);
-        for seed in 0..SEEDS {
-            let outcome =
-                run(&Plan::fixed(Setting { window_bytes: 2_000, ..plain() }, seed, &steps));
-            let usage = outcome.unwrap_or_else(|error| panic!("seed {seed}: {error}")).usage;
-            assert!(!usage.uses.contains_key(&Allowance::DeletedComesBack), "seed {seed}");
-        }
-    }
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! The part of a counter that a removed node brings back when it rejoins.
 
 use super::Counter;
-use crate::{CounterCell, DeliveredWrites, FloatCell, Tombstones};
+use crate::{CounterCell, DeliveredWrites, FloatCell, GcEpoch, Tombstones};
+use headcount_base::Tag;
 
 impl Counter {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that
@@ -29,16 +30,22 @@ impl Counter {
     }
 
     /// The tombstones of the writes of `node`.
-    pub(crate) fn tombstones_for(&self, node: u32) -> Counter {
-        let all = self.only_tombstones();
-        let overlays = all.overlays.as_ref().map(|it| Box::new(it.tombstones_for(node)));
-        Counter { overlays: overlays.filter(|it| !it.is_blank()), ..all.written_by(node) }
+    pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Counter {
+        let overlays = self.overlays.as_ref().map(|it| Box::new(it.tombstones_for(node, upto)));
+        Counter {
+            overlays: overlays.filter(|it| !it.is_blank()),
+            ..self.only_tombstones().written_by(node)
+        }
     }
 
-    /// Removes the undelivered writes that the `archived` tombstones cover.
-    pub(crate) fn remove_archived(&mut self, archived: &Counter) {
+    /// Removes the undelivered writes that the `archived` tombstones cover, and the string of the
+    /// SET whose `deadline` has arrived.
+    pub(crate) fn remove_archived(&mut self, archived: &Counter, deadline: Tag) {
         if *self == Counter::default() {
             return;
+        }
+        if self.base.is_live() && self.base.tag() == deadline {
+            self.base = Counter::default().base;
         }
         let created = self.created;
         self.merge(archived);

@@ -32,7 +32,7 @@ impl Key {
             let Some(theirs) = archived.incarnations.iter().find(|it| it.id == mine.id) else {
                 continue;
             };
-            mine.counter.remove_archived(&theirs.counter);
+            mine.counter.remove_archived(&theirs.counter, theirs.deadline.tag());
             mine.collections.merge(&theirs.collections.part(&mine.collections), Tombstones::KEEP);
             // Writes that survive the removal still need their deadline.
             if theirs.deadline.tag() == mine.deadline.tag() && !mine.has_value() {
@@ -49,7 +49,7 @@ fn tombstones_for(of: &Incarnation, node: u32, upto: GcEpoch, whole: bool) -> Ve
         members.map(|it| Key::single(of.id, none, Counter::default(), it)).collect();
     let is_reset = of.deadline.tag().replica.node == node && of.deadline.at_ms().is_none();
     let (deadline, counter) =
-        (if is_reset { of.deadline } else { none }, of.counter.tombstones_for(node));
+        (if is_reset { of.deadline } else { none }, of.counter.tombstones_for(node, upto));
     if is_reset || counter != Counter::default() {
         states.push(Key::single(of.id, deadline, counter, Collections::default()));
     }

@@ -124,8 +124,13 @@ fn deadline_of(
     theirs: &Incarnation,
 ) -> DeadlineRegister {
     let is_undelivered = lacks(delivered, mine);
-    let survives_removal =
-        part.has_value() && !theirs.has_value() && theirs.deadline.at_ms().is_none();
+    // A string keeps its deadline even if the cluster has created the key again after the removal.
+    let (base, reset) = (part.counter.base(), theirs.deadline.tag().stamp);
+    let replaces_theirs = base.is_live()
+        && base.tag() > theirs.counter.base().tag()
+        && theirs.live_types().all(|(created, _)| created > reset);
+    let survives_removal = theirs.deadline.at_ms().is_none()
+        && (part.has_value() && !theirs.has_value() || is_undelivered && replaces_theirs);
     if survives_removal && !(is_undelivered && mine.tag() > theirs.deadline.tag()) {
         // The cluster resets the deadline of a deleted key. Some nodes may still have that reset,
         // so this deadline has to win over it.

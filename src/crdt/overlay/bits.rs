@@ -127,8 +127,8 @@ impl OverlayCells for Bitmap {
         }
     }
 
-    fn shows(&self, position: u32, _value: u8) -> bool {
-        self.get(position).is_some()
+    fn shows(&self, position: u32, value: u8) -> bool {
+        self.get(position) == Some(value != 0)
     }
 
     fn cells(&self) -> impl Iterator<Item = (u32, u8)> {

@@ -154,18 +154,20 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
-    /// The reset parts of the cells of `node`.
-    pub(crate) fn tombstones_for(&self, node: u32) -> Overlay<C> {
-        let mut part = self.only_tombstones();
-        for stamps in [&mut part.reset_vector, &mut part.stable_reset, &mut part.seen] {
-            stamps.retain(|replica, _| replica.node == node);
+    /// A tombstone for each cell of `node` that is collected with the GC epoch `upto`. That includes
+    /// live cells, because they lose their tags then, and leave no tombstones later.
+    pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Overlay<C> {
+        let mut part = Overlay::default();
+        for (key, unstable) in &self.unstable {
+            if unstable.tag.replica.node == node && unstable.gc_epoch <= upto {
+                part.add_unstable(*key, UnstableCell { value: None, ..*unstable });
+            }
         }
-        part.unstable.retain(|_, unstable| unstable.tag.replica.node == node);
         part
     }
 
-    /// The undelivered cells without those that the `archived` tombstones cover. These tombstones
-    /// are left out, too, because they would count as a late reset of the members' cells.
+    /// The undelivered cells without the `archived` ones. The archived tombstones must not be
+    /// merged, because the members may still show these cells.
     pub(crate) fn without_archived(&self, archived: &Overlay<C>) -> Overlay<C> {
         let mut part = self.only_tombstones();
         for (key, unstable) in &self.unstable {
@@ -178,13 +180,17 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Whether this state has seen an unstable cell of another state, as live or as reset. A later
     /// cell of the same writer does not prove that, because there may have been a causal gap. So if
-    /// the cell is stable here, its position must also have a visible value.
+    /// the cell is stable here, its position must also show its value, or one that another writer
+    /// may have put there later.
     fn has_seen(&self, key: C::Key, unstable: &UnstableCell) -> bool {
         if let Some(known) = self.unstable.get(&key) {
             return known.tag >= unstable.tag;
         }
-        let is_shown =
-            unstable.value.is_some_and(|value| self.visible.shows(C::position(key), value));
+        let is_later = |tag: Tag| tag > unstable.tag && tag.replica != unstable.tag.replica;
+        let shows = |value| self.visible.shows(C::position(key), value);
+        let is_replaced =
+            C::REPLACES && (0..=C::VALUE_MAX).any(shows) && self.seen.tags().any(is_later);
+        let is_shown = unstable.value.is_some_and(|value| shows(value) || is_replaced);
         self.stable_reset.includes(unstable.tag) || (is_shown && self.seen.includes(unstable.tag))
     }
 

@@ -49,7 +49,7 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn position(key: Self::Key) -> u32;
     /// Makes a value visible.
     fn put(&mut self, position: u32, value: u8);
-    /// Whether the value, or one that has replaced it, is visible at `position`.
+    /// Whether the value, or a higher rank of a register, is visible at `position`.
     fn shows(&self, position: u32, value: u8) -> bool;
     /// The position and the value of each visible cell.
     fn cells(&self) -> impl Iterator<Item = (u32, u8)>;

@@ -108,8 +108,11 @@ impl Overlays {
         Overlays::of(bits, self.registers.undelivered(delivered, theirs.map(|it| &it.registers)))
     }
 
-    pub(crate) fn tombstones_for(&self, node: u32) -> Overlays {
-        Overlays::of(self.bits.tombstones_for(node), self.registers.tombstones_for(node))
+    pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Overlays {
+        Overlays::of(
+            self.bits.tombstones_for(node, upto),
+            self.registers.tombstones_for(node, upto),
+        )
     }
 
     pub(crate) fn without_archived(&self, archived: &Overlays) -> Overlays {

@@ -2,7 +2,7 @@
 //! as conditions on single events.
 
 use super::allowances::Allowance;
-use super::keys::{KeyId, is_typed};
+use super::keys::{KeyId, Use, is_typed, use_of};
 use super::oracle::{DeadlineWrite, Effect, Event, EventId, IncarnationId, KeyContents, WriteId};
 use super::plan::NodeIndex;
 use super::reading::state;
@@ -287,14 +287,20 @@ impl World<'_> {
         is_unsure && self.tolerance.allows(Allowance::DeletedComesBack)
     }
 
-    /// Whether the event has written a string that another node's string has replaced, which
-    /// leaves no tombstone.
+    /// Whether the event has written a string or bit, and another node has written one to the same
+    /// key later. What that replaces leaves no tombstone.
     fn is_overwritten(&self, id: EventId) -> bool {
-        let event = self.history.event(id);
-        let Effect::Base(written, _) = &event.effect else { return false };
-        self.history.of(event.key_id).any(|(_, other)| {
-            matches!(&other.effect, Effect::Base(it, _) if it > written && it.node != written.node)
-        })
+        let key_id = self.history.event(id).key_id;
+        let written = |event: &Event| match &event.effect {
+            Effect::Base(write_id, _) => Some(*write_id),
+            Effect::Typed(done) if use_of(key_id) == Use::Bits && !done.change.deletes => {
+                Some(done.write_id)
+            }
+            _ => None,
+        };
+        let Some(own) = written(self.history.event(id)) else { return false };
+        let mut all = self.history.of(key_id).filter_map(|(_, other)| written(other));
+        all.any(|other| other > own && other.node != own.node)
     }
 
     /// Whether the members may lack an event although all had confirmed it: they have lost data
