@@ -197,10 +197,13 @@ async fn cancel_repeats(node: Arc<Node>, beat: Beat) {
 }
 
 /// Drops the oldest of the large replies that ONCE has stored, while they take too much memory.
+/// Also tells the store when archives of tombstones have to give way.
 async fn drop_replies(node: Arc<Node>, beat: Beat) {
     let mut ticks = beat.every(REPLIES);
     loop {
         ticks.tick().await;
+        let is_full = node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes());
+        node.keyspace.set_memory_full(is_full);
         while !node.is_loading() && node.keyspace.drop_surplus_reply(&node.config(), unix_ms()) {
             tokio::task::coop::consume_budget().await;
         }

@@ -3,6 +3,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at};
+use headcount_base::Stamp;
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_replication::message::KIND_CONTROL;
 use headcount_store::{End, KeyRef, Keys, Missing, Mode, Scope, TOKENS};
@@ -79,6 +80,16 @@ impl Group {
         group
     }
 
+    fn with_archive() -> Group {
+        let mut group = Group::with_gap();
+        group.on(LOST, |keys, key| INCR(keys, key, 0));
+        group.mesh.cut_off(LOST, group.ms);
+        group.on(0, DEL);
+        group.forget();
+        assert_eq!(group.archives().len(), 1);
+        group
+    }
+
     fn rest(&mut self, ms: u64) {
         self.mesh.run(self.ms..self.ms + ms);
         self.ms += ms;
@@ -102,12 +113,12 @@ impl Group {
         assert!(self.mesh.dial(LOST, 1, self.ms).is_err());
         (0..LOST).for_each(|member| self.mesh.connect(LOST, member, self.ms));
         self.rest(5_000);
-        assert_eq!(self.archives(), 0);
+        assert_eq!(self.archives().len(), 0);
     }
 
-    fn archives(&self) -> usize {
+    fn archives(&self) -> Vec<Vec<u8>> {
         let keys = self.mesh.nodes[0].keyspace.open(Scope::Scan, Mode::Shared, at(self.ms).wall_ms);
-        keys.scan(TOKENS, 0, 100_000, &mut |_, _| true).names.len()
+        keys.scan(TOKENS, 0, 100_000, &mut |_, _| true).names
     }
 }
 
@@ -195,20 +206,70 @@ fn nothing_is_archived_for_a_node_whose_batches_have_no_gap() {
     group.mesh.cut_off(LOST, group.ms);
     group.on(0, DEL);
     group.forget();
-    assert_eq!(group.archives(), 0);
+    assert_eq!(group.archives().len(), 0);
 }
 
 #[test]
 fn the_archive_of_a_node_that_never_returns_expires() {
-    let mut group = Group::with_gap();
-    group.on(LOST, |keys, key| INCR(keys, key, 0));
-    group.mesh.cut_off(LOST, group.ms);
-    group.on(0, DEL);
-    group.forget();
+    let mut group = Group::with_archive();
     let after_days = [29, 2].map(|days| {
         group.ms += days * 24 * 3_600_000;
         group.rest(2_000);
-        group.archives()
+        group.archives().len()
     });
     assert_eq!(after_days, [1, 0]);
+}
+
+#[test]
+fn the_archive_gives_way_when_memory_is_full() {
+    let mut group = Group::with_archive();
+    group.mesh.nodes[1].keyspace.set_memory_full(true);
+    group.rest(2_000);
+    assert_eq!(group.archives().len(), 0);
+}
+
+#[test]
+fn a_node_that_dials_all_the_time_waits_until_its_archive_is_written() {
+    let mut group = Group::with_gap();
+    // Each batch has to fit into the window.
+    for batch in 0..200 {
+        group.on(LOST, |keys, key| {
+            let add =
+                |name| keys.edit_set(key, Missing::Create, |it| it.insert(&[batch, name], LASTING));
+            assert!((0..20).map(add).all(edited));
+        });
+    }
+    group.mesh.cut_off(LOST, group.ms);
+    group.on(0, |keys, key| {
+        let names = (0..200).flat_map(|batch| (0..20).map(move |name| [batch, name]));
+        assert!(edited(
+            keys.edit_set(key, Missing::Create, |it| { names }.all(|name| it.remove(&name)))
+        ));
+    });
+    assert!(group.mesh.nodes[0].engine.forget(LOST as u32 + 1));
+    assert!((0..300).any(|_| {
+        group.rest(50);
+        !group.archives().is_empty()
+    }));
+    let refusals = (0..100).take_while(|_| {
+        group.rest(50);
+        group.mesh.dial(LOST, 0, group.ms).is_err()
+    });
+    assert!((2..100).contains(&refusals.count()));
+    group.mesh.cut_off(LOST, group.ms);
+    (0..LOST).for_each(|member| group.mesh.connect(LOST, member, group.ms));
+    group.rest(10_000);
+    assert_eq!(group.on(0, |keys, key| SADD(keys, key, 1)), 1);
+}
+
+/// The removed node may be the last one of a release that cannot read such stamps.
+#[test]
+fn the_deadlines_in_an_archive_have_no_stamps() {
+    let group = Group::with_archive();
+    let keyspace = &group.mesh.nodes[0].keyspace;
+    assert!(keyspace.stamps_deadlines());
+    let state = keyspace.state(TOKENS, &group.archives()[0]).expect("an archive");
+    let set = state.sets(at(group.ms).wall_ms).next().expect("a set");
+    let stamps: Vec<_> = set.additions().map(|(.., expiry)| expiry.set_at).collect();
+    assert_eq!(stamps, [Stamp::NEVER]);
 }

@@ -4,6 +4,7 @@
 use super::ticks::HOUSEKEEPING_MS;
 use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
 use crate::caller::Now;
+use crate::garbage::Confirmations;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
@@ -27,9 +28,7 @@ impl ReplicationEngine {
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
         self.merge_undelivered(keyspace, now);
-        if self.rejoining.unreplicated().is_empty() {
-            keyspace.delete_archive(now.wall_ms);
-        }
+        self.delete_archives(keyspace, now);
         self.remove_missing(now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms(), now) {
             self.open_after_stall();
@@ -99,6 +98,25 @@ impl ReplicationEngine {
         let ended = self.collector.advance(keyspace, &reports, is_durably_stable, grace_ms, now);
         if let Some(journal) = journal {
             ended.iter().for_each(|ended| journal.ended(ended, now.wall_ms));
+        }
+    }
+
+    /// Deletes this node's archive of tombstones once it has rejoined, and those of removed nodes if
+    /// clients need the memory.
+    fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
+        if self.rejoining.unreplicated().is_empty() {
+            keyspace.delete_archive(self.settings().node, now.wall_ms);
+        }
+        if !keyspace.is_memory_full() {
+            return;
+        }
+        for node in self.reports().partly_delivered() {
+            if keyspace.delete_archive(node, now.wall_ms) {
+                tracing::warn!(
+                    "Dropped the tombstones that were kept for the removed node {node:08x}, because \
+                     memory is full. If it returns, deleted writes of it may come back"
+                );
+            }
         }
     }
 

@@ -238,8 +238,12 @@ impl ReplicationEngine {
         rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
             // This node is still fetching its data, so it may just not have reached the members
             // that seem to be away.
-            PeerRefusal::Awaiting(awaiting) if !self.gate.is_open() => {
+            PeerRefusal::Awaiting(awaiting) if !self.gate.is_open() || self.is_archiving => {
                 PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..awaiting.refusal }))
+            }
+            // The refused node needs its whole archive.
+            PeerRefusal::Removed(refusal) if self.is_archiving => {
+                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..*refusal }))
             }
             refusal => refusal,
         })

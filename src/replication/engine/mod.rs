@@ -104,6 +104,8 @@ pub struct ReplicationEngine {
     downtime_ms: u64,
     /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
     lacks_ended_since_ms: Option<u64>,
+    /// Whether collected tombstones wait to be archived for a removed node.
+    is_archiving: bool,
     notices: ServiceNotices,
     succession: Succession,
     recorder: EventRecorder,
@@ -160,6 +162,7 @@ impl ReplicationEngine {
             old_since_ms: None,
             downtime_ms: 0,
             lacks_ended_since_ms: None,
+            is_archiving: false,
             notices: ServiceNotices::default(),
             succession: Succession::default(),
             recorder: EventRecorder::default(),
@@ -245,6 +248,7 @@ impl ReplicationEngine {
         if self.ticks.take_housekeeping(now) {
             self.run_housekeeping(keyspace, now);
         }
+        self.is_archiving = keyspace.write_archives(now.wall_ms);
         self.begin_round(now);
         self.review_gate(now);
         self.advance_moves(keyspace, now);
@@ -294,6 +298,7 @@ impl ReplicationEngine {
             || self.departure.is_some()
             || self.succession.is_bidding()
             || self.has_rounds()
+            || self.is_archiving
             || self.outbound.batch_log().is_freeing()
             || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()

@@ -341,7 +341,7 @@ impl ClosedGcEpoch {
             && members.passed_ms() >= self.closed.wall_ms
             && members.confirmed(&self.may, grace_over_ms);
         is_due.then(|| {
-            keyspace.archive_expired(&self.keys, &members.partly_delivered(), now.wall_ms);
+            keyspace.archive_expired(&self.keys, &members.partly_delivered());
             keyspace.mark_stable(&self.keys, self.gc_epoch, now.wall_ms);
             self.phase = GcPhase::Stable;
             IncarnationStep::Stable(self.keys.clone())

@@ -179,7 +179,7 @@ impl Rejoining {
         if !self.unreplicated.waiting().any(|key| fetched.missing(key).is_some()) {
             return batches;
         }
-        if keyspace.has_archive(now.wall_ms) {
+        if keyspace.has_archive(keyspace.me().node, now.wall_ms) {
             self.remove_archived(keyspace, now);
         }
         self.unreplicated.all_mut().retain_mut(|key| {

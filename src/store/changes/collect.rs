@@ -264,7 +264,7 @@ impl Keyspace {
             self.set_aside_superseded(key.db, shard, position);
         }
         drop(guard);
-        self.archive(key_tombstones, to_archive, now_ms);
+        self.archive(key_tombstones, to_archive);
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.

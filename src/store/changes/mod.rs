@@ -15,6 +15,7 @@ mod restore;
 mod saving;
 mod states;
 
+pub(crate) use archive::Archiving;
 pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
 pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};

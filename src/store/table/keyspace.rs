@@ -16,6 +16,7 @@ use super::shard_count::shard_count;
 use super::slots::SlotDigests;
 use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
 use super::write_signal::WriteSignal;
+use crate::changes::Archiving;
 use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;
@@ -79,6 +80,7 @@ pub struct Keyspace {
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
     pub(crate) gc_changes: AtomicU64,
+    pub(crate) archiving: Archiving,
     pub(super) stamps_deadlines: AtomicBool,
     /// The locks that come before those of shards.
     pub locks: LockManager,
@@ -132,6 +134,7 @@ impl Keyspace {
             closed_ms: AtomicU64::new(0),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
+            archiving: Archiving::default(),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),
             counts: RemovalCounts::default(),
