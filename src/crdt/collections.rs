@@ -78,7 +78,12 @@ macro_rules! collections {
             }
 
             /// Applies [`Collection::tombstones_for`] to each type.
-            pub(super) fn tombstones_for(&self, node: u32, upto: GcEpoch, whole: bool) -> Vec<Self> {
+            pub(super) fn tombstones_for(
+                &self,
+                node: u32,
+                upto: GcEpoch,
+                whole: bool,
+            ) -> Vec<Collections> {
                 let mut all = Vec::new();
                 $($(#[$only])* if let Some(members) = &self.$field {
                     let each = members.tombstones_for(node, upto, whole);

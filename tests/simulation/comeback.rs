@@ -69,6 +69,12 @@ fn what_was_removed_stays_so_although_the_members_lack_an_earlier_batch() {
 }
 
 #[test]
+fn tombstones_wait_for_the_writes_of_a_node_that_rejoins() {
+    assert_eq!(run(&AWAY_AND_EMPTIED.plan(7_520_152)).err(), None);
+    assert_eq!(run(&AWAY_AND_RESTARTED.plan(7_520_226)).err(), None);
+}
+
+#[test]
 fn any_number_of_drains_may_be_lost_with_all_their_copies() {
     assert_eq!(run(&AWAY_AND_EMPTIED.plan(68_000_256)).err(), None);
 }

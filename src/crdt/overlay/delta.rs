@@ -154,8 +154,8 @@ impl<C: OverlayCells> Overlay<C> {
         part
     }
 
-    /// A tombstone for each cell of `node` that is collected with the GC epoch `upto`. That includes
-    /// live cells, because they lose their tags then, and leave no tombstones later.
+    /// A tombstone for each cell of `node` that is collected with the GC epoch `upto`. That
+    /// includes live cells, because they lose their tags then, and leave no tombstones later.
     pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Overlay<C> {
         let mut part = Overlay::default();
         for (key, unstable) in &self.unstable {

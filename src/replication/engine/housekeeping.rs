@@ -20,7 +20,7 @@ impl ReplicationEngine {
         self.close_ended_gaps(now);
         self.review_epochs();
         self.moves.check_for_foreign_keys(keyspace);
-        if self.moves.allows_collection(&self.move_facts()) {
+        if self.moves.allows_collection(&self.move_facts()) && self.rejoining.waiting() == 0 {
             self.collect(keyspace, now);
         }
         self.trim_batch_log();
@@ -101,8 +101,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Deletes this node's archive of tombstones once it has rejoined, and those of removed nodes if
-    /// clients need the memory.
+    /// Deletes this node's archive of tombstones once it has rejoined, and those of removed nodes
+    /// if clients need the memory.
     fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
         if self.rejoining.unreplicated().is_empty() {
             keyspace.delete_archive(self.settings().node, now.wall_ms);
@@ -113,8 +113,8 @@ impl ReplicationEngine {
         for node in self.reports().partly_delivered() {
             if keyspace.delete_archive(node, now.wall_ms) {
                 tracing::warn!(
-                    "Dropped the tombstones that were kept for the removed node {node:08x}, because \
-                     memory is full. If it returns, deleted writes of it may come back"
+                    "Dropped the tombstones that were kept for the removed node {node:08x}, \
+                     because memory is full. If it returns, deleted writes of it may come back"
                 );
             }
         }

@@ -157,7 +157,10 @@ impl ReplicationEngine {
             move_progress: TrailingField(self.moves.progress(&self.move_facts())),
             empty_start: TrailingField(self.empty_start),
             is_at_rest: TrailingField(self.reported.is_at_rest),
-            passed_ms: TrailingField(Some(self.collector.passed_ms())),
+            passed_ms: TrailingField(Some(match self.rejoining.waiting() {
+                0 => self.collector.passed_ms(),
+                _ => 0,
+            })),
             is_searching: TrailingField(self.is_searching()),
             is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
         }

@@ -228,6 +228,7 @@ impl Confirmations for VersionReports<'_> {
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool {
         covers(self.certain(), may)
             && self.all(|member| member.at_ms >= since_ms && covers(&member.report.holds, may))
+            && self.arrived().all(|report| report.passed_ms.0 != Some(0))
             && self.has_heard()
     }
 

@@ -124,7 +124,8 @@ pub struct VersionReport {
     pub(crate) empty_start: TrailingField<Option<EmptyStart>>,
     /// Whether the sender needs no further report until it differs in more than its times.
     pub(crate) is_at_rest: TrailingField<bool>,
-    /// The sender has drained all that it wrote before its clock showed this Unix time.
+    /// The sender has drained all that it wrote before its clock showed this Unix time. It is 0
+    /// while writes from before its removal wait, and then the report confirms no deletion.
     pub(crate) passed_ms: TrailingField<Option<u64>>,
     /// Whether the sender is loading, and may have yet to find the nodes that have the data.
     pub(crate) is_searching: TrailingField<bool>,
