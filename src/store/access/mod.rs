@@ -5,6 +5,7 @@
 //! `recorded`, `event_streams` and `buckets` read and write events and history.
 
 mod age;
+mod archives;
 mod buckets;
 mod cells;
 mod claims;

@@ -5,10 +5,9 @@
 //! of the epoch. Expired incarnations take two more steps: the caller marks them as *causally
 //! stable*, and *drops* them once all members have done the same.
 
-use super::archive::NodeTombstones;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Garbage, Keyspace};
+use crate::table::{Amendment, EntrySummary, Garbage, Keyspace, NodeTombstones};
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{Adoption, DeadlineRegister, GcEpoch, Key};
 use smallvec::SmallVec;
@@ -189,6 +188,17 @@ impl Keyspace {
         keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
     }
 
+    /// Archives tombstones for what the `removed` nodes have written in the expired incarnations
+    /// of these keys, which are about to become causally stable.
+    pub fn archive_expired(&self, keys: &[KeyTombstones], removed: &[u32]) {
+        for key in keys {
+            let of = |node: &u32| {
+                Some((*node, self.state(key.db, &key.name)?.into_expired_for(*node, key.expired())))
+            };
+            self.archive(KeyRef::new(key.db, &key.name), removed.iter().filter_map(of).collect());
+        }
+    }
+
     /// Marks expired incarnations as causally stable: all members know that they have expired. They
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
     /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
@@ -264,7 +274,7 @@ impl Keyspace {
             self.set_aside_superseded(key.db, shard, position);
         }
         drop(guard);
-        self.archive(key_tombstones, to_archive);
+        self.archive(key, to_archive);
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.

@@ -2,7 +2,6 @@
 //! and `load` bring in those of peers and of the log, and `collect` drops the tombstones that
 //! nobody needs any more.
 
-mod archive;
 mod change_replica_id;
 mod collect;
 mod contests;
@@ -15,7 +14,6 @@ mod restore;
 mod saving;
 mod states;
 
-pub(crate) use archive::Archiving;
 pub use change_replica_id::Undrained;
 pub use collect::KeyTombstones;
 pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};

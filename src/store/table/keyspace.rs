@@ -1,6 +1,7 @@
 //! All databases of a node.
 
 use super::amendments::Amendments;
+use super::archiving::Archiving;
 use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
 use super::eviction_pool::EvictionState;
@@ -16,7 +17,6 @@ use super::shard_count::shard_count;
 use super::slots::SlotDigests;
 use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
 use super::write_signal::WriteSignal;
-use crate::changes::Archiving;
 use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;

@@ -5,6 +5,7 @@
 
 mod account;
 mod amendments;
+mod archiving;
 mod claims;
 mod deferred_frees;
 mod dropped_slots;
@@ -29,6 +30,7 @@ mod watched;
 mod write_signal;
 
 pub use amendments::Amendment;
+pub(crate) use archiving::{NodeTombstones, decode_archived};
 pub use claims::{Claim, ClaimKind, Claims, Conflict};
 pub(crate) use claims::{Contestable, Created, RING_CLAIMS};
 pub(crate) use deferred_frees::Garbage;
