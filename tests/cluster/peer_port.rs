@@ -206,7 +206,7 @@ fn a_peer_that_says_nothing_more_is_no_trouble() {
     peer.join(b"", 7);
     // Only the first part of a frame is sent.
     let frame = EncodedFrame::new(2, vec![1; 1000]).encode(2);
-    peer.stream.write_all(&frame[..frame.len() * 3 / 4]).expect("it takes what is sent");
+    peer.stream.write_all(&frame[..500]).expect("it takes what is sent");
     node.serves();
     drop(peer);
     node.logs("From peer 00000007 (127.0.0.1:1): disconnected: the peer has closed it");

@@ -15,7 +15,6 @@
 //! The frame number enters the checksum by xor, so a frame is compressed and its payload
 //! checksummed once for all connections.
 
-use super::message::KIND_BATCH;
 use super::short_frames::History;
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -27,8 +26,6 @@ const VERSION: u8 = 1;
 const LZ4: u8 = 1;
 /// Payloads up to this size are not worth compressing.
 const COMPRESS_FROM_BYTES: usize = 4 << 10;
-/// The states of a batch repeat each other, so it is compressed unless it fits a short frame.
-const COMPRESS_BATCH_FROM_BYTES: usize = super::short_frames::PAYLOAD_BYTES_MAX;
 /// Maximum ratio between the uncompressed and the compressed length of an LZ4 block.
 const LZ4_RATIO_MAX: usize = 255;
 /// Buffer capacity that a reader keeps; what a larger frame needed is freed.
@@ -48,7 +45,7 @@ impl EncodedFrame {
     /// Encodes a message, and compresses a large payload if that makes it smaller. `payload` has to
     /// be shorter than 4 GiB and within the reader's limit, or the reader closes the connection.
     pub fn new(kind: u8, payload: Vec<u8>) -> EncodedFrame {
-        match compress(kind, &payload, &mut Vec::new()) {
+        match compress(&payload, &mut Vec::new()) {
             Some(compressed) => {
                 EncodedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
             }
@@ -60,7 +57,7 @@ impl EncodedFrame {
     /// compression.
     #[must_use]
     pub(crate) fn copied(kind: u8, payload: &[u8], buffer: &mut Vec<u8>) -> EncodedFrame {
-        match compress(kind, payload, buffer) {
+        match compress(payload, buffer) {
             Some(compressed) => {
                 EncodedFrame::with_checksum(kind, LZ4, Bytes::copy_from_slice(compressed))
             }
@@ -125,10 +122,8 @@ fn number_checksum(number: u32) -> u32 {
 }
 
 /// Compresses a payload into `buffer`. Returns `None` if the payload is small or would not shrink.
-fn compress<'b>(kind: u8, payload: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b [u8]> {
-    let from_bytes =
-        if kind == KIND_BATCH { COMPRESS_BATCH_FROM_BYTES } else { COMPRESS_FROM_BYTES };
-    if payload.len() <= from_bytes {
+fn compress<'b>(payload: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b [u8]> {
+    if payload.len() <= COMPRESS_FROM_BYTES {
         return None;
     }
     let len = u32::try_from(payload.len()).ok()?;

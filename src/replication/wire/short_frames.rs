@@ -18,7 +18,7 @@ const MAGIC: u8 = 0xB0;
 const KINDS: [u8; 2] = [KIND_CONTROL, KIND_BATCH];
 const CHECKSUM_BYTES: usize = 4;
 const SHORT_HEADER_BYTES: usize = 2 + CHECKSUM_BYTES;
-pub(super) const PAYLOAD_BYTES_MAX: usize = 512;
+const PAYLOAD_BYTES_MAX: usize = 512;
 const HISTORY_BYTES: usize = 2 << 10;
 
 /// The latest small payloads on a connection, for each of [`KINDS`]. Both ends have the same.
