@@ -169,6 +169,8 @@ pub trait FullMembers: Members {
     fn is_blank(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;
+    /// Adds to `own` the contributions of the replica `me` to the members that it has not recorded.
+    fn complete_own(&self, me: Replica, own: &mut LocalContribution);
     fn reset(&mut self, tombstones: Tombstones);
     fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool;
     /// Whether an expired or removed member still has a live dot.

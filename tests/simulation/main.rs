@@ -10,6 +10,7 @@ mod allowances;
 mod applications;
 mod catching_up;
 mod comeback;
+mod comeback_crashes;
 mod comeback_races;
 mod confirmed;
 mod convergence;

@@ -160,6 +160,15 @@ impl<V: Value> FullMembers for Collection<V> {
         dots.chain(seen).fold(self.created.max(self.reset_vector.max_stamp()), Stamp::max)
     }
 
+    fn complete_own(&self, me: Replica, own: &mut LocalContribution) {
+        for (name, member) in self.known() {
+            let cells = member.value.own(me);
+            if cells != LocalContribution::default() {
+                own.note_member(V::KIND, &name, &cells);
+            }
+        }
+    }
+
     fn reset(&mut self, tombstones: Tombstones) {
         Collection::reset(self, tombstones);
     }

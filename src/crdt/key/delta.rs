@@ -2,7 +2,7 @@
 
 use super::Key;
 use crate::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, Members, Value};
-use headcount_base::Replica;
+use headcount_base::{Replica, Stamp};
 
 impl Key {
     /// Takes the delta for the batch log of `me`. It has the whole state of the key, except for
@@ -87,6 +87,19 @@ impl Key {
     /// The local contribution of the replica `me` to the newest incarnation.
     pub fn own(&self, me: Replica) -> LocalContribution {
         self.newest().map(|incarnation| incarnation.counter.own(me)).unwrap_or_default()
+    }
+
+    /// Adds to `own` the counter cells of the replica `me` that it lacks, from the newest
+    /// incarnation and its members.
+    pub fn complete_own(&self, me: Replica, own: &mut LocalContribution) {
+        let cells = self.own(me);
+        if own.opened == Stamp::NEVER {
+            (own.opened, own.added, own.subtracted) = (cells.opened, cells.added, cells.subtracted);
+        }
+        own.float = own.float.take().or(cells.float);
+        for (_, members) in self.newest().into_iter().flat_map(|it| it.collections.each()) {
+            members.complete_own(me, own);
+        }
     }
 
     /// The local contribution of the replica `me` to a hash field in the newest incarnation.

@@ -7,7 +7,7 @@ use crate::journal::{
     Announced, CannotResume, Claims, Journal, JournalRecord, RecordGroup, ReplicaState, Unfetched,
     first_stamp,
 };
-use crate::rejoin::Rejoining;
+use crate::rejoin::{Rejoining, ReplayedBatches};
 use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
@@ -210,6 +210,7 @@ impl ReplicationEngine {
                 nodes: uncompared.map(|(node, _)| *node).collect(),
             },
             stale_since_ms: None,
+            replayed: ReplayedBatches::default(),
         }
     }
 
@@ -257,6 +258,7 @@ impl ReplicationEngine {
         engine.view.restore_in_sync_replicas(replica_state.in_sync_replicas);
         engine.rejoining = Rejoining::restored(
             replica_state.unreplicated,
+            replica_state.replayed,
             replica_state.node,
             engine.versions.holds(),
         );

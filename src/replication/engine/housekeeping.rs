@@ -27,6 +27,7 @@ impl ReplicationEngine {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
+        self.rejoining.drop_replayed(reports);
         self.merge_undelivered(keyspace, now);
         self.delete_archives(keyspace, now);
         self.remove_missing(now);
@@ -114,7 +115,8 @@ impl ReplicationEngine {
             if keyspace.delete_archive(node, now.wall_ms) {
                 tracing::warn!(
                     "Dropped the tombstones that were kept for the removed node {node:08x}, \
-                     because memory is full. If it returns, deleted writes of it may come back"
+                     because memory is full. If it returns, deleted writes of it may come back. To \
+                     rule that out, start it with an empty `dir`, which loses what only it has"
                 );
             }
         }

@@ -135,9 +135,13 @@ impl Epochs {
         confirmed.max().unwrap_or(Stamp::NEVER)
     }
 
+    /// Iterates over all epochs, the latest first.
+    pub(crate) fn latest_first(&self) -> impl Iterator<Item = u32> {
+        self.known.iter().rev().map(|known| known.epoch)
+    }
+
     /// Iterates over all epochs but `epoch`, the latest first.
     pub(crate) fn others_than(&self, epoch: u32) -> impl Iterator<Item = u32> {
-        let others = self.known.iter().rev().map(|known| known.epoch);
-        others.filter(move |other| *other != epoch)
+        self.latest_first().filter(move |other| *other != epoch)
     }
 }

@@ -8,6 +8,7 @@ use super::{
     STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
 };
 use crate::caller::InputFault;
+use crate::rejoin::ReplayedBatches;
 use crate::wire::batch::{EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
@@ -36,6 +37,7 @@ pub struct JournalReplay {
     /// The peers' batches since the last recorded [`ReplicaState`], each as record number, replica
     /// and batch number.
     batches: Vec<(u64, Replica, u64)>,
+    own_batches: ReplayedBatches,
     /// The records in which a delta had a causal gap.
     gap_records: BTreeSet<u64>,
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
@@ -124,7 +126,8 @@ impl JournalReplay {
             let has_gap = self.gap_records.contains(&record);
             self.replica_state().note_batch(replica, seq, has_gap);
         }
-        Some(self.replica_state?.stale_since(self.suspended_ms))
+        let (stale_since_ms, replayed) = (self.suspended_ms, self.own_batches);
+        Some(ReplicaState { stale_since_ms, replayed, ..self.replica_state? })
     }
 
     /// Applies the next record.
@@ -258,6 +261,7 @@ impl JournalReplay {
                 let FreshState { mut replica_state, count, states } = *fresh;
                 replica_state.stay_in_group_of(self.replica_state());
                 keyspace.change_replica_id(keyspace.me(), now_ms, |_| Vec::new());
+                self.own_batches = ReplayedBatches::default();
                 self.set_replica_state(replica_state);
                 // These are the node's own whole states, so they cannot have a causal gap.
                 merge(
@@ -283,6 +287,9 @@ impl JournalReplay {
         let replica = Replica { node: u32::from_le_bytes(*node), epoch: head.epoch };
         if own {
             self.replica_state().note_own_batch(replica, head.seq);
+            if self.replica_state().view.iter().any(|entry| entry.node != replica.node) {
+                self.own_batches.push(replica, head.seq, batch);
+            }
         } else {
             self.replica_state().expect_batch(replica, head.seq);
             self.batches.push((self.taken, replica, head.seq));
@@ -315,6 +322,7 @@ impl JournalReplay {
 
     /// Takes a recorded [`ReplicaState`], which covers all records before it.
     fn set_replica_state(&mut self, replica_state: ReplicaState) {
+        self.own_batches.discard_confirmed(&replica_state.epochs);
         self.replica_state = Some(replica_state);
         self.batches.clear();
     }

@@ -7,7 +7,7 @@ use super::{
 use crate::groups::SlotMap;
 use crate::identity::Epochs;
 use crate::members::InSyncReplicas;
-use crate::rejoin::UnreplicatedKeys;
+use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
 use crate::wire::{VersionVector, ViewEntry, vector};
@@ -51,6 +51,9 @@ pub struct ReplicaState {
     /// without a snapshot.
     #[serde(skip)]
     pub(crate) stale_since_ms: Option<u64>,
+    /// Only the state that results from a replay has these.
+    #[serde(skip)]
+    pub(crate) replayed: ReplayedBatches,
 }
 
 /// What a node may lack although its version vectors do not show it.
@@ -224,11 +227,6 @@ impl ReplicaState {
             let held = self.holds.entry(batch_log).or_default();
             *held = inbound.held(*held);
         }
-    }
-
-    /// Returns this state with the time (Unix ms) after which writes may be missing from it.
-    pub(crate) fn stale_since(self, since_ms: Option<u64>) -> ReplicaState {
-        ReplicaState { stale_since_ms: since_ms, ..self }
     }
 
     /// The replica as which the node continues to write if it has no cluster port.

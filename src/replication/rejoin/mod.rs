@@ -5,6 +5,7 @@
 mod own_logs;
 mod refusal;
 mod refused;
+mod replayed_batches;
 mod saved;
 mod unreplicated;
 
@@ -24,6 +25,7 @@ use unreplicated::UnreplicatedKey;
 pub(crate) use own_logs::OwnBatchLogs;
 pub(crate) use refusal::check;
 pub(crate) use refused::RejoinMode;
+pub(crate) use replayed_batches::ReplayedBatches;
 pub(crate) use unreplicated::UnreplicatedKeys;
 
 /// Size at which a batch of undelivered writes is cut.
@@ -44,6 +46,7 @@ pub(crate) struct Rejoining {
     refused_since_ms: Option<u64>,
     /// The members of other groups that were asked for keys, each with its boot id.
     asked: BTreeMap<u32, BootId>,
+    replayed: ReplayedBatches,
 }
 
 /// How much of the members' data a rejoining node has fetched, beyond a finished round with its own
@@ -60,13 +63,14 @@ impl Rejoining {
     /// Continues a rejoin that an earlier boot of `node` has begun. `holds` is what that boot had.
     pub(crate) fn restored(
         unreplicated: UnreplicatedKeys,
+        replayed: ReplayedBatches,
         node: u32,
         holds: &VersionVector,
     ) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
         sent.retain(|batch_log, _| batch_log.node == node && waiting < unreplicated.all().len());
-        Rejoining { unreplicated, waiting, sent, ..Rejoining::default() }
+        Rejoining { unreplicated, waiting, sent, replayed, ..Rejoining::default() }
     }
 
     /// The writes that the members may lack.
@@ -102,7 +106,7 @@ impl Rejoining {
         let are_delivered = self.sent.iter().all(|(batch_log, seq)| {
             old.known.iter().all(|known| known.epoch != batch_log.epoch || known.held >= *seq)
         });
-        let mut unreplicated = std::mem::take(self).unreplicated;
+        let Rejoining { mut unreplicated, replayed, .. } = std::mem::take(self);
         keyspace.change_replica_id(new, now.wall_ms, |keys| {
             let all = unreplicated.all_mut();
             let undelivered = |key: UnreplicatedKey| match key.sent_in {
@@ -111,8 +115,8 @@ impl Rejoining {
                 Some(_) => key.read(keys),
             };
             *all = std::mem::take(all).into_iter().filter_map(undelivered).collect();
-            all.extend(old.take_present(keys));
-            all.extend(old.earlier(keys));
+            all.extend(old.take_present(keys, &replayed));
+            all.extend(old.earlier(keys, &replayed));
             Vec::new()
         });
         (self.waiting, self.unreplicated) = (unreplicated.all().len(), unreplicated);
@@ -128,11 +132,11 @@ impl Rejoining {
         new: Replica,
         now: Now,
     ) -> Deltas {
-        *self = Rejoining::default();
+        let replayed = std::mem::take(self).replayed;
         let mut deltas = Deltas::new(keyspace.stamp(now.wall_ms));
         keyspace.change_replica_id(new, now.wall_ms, |keys| {
             let mut kept = Vec::new();
-            for key in old.take_present(keys) {
+            for key in old.take_present(keys, &replayed) {
                 let mut state = key.part(&Key::default(), MissingWrites::Deleted, now.wall_ms);
                 state.drop_tombstones(now.wall_ms);
                 if state != Key::default() {
@@ -217,6 +221,14 @@ impl Rejoining {
                 key.remove_archived(archived);
             }
         }
+    }
+
+    /// Drops the batches of earlier boots once a member holds them, or no member is left.
+    pub(crate) fn drop_replayed(&mut self, reports: VersionReports<'_>) {
+        self.replayed.discard_held(|batch_log, last| {
+            reports.members().next().is_none()
+                || reports.arrived().any(|it| it.holds.get(&batch_log) >= Some(&last))
+        });
     }
 
     /// Drops the writes that were sent, once all members hold them.

@@ -1,5 +1,6 @@
 //! Finds the keys to which this node has written since the last batches that the members had.
 
+use super::ReplayedBatches;
 use super::unreplicated::UnreplicatedKey;
 use crate::identity::ReplicaIdentity;
 use crate::outbound::BatchLog;
@@ -31,7 +32,11 @@ impl OwnBatchLogs<'_> {
 
     /// Returns the writes of the current boot that the members may lack, including undrained ones.
     /// The scope must hold all shards.
-    pub(super) fn take_present(&self, keys: &mut Keys<'_>) -> Vec<UnreplicatedKey> {
+    pub(super) fn take_present(
+        &self,
+        keys: &mut Keys<'_>,
+        replayed: &ReplayedBatches,
+    ) -> Vec<UnreplicatedKey> {
         let (me, batch_log) = (self.identity.replica(), self.present);
         let (held, confirmed) = (self.held(me), batch_log.confirmed());
         // The baselines do not reach back to `held` if the batch log began before this boot, or if
@@ -43,7 +48,8 @@ impl OwnBatchLogs<'_> {
         let mut baselines: BTreeMap<DbKey, Baseline> =
             noted.map(|(key, (_, before))| (key, before)).collect();
         if missing_from.is_some() {
-            for (key, before) in all_keys(keys, confirmed.upto(held)) {
+            let (all, delivered) = (keys.all_names(), replayed.baselines(me, held));
+            for (key, before) in with_baselines(all, delivered, confirmed.upto(held)) {
                 baselines.entry(key).or_insert(before);
             }
         }
@@ -55,25 +61,42 @@ impl OwnBatchLogs<'_> {
         baselines.into_iter().filter_map(of).collect()
     }
 
-    /// Returns the writes of earlier boots that the members may lack. These have no baselines. The
-    /// scope must hold all shards.
-    pub(super) fn earlier(&self, keys: &Keys<'_>) -> Vec<UnreplicatedKey> {
+    /// Returns the writes of earlier boots that the members may lack. The scope must hold all
+    /// shards.
+    pub(super) fn earlier(
+        &self,
+        keys: &Keys<'_>,
+        replayed: &ReplayedBatches,
+    ) -> Vec<UnreplicatedKey> {
         let (me, epochs) = (self.identity.replica(), self.identity.epochs());
         let mut unreplicated = Vec::new();
         for batch_log in epochs.others_than(me.epoch).map(|epoch| Replica { epoch, ..me }) {
-            let held = self.held(batch_log);
-            if self.versions.last_of(batch_log) > held {
+            let (held, last) = (self.held(batch_log), self.versions.last_of(batch_log));
+            if last > held {
                 let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (batch_log, held));
+                let written = replayed.keys_after(batch_log, held, last);
+                let written = written.map_or_else(|| keys.all_names(), Vec::from_iter);
+                let delivered = replayed.baselines(batch_log, held);
                 let since = epochs.confirmed(batch_log.epoch).upto(held);
-                unreplicated.extend(all_keys(keys, since).filter_map(of));
+                unreplicated.extend(with_baselines(written, delivered, since).filter_map(of));
             }
         }
         unreplicated
     }
 }
 
-/// All keys, each with a baseline that says only that writes up to `since` were delivered.
-fn all_keys(keys: &Keys<'_>, since: Stamp) -> impl Iterator<Item = (DbKey, Baseline)> {
-    let before = move || Baseline { own: LocalContribution::default(), since };
-    keys.all_names().into_iter().map(move |key| (key, before()))
+/// Gives each key its `known` baseline, or one that says only that the writes up to `since` were
+/// delivered.
+fn with_baselines(
+    keys: Vec<DbKey>,
+    mut known: BTreeMap<DbKey, Baseline>,
+    since: Stamp,
+) -> impl Iterator<Item = (DbKey, Baseline)> {
+    keys.into_iter().map(move |key| {
+        let before = match known.remove(&key) {
+            Some(known) => Baseline { since: known.since.max(since), ..known },
+            None => Baseline { own: LocalContribution::default(), since },
+        };
+        (key, before)
+    })
 }

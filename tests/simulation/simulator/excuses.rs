@@ -252,16 +252,16 @@ impl World<'_> {
         let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
         let boot = &self.boots[self.history.event(id).origin.process];
         let is_confirmed_remotely = || is_divided && self.knows_too_little(boot);
-        self.history.has_returned(id) && (self.has_dropped_baselines(id) || is_confirmed_remotely())
+        self.history.has_returned(id)
+            && (boot.was_restarted || self.may_overflow(id) || is_confirmed_remotely())
     }
 
-    /// Whether the event's node has restarted, or has written too many keys to keep baselines.
-    fn has_dropped_baselines(&self, id: EventId) -> bool {
+    /// Whether the event's node has written too many keys to keep baselines.
+    fn may_overflow(&self, id: EventId) -> bool {
         let (setting, process) = (&self.plan.setting, self.history.event(id).origin.process);
         let all = (0..self.history.len()).map(|id| self.history.event(id));
         let written = all.filter(|event| event.origin.process == process).count();
-        let may_overflow = setting.notes_max < written && !self.delivers_in_order();
-        may_overflow || self.boots[process].was_restarted
+        setting.notes_max < written && !self.delivers_in_order()
     }
 
     /// Whether a refusal has left the node unsure. The oracle takes the engine's word for that.
@@ -279,7 +279,8 @@ impl World<'_> {
             return false;
         }
         let is_unsure = self.history.was_kept(id)
-            || self.history.has_returned(id) && self.has_dropped_baselines(id)
+            || self.history.has_returned(id)
+                && (self.may_overflow(id) || boot.was_restarted && boot.was_saved)
             || self.history.has_returned(id)
                 && (self.have_receivers_lost(id)
                     || (boot.missed_members || self.is_overwritten(id))

@@ -104,6 +104,7 @@ impl World<'_> {
             met: BTreeMap::new(),
             kept_drain: None,
             was_restarted: false,
+            was_saved: false,
             knows_too_little: false,
             missed_members: false,
             shared_drains: [0; 2],
@@ -263,6 +264,7 @@ impl World<'_> {
         }
         process.engine.tick(&process.keyspace, now);
         process.engine.flush(&process.keyspace, now);
+        self.boots.iter_mut().filter(|it| it.node == index).for_each(|it| it.was_saved = true);
         process.engine.begin_snapshot();
         process.take(now);
         let memory = process.engine.replica_state_record();

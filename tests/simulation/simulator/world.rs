@@ -69,6 +69,8 @@ pub struct Boot {
     pub kept_drain: Option<u64>,
     /// Whether the node had been restarted with this data when it rejoined.
     pub was_restarted: bool,
+    /// Whether the log may lack this boot's batches, because a snapshot has replaced them.
+    pub was_saved: bool,
     /// Whether the node was refused as removed and not told exactly what the members had.
     pub knows_too_little: bool,
     /// Whether a refusal has named members that were absent.
