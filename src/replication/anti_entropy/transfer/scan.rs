@@ -120,15 +120,19 @@ impl Items {
 pub(super) struct Sketching {
     pub(super) sketch: Sketch,
     cursor: PageCursor,
+    /// The ids and digests that were read and are not in the sketch yet. A shard is read as a
+    /// whole, and can have the items of several steps.
+    unadded: Vec<(u64, u64)>,
 }
 
 impl Sketching {
     pub(super) fn new(shape: SketchShape) -> Sketching {
-        Sketching { sketch: Sketch::new(shape), cursor: PageCursor::default() }
+        Sketching { sketch: Sketch::new(shape), cursor: PageCursor::default(), unadded: Vec::new() }
     }
 
     pub(super) fn progress(&self) -> ScanProgress {
-        self.cursor.progress
+        let ScanProgress { items, is_done } = self.cursor.progress;
+        ScanProgress { items, is_done: is_done && self.unadded.is_empty() }
     }
 
     /// Adds the next items to the sketch, if any are left.
@@ -136,13 +140,22 @@ impl Sketching {
         if !self.sketch.allocate() {
             return;
         }
-        let PageCursor { progress: ScanProgress { items: count, is_done }, at, member, .. } =
+        if self.unadded.is_empty() {
+            self.read(items, keyspace, page, now_ms);
+        }
+        // A read usually ends a little beyond its budget.
+        let left = self.unadded.len().saturating_sub(2 * page.budget().members);
+        self.sketch.add_all(&self.unadded[left..]);
+        self.cursor.progress.items += (self.unadded.len() - left) as u64;
+        self.unadded.truncate(left);
+    }
+
+    fn read(&mut self, items: &Items, keyspace: &Keyspace, page: PageSize, now_ms: u64) {
+        let PageCursor { progress: ScanProgress { is_done, .. }, at, member, .. } =
             &mut self.cursor;
         let mut budget = page.budget();
-        let mut add = |scope, name: &[u8], digest| {
-            self.sketch.add(item_id(scope, name), digest);
-            *count += 1;
-        };
+        let mut add =
+            |scope, name: &[u8], digest| self.unadded.push((item_id(scope, name), digest));
         match items {
             Items::Keys { db, slots } => {
                 let visit = &mut |name: &[u8], fingerprint| add(0, name, fingerprint);
@@ -164,5 +177,32 @@ impl Sketching {
                 *is_done = *at == collections.len();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_base::Replica;
+    use headcount_crdt::Deadline;
+    use headcount_store::{ChangeHistory, KeyRef, Mode};
+
+    #[test]
+    fn a_large_shard_is_sketched_in_several_steps() {
+        let store = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, 0);
+        for name in (0..10_000_u32).map(u32::to_le_bytes) {
+            let key = KeyRef::new(0, &name);
+            store.open(key, Mode::Exclusive, 9).set_string(key, b"v", Deadline::Clear);
+        }
+        let (items, extent) = Items::of(&Subject::Keys { db: 0 }, &store).expect("keys");
+        let mut sketching = Sketching::new(SketchShape::for_subject(extent, 0));
+        for _ in 0..10_000 {
+            let before = sketching.progress().items;
+            sketching.step(&items, &store, PageSize(64), 9);
+            let ScanProgress { items: added, is_done } = sketching.progress();
+            assert!(added - before <= 8, "from {before} to {added}");
+            assert!(!is_done || added == 10_000, "{added}");
+        }
+        assert!(sketching.progress().is_done);
     }
 }

@@ -12,6 +12,7 @@
 //! items are spread over independent *sections*, each of which is decoded in a few milliseconds.
 
 use crate::wire::transfer::{Column, SketchPart, SketchShape};
+use headcount_base::prefetch;
 use headcount_store::Extent;
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -26,6 +27,7 @@ const WIDTH_MIN: u64 = 16;
 const WIDTH_MAX: u64 = 1 << COLUMN_BITS;
 const SECTIONS_MAX: u64 = 1 << 14;
 const ALLOCATED_AT_ONCE: usize = 16;
+const PREFETCHED_AT_ONCE: usize = 32;
 /// A sketch takes about this fraction (1/25) of its subject's memory, or one section.
 const MEMORY_PART: u64 = 25;
 /// It takes up to this many times as much if many items are known to differ.
@@ -183,9 +185,21 @@ impl Sketch {
         (((id >> (ROWS * COLUMN_BITS)) * u64::from(self.shape.sections)) >> SECTION_BITS) as usize
     }
 
-    pub(super) fn add(&mut self, id: u64, digest: u64) {
+    /// Adds items, each as its id and its digest. Each of their cells is a cache miss in a large
+    /// sketch, so several are prefetched together.
+    pub(super) fn add_all(&mut self, items: &[(u64, u64)]) {
+        for items in items.chunks(PREFETCHED_AT_ONCE) {
+            for &(id, _) in items {
+                let table = self.table_of(id);
+                (0..ROWS).for_each(|row| prefetch(&table[column_of(id, row, table.len())][row]));
+            }
+            items.iter().for_each(|&(id, digest)| add_item(self.table_of(id), id, digest));
+        }
+    }
+
+    fn table_of(&mut self, id: u64) -> &mut [Column] {
         let section = self.section_of(id);
-        add_item(self.sections[section].table(self.shape), id, digest);
+        self.sections[section].table(self.shape)
     }
 
     /// Some columns of a section, for the other node.
@@ -241,7 +255,7 @@ mod tests {
             let mut sketch = Sketch::new(shape);
             for item in (0..items).filter(|item| *item >= changed || item % 3 != side) {
                 let state = 2 * item + if item < changed { side } else { 0 };
-                sketch.add(id(item), xxh3_64(&state.to_be_bytes()));
+                sketch.add_all(&[(id(item), xxh3_64(&state.to_be_bytes()))]);
             }
             sketch
         });
