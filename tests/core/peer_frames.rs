@@ -235,3 +235,16 @@ fn a_short_frame_that_is_damaged_or_out_of_order_gives_no_wrong_message() {
         assert!(messages.starts_with(&read(&bytes).0), "bit {bit}");
     }
 }
+
+#[test]
+fn a_batch_of_any_small_size_costs_little_if_it_repeats_the_last() {
+    let noise = |at: u32| (at.wrapping_mul(at).wrapping_mul(2_654_435_761) >> 24) as u8;
+    for len in (240..270).chain([600, 2_000, 4_000]) {
+        let batch: Message = (2, (0..len).map(noise).collect());
+        let messages = vec![(2, vec![0]), batch.clone(), batch];
+        let frames = shortened(&messages);
+        assert!(frames[2].len() < 20 + len as usize / 10, "{} of {len} bytes", frames[2].len());
+        assert_eq!(read_in_pieces(&frames.concat(), &[1]), read_in_pieces(&frames.concat(), &[]));
+        assert_eq!(read(&frames.concat()), (messages, None));
+    }
+}

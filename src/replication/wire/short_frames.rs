@@ -5,21 +5,30 @@
 //! | bytes | content |
 //! |---|---|
 //! | 0 | `0xB0` + the kind of the payload |
-//! | 1 | length of the block |
-//! | 2–5 | the checksum that the frame would have in its long form |
-//! | 6– | an LZ4 block, whose dictionary is the last 2 kB of the small payloads of that kind |
+//! | 1–4 | the checksum that the frame would have in its long form |
+//! | 5 | length of the block; 255 if it follows in two bytes, little-endian |
+//! | then | an LZ4 block, whose dictionary is the end of the small payloads of that kind |
 
 use super::frame::{EncodedFrame, FrameError, HEADER_BYTES, PeerFrame};
 use super::message::{KIND_BATCH, KIND_CONTROL};
 use bytes::{Buf, Bytes, BytesMut};
-use lz4_flex::block::{compress_into_with_dict, decompress_into_with_dict};
+use lz4_flex::block::{
+    compress_into_with_dict, decompress_into_with_dict, get_maximum_output_size,
+};
 
 const MAGIC: u8 = 0xB0;
 const KINDS: [u8; 2] = [KIND_CONTROL, KIND_BATCH];
 const CHECKSUM_BYTES: usize = 4;
 const SHORT_HEADER_BYTES: usize = 2 + CHECKSUM_BYTES;
-const PAYLOAD_BYTES_MAX: usize = 512;
-const HISTORY_BYTES: usize = 2 << 10;
+const LENGTH_FOLLOWS: u8 = u8::MAX;
+/// Larger payloads are compressed by themselves, once for all peers.
+const PAYLOAD_BYTES_MAX: usize = 4 << 10;
+
+/// The size of the history after a payload of this length. Compression reads all of the history for
+/// each frame, so it is in proportion to the frames.
+fn history_bytes(payload_len: usize) -> usize {
+    (16 * payload_len).next_power_of_two().clamp(2 << 10, 8 << 10)
+}
 
 /// The latest small payloads on a connection, for each of [`KINDS`]. Both ends have the same.
 #[derive(Debug, Default)]
@@ -36,8 +45,9 @@ impl History {
         if let Some(history) =
             at.filter(|_| payload.len() <= PAYLOAD_BYTES_MAX).map(|at| &mut self.0[at])
         {
-            history.drain(..(history.len() + payload.len()).saturating_sub(HISTORY_BYTES));
-            history.reserve_exact(HISTORY_BYTES - history.len());
+            let bytes = history_bytes(payload.len());
+            history.drain(..(history.len() + payload.len()).saturating_sub(bytes));
+            history.reserve_exact(bytes - history.len());
             history.extend_from_slice(payload);
         }
     }
@@ -53,12 +63,16 @@ impl History {
         buffer: &mut BytesMut,
         number: u32,
     ) -> Result<Option<PeerFrame>, FrameError> {
-        let Some(([first, len, checksum @ ..], rest)) =
+        let Some(([first, checksum @ .., len], rest)) =
             buffer.split_first_chunk::<SHORT_HEADER_BYTES>()
         else {
             return Ok(None);
         };
-        let Some(block) = rest.get(..usize::from(*len)) else { return Ok(None) };
+        let (len, rest) = match (*len, rest.split_first_chunk()) {
+            (LENGTH_FOLLOWS, Some((len, rest))) => (u16::from_le_bytes(*len), rest),
+            (len, _) => (len.into(), rest),
+        };
+        let Some((block, rest)) = rest.split_at_checked(len.into()) else { return Ok(None) };
         let (kind, mut payload) = (first ^ MAGIC, [0; PAYLOAD_BYTES_MAX]);
         let history = self.of(kind).ok_or(FrameError::Damaged)?;
         let len = decompress_into_with_dict(block, &mut payload, history)
@@ -67,7 +81,7 @@ impl History {
         if !frame.header(number).ends_with(checksum) {
             return Err(FrameError::Damaged);
         }
-        buffer.advance(SHORT_HEADER_BYTES + block.len());
+        buffer.advance(buffer.len() - rest.len());
         Ok(Some(PeerFrame { kind, payload: frame.payload().clone() }))
     }
 
@@ -76,10 +90,13 @@ impl History {
         let history = self
             .of(frame.kind())
             .filter(|it| !it.is_empty() && frame.len() <= PAYLOAD_BYTES_MAX)?;
-        let mut block = [0; 2 * PAYLOAD_BYTES_MAX];
+        let mut block = [0; get_maximum_output_size(PAYLOAD_BYTES_MAX)];
         let len = compress_into_with_dict(frame.payload(), &mut block, history).ok()?;
-        let head = [MAGIC | frame.kind(), u8::try_from(len).ok()?];
-        Some([&head, &header[HEADER_BYTES - CHECKSUM_BYTES..], &block[..len]].concat().into())
+        let [low, high] = u16::try_from(len).ok()?.to_le_bytes();
+        let length: &[u8] =
+            if len < LENGTH_FOLLOWS.into() { &[low] } else { &[LENGTH_FOLLOWS, low, high] };
+        let checksum = &header[HEADER_BYTES - CHECKSUM_BYTES..];
+        Some([&[MAGIC | frame.kind()], checksum, length, &block[..len]].concat().into())
     }
 }
 
