@@ -11,7 +11,7 @@ use headcount_store::Baseline;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The size of the batches that are kept at each end of a batch log's unconfirmed part.
-const END_BYTES_MAX: usize = 8 << 20;
+const END_BYTES_MAX: usize = 4 << 20;
 /// The number of batch logs of which batches are kept.
 const BATCH_LOGS_MAX: usize = 4;
 
