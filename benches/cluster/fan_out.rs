@@ -29,6 +29,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
             &["SET", "session:#", "number", "EX", "60"],
             &["INCR", "usage:#"],
             &["ONCE", "token", "INCR", "usage:#"],
+            &["ONCE", "token", "SET", "plan:#", "number"],
         ] {
             let runs = (0..extent.repeats).map(|run| bytes_per_peer(&group, command, run));
             row.push(format!("{:.0}", median(&runs.collect::<io::Result<Vec<_>>>()?)));
@@ -40,7 +41,10 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
          each every {PERIOD:?}. The bytes include heartbeats and reports. A counter is sent with a \
          cell for each node that has written it. Medians of {} runs.\n\n{}",
         extent.repeats,
-        table(&["nodes", "SADDEX", "ZADD", "SET with EX", "INCR", "ONCE with INCR"], &rows)
+        table(
+            &["nodes", "SADDEX", "ZADD", "SET with EX", "INCR", "ONCE with INCR", "ONCE with SET"],
+            &rows
+        )
     ))
 }
 
@@ -52,7 +56,7 @@ fn bytes_per_peer(group: &Group, command: &[&str], run: usize) -> io::Result<f64
     for write in 0..WRITES {
         for (node, client) in clients.iter_mut().enumerate() {
             let word = |word: &&str| match *word {
-                "token" => format!("{run}:{node}:{write:08}"),
+                "token" => format!("{}{run}:{node}:{write:07}", &command[2][..1]),
                 "number" => (write * nodes + node).to_string(),
                 other => numbered(other, (write + node) % COUNTERS),
             };
