@@ -47,7 +47,7 @@ fn limiters_and_sessions_get_what_they_would_from_one_server() {
 
 #[test]
 fn a_node_that_catches_up_gives_no_old_window_the_deadline_of_a_new_one() {
-    assert_eq!([45, 198, 393, 1351].into_iter().try_for_each(run), Ok(()));
+    assert_eq!([45, 198, 393, 1351, 7_540_050].into_iter().try_for_each(run), Ok(()));
 }
 
 #[test]

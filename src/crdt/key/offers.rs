@@ -49,7 +49,9 @@ impl Incarnation {
         let (own, tag) = (self.id.max(self.deadline.tag()), deadline.tag());
         if self.deadline.at_ms().is_none() && tag.stamp.ms() > created.ms() + SAME_REQUEST_MS {
             // The deadline may be that of a later window, so any EXPIRE of this one has to win.
-            just_after(own.stamp.max(Stamp(created.0.saturating_sub(1))), write.replica())
+            // That of a node whose clock is behind has a stamp from before the creation.
+            let before_offers = Stamp::at_ms(created.ms().saturating_sub(REACH_MS + 1));
+            just_after(own.stamp.max(before_offers), write.replica())
         } else if tag > own && !deadline.is_past(write.now_ms) {
             // All nodes get the same result. The tag of an expired deadline may be causally stable.
             tag
