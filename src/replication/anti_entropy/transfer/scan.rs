@@ -185,7 +185,7 @@ mod tests {
     use super::*;
     use headcount_base::Replica;
     use headcount_crdt::Deadline;
-    use headcount_store::{ChangeHistory, KeyRef, Mode};
+    use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
     #[test]
     fn a_large_shard_is_sketched_in_several_steps() {
@@ -194,6 +194,7 @@ mod tests {
             let key = KeyRef::new(0, &name);
             store.open(key, Mode::Exclusive, 9).set_string(key, b"v", Deadline::Clear);
         }
+        store.drain(DrainTarget::Peers { now_ms: 9 }, DrainExtent::Whole, &mut |_| ());
         let (items, extent) = Items::of(&Subject::Keys { db: 0 }, &store).expect("keys");
         let mut sketching = Sketching::new(SketchShape::for_subject(extent, 0));
         for _ in 0..10_000 {
