@@ -88,6 +88,14 @@ pub enum Bug {
     UncertaintyForgotten,
     /// A node that starts with nothing is sent batches from before it was a member.
     OldBatchesSent,
+    /// A side drops all garbage that it has confirmed, also what absent members need.
+    NoOldNames,
+    /// A node notes the old names without fetching what the others of its side have.
+    FenceWithoutRounds,
+    /// A fence still stands after a contact with an absent member.
+    FenceOutlivesContact,
+    /// A node drops young garbage that the others of its side have not confirmed.
+    SideNotAsked,
     /// Deadlines are judged by the wall clock of a single node, however wrong it is.
     ClockNotChecked,
     /// Peers are sent batches that this node would lose in a crash.

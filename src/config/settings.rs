@@ -87,6 +87,7 @@ pub struct Config {
     /// Shared secret of the cluster, which may be empty. It must not appear in logs.
     pub cluster_secret: String,
     pub cluster_window_bytes: u64,
+    pub cluster_garbage_budget_bytes: u64,
     pub cluster_sync_interval_s: u32,
     pub cluster_clocks: ClockLimits,
     pub cluster_node_timeout_ms: u32,
@@ -368,6 +369,7 @@ impl Default for Config {
             cluster_member: MemberSettings::default(),
             cluster_secret: String::new(),
             cluster_window_bytes: 64 * MB,
+            cluster_garbage_budget_bytes: 16 * MB,
             cluster_sync_interval_s: 10,
             cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,

@@ -4,7 +4,7 @@ use super::collection::Value;
 use super::members::FullMembers;
 use super::wire::Decoder;
 use super::{Collection, CollectionDelta, DeliveredWrites, Kind, Members, Tombstones, Write};
-use crate::{GcEpoch, for_collection_types};
+use crate::{Due, for_collection_types};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 
@@ -81,12 +81,12 @@ macro_rules! collections {
             pub(super) fn tombstones_for(
                 &self,
                 node: u32,
-                upto: GcEpoch,
+                due: Due,
                 whole: bool,
             ) -> Vec<Collections> {
                 let mut all = Vec::new();
                 $($(#[$only])* if let Some(members) = &self.$field {
-                    let each = members.tombstones_for(node, upto, whole);
+                    let each = members.tombstones_for(node, due, whole);
                     all.extend(each.map(|part| Collections::from(Box::new(part))));
                 })*
                 all

@@ -1,7 +1,7 @@
 //! One incarnation of a key: what was written to it between two expiries.
 
 use super::{
-    Collection, Collections, Counter, DeadlineRegister, GcEpoch, Kind, Set, Tombstones, Value,
+    Collection, Collections, Counter, DeadlineRegister, Due, GcEpoch, Kind, Set, Tombstones, Value,
 };
 use headcount_base::{Stamp, Tag};
 
@@ -133,12 +133,12 @@ impl Incarnation {
         if self.has_value() { mark } else { mark | 1 }
     }
 
-    /// Drops the tombstones of members and makes overlay cells stable, up to the GC epoch `upto`.
+    /// Drops the tombstones of members and makes overlay cells stable, as far as they are due.
     /// If the `whole` key is causally stable, also drops everything that is reset, and returns
     /// false if nothing is left.
-    pub(super) fn collect(&mut self, upto: GcEpoch, whole: bool) -> bool {
-        self.collections.each_mut().for_each(|members| members.collect(upto, whole));
-        self.counter.collect_with_overlays(upto, whole);
+    pub(super) fn collect(&mut self, due: Due, whole: bool) -> bool {
+        self.collections.each_mut().for_each(|members| members.collect(due, whole));
+        self.counter.collect_with_overlays(due.of_overlays(), whole);
         !whole || self.has_anything()
     }
 
@@ -146,7 +146,7 @@ impl Incarnation {
     /// if nothing is left.
     pub(super) fn drop_tombstones(&mut self) -> bool {
         let upto = GcEpoch(u32::MAX);
-        self.collections.each_mut().for_each(|members| members.collect(upto, true));
+        self.collections.each_mut().for_each(|members| members.collect(upto.into(), true));
         self.counter.drop_tombstones();
         self.has_anything()
     }

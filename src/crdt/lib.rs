@@ -22,6 +22,7 @@ mod counter;
 mod counter_cell;
 mod deadline;
 mod delivered;
+mod due;
 mod field;
 mod float_cell;
 pub mod hll;
@@ -63,10 +64,11 @@ pub use counter::Counter;
 pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
 pub use delivered::{DeliveredWrites, MissingWrites};
+pub use due::{Due, Postponed};
 pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
 pub use incarnation::Incarnation;
-pub use key::{Adoption, Deadline, DecodedState, Delta, ExternalWrite, Key, KeyDelta};
+pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub(crate) use local_contribution::LocalScore;
@@ -98,6 +100,11 @@ use headcount_base::{Replica, Stamp, Tag};
 /// node: peers have their own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GcEpoch(pub u32);
+
+impl GcEpoch {
+    /// The GC epoch of the tombstones that only absent members still need. A store begins after it.
+    pub(crate) const HELD: GcEpoch = GcEpoch(0);
+}
 
 /// What happens to state that is reset or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -90,11 +90,19 @@ impl LocalContribution {
 
     /// Returns only the counter cells that were opened at or before `since`.
     pub fn opened_by(&self, since: Stamp) -> LocalContribution {
-        let float = self.float.clone().filter(|float| float.opened <= since);
-        match self.opened <= since {
-            true => LocalContribution { float, ..self.clone() },
-            false => LocalContribution { float, ..LocalContribution::default() },
+        let mut old = LocalContribution::default();
+        if self.opened <= since {
+            (old.opened, old.added, old.subtracted) = (self.opened, self.added, self.subtracted);
         }
+        old.float = self.float.clone().filter(|float| float.opened <= since);
+        old.score = self.score.clone().filter(|score| score.opened <= since);
+        for ((kind, name), own) in self.members.iter().flat_map(|members| members.iter()) {
+            let own = own.opened_by(since);
+            if own != LocalContribution::default() {
+                old.note_member(*kind, name, &own);
+            }
+        }
+        old
     }
 
     /// Returns the sum of all integer and float increments that were made after the copy `before`.

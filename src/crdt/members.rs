@@ -5,10 +5,10 @@ use super::Collection;
 use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
-    CausalContext, Collections, DeadlineRegister, GcEpoch, Kind, LocalContribution, MemberScan,
-    MembersDelta, Merged, Tombstones,
+    CausalContext, Collections, DeadlineRegister, Due, GcEpoch, Kind, LocalContribution,
+    MemberScan, MembersDelta, Merged, Postponed, Tombstones,
 };
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Name, Replica, Stamp, Tag};
 
 /// The operations of a [`Collection`] that do not depend on the type of its values.
 ///
@@ -172,10 +172,24 @@ pub trait FullMembers: Members {
     /// Adds to `own` the contributions of the replica `me` to the members that it has not recorded.
     fn complete_own(&self, me: Replica, own: &mut LocalContribution);
     fn reset(&mut self, tombstones: Tombstones);
-    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool;
+    /// The heap bytes of the tombstones of members.
+    fn tombstone_bytes(&self) -> usize;
+
+    /// Ends `due` after about `max` tombstones, which must not be 0, and returns their number.
+    fn narrow(&self, due: &mut Due, max: usize) -> usize;
+
+    fn due_names(&self, due: Due) -> Vec<Name>;
+
+    /// Keeps the tombstone of a member until all members have confirmed it.
+    fn hold(&mut self, name: &[u8]);
+
+    /// Drops all state of a member, whether it is live or a tombstone.
+    fn drop_known(&mut self, name: &[u8]);
+
+    fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed;
     /// Whether an expired or removed member still has a live dot.
     fn has_live_tombstones(&self) -> bool;
     fn restore_unexpired(&mut self, now_ms: u64);
-    fn collect(&mut self, upto: GcEpoch, whole: bool);
+    fn collect(&mut self, due: Due, whole: bool);
     fn encode(&self, out: &mut Encoder);
 }

@@ -6,7 +6,7 @@
 
 use super::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, ReplicaIndex, Stamp, Tag};
 use std::collections::BTreeMap;
 
 /// The highest time of a stamp, which has 48 bits of milliseconds.
@@ -20,6 +20,7 @@ pub struct Encoder {
     replicas: BTreeMap<Replica, u64>,
     /// The replica that was written last, and its number. Most batches have only one.
     latest: Option<(Replica, u64)>,
+    is_in_memory: bool,
 }
 
 /// A position in the output of an [`Encoder`].
@@ -39,7 +40,20 @@ impl Encoder {
     pub fn reusing(base: Stamp, mut out: Vec<u8>) -> Encoder {
         out.clear();
         put_varint(&mut out, base.ms());
-        Encoder { out, base_ms: base.ms(), replicas: BTreeMap::new(), latest: None }
+        Encoder {
+            out,
+            base_ms: base.ms(),
+            replicas: BTreeMap::new(),
+            latest: None,
+            is_in_memory: false,
+        }
+    }
+
+    /// Begins a short record that never leaves this process. It omits `base_ms`, and names each
+    /// replica by its [`ReplicaIndex`].
+    pub(crate) fn in_memory(base_ms: u64) -> Encoder {
+        let out = Vec::with_capacity(128);
+        Encoder { out, base_ms, replicas: BTreeMap::new(), latest: None, is_in_memory: true }
     }
 
     /// The number of bytes written so far.
@@ -86,6 +100,9 @@ impl Encoder {
         {
             return self.varint(number << bits | u64::from(flags));
         }
+        if self.is_in_memory {
+            return self.indexed_replica(replica, flags, bits);
+        }
         let next = self.replicas.len() as u64;
         let number = *self.replicas.entry(replica).or_insert(next);
         self.varint(number << bits | u64::from(flags));
@@ -94,6 +111,17 @@ impl Encoder {
             self.out.extend(replica.epoch.to_le_bytes());
         }
         self.latest = Some((replica, number));
+    }
+
+    /// Writes the index of a replica. One that has none follows a 0.
+    #[inline(never)]
+    fn indexed_replica(&mut self, replica: Replica, flags: u8, bits: u32) {
+        let index = ReplicaIndex::of(replica);
+        self.out.extend((bits > 0).then_some(flags));
+        self.out.extend_from_slice(&index.map_or([0; 2], ReplicaIndex::to_bytes));
+        if index.is_none() {
+            self.varint(u64::from(replica.node) << 32 | u64::from(replica.epoch));
+        }
     }
 
     pub fn replica(&mut self, replica: Replica) {
@@ -141,6 +169,7 @@ pub struct Decoder<'a> {
     reader: Reader<'a>,
     base_ms: u64,
     replicas: Vec<Replica>,
+    is_in_memory: bool,
 }
 
 impl<'a> Decoder<'a> {
@@ -151,7 +180,12 @@ impl<'a> Decoder<'a> {
         if base_ms > MS_MAX {
             return Err(Malformed("a stamp out of range"));
         }
-        Ok(Decoder { reader, base_ms, replicas: Vec::new() })
+        Ok(Decoder { reader, base_ms, replicas: Vec::new(), is_in_memory: false })
+    }
+
+    /// Begins to read what [`Encoder::in_memory`] has written.
+    pub(crate) fn in_memory(base_ms: u64, record: &'a [u8]) -> Decoder<'a> {
+        Decoder { reader: Reader::new(record), base_ms, replicas: Vec::new(), is_in_memory: true }
     }
 
     /// The batch's time (Unix ms), close to when most of it was written.
@@ -191,6 +225,9 @@ impl<'a> Decoder<'a> {
 
     /// Reads a replica, and the flags in the low `bits` of its number, at most 8.
     pub(super) fn replica_and(&mut self, bits: u32) -> Result<(Replica, u8), Malformed> {
+        if self.is_in_memory {
+            return self.indexed_replica(bits);
+        }
         let word = self.varint()?;
         let flags = (word & ((1 << bits) - 1)) as u8;
         let number = usize::try_from(word >> bits).unwrap_or(usize::MAX);
@@ -201,6 +238,16 @@ impl<'a> Decoder<'a> {
         }
         let replica = self.replicas.get(number).ok_or(Malformed("an unknown replica"))?;
         Ok((*replica, flags))
+    }
+
+    #[inline(never)]
+    fn indexed_replica(&mut self, bits: u32) -> Result<(Replica, u8), Malformed> {
+        let flags = if bits > 0 { self.byte()? } else { 0 };
+        if let Some(index) = ReplicaIndex::from_bytes(self.reader.array()?) {
+            return Ok((index.replica(), flags));
+        }
+        let whole = self.varint()?;
+        Ok((Replica { node: (whole >> 32) as u32, epoch: whole as u32 }, flags))
     }
 
     /// Reads a replica.

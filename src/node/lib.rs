@@ -291,7 +291,7 @@ impl Node {
 
     /// Calls [`Keyspace::make_room`], without counting the records that wait for the disk.
     pub fn make_room(&self, config: &Config, now_ms: u64, is_needed: bool) -> Room {
-        self.keyspace.make_room(config, self.log_buffer_bytes(), now_ms, is_needed)
+        self.keyspace.make_room(config, self.uncounted_bytes(), now_ms, is_needed)
     }
 
     /// Memory of the records that wait to be written to disk, in bytes.
@@ -302,6 +302,12 @@ impl Node {
                 + disk.cluster.progress.buffer_bytes()
                 + self.keyspace.removals.unlogged_bytes()
         })
+    }
+
+    /// The memory that does not count towards `maxmemory`, because it only waits to be written to
+    /// the log or confirmed by peers.
+    pub fn uncounted_bytes(&self) -> u64 {
+        self.log_buffer_bytes() + self.progress().map_or(0, DrainProgress::window_bytes)
     }
 
     /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node

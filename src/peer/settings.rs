@@ -112,6 +112,7 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         tick_ms: TICK_MS,
         window_bytes: usize::try_from(config.cluster_window_bytes).unwrap_or(usize::MAX),
         notes_max: 1 << 20,
+        garbage_budget_bytes: config.cluster_garbage_budget_bytes,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000,
         scrub_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000 * SCRUB_INTERVALS,

@@ -8,6 +8,7 @@
 //! its part of the handshake on it. docs/design/replication.md explains the algorithms.
 #![warn(unreachable_pub)]
 
+mod absence;
 mod anti_entropy;
 mod caller;
 mod capabilities;
@@ -47,7 +48,7 @@ pub use progress::DrainProgress;
 pub use recorder::EventRecorder;
 pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
 pub use settings::{PageSize, ReplicationSettings};
-pub use status::{CounterReport, GroupStatus, Health, PeerStatus, Status};
+pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,

@@ -33,6 +33,7 @@ pub struct DrainProgress {
     journal_bytes: AtomicU64,
     /// Size of the buffers in which batches are encoded.
     encoding_bytes: AtomicU64,
+    window_bytes: AtomicU64,
     /// Number of key states that were merged from peers.
     merged: AtomicU64,
 }
@@ -108,6 +109,15 @@ impl DrainProgress {
     /// Memory used by the encoder, and by records that the disk thread has not taken yet.
     pub fn buffer_bytes(&self) -> u64 {
         self.journal_bytes.load(Ordering::Relaxed) + self.encoding_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Memory used by the batches that are kept for peers.
+    pub fn window_bytes(&self) -> u64 {
+        self.window_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_window_bytes(&self, bytes: usize) {
+        self.window_bytes.store(bytes as u64, Ordering::Relaxed);
     }
 
     pub(super) fn set_journal_bytes(&self, bytes: u64) {

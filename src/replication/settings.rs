@@ -46,6 +46,8 @@ pub struct ReplicationSettings {
     /// Maximum number of baselines that are kept for batches that have left the window. Beyond it,
     /// a removed node has to examine every key when it rejoins.
     pub notes_max: usize,
+    /// The size of the garbage beyond which it is collected without the absent members.
+    pub garbage_budget_bytes: u64,
     pub page: PageSize,
     /// Time between two anti-entropy rounds with a peer that has writes which do not arrive here.
     pub sync_interval_ms: u64,
@@ -102,6 +104,7 @@ impl ReplicationSettings {
             tick_ms: 5,
             window_bytes: 1 << 20,
             notes_max: 1 << 20,
+            garbage_budget_bytes: 16 << 20,
             page: PageSize::USUAL,
             sync_interval_ms: 10_000,
             scrub_interval_ms: u64::MAX,

@@ -7,7 +7,7 @@ use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Node};
 use headcount_store::allocator;
-use headcount_store::{Retries, Room};
+use headcount_store::{MemoryUse, Retries, Room};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -197,13 +197,14 @@ async fn cancel_repeats(node: Arc<Node>, beat: Beat) {
 }
 
 /// Drops the oldest of the large replies that ONCE has stored, while they take too much memory.
-/// Also tells the store when archives of tombstones have to give way.
+/// Also tells the store how much of `maxmemory` is left.
 async fn drop_replies(node: Arc<Node>, beat: Beat) {
     let mut ticks = beat.every(REPLIES);
     loop {
         ticks.tick().await;
-        let is_full = node.keyspace.is_exhausted(&node.config(), node.log_buffer_bytes());
-        node.keyspace.set_memory_full(is_full);
+        let used_bytes = allocator::used_bytes().saturating_sub(node.uncounted_bytes());
+        let max_bytes = node.config().maxmemory_bytes;
+        node.keyspace.memory.set((max_bytes > 0).then_some(MemoryUse { used_bytes, max_bytes }));
         while !node.is_loading() && node.keyspace.drop_surplus_reply(&node.config(), unix_ms()) {
             tokio::task::coop::consume_budget().await;
         }
@@ -227,7 +228,7 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         let config = node.config();
         node.clients.measure_all(config.maxmemory_clients.of(config.maxmemory_bytes));
         let limit_bytes = config.maxmemory_bytes;
-        let counted_bytes = allocator::used_bytes().saturating_sub(node.log_buffer_bytes());
+        let counted_bytes = allocator::used_bytes().saturating_sub(node.uncounted_bytes());
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
         node.timer_stats.record_memory_excess(over, std::time::Instant::now());
     }

@@ -19,8 +19,9 @@ pub use access::{
     SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
 };
 pub use changes::{
-    Baseline, CollectionId, DrainExtent, DrainTarget, Drained, Extent, KeyTombstones, LargeKey,
-    LoadPartition, LoadedState, NotMerged, Readers, Undrained,
+    Baseline, CollectionId, CollectionStep, ConfirmedGarbage, DrainExtent, DrainTarget, Drained,
+    EndedGcEpoch, ExpiredKey, Extent, GarbageMeter, LargeKey, LoadPartition, LoadedState, NameScan,
+    NotMerged, OldNames, Readers, Undrained,
 };
 pub use forms::AtomicCounter;
 pub use forms::{AccessError, StringEncoding};
@@ -28,8 +29,9 @@ pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Keys, Mode, Scope};
 pub use table::{
-    Allowance, Amendment, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace, MERGING_MS,
-    MINUTE_MS, PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus, SlotSet, use_few_shards,
+    Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace,
+    ListedKey, MERGING_MS, MINUTE_MS, MemoryUse, PURGE_STEP, RECORD_HEAD_BYTES, RecordingStatus,
+    SlotSet, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

@@ -223,7 +223,10 @@ fn the_archive_of_a_node_that_never_returns_expires() {
 #[test]
 fn the_archive_gives_way_when_memory_is_full() {
     let mut group = Group::with_archive();
-    group.mesh.nodes[1].keyspace.set_memory_full(true);
+    group.mesh.nodes[1]
+        .keyspace
+        .memory
+        .set(Some(headcount_store::MemoryUse { used_bytes: 1 << 30, max_bytes: 1 << 30 }));
     group.rest(2_000);
     assert_eq!(group.archives().len(), 0);
 }

@@ -32,6 +32,7 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         tick_ms: 5,
         window_bytes: WINDOW_BYTES,
         notes_max: 1 << 20,
+        garbage_budget_bytes: 16 << 20,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: 5_000,
         scrub_interval_ms: u64::MAX,

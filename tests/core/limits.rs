@@ -1,5 +1,6 @@
 //! Limits on several nodes that hear of each other late: how much passes within any period.
 
+use crate::collecting::Collecting;
 use crate::cpu_time::cpu_ns;
 use crate::drains::Drains;
 use crate::random::Random;

@@ -7,6 +7,7 @@ mod cpu_time;
 mod archived_tombstones;
 mod cells;
 mod clocks;
+mod collecting;
 mod comeback;
 mod drains;
 mod forwarded_writes;

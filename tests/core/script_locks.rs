@@ -1,6 +1,7 @@
 //! Scripts run beside other commands on several threads: none waits for ever, and none sees half of
 //! a script's effects.
 
+use crate::collecting::Collecting;
 use crate::drains::{DrainedState, Drains};
 use headcount_base::Replica;
 use headcount_crdt::Deadline;

@@ -1,11 +1,12 @@
 //! Garbage collection of deleted and expired data: it leaves no byte behind, nothing comes back,
 //! and a node that has collected does not differ from one that has not yet.
 
+use crate::collecting::Collecting;
 use crate::drains::Drains;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{Deadline, GcEpoch, MemberDeadline};
 use headcount_store::{
-    AccessError, ChangeHistory, HashEdit, KeyRef, KeyTombstones, Keyspace, Missing, Mode, Scope,
+    AccessError, ChangeHistory, HashEdit, KeyRef, Keyspace, ListedKey, Missing, Mode, Scope,
 };
 
 const START_MS: u64 = 1_000_000;
@@ -70,7 +71,7 @@ fn spread(nodes: &[&Keyspace], now_ms: u64) {
     }
 }
 
-fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<KeyTombstones>)> {
+fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<ListedKey>)> {
     nodes.iter().for_each(|node| assert!(node.expire(now_ms, 1_000) < 1_000));
     let closed = nodes.iter().map(|node| node.close_gc_epoch(now_ms)).collect();
     spread(nodes, now_ms);
@@ -78,8 +79,8 @@ fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<KeyTombstones>)>
 }
 
 /// Collects a GC epoch: its tombstones and its expired incarnations.
-fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[KeyTombstones], now_ms: u64) {
-    let ended = node.collect(keys, gc_epoch, now_ms, &[], now_ms);
+fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[ListedKey], now_ms: u64) {
+    let ended = node.collect(keys, gc_epoch, now_ms, now_ms);
     node.drop_stable(&ended, now_ms);
 }
 
@@ -108,7 +109,7 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
     for (keyspace, (_, keys)) in [&a, &b].into_iter().zip(&closed) {
         assert_eq!(keyspace.tombstones_waiting(), 3);
         assert_eq!(entries(keyspace).len(), 4);
-        keyspace.mark_stable(keys, GcEpoch(0), LATER_MS);
+        keyspace.mark_listed(keys, GcEpoch(0), LATER_MS);
         assert_eq!(entries(keyspace).len(), 3, "what is sealed is not told any more");
     }
     let (gc_epoch, keys) = &closed[0];
@@ -157,7 +158,9 @@ fn an_expiry_by_another_deadline_is_confirmed_again() {
             .set_deadline(key(name), Some(START_MS + 10));
         assert!(set);
         assert_eq!(a.expire(LATER_MS, 1_000), 1);
-        let is_noted = |keys: &[KeyTombstones]| keys.iter().any(|buried| *buried.name == *name);
+        let is_noted = |keys: &[ListedKey]| {
+            keys.iter().any(|buried| a.names_of(*buried).iter().any(|it| **it == *name))
+        };
         assert!(is_noted(&a.close_gc_epoch(LATER_MS).1));
         spread(&[&a, &b, &c], LATER_MS);
         let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
@@ -200,8 +203,12 @@ fn a_busy_key_is_collected_too() {
         a.drain_states(START_MS, &mut |_| {});
         a.close_gc_epoch(START_MS);
     }
-    assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
+    // A key that was written again after its only deletion takes a second GC epoch.
     collect(&a, gc_epoch, &keys, START_MS);
+    let (second, mut keys) = a.close_gc_epoch(START_MS);
+    keys.retain(|key| a.names_of(*key).iter().any(|name| **name == *b"k"));
+    assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
+    collect(&a, second, &keys, START_MS);
     let told = a.state(0, b"k").expect("it is counted on");
     assert_eq!(
         told.incarnations()[0].counter().cells().len(),
@@ -223,7 +230,7 @@ fn an_end_that_was_not_noted_is_not_collected() {
     assert!(scope.set_deadline(key(b"set"), Some(START_MS + 10)));
     drop(scope);
     collect(&a, gc_epoch, &keys, LATER_MS);
-    a.mark_stable(&keys, GcEpoch(0), LATER_MS);
+    a.mark_listed(&keys, GcEpoch(0), LATER_MS);
     let told = a.state(0, b"set").expect("its end is not confirmed");
     assert!(told.incarnations()[0].is_past(LATER_MS));
     a.drain_states(LATER_MS, &mut |_| {});
@@ -243,8 +250,8 @@ fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
         assert_eq!(add(&b, b"k", 1, START_MS), Ok(101));
         spread(&[&a, &b], START_MS);
         let closed = close(&[&a, &b], LATER_MS);
-        a.mark_stable(&closed[0].1, closed[0].0, LATER_MS);
-        b.mark_stable(&closed[1].1, closed[1].0, LATER_MS);
+        a.mark_listed(&closed[0].1, closed[0].0, LATER_MS);
+        b.mark_listed(&closed[1].1, closed[1].0, LATER_MS);
         collect(&a, closed[0].0, &closed[0].1, LATER_MS);
         assert_eq!((a.state(0, b"k"), b.state(0, b"k")), (None, None));
         assert_eq!(add(&a, b"k", 7, LATER_MS), Ok(7));
@@ -273,8 +280,8 @@ fn what_two_nodes_begin_after_an_end_counts_on_both() {
     set(&a, b"k", b"100", Deadline::At(START_MS + 10));
     spread(&[&a, &b], START_MS);
     let closed = close(&[&a, &b], LATER_MS);
-    a.mark_stable(&closed[0].1, closed[0].0, LATER_MS);
-    b.mark_stable(&closed[1].1, closed[1].0, LATER_MS);
+    a.mark_listed(&closed[0].1, closed[0].0, LATER_MS);
+    b.mark_listed(&closed[1].1, closed[1].0, LATER_MS);
     collect(&a, closed[0].0, &closed[0].1, LATER_MS);
     assert_eq!(add(&a, b"k", 7, LATER_MS), Ok(7));
     assert_eq!(add(&b, b"k", 5, LATER_MS), Ok(5));
@@ -369,7 +376,7 @@ fn what_expires_while_an_epoch_is_closed_belongs_to_the_next_one() {
     set(&a, b"ends", b"text", Deadline::At(START_MS + 10));
     a.close_gc_epoch(START_MS);
     assert_eq!(a.expire(START_MS + 10, 1_000), 1);
-    let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| !it.expired().is_empty());
+    let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| it.has_expired());
     assert_eq!([START_MS + 9, START_MS + 12, START_MS + 13].map(ended), [false, true, false]);
     assert_eq!(a.expire(START_MS + 20, 1_000), 0);
 }
@@ -418,9 +425,9 @@ fn the_end_of_a_counter_that_a_peer_has_deleted_is_noted() {
     a.open(key(b"k"), Mode::Exclusive, START_MS).set_deadline(key(b"k"), Some(START_MS + 500));
     spread(&[&a, &b], START_MS);
     assert_eq!(text(&a, b"k", START_MS), None);
-    let noted = |closed: Vec<(GcEpoch, Vec<KeyTombstones>)>| {
+    let noted = |closed: Vec<(GcEpoch, Vec<ListedKey>)>| {
         let keys = closed.into_iter().map(|(_, keys)| keys);
-        keys.map(|keys| keys.iter().map(|key| key.expired().len()).collect())
+        keys.map(|keys| keys.iter().map(|key| usize::from(key.has_expired())).collect())
             .collect::<Vec<Vec<_>>>()
     };
     assert_eq!(noted(close(&[&a, &b], START_MS)), [[0], [0]]);

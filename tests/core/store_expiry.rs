@@ -1,5 +1,6 @@
 //! Keys that expire again and again: what they cost, and how races with their deadlines end.
 
+use crate::collecting::Collecting;
 use crate::store_deadlines::{DEADLINE_MS, WRITES, deadlines, key, open};
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::Stamp;
@@ -348,7 +349,7 @@ fn a_field_that_has_expired_on_one_clock_only_comes_back() {
     let (node, ahead_ms) = (&mesh.nodes[2], START_MS + 7_200_000);
     assert!(node.expire_all(ahead_ms));
     let (gc_epoch, keys) = node.close_gc_epoch(ahead_ms);
-    node.collect(&keys, gc_epoch, START_MS, &[], ahead_ms);
+    node.collect(&keys, gc_epoch, START_MS, ahead_ms);
     mesh.spread();
     assert_eq!(deadlines(&mesh), [Some(None), Some(None), None]);
     mesh.collect(&[true; 3]);

@@ -3,6 +3,7 @@
 
 mod rare_orders;
 
+use crate::collecting::Collecting;
 use crate::drains::Drains;
 use crate::store_replication::commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -246,7 +247,7 @@ impl Reading {
                 for keyspace in [&loaded, &merged] {
                     keyspace.expire(now_ms, 10_000);
                     let (gc_epoch, keys) = keyspace.close_gc_epoch(now_ms);
-                    keyspace.mark_stable(&keys, gc_epoch, now_ms);
+                    keyspace.mark_listed(&keys, gc_epoch, now_ms);
                 }
             }
         }
@@ -298,7 +299,7 @@ impl Reading {
         let [drained, expected] = both.map(|keyspace| {
             keyspace.expire(now_ms, 10_000);
             let (_, keys) = keyspace.close_gc_epoch(now_ms);
-            keyspace.drop_stable(&keys, now_ms);
+            keyspace.drop_stable(&keyspace.expired_keys(&keys, None), now_ms);
             let mut drained = Vec::new();
             keyspace.drain_states(now_ms, &mut |sent| {
                 drained.push((sent.db, sent.name.to_vec(), sent.baseline, sent.state.clone()));

@@ -1,6 +1,7 @@
 //! While a member is away, no tombstone is collected. Lists and streams keep a bound instead of a
 //! tombstone for each element that has passed through them.
 
+use crate::collecting::Collecting;
 use crate::store_replication::mesh::Mesh;
 use headcount_crdt::{GroupProgress, PartName};
 use headcount_store::{End, EntryId, KeyRef, Keys, Missing, Mode};

@@ -4,6 +4,7 @@
 pub mod commands;
 pub mod mesh;
 
+use crate::collecting::Collecting;
 use crate::drains::Drains;
 use commands::{Command, DATABASES, NAMES, commands};
 use headcount_base::Replica;
@@ -102,7 +103,7 @@ fn run_alone(commands: &[(Command, u64)]) -> Result<(), TestCaseError> {
         if *wait_ms > 30 {
             with_peers.expire(now_ms, 10_000);
             let (gc_epoch, keys) = with_peers.close_gc_epoch(now_ms);
-            let ended = with_peers.collect(&keys, gc_epoch, now_ms, &[], now_ms);
+            let ended = with_peers.collect(&keys, gc_epoch, now_ms, now_ms);
             with_peers.drop_stable(&ended, now_ms);
             prop_assert_eq!(seen(&alone, now_ms), seen(&with_peers, now_ms));
         }

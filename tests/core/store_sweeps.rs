@@ -1,5 +1,6 @@
 //! The keyspace knows when the next sweep has work, and sweeps miss nothing that has expired.
 
+use crate::collecting::Collecting;
 use headcount_base::Replica;
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode, Scope};

@@ -39,7 +39,7 @@ const INSIDES: &[Inside] = &[
             &["anti_entropy", "identity"],
             &["members", "peers"],
             &["versions"],
-            &["rejoin"],
+            &["absence", "rejoin"],
             &["journal"],
             &["engine"],
         ],

@@ -5,6 +5,7 @@ use headcount_testkit::{engines, faulty_storage, linearizability, random, seeds,
 
 mod simulator;
 
+mod absence;
 mod add_wins;
 mod allowances;
 mod applications;

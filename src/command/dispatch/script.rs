@@ -163,7 +163,7 @@ fn started(code: Code<'_>, args: Args<'_>) -> Option<Started> {
 
 /// Whether memory use still exceeds `maxmemory` after eviction.
 fn is_out_of_memory(node: &Node, config: &headcount_config::Config) -> bool {
-    let counted_bytes = || used_bytes().saturating_sub(node.log_buffer_bytes());
+    let counted_bytes = || used_bytes().saturating_sub(node.uncounted_bytes());
     config.maxmemory_bytes != 0 && counted_bytes() > config.maxmemory_bytes
 }
 

@@ -7,7 +7,7 @@ use super::tracking::DeltaTracking;
 use super::{Collection, Index, Tombstone, Value};
 use crate::{LocalContribution, Tombstones};
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, Replica, Stamp};
+use headcount_base::{Replica, Stamp};
 
 impl<V: Value> Collection<V> {
     /// Starts to track changes for peers and the log, unless tombstones are dropped.
@@ -149,7 +149,7 @@ impl<V: Value> Collection<V> {
         if let Tombstones::Keep(gc_epoch) = tombstones
             && !member.is_blank()
         {
-            self.tombstones.insert(Name::from_slice(name), Tombstone { member, gc_epoch });
+            self.tombstones.insert(name, &Tombstone { member, gc_epoch });
         }
     }
 

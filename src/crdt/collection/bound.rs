@@ -5,6 +5,7 @@
 //! stamp in the reset vector says the same as their tombstones. Each replica computes the bound
 //! only for its own dots, because it is sure to know all of them.
 
+use super::dots::Dot;
 use super::{Collection, MemberDeadline, Value};
 use crate::Write;
 use headcount_base::{Name, Stamp};
@@ -53,8 +54,8 @@ impl<V: Value> Collection<V> {
             own.map(|dot| dot.stamp)
         });
         let bound = Stamp(own_stamps.min().unwrap_or_default().0.saturating_sub(1));
-        let mut dots = self.tombstones.values().flat_map(|it| it.member.dots());
-        if dots.any(|dot| dot.replica == me && dot.stamp <= bound) {
+        let is_covered = |dot: &Dot| dot.replica == me && dot.stamp <= bound;
+        if self.tombstones.values().any(|it| it.member.dots().iter().any(is_covered)) {
             self.reset_vector.raise(me, bound);
             self.apply_reset_vector(write.tombstones.gc_epoch());
         }

@@ -2,13 +2,13 @@
 //! docs/design/replication.md).
 
 use super::member::Member;
-use super::{Collection, Series, Value};
-use crate::{GcEpoch, ReplicaMap};
+use super::{Collection, Series, Tombstone, Value};
+use crate::{Due, GcEpoch, Postponed, ReplicaMap};
+use headcount_base::Name;
 
 impl<V: Value> Collection<V> {
-    /// Resets what is still live in the tombstones up to the GC epoch `upto`, so that
-    /// [`Collection::collect`] can drop them later. Returns whether peers have to receive the
-    /// change.
+    /// Resets what is still live in the due tombstones, so that [`Collection::collect`] can drop
+    /// them later.
     ///
     /// An expired member keeps its value until this call. If a node dropped the value and then
     /// wrote to the member again, it could not tell its peers which part of the old value to reset.
@@ -20,31 +20,29 @@ impl<V: Value> Collection<V> {
     ///
     /// A member whose deadline is after `passed_ms` may still be live on another node. It moves to
     /// the GC epoch `now` as it is, and so does an offer that a new member may still take.
-    pub(crate) fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool {
+    pub(crate) fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.is_live() || member.expiry().is_stamped(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
-        let mut count = 0;
-        for (name, tombstone) in self.tombstones.iter_mut() {
-            if tombstone.gc_epoch > upto {
-                continue;
-            }
-            if tombstone.member.expires_after(passed_ms)
-                || tombstone.member.has_offer_for(passed_ms)
-            {
-                tombstone.gc_epoch = now;
-            } else if has_live_part(&tombstone.member) {
-                tombstone.member.remove();
-                tombstone.gc_epoch = now;
-                count += 1;
+        let waits = |it: &Member<V>| it.expires_after(passed_ms) || it.has_offer_for(passed_ms);
+        let due = self.tombstones.due(due).map(|it| (it.name(), self.tombstones.decode(it).member));
+        let later = due.filter(|(_, member)| waits(member) || has_live_part(member));
+        let later: Vec<_> = later.map(|(name, member)| (Name::from_slice(name), member)).collect();
+        let mut postponed = Postponed::Nothing;
+        for (name, mut member) in later {
+            postponed = postponed.max(Postponed::Unchanged);
+            if !waits(&member) {
+                member.remove();
+                postponed = Postponed::Reset;
                 if let Some(tracking) = &mut self.tracking {
                     tracking.resets.has_removals = true;
-                    tracking.note(name, usize::MAX);
+                    tracking.note(&name, usize::MAX);
                 }
             }
+            self.tombstones.insert(&name, &Tombstone { member, gc_epoch: now });
         }
-        count > 0
+        postponed
     }
 
     /// The tombstones of the writes of `node` that [`Collection::collect`] drops with these
@@ -52,7 +50,7 @@ impl<V: Value> Collection<V> {
     pub(crate) fn tombstones_for(
         &self,
         node: u32,
-        upto: GcEpoch,
+        due: Due,
         whole: bool,
     ) -> impl Iterator<Item = Collection<V>> {
         let state_of = move |(name, member): (&[u8], &Member<V>)| {
@@ -64,8 +62,9 @@ impl<V: Value> Collection<V> {
             );
             Some(state)
         };
-        let due = self.tombstones.iter().filter(move |(_, it)| it.gc_epoch <= upto);
-        let removed = due.filter_map(move |(name, it)| state_of((name, &it.member)));
+        let due = self.tombstones.due(due);
+        let removed =
+            due.filter_map(move |it| state_of((it.name(), &self.tombstones.decode(it).member)));
         let partly_reset = (whole && self.has_reset_parts()).then(|| {
             let in_series = self.series.partly_reset().into_iter();
             let in_series =
@@ -79,11 +78,11 @@ impl<V: Value> Collection<V> {
         removed.chain(partly_reset.into_iter().flatten()).chain(deleted)
     }
 
-    /// Drops the tombstones of members up to the GC epoch `upto`. If the `whole` key is causally
+    /// Drops the tombstones of those members that are due. If the `whole` key is causally
     /// stable, also drops the reset vector and the reset parts of live members. The caller must
     /// know that no node can bring the members back.
-    pub fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        self.tombstones.retain(|tombstone| tombstone.gc_epoch > upto);
+    pub fn collect(&mut self, due: impl Into<Due>, whole: bool) {
+        self.tombstones.drop_due(due.into());
         if !whole {
             return;
         }

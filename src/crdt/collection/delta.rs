@@ -230,7 +230,7 @@ impl<V: Value> Collection<V> {
 
     /// The state of a member, whether it is live or a tombstone.
     pub(super) fn find(&self, name: &[u8]) -> Option<Cow<'_, Member<V>>> {
-        let tombstone = || self.tombstones.get(name).map(|known| Cow::Borrowed(&known.member));
+        let tombstone = || self.tombstones.get(name).map(|known| Cow::Owned(known.member));
         self.live_member(name).or_else(tombstone)
     }
 

@@ -1,6 +1,6 @@
 //! A compact encoding of collections that consist only of tombstones.
 //!
-//! The full form takes more than a kilobyte for a single tombstone, and FLUSHALL leaves one such
+//! The full form takes most of a kilobyte for a single tombstone, and FLUSHALL leaves one such
 //! collection for each key until all peers have confirmed the deletion. No command reads them
 //! meanwhile, so they are held as bytes. Operations that need more than a summary decode the full
 //! form, including its bookkeeping. The bytes exist only in memory, so their format may change.
@@ -11,7 +11,7 @@ use super::{Collection, Index, Tombstone, Value};
 use crate::wire::{Decoder, Encoder};
 use crate::{Collections, GcEpoch, Kind, Members, Tombstones};
 use headcount_base::codec::Malformed;
-use headcount_base::{Name, Replica, Stamp};
+use headcount_base::{Replica, Stamp};
 use std::marker::PhantomData;
 
 /// A collection without live members.
@@ -32,7 +32,7 @@ impl<V: Value> Emptied<V> {
     pub fn of(full: &Collection<V>, max: usize) -> Option<Emptied<V>> {
         let is_emptied = full.is_empty() && !full.is_blank() && full.tombstones.len() <= max;
         let tracking = full.tracking.as_ref().filter(|_| is_emptied)?;
-        let has_dots = |it: &Tombstone<V>| V::COUNTS || !it.member.dots().is_empty();
+        let has_dots = |it: Tombstone<V>| V::COUNTS || !it.member.dots().is_empty();
         let fits = tracking.can_be_encoded()
             && !full.index.is_kept()
             && full.tombstones.values().all(has_dots);
@@ -45,7 +45,7 @@ impl<V: Value> Emptied<V> {
         tracking.encode(&mut out);
         for (name, Tombstone { member, gc_epoch }) in full.tombstones.iter() {
             out.varint(gc_epoch.0.into());
-            encode_member(&mut out, name, member);
+            encode_member(&mut out, name, &member);
         }
         let emptied = Emptied {
             // The bytes are copied, because an allocator may keep the spare capacity of a block
@@ -69,7 +69,7 @@ impl<V: Value> Emptied<V> {
         while !from.is_empty() {
             let (gc_epoch, name) = (GcEpoch(from.varint()? as u32), from.bytes()?);
             let member = decode_member(&mut from)?;
-            full.tombstones.insert(Name::from_slice(name), Tombstone { member, gc_epoch });
+            full.tombstones.insert(name, &Tombstone { member, gc_epoch });
         }
         Ok(full)
     }

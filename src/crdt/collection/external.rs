@@ -63,15 +63,15 @@ impl<V: Value> Collection<V> {
             member.has_write_by(external.write.replica().node)
                 && member.deadline_ms().is_some_and(|at_ms| external.as_of < Stamp::at_ms(at_ms))
         };
-        if self.expired(name).is_some_and(|member| !is_continued(member)) {
+        if self.expired(name).is_some_and(|member| !is_continued(&member)) {
             self.remove_expired(&external.write, me, name);
         }
         self.put_external(&external.write, me, name, deadline, edit);
     }
 
     /// The state of a member that has expired and has not been removed since.
-    fn expired(&self, name: &[u8]) -> Option<&Member<V>> {
-        self.tombstones.get(name).map(|tombstone| &tombstone.member).filter(|it| it.is_live())
+    fn expired(&self, name: &[u8]) -> Option<Member<V>> {
+        self.tombstones.get(name).map(|tombstone| tombstone.member).filter(Member::is_live)
     }
 
     /// The expired members that the external writer `node` has written: those among `names`, or all
@@ -80,7 +80,7 @@ impl<V: Value> Collection<V> {
         let is_meant = |name: &&[u8]| self.expired(name).is_some_and(|it| it.has_write_by(node));
         match names {
             Some(names) => names.iter().copied().filter(is_meant).map(Name::from_slice).collect(),
-            None => self.tombstones.keys().filter(|name| is_meant(&&name[..])).cloned().collect(),
+            None => self.tombstones.names().filter(is_meant).map(Name::from_slice).collect(),
         }
     }
 

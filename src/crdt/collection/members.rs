@@ -1,13 +1,14 @@
 //! The implementation of [`Members`] and [`FullMembers`] for the full form of a collection.
 
-use super::member::Member;
 use super::packed::table::MemberRef;
 use super::tracking::DeltaTracking;
 use super::wire::encode_member;
-use super::{CausalContext, Collection, Index, MemberScan, Series, Value};
+use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Value};
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
-use crate::{Collections, FullMembers, GcEpoch, Kind, LocalContribution, Members, Tombstones};
+use crate::{
+    Collections, Due, FullMembers, GcEpoch, Kind, LocalContribution, Members, Postponed, Tombstones,
+};
 use headcount_base::{Name, Replica, Stamp};
 use xxhash_rust::xxh3::Xxh3Default;
 
@@ -40,13 +41,12 @@ impl<V: Value> Members for Collection<V> {
     /// sample of the first members.
     fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 5;
-        let entry = size_of::<(Name, Member<V>)>() + 2 * size_of::<usize>();
         let spilled: usize = self.members.iter().take(SAMPLE).map(MemberRef::spilled_bytes).sum();
         let taken = self.members.len().clamp(1, SAMPLE);
         size_of::<Collection<V>>()
             + self.members.heap_bytes()
             + spilled * self.members.len() / taken
-            + self.tombstones.len() * entry
+            + self.tombstones.heap_bytes()
             + self.expiry_queue.heap_bytes()
             + self.series.heap_bytes()
             + self.index.heap_bytes()
@@ -128,7 +128,7 @@ impl<V: Value> Members for Collection<V> {
 impl<V: Value> FullMembers for Collection<V> {
     fn for_each_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
         let live = self.members.iter().map(MemberRef::name);
-        live.chain(self.dead().map(|(name, _)| name)).for_each(visit);
+        live.chain(self.tombstones.names()).for_each(visit);
     }
 
     fn scan_known(&self, scan: &mut MemberScan<'_>) -> Option<Collections> {
@@ -173,8 +173,37 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::reset(self, tombstones);
     }
 
-    fn reset_expired(&mut self, upto: GcEpoch, now: GcEpoch, passed_ms: u64) -> bool {
-        Collection::reset_expired(self, upto, now, passed_ms)
+    fn tombstone_bytes(&self) -> usize {
+        self.tombstones.heap_bytes()
+    }
+
+    fn narrow(&self, due: &mut Due, max: usize) -> usize {
+        let positions = (1..=max).zip(self.tombstones.due(*due).map(|it| it.position));
+        let (count, last) = positions.last().unwrap_or_default();
+        if count == max {
+            due.last = last;
+        }
+        count
+    }
+
+    fn due_names(&self, due: Due) -> Vec<Name> {
+        self.tombstones.due(due).map(|record| Name::from_slice(record.name())).collect()
+    }
+
+    fn hold(&mut self, name: &[u8]) {
+        if let Some(tombstone) = self.tombstones.get(name) {
+            self.tombstones.insert(name, &Tombstone { gc_epoch: GcEpoch::HELD, ..tombstone });
+        }
+    }
+
+    fn drop_known(&mut self, name: &[u8]) {
+        if self.tombstones.remove(name).is_none() {
+            self.drop_member(name);
+        }
+    }
+
+    fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed {
+        Collection::reset_expired(self, due, now, passed_ms)
     }
 
     fn has_live_tombstones(&self) -> bool {
@@ -185,8 +214,8 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::restore_unexpired(self, now_ms);
     }
 
-    fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        Collection::collect(self, upto, whole);
+    fn collect(&mut self, due: Due, whole: bool) {
+        Collection::collect(self, due, whole);
     }
 
     fn encode(&self, out: &mut Encoder) {

@@ -85,7 +85,7 @@ impl<V: Value> Collection<V> {
         match tombstone {
             // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.
             Some(tombstone) if tombstone.member == member => {
-                self.tombstones.insert(Name::from_slice(name), tombstone);
+                self.tombstones.insert(name, &tombstone);
             }
             _ => self.put_member_or_tombstone(location, name, member, gc_epoch),
         }
@@ -108,7 +108,7 @@ impl<V: Value> Collection<V> {
             let before = tombstone.member.dots().len();
             tombstone.member.drop_covered_dots(&self.reset_vector);
             if tombstone.member.dots().len() == before {
-                self.tombstones.insert(name, tombstone);
+                self.tombstones.insert(&name, &tombstone);
             } else {
                 self.add_member_or_tombstone(&name, tombstone.member, gc_epoch);
             }

@@ -26,6 +26,7 @@ mod renewal;
 mod scan;
 mod sequence;
 mod series;
+mod tombstone_block;
 mod tombstone_map;
 mod tracking;
 mod unsent;
@@ -224,7 +225,7 @@ impl<V: Value> Collection<V> {
 
     fn dead(&self) -> impl Iterator<Item = (&[u8], Cow<'_, Member<V>>)> {
         let tombstones = self.tombstones.iter();
-        tombstones.map(|(name, tombstone)| (&**name, Cow::Borrowed(&tombstone.member)))
+        tombstones.map(|(name, tombstone)| (name, Cow::Owned(tombstone.member)))
     }
 }
 

@@ -71,7 +71,7 @@ impl<V: Value> Collection<V> {
     /// Brings back the members that had expired by a clock which was set back since.
     pub(super) fn restore_unexpired(&mut self, now_ms: u64) {
         let early = self.tombstones.iter().filter(|(_, it)| it.member.expires_after(now_ms));
-        for name in early.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+        for name in early.map(|(name, _)| Name::from_slice(name)).collect::<Vec<_>>() {
             if let Some(Tombstone { member, gc_epoch }) = self.tombstones.remove(&name) {
                 self.add_member_or_tombstone(&name, member, gc_epoch);
             }
@@ -103,7 +103,7 @@ impl<V: Value> Collection<V> {
             if let Tombstones::Keep(gc_epoch) = tombstones
                 && leaves_tombstone(&member)
             {
-                self.tombstones.insert(name, Tombstone { member, gc_epoch });
+                self.tombstones.insert(&name, &Tombstone { member, gc_epoch });
             }
         });
         self.rebuild_expiry_queue();

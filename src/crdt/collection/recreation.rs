@@ -227,7 +227,7 @@ impl<V: Value> Collection<V> {
     /// What has to be merged into a member before `theirs` is. Expired members must be purged.
     fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
         if let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name) {
-            return mine.ended_before(theirs).or_else(|| theirs.unrestored_by(mine));
+            return mine.ended_before(theirs).or_else(|| theirs.unrestored_by(&mine));
         }
         let may_conflict =
             theirs.is_recreated() || self.has_reset_parts() && theirs.partly_reset() > 0;

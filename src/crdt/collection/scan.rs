@@ -121,13 +121,13 @@ impl<V: Value> Collection<V> {
         scan: &mut MemberScan<'_>,
         part: &mut Self,
     ) -> MemberCursor {
-        let mut dead = self.tombstones.iter_from(from).peekable();
+        let mut dead = self.tombstones.records_from(from).peekable();
         while !scan.budget.is_spent() {
             let mut end = self.members.block_end(from);
-            while let Some((position, name, tombstone)) = dead.next_if(|(at, ..)| *at < end) {
-                scan.visit(part, name, || tombstone.member.clone());
+            while let Some(record) = dead.next_if(|it| u64::from(it.position) < end) {
+                scan.visit(part, record.name(), || self.tombstones.decode(record).member);
                 if scan.budget.is_spent() {
-                    end = position + 1;
+                    end = u64::from(record.position) + 1;
                 }
             }
             for live in self.members.in_block(u64::from(from)..end) {

@@ -128,7 +128,7 @@ impl<V: Value> Collection<V> {
                 tracking.note(&name, self.tombstones.len() + 1);
             }
             if !tombstone.member.is_blank() {
-                self.tombstones.insert(name, tombstone);
+                self.tombstones.insert(&name, &tombstone);
             }
         }
         for (name, mut member) in members.chain(series.iter()) {
@@ -136,7 +136,7 @@ impl<V: Value> Collection<V> {
             member.delete();
             if !member.is_blank() {
                 tracking.note(&name, self.tombstones.len() + 1);
-                self.tombstones.insert(name, Tombstone { member, gc_epoch });
+                self.tombstones.insert(&name, &Tombstone { member, gc_epoch });
             }
         }
         if had_deadlines {

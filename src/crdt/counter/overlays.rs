@@ -54,6 +54,13 @@ impl Counter {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_unstable())
     }
 
+    /// The memory that the overlay cells will free when they become stable.
+    pub fn unstable_bytes(&self) -> usize {
+        self.overlays
+            .as_ref()
+            .map_or(0, |it| it.bits.unstable_bytes() + it.registers.unstable_bytes())
+    }
+
     pub(crate) fn has_late_resets(&self) -> bool {
         self.overlays
             .as_ref()

@@ -2,15 +2,15 @@
 //! "Archived tombstones" in docs/design/replication.md.
 
 use super::Key;
-use crate::{Collections, Counter, DeadlineRegister, GcEpoch, Incarnation, Tombstones};
+use crate::{Collections, Counter, DeadlineRegister, Due, GcEpoch, Incarnation, Tombstones};
 use headcount_base::Tag;
 
 impl Key {
     /// Returns the tombstones of the writes of `node` that [`Key::collect`] may drop with these
     /// arguments. Each member is a state of its own, so all nodes produce equal states, however
     /// they have divided the tombstones into GC epochs.
-    pub fn tombstones_for(&self, node: u32, upto: GcEpoch, whole: bool, now_ms: u64) -> Vec<Key> {
-        self.present(now_ms).flat_map(|it| tombstones_for(it, node, upto, whole)).collect()
+    pub fn tombstones_for(&self, node: u32, due: Due, whole: bool, now_ms: u64) -> Vec<Key> {
+        self.present(now_ms).flat_map(|it| tombstones_for(it, node, due, whole)).collect()
     }
 
     /// Returns tombstones for the writes of `node` in the incarnations whose deadlines have these
@@ -23,7 +23,7 @@ impl Key {
             }
         }
         let each = self.incarnations.iter();
-        each.flat_map(|it| tombstones_for(it, node, GcEpoch(u32::MAX), true)).collect()
+        each.flat_map(|it| tombstones_for(it, node, GcEpoch(u32::MAX).into(), true)).collect()
     }
 
     /// Removes from the undelivered writes of a node those that the `archived` tombstones cover.
@@ -42,14 +42,16 @@ impl Key {
     }
 }
 
-fn tombstones_for(of: &Incarnation, node: u32, upto: GcEpoch, whole: bool) -> Vec<Key> {
+fn tombstones_for(of: &Incarnation, node: u32, due: Due, whole: bool) -> Vec<Key> {
     let none = DeadlineRegister::default();
-    let members = of.collections.tombstones_for(node, upto, whole).into_iter();
+    let members = of.collections.tombstones_for(node, due, whole).into_iter();
     let mut states: Vec<Key> =
         members.map(|it| Key::single(of.id, none, Counter::default(), it)).collect();
     let is_reset = of.deadline.tag().replica.node == node && of.deadline.at_ms().is_none();
-    let (deadline, counter) =
-        (if is_reset { of.deadline } else { none }, of.counter.tombstones_for(node, upto));
+    let (deadline, counter) = (
+        if is_reset { of.deadline } else { none },
+        of.counter.tombstones_for(node, due.of_overlays()),
+    );
     if is_reset || counter != Counter::default() {
         states.push(Key::single(of.id, deadline, counter, Collections::default()));
     }

@@ -1,9 +1,10 @@
 //! Garbage collection of a key's tombstones.
 
 use super::Key;
+use super::dropped::{Dropped, DroppedPart};
 #[cfg(doc)]
 use crate::Collection;
-use crate::GcEpoch;
+use crate::{Due, GcEpoch, Incarnation, Postponed};
 use headcount_base::Tag;
 
 impl Key {
@@ -14,20 +15,34 @@ impl Key {
             .any(|incarnation| incarnation.is_past(now_ms) || incarnation.has_tombstones(now_ms))
     }
 
-    /// Resets the values of members that expired up to the GC epoch `upto`, before their tombstones
-    /// are dropped ([`Collection::reset_expired`]). Returns whether peers have to receive the
-    /// change.
+    /// Ends `due` after about `max` tombstones of members, and returns their number.
+    pub fn narrow(&self, now_ms: u64, due: &mut Due, max: usize) -> usize {
+        let members = self.present(now_ms).flat_map(|it| it.collections.each());
+        members.map(|(_, members)| members.narrow(due, max.max(1))).sum()
+    }
+
+    /// Holds those of the due tombstones that absent members may need. `is_needed` gets the id of
+    /// the incarnation and the name of the member.
+    pub fn hold(&mut self, now_ms: u64, due: Due, is_needed: impl Fn(Tag, &[u8]) -> bool) {
+        for Incarnation { id, collections, .. } in self.present_mut(now_ms) {
+            for members in collections.each_mut() {
+                let names = members.due_names(due).into_iter();
+                names.filter(|name| is_needed(*id, name)).for_each(|name| members.hold(&name));
+            }
+        }
+    }
+
+    /// Resets the values of the expired members that are due, before their tombstones are dropped
+    /// ([`Collection::reset_expired`]).
     pub fn reset_expired(
         &mut self,
         now_ms: u64,
-        upto: GcEpoch,
+        due: Due,
         now: GcEpoch,
         passed_ms: u64,
-    ) -> bool {
+    ) -> Postponed {
         let members = self.present_mut(now_ms).flat_map(|it| it.collections.each_mut());
-        members.fold(false, |has_changed, members| {
-            has_changed | members.reset_expired(upto, now, passed_ms)
-        })
+        members.map(|members| members.reset_expired(due, now, passed_ms)).max().unwrap_or_default()
     }
 
     /// Brings back the members that had expired by a clock which was set back since.
@@ -53,21 +68,47 @@ impl Key {
     /// Drops tombstones. They must be causally stable, so that nothing can bring back what they
     /// removed (rule R3 in docs/design/replication.md).
     ///
-    /// Tombstones of members are dropped, and overlay cells become stable, up to the GC epoch
-    /// `upto`. Reset state is dropped only if `whole` is true, which means that the key's latest
-    /// reset is causally stable too.
+    /// Tombstones of members are dropped, and overlay cells become stable, as far as they are
+    /// due. Reset state is dropped only in the incarnations whose ids `is_whole` accepts, because
+    /// their latest resets are causally stable too.
     ///
     /// An expired incarnation is dropped if the tag of its deadline is in `ended`. Until then the
     /// newest one is needed because its deadline is the id of the next incarnation, and older ones
     /// because peers may still consider them live. An incarnation with a deadline in the future
     /// stays even if it is empty: peers have that deadline too, and it applies to whatever they
-    /// write. Offers stay until [`Key::drop_old_offers`].
-    pub fn collect(&mut self, now_ms: u64, upto: GcEpoch, whole: bool, ended: &[Tag]) {
-        self.incarnations.retain(|incarnation| match incarnation.is_past(now_ms) {
-            true => !ended.contains(&incarnation.deadline.tag()),
-            false if incarnation.is_offer() => true,
-            false => incarnation.collect(upto, whole) || incarnation.expires_later(now_ms),
+    /// write. Offers stay until [`Key::collect_offers`].
+    ///
+    /// Returns what was dropped, apart from the expired incarnations.
+    pub fn collect(
+        &mut self,
+        now_ms: u64,
+        due: impl Into<Due>,
+        is_whole: impl Fn(Tag) -> bool,
+        ended: &[Tag],
+    ) -> Dropped {
+        let (due, mut parts) = (due.into(), Dropped::default().0);
+        self.incarnations.retain(|it| {
+            if it.is_past(now_ms) {
+                return !ended.contains(&it.deadline.tag());
+            } else if it.is_offer() {
+                return true;
+            }
+            let (start, whole) = (parts.len(), is_whole(it.id));
+            for (kind, members) in it.collections.each() {
+                let names = Some(members.due_names(due)).filter(|names| !names.is_empty());
+                parts.extend(names.map(|names| (it.id, DroppedPart::Members(kind, names))));
+            }
+            if whole && it.tombstones_hash() != 0 {
+                parts.push((it.id, DroppedPart::Resets));
+            }
+            let stays = it.collect(due, whole) || it.expires_later(now_ms);
+            if !stays {
+                parts.truncate(start);
+                parts.push((it.id, DroppedPart::Incarnation));
+            }
+            stays
         });
+        Dropped(parts)
     }
 
     /// Drops all tombstones from a state of which no peer has received anything yet. Its overlay
@@ -81,8 +122,9 @@ impl Key {
     /// a log.
     pub fn collect_all(&mut self, now_ms: u64) {
         let upto = GcEpoch(u32::MAX);
-        self.incarnations
-            .retain(|incarnation| !incarnation.is_past(now_ms) && incarnation.collect(upto, true));
+        self.incarnations.retain(|incarnation| {
+            !incarnation.is_past(now_ms) && incarnation.collect(upto.into(), true)
+        });
         self.incarnations.iter_mut().for_each(|incarnation| incarnation.counter.flatten());
     }
 }

@@ -3,6 +3,7 @@
 mod archive;
 mod collect;
 mod delta;
+mod dropped;
 mod external;
 mod fingerprint;
 mod late_creation;
@@ -17,6 +18,7 @@ mod tombstones;
 mod undelivered;
 mod wire;
 
+pub use dropped::Dropped;
 pub use external::ExternalWrite;
 pub use offers::Adoption;
 pub use shapes::{DecodedState, Delta, KeyDelta};

@@ -5,6 +5,7 @@
 //! value and no deadline *adopts* the deadline of an offer, or of another incarnation.
 
 use super::Key;
+use super::dropped::{Dropped, DroppedPart};
 use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
 use crate::{DeadlineRegister, Incarnation, Write};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
@@ -107,9 +108,20 @@ impl Key {
         offers.filter_map(|offer| offer.deadline.at_ms()).max()
     }
 
-    /// Whether the key has an offer that has not expired.
-    pub fn has_offers(&self, now_ms: u64) -> bool {
-        self.incarnations.iter().any(|it| it.is_offer() && !it.is_past(now_ms))
+    /// Like [`Key::drop_old_offers`], for the offers whose ids `may_drop` accepts. Returns whether
+    /// any of these is left and has not expired.
+    pub fn collect_offers(
+        &mut self,
+        (from_ms, now_ms): (u64, u64),
+        may_drop: impl Fn(Tag) -> bool,
+        dropped: &mut Dropped,
+    ) -> bool {
+        self.incarnations.retain(|it| {
+            let goes = it.is_old_offer(from_ms) && may_drop(it.id);
+            dropped.0.extend(goes.then_some((it.id, DroppedPart::Incarnation)));
+            !goes
+        });
+        self.offers_mut(now_ms).any(|offer| may_drop(offer.id))
     }
 
     /// Drops the offers that no key which is created from `from_ms` on can adopt.

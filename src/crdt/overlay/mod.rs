@@ -283,9 +283,13 @@ impl<C: OverlayCells> Overlay<C> {
     pub(crate) fn heap_bytes(&self) -> usize {
         size_of::<Overlay<C>>()
             + self.visible.heap_bytes()
-            + self.unstable.len() * size_of::<(C::Key, UnstableCell)>()
+            + self.unstable_bytes()
             + self.unsent_changes.heap_bytes()
             + self.stamps().into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
+    }
+
+    pub(crate) fn unstable_bytes(&self) -> usize {
+        self.unstable.len() * size_of::<(C::Key, UnstableCell)>()
     }
 
     /// The latest stamp of each writer's cells, unless the reset vector covers it.

@@ -122,6 +122,8 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("keys_waiting", "headcount_cluster_keys_waiting", "Changed keys that are not in a batch yet."),
     gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Keys that are still to be compared with the others, after they had removed this node."),
     gauge("tombstones_waiting", "headcount_cluster_tombstones", "Keys with deletions that not all members have confirmed."),
+    gauge("garbage_bytes", "headcount_cluster_garbage_bytes", "Deleted and expired data that waits for members."),
+    gauge("garbage_bounded", "headcount_cluster_garbage_bounded", "1 if nothing of new keys is kept for absent members."),
     counter("full_resyncs", "headcount_cluster_full_resyncs_total", "Times that the node has fetched the whole state."),
     counter("sync_rounds", "headcount_cluster_sync_rounds_total", "Comparisons with peers."),
     counter("keys_pulled", "headcount_cluster_keys_pulled_total", "Keys that were fetched after a comparison."),

@@ -7,7 +7,8 @@ use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::users::DigestCache;
 use super::{
-    Problem, away, conflicts, disk, groups, key_counts, memory, peers, recording, service, settings,
+    Problem, away, conflicts, disk, garbage, groups, key_counts, memory, peers, recording, service,
+    settings,
 };
 use crate::Node;
 use headcount_acl::Catalog;
@@ -153,8 +154,10 @@ impl BoardState {
             .concat(),
         );
         problems.iter_mut().for_each(|problem| problem.is_own = true);
-        problems
-            .extend(find(&[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS].concat()));
+        problems.extend(find(
+            &[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS, garbage::CHECKS]
+                .concat(),
+        ));
         problems.extend(find(settings::CHECKS));
         self.since_ms.retain(|kind, _| problems.iter().any(|problem| problem.kind == *kind));
         for problem in &mut problems {

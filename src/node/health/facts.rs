@@ -145,7 +145,7 @@ impl Facts {
             clients: node.clients.len(),
             certificate_expires_s: node.tls.contexts().and_then(|contexts| contexts.expires_s),
             used_bytes: allocator::used_bytes(),
-            uncounted_bytes: node.log_buffer_bytes(),
+            uncounted_bytes: node.uncounted_bytes(),
             resident_bytes: allocator::resident_bytes(),
             system_bytes: system::total_memory_bytes(),
             has_disk: disk.is_some(),

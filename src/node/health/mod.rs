@@ -14,6 +14,7 @@ mod compat;
 mod conflicts;
 mod disk;
 mod facts;
+mod garbage;
 mod groups;
 mod key_counts;
 mod memory;

@@ -12,7 +12,7 @@ const REVIVED_MAX: usize = 10_000;
 /// Maximum number of keys for which a round remembers that it has sent their tombstones.
 const SENT_MAX: usize = 65_536;
 /// Maximum number of keys that one answer looks at, even if it leaves all of them out.
-const SCAN_MAX: usize = 65_536;
+const SCAN_MAX: usize = 16_384;
 
 /// The tombstones and the revived keys of a round, on the node that answers.
 #[derive(Debug, Default)]
@@ -52,19 +52,25 @@ impl RoundTombstones {
         let (mut at, count) = (from as usize, self.count());
         let dead = self.listed.iter().flat_map(|keys| keys.iter()).skip(at);
         let revived = self.revived.iter().skip(at.saturating_sub(count - self.revived.len()));
-        let revived = revived.map(|(db, name)| (*db, name, true));
-        let keys = dead.map(|key| (key.db, &key.name, false)).chain(revived);
-        for (db, name, is_revived) in keys.take(SCAN_MAX) {
+        let revived = revived.map(|(db, name)| (*db, [name.clone()].into(), true));
+        let keyspace = answer.known.keyspace;
+        let keys = dead.map(|key| (key.db, keyspace.names_of(*key), false)).chain(revived);
+        let mut previous = None;
+        for (db, names, is_revived) in keys.take(SCAN_MAX) {
             if answer.is_full() {
                 break;
             }
             at += 1;
-            let (key, is_needed) = ((db, name.clone()), answer.known.is_needed(db, key_slot(name)));
-            if is_needed && is_revived {
-                answer.add_whole(db, name);
-            } else if is_needed && !self.sent.contains(&key) {
-                self.sent.extend((self.sent.len() < SENT_MAX).then_some(key));
-                answer.add_tombstones(db, name);
+            for name in &names {
+                let (key, is_needed) =
+                    ((db, name.clone()), answer.known.is_needed(db, key_slot(name)));
+                let is_repeated = previous.replace(key.clone()).is_some_and(|it| it == key);
+                if is_needed && is_revived {
+                    answer.add_whole(db, name);
+                } else if is_needed && !is_repeated && !self.sent.contains(&key) {
+                    self.sent.extend((self.sent.len() < SENT_MAX).then_some(key));
+                    answer.add_tombstones(db, name);
+                }
             }
         }
         ScanProgress { items: at as u64, is_done: at >= count }

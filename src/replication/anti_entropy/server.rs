@@ -309,9 +309,8 @@ mod tests {
             keyspace.open(key, Mode::Exclusive, ms).add(key, 1).expect("a counter");
             assert!(keyspace.open(key, Mode::Exclusive, ms).delete(key));
             keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
-            let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
             let (may, now) = (VersionVector::from([(me, ms)]), Now::new(ms, ms));
-            state.collector.close(gc_epoch, keys, (&may, &may), true, now);
+            state.collector.close_at_once(&keyspace, (&may, &may), now);
         }
         let mut server = SyncServer::default();
         let mut ask =

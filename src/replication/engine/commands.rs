@@ -196,6 +196,7 @@ impl ReplicationEngine {
             view_agreed: self.reports().agreed(),
             stream_batches: batch_log.last(),
             window_bytes: batch_log.bytes() as u64,
+            garbage: self.garbage_status(),
             keys_in_doubt: self.rejoining.waiting() as u64,
             full_resyncs: counts.full_resyncs,
             sync_rounds: counts.rounds,
@@ -244,7 +245,7 @@ impl ReplicationEngine {
             }
         };
         let as_of = |seq| match field {
-            None => batch_log.as_of(db, name, seq),
+            None => batch_log.as_of(db, name, &own, seq),
             Some(field) => batch_log.field_as_of(&(db, Name::from_slice(name)), field, &own, seq),
         };
         let unconfirmed = |node, peer| match as_of(self.lacks_none_upto(node, peer)) {

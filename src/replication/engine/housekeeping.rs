@@ -3,27 +3,26 @@
 
 use super::ticks::HOUSEKEEPING_MS;
 use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
+use crate::absence;
 use crate::caller::Now;
-use crate::garbage::Confirmations;
+use crate::outbound::WindowLimits;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
 use headcount_store::Keyspace;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 impl ReplicationEngine {
     pub(super) fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_under_back_pressure() {
-            self.close_gc_epoch(keyspace, now);
-        }
+        self.begin_closing(keyspace, now);
+        self.go_on_closing(keyspace, now);
         self.peers.values_mut().for_each(|peer| peer.note_caught_up(self.versions.holds()));
         self.close_ended_gaps(now);
         self.review_epochs();
         self.moves.check_for_foreign_keys(keyspace);
-        if self.moves.allows_collection(&self.move_facts()) && self.rejoining.waiting() == 0 {
-            self.collect(keyspace, now);
-        }
-        self.trim_batch_log();
+        self.collect(keyspace, now);
+        self.trim_batch_log(keyspace);
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
@@ -31,6 +30,7 @@ impl ReplicationEngine {
         self.merge_undelivered(keyspace, now);
         self.delete_archives(keyspace, now);
         self.remove_missing(now);
+        self.review_absence(keyspace, now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms(), now) {
             self.open_after_stall();
         }
@@ -54,71 +54,12 @@ impl ReplicationEngine {
             let group = peers.iter_mut().filter(|(node, _)| is_in_my_group(**node));
             group.for_each(|(_, peer)| peer.sync.request_round());
         } else {
-            let (holds, settings) = (versions.holds(), identity.settings());
-            peers.plan_round(holds, is_in_my_group, settings, (HOUSEKEEPING_MS, now));
-        }
-    }
-
-    /// Closes the current GC epoch. The drain puts all of its tombstones into the batch log, so the
-    /// upper bound `may` that is kept with the GC epoch covers them.
-    pub(super) fn close_gc_epoch(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.collector.follow_clock(keyspace, now) > self.settings().clock_slack_ms() {
-            // Limits leave no tombstones, so only peers have what has ended here too early.
-            self.peers.compare_with_all();
-        }
-        // Peers wait until everything that has expired by now is causally stable here, so the GC
-        // epoch has to list all of it. During CLIENT PAUSE it cannot.
-        let is_swept = keyspace.expire_all(now.wall_ms);
-        let (gc_epoch, keys) = keyspace.close_gc_epoch(now.wall_ms);
-        self.drain(keyspace, now);
-        if keyspace.take_deleted_in(gc_epoch) {
-            self.collector.record().note(gc_epoch, self.versions.may());
-        }
-        self.collector.close(
-            gc_epoch,
-            keys,
-            (self.versions.holds(), self.versions.may()),
-            is_swept,
-            now,
-        );
-    }
-
-    /// Drops the garbage that all members have confirmed.
-    fn collect(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.view.others().next().is_none() && self.collector.has_garbage() {
-            // By R4, nodes that join later must not get batches with data that is about to be
-            // collected.
-            self.outbound.note_sent(self.outbound.batch_log().last());
-        }
-        let ReplicationEngine { identity, versions, view, peers, journal, .. } = self;
-        let reports = VersionReports { identity, versions, view, peers };
-        let is_durably_stable = |may: &VersionVector, swept_ms| {
-            journal.as_ref().is_none_or(|journal| journal.is_durably_stable(may, swept_ms))
-        };
-        let grace_ms = identity.settings().grace_ms;
-        let ended = self.collector.advance(keyspace, &reports, is_durably_stable, grace_ms, now);
-        if let Some(journal) = journal {
-            ended.iter().for_each(|ended| journal.ended(ended, now.wall_ms));
-        }
-    }
-
-    /// Deletes this node's archive of tombstones once it has rejoined, and those of removed nodes
-    /// if clients need the memory.
-    fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
-        if self.rejoining.unreplicated().is_empty() {
-            keyspace.delete_archive(self.settings().node, now.wall_ms);
-        }
-        if !keyspace.is_memory_full() {
-            return;
-        }
-        for node in self.reports().partly_delivered() {
-            if keyspace.delete_archive(node, now.wall_ms) {
-                tracing::warn!(
-                    "Dropped the tombstones that were kept for the removed node {node:08x}, \
-                     because memory is full. If it returns, deleted writes of it may come back. To \
-                     rule that out, start it with an empty `dir`, which loses what only it has"
-                );
+            let (holds, mut settings) = (versions.holds(), Cow::Borrowed(identity.settings()));
+            if self.absence.has_fence() {
+                // Scrubbing would send the garbage that waits for the absent members each time.
+                settings.to_mut().scrub_interval_ms = u64::MAX;
             }
+            peers.plan_round(holds, is_in_my_group, &settings, (HOUSEKEEPING_MS, now));
         }
     }
 
@@ -155,7 +96,7 @@ impl ReplicationEngine {
     }
 
     /// Drops the batches that all members have, and the oldest ones beyond the window.
-    pub(super) fn trim_batch_log(&mut self) {
+    pub(super) fn trim_batch_log(&mut self, keyspace: &Keyspace) {
         let me = self.me();
         let mut possible_ends = Vec::new();
         for entry in self.view.others() {
@@ -175,7 +116,31 @@ impl ReplicationEngine {
         }
         let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
         let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
-        self.outbound.trim(&possible_ends, all_hold, self.identity.settings());
+        let (settings, memory) = (self.identity.settings(), keyspace.memory.get());
+        let limits = WindowLimits {
+            bytes: absence::window_bytes(settings, memory),
+            useless_upto: self.useless_upto(),
+            thinned_from_bytes: absence::budget_bytes(settings, memory) / 8,
+            notes: settings.notes_max,
+        };
+        self.outbound.trim(&possible_ends, all_hold, limits);
+        self.progress.set_window_bytes(self.outbound.batch_log().bytes());
+    }
+
+    /// The last batch that only such members lack as will not be sent it, because they have to
+    /// fetch states anyway.
+    fn useless_upto(&self) -> u64 {
+        let (me, batch_log) = (self.me(), self.outbound.batch_log());
+        let of = |node: u32| {
+            let Some(peer) = self.peers.get(&node) else { return 0 };
+            let [held, sent] = peer.possible_ends(me);
+            let has_missed = *sent.end().max(held.end()) < batch_log.last_overflowed();
+            match self.is_fenced_off(node) || has_missed && !peer.is_connected() {
+                true => batch_log.last(),
+                false => *held.start().min(sent.start()),
+            }
+        };
+        self.view.others().map(|entry| of(entry.node)).min().unwrap_or(0)
     }
 
     /// Removes members that have been away for longer than `node-forget-after`, and those at whose

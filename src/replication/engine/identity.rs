@@ -141,6 +141,7 @@ impl ReplicationEngine {
                 );
                 self.drain(keyspace, now);
                 self.drop_slots(keyspace, &slot_map.stale_slots(&self.settings().group));
+                self.end_side();
                 self.close_gc_epoch(keyspace, now);
                 self.collector.doubt_confirmations();
                 self.identity.renew_incarnation(latest);
@@ -194,6 +195,7 @@ impl ReplicationEngine {
         latest: u64,
         now: Now,
     ) {
+        self.end_side();
         let mut new = Replica { node, ..self.me() };
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();

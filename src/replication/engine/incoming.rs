@@ -132,6 +132,10 @@ impl ReplicationEngine {
     /// Computes some stale fingerprints if messages wait for them, and handles these messages once
     /// none is left.
     pub(super) fn receive_deferred_roots(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.collector.is_relisting() {
+            // The round would have to finish that in one step.
+            return;
+        }
         for (node, link, message) in self.deferred_roots.step(keyspace) {
             if self.peers.get(&node).is_some_and(|peer| peer.link_in() == Some(link)) {
                 self.receive_message(keyspace, node, message, now);
@@ -143,7 +147,9 @@ impl ReplicationEngine {
     }
 
     fn note_heard(&mut self, link: LinkId, now: Now) -> Result<(u32, Replica), InputFault> {
-        self.peers.heard(link, true, now).ok_or(InputFault::Superseded)
+        let (node, sender) = self.peers.heard(link, true, now).ok_or(InputFault::Superseded)?;
+        self.end_side_without(node);
+        Ok((node, sender))
     }
 
     #[inline(never)] // benches/instructions counts the calls of this function.
@@ -332,6 +338,7 @@ impl ReplicationEngine {
     }
 
     fn receive_view(&mut self, node: u32, entries: &[ViewEntry], now: Now) {
+        self.note_visit(node, now);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let met = std::mem::take(&mut peer.met);
         let is_first = !std::mem::replace(&mut peer.has_sent_view, true);
@@ -357,6 +364,7 @@ impl ReplicationEngine {
                 self.versions.learn_end(*batch_log, *held);
             }
         }
+        self.note_ended_fences(node, &report);
         let (me, collected) = (self.me(), report.collected.clone());
         let has_all = self.versions.has_all_from(node, &report.holds);
         if let Some(peer) = self.peers.get_mut(&node) {

@@ -75,6 +75,7 @@ impl ReplicationEngine {
             return Err(PeerRefusal::Superseded);
         }
         self.meet_peer(&peer, now);
+        self.note_visit(peer.node, now);
         self.journal.iter_mut().for_each(Journal::note_admitted);
         let delivered = resume.delivered.min(self.outbound.batch_log().last());
         // The notice goes first (see `compat::WITHOUT_NOTICE`).
@@ -140,6 +141,8 @@ impl ReplicationEngine {
         self.not_reached(address, now);
         match refusal {
             Some(PeerRefusal::Myself) => self.peers.remove_address(address),
+            // The peers run, so this node need not serve its old data.
+            Some(PeerRefusal::OnProbation) => self.gate.note_progress(now.mono_ms),
             Some(PeerRefusal::Outdated) => self.mark_outdated(address, now),
             Some(PeerRefusal::Removed(refusal)) => {
                 self.rejoin_if_possible(keyspace, address, &refusal, &[], now);
@@ -235,6 +238,9 @@ impl ReplicationEngine {
         if let Some(known) = self.peers.get_mut(&peer.node) {
             known.check_duplicate(peer.boot_id, now)?;
         }
+        if self.keeps_out(peer) {
+            return Err(PeerRefusal::OnProbation);
+        }
         rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
             // This node is still fetching its data, so it may just not have reached the members
             // that seem to be away.
@@ -298,6 +304,7 @@ impl ReplicationEngine {
             return;
         }
         self.ticks.wake_soon();
+        self.check_side(now);
         let Some(after) = self.view.get(node) else { return };
         self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
         if after.removed > before.map_or(0, |before| before.removed) {

@@ -14,10 +14,12 @@
 //! disk would also wait for the peer thread, which may be busy with a large merge. On a node
 //! without peers, the disk thread also ticks the engine.
 
+mod absence;
 mod atomic_writes;
 mod catching_up;
 mod commands;
 mod disk;
+mod garbage;
 mod held_frames;
 mod housekeeping;
 mod identity;
@@ -33,6 +35,7 @@ mod rules;
 mod survivors;
 mod ticks;
 
+use super::absence::{Absence, Side, window_bytes};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
 use super::capabilities::{Capabilities, Capability};
@@ -88,6 +91,7 @@ pub struct ReplicationEngine {
     deferred_roots: DeferredRoots,
     second_round: SecondRound,
     collector: Collector,
+    absence: Absence,
     /// When this node's group started without any data; `None` if the group may have earlier data.
     empty_start: Option<EmptyStart>,
     rejoining: Rejoining,
@@ -153,6 +157,7 @@ impl ReplicationEngine {
             deferred_roots: DeferredRoots::default(),
             second_round: SecondRound::default(),
             collector: Collector::default(),
+            absence: Absence::default(),
             empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
             rejoining: Rejoining::default(),
             journal: None,
@@ -239,15 +244,22 @@ impl ReplicationEngine {
             self.outbound.request_acks();
         }
         if self.outbound.batch_log().is_freeing() {
-            self.trim_batch_log();
+            self.trim_batch_log(keyspace);
         }
         self.skip_backlogs(keyspace, now);
         self.release_frames(keyspace, now);
         self.receive_deferred_roots(keyspace, now);
         self.peers.advance_rounds(keyspace, now);
+        self.check_side(now);
         if self.ticks.take_housekeeping(now) {
             self.run_housekeeping(keyspace, now);
+        } else {
+            self.go_on_closing(keyspace, now);
+            if self.collector.is_collecting() {
+                self.collect(keyspace, now);
+            }
         }
+        self.build_fence(keyspace, now);
         self.is_archiving = keyspace.write_archives(now.wall_ms);
         self.begin_round(now);
         self.review_gate(now);
@@ -299,6 +311,9 @@ impl ReplicationEngine {
             || self.succession.is_bidding()
             || self.has_rounds()
             || self.is_archiving
+            || self.collector.is_closing()
+            || self.collector.is_collecting()
+            || self.absence.side.as_ref().is_some_and(Side::is_scanning)
             || self.outbound.batch_log().is_freeing()
             || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()
@@ -380,9 +395,9 @@ impl ReplicationEngine {
         self.versions.expect(&merged);
         self.outbound.finish_drain(drain);
         // A node without peers need not keep batches for anybody.
-        let window_bytes = self.settings().window_bytes;
+        let window_bytes = window_bytes(self.settings(), keyspace.memory.get());
         if !keyspace.has_peers() || self.outbound.batch_log().bytes() > window_bytes {
-            self.trim_batch_log();
+            self.trim_batch_log(keyspace);
         }
     }
 
@@ -402,6 +417,7 @@ impl ReplicationEngine {
             self.outbound.free_buffers();
         }
         self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
+        self.progress.set_window_bytes(self.outbound.batch_log().bytes());
         // The journal may also have grown by batches of peers.
         self.progress.set_journal_bytes(self.journal_bytes() as u64);
     }

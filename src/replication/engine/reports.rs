@@ -1,13 +1,14 @@
 //! What every tick reports to peers, and publishes to this node's commands.
 
 use super::ReplicationEngine;
+use crate::absence::Side;
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
 use crate::peers::PeerState;
 use crate::progress::Confirmed;
 use crate::wire::message::{
-    ControlMessage, EmptyStart, MoveProgress, TrailingField, VersionReport,
+    ControlMessage, EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport,
 };
 use crate::wire::{VersionVector, vector};
 use headcount_store::Keyspace;
@@ -34,6 +35,7 @@ struct Standing {
     is_searching: bool,
     is_copying: bool,
     is_serving: bool,
+    side: Option<SideReport>,
 }
 
 impl ReplicationEngine {
@@ -46,6 +48,7 @@ impl ReplicationEngine {
 
     /// Sends the heartbeats, acknowledgements and version reports that are due.
     pub(super) fn send_acks(&mut self, now: Now) {
+        self.check_side(now);
         let standing = Standing {
             view: self.view.hash(),
             met: self.peers.met(),
@@ -54,6 +57,7 @@ impl ReplicationEngine {
             is_searching: self.is_searching(),
             is_copying: self.moves.is_copying(&self.move_facts()),
             is_serving: self.gate.is_open(),
+            side: self.absence.side.as_ref().map(Side::report),
         };
         if self.reported.standing != standing {
             self.reported.standing = standing;
@@ -163,6 +167,8 @@ impl ReplicationEngine {
             })),
             is_searching: TrailingField(self.is_searching()),
             is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
+            side: TrailingField(self.absence.side.as_ref().map(Side::report)),
+            ended_fences: TrailingField(self.absence.ended_fences),
         }
     }
 

@@ -138,6 +138,9 @@ impl GcRecord {
         let mut inner = self.0.lock();
         let mut upto = inner.gc_epochs.back().map(|(_, may)| may.clone()).unwrap_or_default();
         join(&mut upto, may);
+        if inner.gc_epochs.back().is_some_and(|(last, _)| *last == gc_epoch) {
+            inner.gc_epochs.pop_back();
+        }
         inner.gc_epochs.push_back((gc_epoch, upto));
         if inner.gc_epochs.len() > GC_EPOCHS_MAX {
             inner.gc_epochs.pop_front();

@@ -13,50 +13,24 @@
 //! from then on, an incarnation with that id and another deadline is known to be new. The
 //! incarnation is dropped when it is causally stable on all members.
 
+use super::closing::{Closing, ListedGcEpoch};
 use super::collected::GcRecord;
+use super::gc_epoch::{ClosedGcEpoch, GarbageMarks, GcPhase, Pass, SharedTombstones};
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
-use crate::wire::vector::{covers, join};
-use headcount_base::assert_rule;
-use headcount_crdt::GcEpoch;
-use headcount_store::{KeyTombstones, Keyspace};
+use crate::wire::vector::covers;
+use headcount_base::Name;
+use headcount_crdt::{Dropped, GcEpoch};
+use headcount_store::{ExpiredKey, Keyspace, OldNames};
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// The keys with tombstones of one GC epoch, shared with anti-entropy rounds.
-pub(crate) type SharedTombstones = Arc<Vec<KeyTombstones>>;
-
-/// How far the collection of a GC epoch has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum GcPhase {
-    /// The keys wait until all members have confirmed the deletions.
-    Noted,
-    /// The tombstones are dropped, and only keys with expired incarnations are left.
-    Confirmed,
-    /// The expired incarnations are causally stable here, and wait until they are on all members.
-    Stable,
-}
-
-/// A closed GC epoch, with the keys in which something is left to collect.
-#[derive(Clone, Debug)]
-struct ClosedGcEpoch {
-    gc_epoch: GcEpoch,
-    may: VersionVector,
-    /// What this node held when the epoch was closed. It cannot declare incarnations of later
-    /// batches causally stable.
-    holds: VersionVector,
-    closed: Now,
-    /// Whether everything that had expired when the GC epoch was closed is recorded in it or in an
-    /// earlier one.
-    is_swept: bool,
-    /// Whether a peer may lack these tombstones although it holds `may`.
-    is_doubted: bool,
-    /// Whether an anti-entropy round waits until this GC epoch is collected.
-    is_watched: bool,
-    keys: SharedTombstones,
-    phase: GcPhase,
-}
+/// After so many steps in a row, each does once more what the first did, up to [`URGENCY_MAX`]
+/// times. So the collector overtakes clients that keep deleting.
+const STEPS_PER_URGENCY: usize = 64;
+const URGENCY_MAX: usize = 4;
 
 /// Maximum number of GC epochs that wait for confirmation; beyond it, neighbours are joined. While
 /// a member is away the same keys may be deleted in every GC epoch, so separate ones would grow
@@ -68,6 +42,10 @@ const COMMAND_MS: u64 = 100;
 
 /// What the other members have confirmed.
 pub(crate) trait Confirmations {
+    /// The part of an upper bound that has to be confirmed.
+    fn needed<'v>(&self, may: &'v VersionVector) -> Cow<'v, VersionVector> {
+        Cow::Borrowed(may)
+    }
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
     fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool;
@@ -84,12 +62,13 @@ pub(crate) trait Confirmations {
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
 }
 
-/// A step that the collector has taken with expired incarnations. Replaying merges would not repeat
-/// it, so the journal has to record it.
+/// A step that the collector has taken. Replaying merges would not repeat it, so the journal has to
+/// record it.
 #[derive(Debug)]
-pub(crate) enum IncarnationStep {
-    Stable(SharedTombstones),
-    Dropped(SharedTombstones),
+pub(crate) enum CollectorStep {
+    Collected(Vec<(u16, Name, Dropped)>),
+    Stable(Vec<ExpiredKey>),
+    Dropped(Vec<ExpiredKey>),
 }
 
 /// The garbage collector, with the GC epochs that are not fully collected yet, oldest first.
@@ -108,6 +87,15 @@ pub(crate) struct Collector {
     holds_drops: bool,
     /// The Unix time at which the last GC epoch was closed.
     closed_ms: u64,
+    closing: Closing,
+    /// While a fence stands, the names whose garbage stays. No list names that garbage.
+    old: Option<OldNames>,
+    /// The marks of the garbage that no closed GC epoch lists.
+    unlisted: GarbageMarks,
+    /// Whether the last step has left confirmed garbage.
+    is_collecting: bool,
+    /// The number of steps since the collector last had nothing left to do.
+    busy_steps: usize,
 }
 
 impl Collector {
@@ -130,24 +118,78 @@ impl Collector {
 
     /// Whether any GC epoch waits to be collected.
     pub(crate) fn has_garbage(&self) -> bool {
-        !self.gc_epochs.is_empty()
+        !self.gc_epochs.is_empty() || self.is_closing()
+    }
+
+    pub(crate) fn is_closing(&self) -> bool {
+        !matches!(self.closing, Closing::NotDue)
+    }
+
+    /// Whether the garbage that has waited behind a fence is being listed again.
+    pub(crate) fn is_relisting(&self) -> bool {
+        self.old.is_none() && self.unlisted.since_ms.is_some()
+    }
+
+    pub(crate) fn is_collecting(&self) -> bool {
+        self.is_collecting
+    }
+
+    /// Leaves the rest of the confirmed garbage to the next housekeeping.
+    pub(crate) fn pause(&mut self) {
+        self.is_collecting = false;
+    }
+
+    /// The factor by which the next step should exceed the usual one.
+    pub(crate) fn urgency(&self) -> usize {
+        (1 + self.busy_steps / STEPS_PER_URGENCY).min(URGENCY_MAX)
+    }
+
+    /// Since when the oldest garbage has waited (monotonic ms).
+    pub(crate) fn since_ms(&self) -> Option<u64> {
+        self.unlisted.since_ms.or_else(|| self.gc_epochs.front()?.marks.since_ms)
+    }
+
+    /// When the oldest unconfirmed GC epoch was closed (monotonic ms), and its upper bound.
+    pub(crate) fn oldest_unconfirmed(&self) -> Option<(u64, &VersionVector)> {
+        let oldest = self.gc_epochs.iter().find(|it| it.phase == GcPhase::Noted)?;
+        Some((oldest.closed.mono_ms, &oldest.may))
+    }
+
+    /// Collects only the garbage of other names than the `old` ones from now on.
+    pub(crate) fn begin_fence(&mut self, old: OldNames, now: Now) {
+        self.unlisted.since_ms.get_or_insert(now.mono_ms);
+        self.gc_epochs.iter().for_each(|closed| self.unlisted.join(closed.marks));
+        self.old = Some(old);
+        self.withdraw_stable();
+    }
+
+    /// Makes all garbage that is left wait for all members again.
+    pub(crate) fn end_fence(&mut self) {
+        self.gc_epochs.clear();
+        (self.old, self.closing, self.is_collecting) = (None, Closing::Discarded, false);
+        self.withdraw_stable();
+    }
+
+    pub(crate) fn old_names_bytes(&self) -> usize {
+        self.old.as_ref().map_or(0, OldNames::heap_bytes)
     }
 
     /// Makes every round send the current tombstones, whatever the peer claims to hold. Members
     /// close the gaps in a removed node's batch logs, and then confirm batches that they never
     /// received.
     pub(crate) fn doubt_confirmations(&mut self) {
-        self.gc_epochs.iter_mut().for_each(|closed| closed.is_doubted = true);
+        self.gc_epochs.iter_mut().for_each(|closed| closed.marks.is_doubted = true);
     }
 
     /// Begins to watch the GC epochs that wait now.
     pub(crate) fn watch_garbage(&mut self) {
-        self.gc_epochs.iter_mut().for_each(|closed| closed.is_watched = true);
+        self.gc_epochs.iter_mut().for_each(|closed| closed.marks.is_watched = true);
+        self.unlisted.is_watched |= self.is_closing();
     }
 
     /// Whether a GC epoch that waited at [`Collector::watch_garbage`] is not fully collected yet.
     pub(crate) fn has_watched_garbage(&self) -> bool {
-        self.gc_epochs.iter().any(|closed| closed.is_watched)
+        self.unlisted.is_watched || self.gc_epochs.iter().any(|closed| closed.marks.is_watched)
     }
 
     /// Suspends or resumes the dropping of tombstones.
@@ -163,47 +205,55 @@ impl Collector {
     /// Brings back what has expired too early, if the clock was set back since the last GC epoch.
     /// Returns by how many milliseconds at least it was.
     pub(crate) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) -> u64 {
-        for epoch in &mut self.gc_epochs {
-            if epoch.closed.wall_ms > now.wall_ms && epoch.phase != GcPhase::Stable {
-                epoch.keys = Arc::new(keyspace.restore_unexpired(&epoch.keys, now.wall_ms));
-                epoch.closed.wall_ms = now.wall_ms;
-            }
-        }
+        self.gc_epochs.iter_mut().for_each(|closed| closed.follow_clock(keyspace, now));
         self.closed_ms.saturating_sub(now.wall_ms)
     }
 
-    /// Adds a closed GC epoch. The upper bound `may` covers all of its tombstones. `is_swept` means
-    /// that everything that has expired by `now` is recorded; otherwise the GC epoch is not
-    /// announced as causally stable, because a peer could drop an expired incarnation that is still
-    /// in use here.
+    /// Begins to close the current GC epoch, unless the last one is still being closed.
+    pub(crate) fn begin_closing(&mut self) {
+        if !self.is_closing() {
+            self.closing = Closing::Relisting;
+            self.busy_steps *= usize::from(self.is_collecting);
+        }
+    }
+
+    /// Lists about `budget` more keys of the GC epoch that is being closed. Once it returns that
+    /// epoch, the caller has to drain the store, and call [`Collector::close`].
+    pub(crate) fn list_some(
+        &mut self,
+        keyspace: &Keyspace,
+        holds: &VersionVector,
+        budget: usize,
+        now: Now,
+    ) -> Option<ListedGcEpoch> {
+        self.busy_steps += 1;
+        self.closing.step(keyspace, holds, budget, now)
+    }
+
+    /// Adds a closed GC epoch. The upper bound `may` covers all of its tombstones. Unless it lists
+    /// all that has expired, it is not announced as causally stable, because a peer could drop an
+    /// expired incarnation that is still in use here.
     pub(crate) fn close(
         &mut self,
-        gc_epoch: GcEpoch,
-        keys: Vec<KeyTombstones>,
+        keyspace: &Keyspace,
+        listed: ListedGcEpoch,
         (holds, may): (&VersionVector, &VersionVector),
-        is_swept: bool,
-        now: Now,
     ) {
-        self.closed_ms = now.wall_ms;
-        if keys.is_empty() {
+        let marks = self.old.is_none().then(|| std::mem::take(&mut self.unlisted));
+        let closed = ClosedGcEpoch::new(listed, (holds, may), marks.unwrap_or_default());
+        if keyspace.take_deleted_in(closed.gc_epoch) {
+            self.record.note(closed.gc_epoch, may);
+        }
+        self.closed_ms = closed.closed.wall_ms;
+        if closed.is_done() {
             // No earlier GC epoch is waiting to become causally stable, so everything that has
             // expired is.
-            if is_swept && self.gc_epochs.iter().all(|closed| closed.phase == GcPhase::Stable) {
-                self.announce(gc_epoch, holds.clone(), now.wall_ms);
+            if closed.is_swept && self.gc_epochs.iter().all(|it| it.phase == GcPhase::Stable) {
+                self.announce(closed.gc_epoch, closed.holds, self.closed_ms);
             }
             return;
         }
-        self.gc_epochs.push_back(ClosedGcEpoch {
-            gc_epoch,
-            may: may.clone(),
-            holds: holds.clone(),
-            closed: now,
-            is_swept,
-            is_doubted: false,
-            is_watched: false,
-            keys: Arc::new(keys),
-            phase: GcPhase::Noted,
-        });
+        self.gc_epochs.push_back(closed);
         while self.gc_epochs.iter().filter(|closed| closed.phase == GcPhase::Noted).count()
             > WAITING_MAX
         {
@@ -215,18 +265,15 @@ impl Collector {
     fn join_smallest(&mut self) {
         let noted = self.gc_epochs.iter().position(|closed| closed.phase == GcPhase::Noted);
         let pairs = noted.unwrap_or(0)..self.gc_epochs.len().saturating_sub(1);
-        let keys = |at: usize| self.gc_epochs.get(at).map_or(0, |closed| closed.keys.len());
+        let keys = |at: usize| self.gc_epochs.get(at).map_or(0, ClosedGcEpoch::len);
         let Some(at) = pairs.min_by_key(|at| keys(*at) + keys(at + 1)) else { return };
         let Some(older) = self.gc_epochs.remove(at) else { return };
         let Some(newer) = self.gc_epochs.get_mut(at) else { return };
-        join(&mut newer.may, &older.may);
-        newer.is_doubted |= older.is_doubted;
-        newer.is_watched |= older.is_watched;
-        newer.keys = Arc::new(KeyTombstones::join(&older.keys, &newer.keys));
+        newer.absorb(&older);
     }
 
-    /// Takes every step that the members' confirmations allow, and returns those that the journal
-    /// has to record, in order. Nothing is collected while a backup is being merged. An expired
+    /// Takes the steps that the members' confirmations allow, for about `budget` keys and members,
+    /// and returns them in order. Nothing is collected while a backup is being merged. An expired
     /// incarnation is kept until `is_durably_stable` says that a crash cannot undo its causal
     /// stability here. That function takes the arguments of [`Confirmations::stable`]. If a member
     /// does not report its time, the incarnation is kept for `grace_ms`, longer than clocks differ.
@@ -236,31 +283,37 @@ impl Collector {
         keyspace: &Keyspace,
         members: &impl Confirmations,
         is_durably_stable: impl Fn(&VersionVector, u64) -> bool,
-        grace_ms: u64,
+        (budget, grace_ms): (usize, u64),
         now: Now,
-    ) -> Vec<IncarnationStep> {
-        let mut steps = Vec::new();
+    ) -> Vec<CollectorStep> {
         if self.record.is_merging(now) {
-            return steps;
+            self.pause();
+            return Vec::new();
         }
         let is_timed = members.reports().flatten().all(|report| report.passed_ms.0.is_some());
         let grace_ms = if is_timed { 0 } else { grace_ms };
+        let mut pass =
+            Pass { keyspace, members, old: self.old.as_ref(), now, budget, steps: Vec::new() };
         for closed in &mut self.gc_epochs {
-            if closed.phase == GcPhase::Noted && !self.holds_drops {
-                closed.collect(keyspace, members, &self.record, now);
+            if closed.phase == GcPhase::Noted && !self.holds_drops && pass.budget > 0 {
+                closed.collect(&mut pass, &self.record);
             }
-            steps.extend(closed.mark_stable(keyspace, members, grace_ms, now));
+            if closed.phase == GcPhase::Confirmed {
+                closed.mark_stable(&mut pass, grace_ms);
+            }
             if closed.phase == GcPhase::Stable
                 && !self.holds_drops
-                && is_durably_stable(&closed.may, closed.closed.wall_ms)
+                && is_durably_stable(&members.needed(&closed.may), closed.closed.wall_ms)
             {
-                steps.extend(closed.drop_incarnations(keyspace, members, now));
+                closed.drop_incarnations(&mut pass);
             }
         }
+        let Pass { budget, steps, .. } = pass;
+        (self.is_collecting, self.busy_steps) = (budget == 0, self.busy_steps + 1);
         // An announcement covers all earlier GC epochs too, so it ends before the first one that is
         // not causally stable.
         let is_stable =
-            |closed: &&ClosedGcEpoch| closed.phase == GcPhase::Stable || closed.keys.is_empty();
+            |closed: &&ClosedGcEpoch| closed.phase == GcPhase::Stable || closed.is_done();
         let stable = self.gc_epochs.iter().take_while(is_stable);
         // A later GC epoch without tombstones may have been announced already, and must stay
         // announced. Otherwise two nodes could wait for each other, each having seen a batch that
@@ -269,7 +322,7 @@ impl Collector {
         if let Some(ClosedGcEpoch { gc_epoch, holds, closed, .. }) = latest {
             self.announce(*gc_epoch, holds.clone(), closed.wall_ms);
         }
-        self.gc_epochs.retain(|closed| !closed.keys.is_empty());
+        self.gc_epochs.retain(|closed| !closed.is_done());
         steps
     }
 
@@ -295,86 +348,31 @@ impl Collector {
         &'a self,
         holds: &'a VersionVector,
     ) -> impl Iterator<Item = &'a SharedTombstones> {
-        let lacking = self.gc_epochs.iter().filter(|it| it.is_doubted || !covers(holds, &it.may));
-        lacking.map(|closed| &closed.keys)
+        let lacking =
+            self.gc_epochs.iter().filter(|it| it.marks.is_doubted || !covers(holds, &it.may));
+        lacking.flat_map(ClosedGcEpoch::chunks)
     }
 }
 
-impl ClosedGcEpoch {
-    fn collect(
+#[cfg(test)]
+impl Collector {
+    /// Closes the current GC epoch of a drained store in one step.
+    pub(crate) fn close_at_once(
         &mut self,
         keyspace: &Keyspace,
-        members: &impl Confirmations,
-        record: &GcRecord,
+        (holds, may): (&VersionVector, &VersionVector),
         now: Now,
     ) {
-        if members.confirmed(&self.may, 0) {
-            assert_rule!(
-                "R3",
-                members.reports().all(|it| it.is_some_and(|it| covers(&it.holds, &self.may))),
-                "tombstones are dropped before every member has reported {:?}",
-                self.may
-            );
-            let (upto, now_ms) = (self.gc_epoch, now.wall_ms);
-            record.note(upto, &self.may);
-            self.keys = Arc::new(keyspace.collect(
-                &self.keys,
-                upto,
-                members.passed_ms().min(now_ms),
-                &members.partly_delivered(),
-                now_ms,
-            ));
-            self.phase = GcPhase::Confirmed;
-        }
-    }
-
-    fn mark_stable(
-        &mut self,
-        keyspace: &Keyspace,
-        members: &impl Confirmations,
-        grace_ms: u64,
-        now: Now,
-    ) -> Option<IncarnationStep> {
-        let grace_over_ms = self.closed.mono_ms.saturating_add(grace_ms);
-        let is_due = self.phase == GcPhase::Confirmed
-            && now.mono_ms >= grace_over_ms
-            && members.passed_ms() >= self.closed.wall_ms
-            && members.confirmed(&self.may, grace_over_ms);
-        is_due.then(|| {
-            keyspace.archive_expired(&self.keys, &members.partly_delivered());
-            keyspace.mark_stable(&self.keys, self.gc_epoch, now.wall_ms);
-            self.phase = GcPhase::Stable;
-            IncarnationStep::Stable(self.keys.clone())
-        })
-    }
-
-    fn is_stable_in(&self, report: &VersionReport) -> bool {
-        report.swept_ms >= self.closed.wall_ms && covers(&report.stable, &self.may)
-    }
-
-    fn drop_incarnations(
-        &mut self,
-        keyspace: &Keyspace,
-        members: &impl Confirmations,
-        now: Now,
-    ) -> Option<IncarnationStep> {
-        members.stable(&self.may, self.closed.wall_ms).then(|| {
-            assert_rule!(
-                "R5",
-                self.phase == GcPhase::Stable
-                    && members.reports().all(|it| it.is_some_and(|it| self.is_stable_in(it))),
-                "expired incarnations are dropped before every member has marked them"
-            );
-            keyspace.drop_stable(&self.keys, now.wall_ms);
-            IncarnationStep::Dropped(std::mem::take(&mut self.keys))
-        })
+        self.begin_closing();
+        let listed = self.list_some(keyspace, holds, usize::MAX, now).expect("the only step");
+        self.close(keyspace, listed, (holds, may));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use headcount_base::{Name, Replica, Stamp, Tag};
+    use headcount_base::Replica;
     use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
     /// Members on which nothing ever becomes causally stable.
@@ -409,14 +407,23 @@ mod tests {
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let mut collector = Collector::default();
-        let name = Name::from_slice(b"expired");
-        let expired = KeyTombstones::new(0, name, [Tag::new(Stamp::at_ms(1), me)]);
-        for (gc_epoch, keys) in [(1, vec![expired]), (2, Vec::new()), (3, Vec::new())] {
+        let key = KeyRef::new(0, b"expired");
+        keyspace.open(key, Mode::Exclusive, 1).set_string(
+            key,
+            b"",
+            headcount_store::Deadline::At(2),
+        );
+        for gc_epoch in 1..=3 {
             let now = Now::new(gc_epoch * 1_000, gc_epoch * 1_000);
             let may = VersionVector::from([(me, gc_epoch)]);
-            collector.close(GcEpoch(gc_epoch as u32), keys, (&may, &may), true, now);
-            let _ =
-                collector.advance(&keyspace, &NeverStable { confirm: true }, |_, _| true, 0, now);
+            collector.close_at_once(&keyspace, (&may, &may), now);
+            let _ = collector.advance(
+                &keyspace,
+                &NeverStable { confirm: true },
+                |_, _| true,
+                (usize::MAX, 0),
+                now,
+            );
             assert_eq!(collector.gc_epochs.len(), 1, "it waits until it is stable on the others");
             assert_eq!(collector.stable(), (&may, now.wall_ms));
         }
@@ -437,15 +444,18 @@ mod tests {
                 assert!(keys.delete(key));
             }
             keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
-            let (gc_epoch, keys) = keyspace.close_gc_epoch(ms);
-            assert_eq!(keys.len(), 2);
             let may = VersionVector::from([(me, ms)]);
-            collector.close(gc_epoch, keys, (&may, &may), true, now);
-            let _ =
-                collector.advance(&keyspace, &NeverStable { confirm: false }, |_, _| true, 0, now);
+            collector.close_at_once(&keyspace, (&may, &may), now);
+            let _ = collector.advance(
+                &keyspace,
+                &NeverStable { confirm: false },
+                |_, _| true,
+                (usize::MAX, 0),
+                now,
+            );
         }
         assert!(collector.gc_epochs.len() <= WAITING_MAX);
-        let keys = collector.gc_epochs.iter().map(|closed| closed.keys.len()).sum::<usize>();
+        let keys = collector.gc_epochs.iter().map(ClosedGcEpoch::len).sum::<usize>();
         assert!((1_001..=1_000 + WAITING_MAX).contains(&keys), "{keys}");
         assert_eq!(collector.gc_epochs.back().map(|closed| closed.may[&me]), Some(1_000));
         let upto: Vec<u64> = collector.gc_epochs.iter().map(|closed| closed.may[&me]).collect();
@@ -461,7 +471,8 @@ mod tests {
         let batch_log = headcount_base::Replica { node: 2, epoch: 1 };
         let [holds, may] = [3, 7].map(|seq| VersionVector::from([(batch_log, seq)]));
         let mut collector = Collector::default();
-        collector.close(GcEpoch(1), Vec::new(), (&holds, &may), true, Now::new(9, 9));
+        let keyspace = Keyspace::new(1, batch_log, ChangeHistory::Replicated, 0);
+        collector.close_at_once(&keyspace, (&holds, &may), Now::new(9, 9));
         assert_eq!(collector.stable(), (&holds, 9));
     }
 }

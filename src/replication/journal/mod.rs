@@ -1,28 +1,30 @@
 //! The journal of a node that keeps its data on disk. It records drained batches, merged batches
-//! and states, the steps in collecting expired key incarnations, and the node's [`ReplicaState`],
+//! and states, the steps of garbage collection, and the node's [`ReplicaState`],
 //! in the order in which they reached the store. Replaying the records repeats the same merges.
 //!
 //! Records are handed to the disk in *record groups*, as in a group commit. The node confirms
 //! nothing to its peers before the record group is durable. docs/design/file-format.md describes
 //! the payloads.
 
+mod collections;
 mod coverage;
 mod record_group_count;
 pub mod replay;
 mod replica_state;
 pub mod saving;
 
+use collections::ExpiredIncarnations;
 pub use coverage::without_states;
 pub use replica_state::ReplicaState;
 pub(crate) use replica_state::{CannotResume, Unfetched, first_stamp};
 
-use super::garbage::IncarnationStep;
+use super::garbage::CollectorStep;
 use super::progress::DrainProgress;
 use super::wire::vector::covers;
 use super::wire::{EncodedFrame, VersionVector};
 use coverage::{Coverage, suspended};
-use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_store::{KeyTombstones, SlotSet};
+use headcount_base::{Replica, Stamp};
+use headcount_store::SlotSet;
 use record_group_count::RecordGroupCount;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -36,7 +38,8 @@ pub(crate) const STATES: u8 = 2;
 pub(crate) const REPLICA_STATE: u8 = 3;
 /// Record kind: key incarnations that have become causally stable, as [`ExpiredIncarnations`].
 pub(crate) const STABLE: u8 = 4;
-/// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`].
+/// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`], and then
+/// tombstones that were.
 pub(crate) const DROPPED: u8 = 5;
 /// Record kind: the node has dropped its whole state and continues as a new incarnation, with the
 /// states in this record ([`FreshState`]).
@@ -111,45 +114,6 @@ pub struct RecordGroup {
     /// Identifies the record group when the disk reports it as durable. Numbers are consecutive.
     pub number: u64,
     pub records: Vec<JournalRecord>,
-}
-
-/// Expired incarnations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct ExpiredIncarnations {
-    /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
-    /// had passed by then.
-    pub(crate) at_ms: u64,
-    of_keys: Vec<OfKey>,
-}
-
-/// A key's database and name, and the tags of the deadlines of its expired incarnations.
-type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
-
-impl ExpiredIncarnations {
-    /// The expired incarnations of `keys`; `None` if there are none.
-    pub(crate) fn of(keys: &[KeyTombstones], at_ms: u64) -> Option<ExpiredIncarnations> {
-        let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
-        let tags = |key: &KeyTombstones| {
-            key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect()
-        };
-        let of_keys: Vec<_> =
-            with_incarnations.map(|key| (key.db, key.name.to_vec(), tags(key))).collect();
-        (!of_keys.is_empty()).then_some(ExpiredIncarnations { at_ms, of_keys })
-    }
-
-    /// The database of each key.
-    pub(crate) fn databases(&self) -> impl Iterator<Item = u16> {
-        self.of_keys.iter().map(|(db, ..)| *db)
-    }
-
-    /// The incarnations in the form that the store takes.
-    pub(crate) fn keys(self) -> Vec<KeyTombstones> {
-        let key_tombstones = |(db, name, tags): OfKey| {
-            let tags = tags.into_iter().map(|(stamp, replica)| Tag::new(stamp, replica));
-            KeyTombstones::new(db, Name::from_slice(&name), tags)
-        };
-        self.of_keys.into_iter().map(key_tombstones).collect()
-    }
 }
 
 /// Databases and names of removed keys.
@@ -239,16 +203,11 @@ impl Journal {
         }
     }
 
-    /// Records which expired incarnations of keys have become causally stable or were dropped.
-    pub(crate) fn ended(&mut self, ended: &IncarnationStep, at_ms: u64) {
-        let (kind, keys) = match ended {
-            IncarnationStep::Stable(keys) => (STABLE, keys),
-            IncarnationStep::Dropped(keys) => (DROPPED, keys),
-        };
+    pub(crate) fn collected(&mut self, step: &CollectorStep, at_ms: u64) {
         if self.coverage.has_states()
-            && let Some(key_incarnations) = ExpiredIncarnations::of(keys, at_ms)
+            && let Some(JournalRecord { kind, payload }) = collections::record_of(step, at_ms)
         {
-            self.push(kind, postcard::to_stdvec(&key_incarnations).unwrap_or_default());
+            self.push(kind, payload);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Replays the journal at startup. The recorded merges of each key are repeated in their original
 //! order.
 
+use super::collections::read_tombstones;
 use super::replica_state::ReplicaState;
 use super::{
     BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
@@ -13,7 +14,7 @@ use crate::wire::batch::{EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica};
-use headcount_crdt::GcEpoch;
+use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{KeyRef, Keyspace, LoadPartition, LoadedState, SlotSet};
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
@@ -72,7 +73,8 @@ pub struct RecordStates<'a> {
 /// A recorded change that is not a merge.
 pub enum RecordedChange {
     Stable(ExpiredIncarnations),
-    Dropped(ExpiredIncarnations),
+    /// Expired incarnations, and tombstones by the databases and names of their keys.
+    Dropped(ExpiredIncarnations, Vec<(u16, Name, Dropped)>),
     /// Databases and names of removed keys.
     Removed(Vec<(u16, Name)>),
     DroppedSlots(SlotSet),
@@ -210,10 +212,10 @@ impl JournalReplay {
                 self.suspended_ms = None;
                 ReplayStep::Done
             }
-            STABLE => ReplayStep::Change(RecordedChange::Stable(incarnations(keyspace, &payload)?)),
-            DROPPED => {
-                ReplayStep::Change(RecordedChange::Dropped(incarnations(keyspace, &payload)?))
+            STABLE => {
+                ReplayStep::Change(RecordedChange::Stable(incarnations(keyspace, &payload)?.0))
             }
+            DROPPED => ReplayStep::Change(dropped(keyspace, &payload)?),
             REMOVED => ReplayStep::Change(removed(&payload)?.0),
             DROPPED_SLOTS => {
                 let slots: Vec<u16> = read(&payload)?;
@@ -246,9 +248,14 @@ impl JournalReplay {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
                 keyspace.mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms);
             }
-            RecordedChange::Dropped(key_incarnations) => {
+            RecordedChange::Dropped(key_incarnations, tombstones) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
                 keyspace.drop_stable(&key_incarnations.keys(), at_ms);
+                for (db, name, dropped) in &tombstones {
+                    keyspace.drop_again(KeyRef::new(*db, name), dropped, now_ms);
+                }
+                // The first GC epoch would otherwise list every key that the log has deleted.
+                keyspace.discard_lists();
             }
             RecordedChange::Removed(keys) => {
                 let known = keys.iter().filter(|(db, _)| keyspace.has_database(*db));
@@ -332,11 +339,25 @@ impl JournalReplay {
     }
 }
 
-/// Reads expired incarnations, and checks that their databases exist.
-fn incarnations(keyspace: &Keyspace, payload: &[u8]) -> Result<ExpiredIncarnations, InputFault> {
-    let key_incarnations: ExpiredIncarnations = read(payload)?;
-    let are_known = key_incarnations.databases().all(|db| keyspace.has_database(db));
-    are_known.then_some(key_incarnations).ok_or(InputFault::Malformed(BEYOND))
+/// Reads expired incarnations, and checks that their databases exist. Also returns the bytes that
+/// follow them.
+fn incarnations<'a>(
+    keyspace: &Keyspace,
+    payload: &'a [u8],
+) -> Result<(ExpiredIncarnations, &'a [u8]), InputFault> {
+    let read: (ExpiredIncarnations, _) = postcard::take_from_bytes(payload).map_err(|_| INVALID)?;
+    let are_known = read.0.databases().all(|db| keyspace.has_database(db));
+    are_known.then_some(read).ok_or(InputFault::Malformed(BEYOND))
+}
+
+/// Reads what garbage collection has dropped.
+fn dropped(keyspace: &Keyspace, payload: &[u8]) -> Result<RecordedChange, InputFault> {
+    let (expired, rest) = incarnations(keyspace, payload)?;
+    let tombstones = read_tombstones(rest)?;
+    let are_known = tombstones.iter().all(|(db, ..)| keyspace.has_database(*db));
+    are_known
+        .then_some(RecordedChange::Dropped(expired, tombstones))
+        .ok_or(InputFault::Malformed(BEYOND))
 }
 
 /// Reads the names of removed keys, and returns the bytes that follow them.

@@ -6,7 +6,7 @@ use crate::caller::InputFault;
 use crate::wire::batch::Deltas;
 use headcount_base::{Name, Stamp, Tag};
 use headcount_crdt::Key;
-use headcount_store::{KeyTombstones, Keyspace};
+use headcount_store::{ExpiredKey, Keyspace};
 
 /// Record kind, in snapshots only: the approximate number of keys in each database, as pairs of
 /// database and number.
@@ -44,7 +44,7 @@ pub struct StateBlock {
 pub struct Saving {
     base: Stamp,
     deltas: Deltas,
-    stable: Vec<KeyTombstones>,
+    stable: Vec<ExpiredKey>,
 }
 
 impl Saving {
@@ -61,7 +61,7 @@ impl Saving {
         let before = self.deltas.count();
         self.deltas.push(db, name, state);
         if !stable.is_empty() {
-            self.stable.push(KeyTombstones::new(db, name.clone(), stable.iter().copied()));
+            self.stable.push(ExpiredKey::new(db, name.clone(), stable.iter().copied()));
         }
         self.deltas.count() > before
     }

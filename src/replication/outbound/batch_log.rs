@@ -1,20 +1,37 @@
 //! This node's batch log, which keeps the drained batches as long as a member may need them.
 
+mod as_of;
+
+pub(crate) use as_of::AsOf;
+
 use super::baselines::Baselines;
 use super::dropped_baselines::DroppedBaselines;
 use super::shared_batches::SharedBatches;
 use crate::timeline::Timeline;
 use crate::wire::EncodedFrame;
-use crate::wire::batch::DbKey;
-use headcount_base::{Name, Stamp};
-use headcount_crdt::{Kind, LocalContribution};
-use headcount_store::Baseline;
+use headcount_base::Stamp;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 /// The time between two batches of which the log remembers when they were drained.
 const DROPPED_STEP_MS: u64 = 250;
+
+/// The number of baselines after which a call stops dropping batches that fit into the window.
+const DROPPED_AT_ONCE: usize = 8_192;
+
+/// What a batch log keeps of the batches that some member lacks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WindowLimits {
+    /// The maximum size of the batches.
+    pub(crate) bytes: usize,
+    /// No member will be sent the batches up to this one.
+    pub(crate) useless_upto: u64,
+    /// The size of the baselines of dropped batches from which further ones are thinned.
+    pub(crate) thinned_from_bytes: u64,
+    /// The maximum number of keys and members that have such baselines.
+    pub(crate) notes: usize,
+}
 
 /// A drained batch that is still in the window.
 #[derive(Debug)]
@@ -88,16 +105,6 @@ impl ConfirmedPrefix {
     }
 }
 
-/// This node's contribution to a key as of some batch, as far as it is known.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum AsOf {
-    /// The node has contributed nothing since that batch.
-    Unchanged,
-    Was(LocalContribution),
-    /// The baselines from that time were dropped.
-    Unknown,
-}
-
 /// The batches that a peer has not confirmed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unconfirmed {
@@ -136,6 +143,8 @@ pub(crate) struct BatchLog {
     /// Number of the last drain that has finished.
     finished: u64,
     dropped_baselines: DroppedBaselines,
+    /// Whether batches are left that no member will be sent.
+    has_useless: bool,
 }
 
 impl BatchLog {
@@ -272,19 +281,15 @@ impl BatchLog {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
-    /// Drops the batches that all members have, and the oldest ones beyond `max_bytes`. Each
-    /// member's copy of this batch log ends within one of the ranges `possible_ends`. The baselines
-    /// of dropped batches are kept for at most `notes_max` keys and collection members.
-    pub(crate) fn trim(
-        &mut self,
-        possible_ends: &[RangeInclusive<u64>],
-        max_bytes: usize,
-        notes_max: usize,
-    ) {
+    /// Drops the batches that all members have, and the oldest ones beyond the limits. Each
+    /// member's copy of this batch log ends within one of the ranges `possible_ends`.
+    pub(crate) fn trim(&mut self, possible_ends: &[RangeInclusive<u64>], limits: WindowLimits) {
+        let (before, mut noted) = (self.kept.len(), 0);
         let all_have = possible_ends.iter().map(|ends| *ends.start()).min().unwrap_or(self.last);
         while let Some(front) = self.kept.front() {
             let had = front.seq <= all_have;
-            if !had && self.bytes <= max_bytes {
+            let is_useless = front.seq <= limits.useless_upto && noted < DROPPED_AT_ONCE;
+            if !had && !is_useless && self.bytes <= limits.bytes {
                 break;
             }
             let Some(front) = self.kept.pop_front() else { break };
@@ -294,7 +299,13 @@ impl BatchLog {
             if had {
                 self.confirmed = self.confirmed.max(prefix);
             } else {
-                self.dropped_baselines.note(front.seq, &front.baselines, possible_ends, notes_max);
+                self.dropped_baselines.note(
+                    (front.seq, front.upto),
+                    &front.baselines,
+                    possible_ends,
+                    limits,
+                );
+                noted += 1 + front.baselines.len();
                 self.dropped_unconfirmed[1] = prefix;
                 let noted = self.dropped_times.last();
                 if noted.is_none_or(|(_, at_ms)| front.drained_ms >= at_ms + DROPPED_STEP_MS) {
@@ -306,12 +317,27 @@ impl BatchLog {
             lacked if lacked < self.first_kept() => self.dropped_times.drop_before(lacked),
             _ => self.dropped_times = Timeline::default(),
         }
+        if self.kept.capacity() > 4 * before.max(8) {
+            self.kept.shrink_to(2 * before);
+            self.shared.shrink_to(2 * before);
+        }
+        self.has_useless = self.first_kept() <= limits.useless_upto.min(self.last);
         self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
     /// Whether [`BatchLog::trim`] has left memory for its next calls to free.
     pub(crate) fn is_freeing(&self) -> bool {
-        self.dropped_baselines.is_freeing()
+        self.has_useless || self.dropped_baselines.is_freeing()
+    }
+
+    /// The last batch that was dropped although a member may have lacked it; 0 for none.
+    pub(crate) fn last_overflowed(&self) -> u64 {
+        self.dropped_unconfirmed[1].seq
+    }
+
+    /// The approximate size of the baselines of such batches.
+    pub(crate) fn notes_bytes(&self) -> usize {
+        self.dropped_baselines.bytes()
     }
 
     /// Records that all members hold the batch log up to batch `seq`, including batches that had
@@ -321,71 +347,6 @@ impl BatchLog {
             self.confirmed = self.confirmed.max(prefix);
             self.dropped_unconfirmed[0] = self.dropped_unconfirmed[1];
         }
-    }
-
-    /// This node's contribution to a key as of batch `seq`.
-    pub(crate) fn as_of(&self, db: u16, name: &[u8], seq: u64) -> AsOf {
-        let key = (db, Name::from_slice(name));
-        if seq < self.before {
-            return AsOf::Unknown;
-        }
-        if let Some(before) = self.dropped_baselines.first_after(&key, seq) {
-            return AsOf::Was(before.1.own.clone());
-        }
-        if self.dropped_baselines.is_incomplete_after(seq) {
-            return AsOf::Unknown;
-        }
-        let mut baselines = self.later(seq).flat_map(|kept| kept.baselines.iter());
-        match baselines.find(|(at, _)| *at == key) {
-            Some((_, before)) => AsOf::Was(before.own),
-            None => AsOf::Unchanged,
-        }
-    }
-
-    /// This node's contribution to a field of a hash as of batch `seq`; `own` is the contribution
-    /// now. The first later batch that changes the key need not change the field, so later
-    /// baselines are searched too.
-    pub(crate) fn field_as_of(
-        &self,
-        key: &DbKey,
-        field: &[u8],
-        own: &LocalContribution,
-        seq: u64,
-    ) -> AsOf {
-        if seq < self.before || self.dropped_baselines.is_incomplete_after(seq) {
-            return AsOf::Unknown;
-        }
-        let later = self.later(seq).flat_map(|kept| kept.baselines.iter());
-        let later = later.filter(|(at, _)| at == key).map(|(_, before)| before);
-        let mut baselines = self.dropped_baselines.after(key, seq).cloned().chain(later);
-        let Some(first) = baselines.next() else { return AsOf::Unchanged };
-        let noted = |before: &Baseline| before.own.member(Kind::Hash, field).cloned();
-        // A field to which this node had contributed nothing has no baseline.
-        let before = noted(&first).or_else(|| baselines.find_map(|later| noted(&later)));
-        AsOf::Was(before.unwrap_or_else(|| own.opened_by(first.since)))
-    }
-
-    /// Returns the keys that batches after `seq` change, each with the first such batch and its
-    /// baseline.
-    pub(crate) fn baselines_after(&self, seq: u64) -> BTreeMap<DbKey, (u64, Baseline)> {
-        let noted = self.dropped_baselines.all_after(seq);
-        let mut baselines: BTreeMap<DbKey, (u64, Baseline)> =
-            noted.map(|(key, note)| (key.clone(), note)).collect();
-        for kept in self.later(seq) {
-            for (key, before) in kept.baselines.iter() {
-                let known = baselines.entry(key);
-                known
-                    .and_modify(|(_, known)| known.own.note_members_of(&before.own))
-                    .or_insert_with(|| (kept.seq, before));
-            }
-        }
-        baselines
-    }
-
-    /// The first batch for which [`BatchLog::baselines_after`] may lack keys, or name too late a
-    /// batch; `None` if its result is complete.
-    pub(crate) fn incomplete_from(&self, seq: u64) -> Option<u64> {
-        self.dropped_baselines.incomplete_from(seq)
     }
 
     /// Describes the batches after `seq`, for a peer that has confirmed only those up to `seq`.

@@ -67,7 +67,11 @@ impl<'a> Draft<'a> {
     }
 
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
-    fn divided(deltas: Deltas, division: Option<&'a Division>, stamp: Stamp) -> Draft<'a> {
+    pub(super) fn divided(
+        deltas: Deltas,
+        division: Option<&'a Division>,
+        stamp: Stamp,
+    ) -> Draft<'a> {
         let remote = division.map(|division| (division, MarkedStates::new(Deltas::new(stamp))));
         Draft { remote, ..Draft::new(deltas) }
     }

@@ -12,8 +12,8 @@ mod drain;
 mod dropped_baselines;
 mod round_cost;
 mod shared_batches;
+mod thinning;
 
-use super::settings::ReplicationSettings;
 use super::wire::batch::{BatchBuffers, BatchHead, DbKey, Deltas};
 use super::wire::message::KIND_BATCH;
 use super::wire::{EncodedFrame, Marked, Marks, VersionVector};
@@ -23,7 +23,9 @@ use drain::{Draft, MarkedStates};
 use headcount_base::Stamp;
 use std::ops::RangeInclusive;
 
-pub(crate) use batch_log::{AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed};
+pub(crate) use batch_log::{
+    AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed, WindowLimits,
+};
 pub(crate) use drain::BatchContext;
 pub(crate) use round_cost::is_round_cheaper;
 
@@ -81,11 +83,11 @@ impl Outbound {
         &mut self,
         possible_ends: &[RangeInclusive<u64>],
         all_hold: u64,
-        settings: &ReplicationSettings,
+        limits: WindowLimits,
     ) {
         // This comes first, so that the next batch to leave the window replaces the confirmed one.
         self.batch_log.note_held_by_all(all_hold);
-        self.batch_log.trim(possible_ends, settings.window_bytes, settings.notes_max);
+        self.batch_log.trim(possible_ends, limits);
     }
 
     /// Discards the atomic writes of other nodes that all members have confirmed.
@@ -121,6 +123,16 @@ impl Outbound {
         let mut draft = Draft::new(deltas);
         draft.states.marks = Marks::all(draft.states.deltas.count());
         self.push(context, draft, Stamp::NEVER)
+    }
+
+    /// Appends a batch without states, and returns its frame.
+    pub(crate) fn append_empty(&mut self, context: &BatchContext<'_>) -> EncodedFrame {
+        let stamp = context.keyspace.stamp(context.now.wall_ms);
+        self.push(
+            context,
+            Draft::divided(Deltas::new(stamp), context.division, stamp),
+            Stamp::NEVER,
+        )
     }
 
     /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an

@@ -29,6 +29,10 @@ impl SharedBatches {
         }
     }
 
+    pub(super) fn shrink_to(&mut self, capacity: usize) {
+        self.kept.shrink_to(capacity);
+    }
+
     /// The last batch that may be shared; 0 for none.
     pub(super) fn last(&self) -> u64 {
         self.kept.back().copied().unwrap_or(self.dropped)

@@ -53,9 +53,21 @@ impl OwnBatchLogs<'_> {
                 baselines.entry(key).or_insert(before);
             }
         }
-        for Undrained { db, name, baseline } in keys.take_undrained() {
+        let thinned_since = batch_log.thinned_since(held).filter(|_| missing_from.is_none());
+        for Undrained { db, name, mut baseline } in keys.take_undrained() {
+            if let Some(since) = thinned_since {
+                baseline = Baseline {
+                    own: baseline.own.opened_by(since),
+                    since: baseline.since.min(since),
+                };
+            }
             let known = baselines.entry((db, name));
             known.and_modify(|known| known.own.note_members_of(&baseline.own)).or_insert(baseline);
+        }
+        if let Some(since) = thinned_since {
+            for (key, before) in with_baselines(keys.all_names(), BTreeMap::new(), since) {
+                baselines.entry(key).or_insert(before);
+            }
         }
         let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (me, held));
         baselines.into_iter().filter_map(of).collect()

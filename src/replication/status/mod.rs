@@ -75,6 +75,23 @@ impl PeerStatus {
     }
 }
 
+/// The deleted and expired data that waits for members which are away or lag.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GarbageStatus {
+    /// Its estimated size; 0 while all members keep up.
+    pub bytes: u64,
+    /// The members for which it waits.
+    pub awaited: Vec<u32>,
+    /// Whether this node or a connected one has more than `cluster-garbage-budget` allows.
+    pub is_over_budget: bool,
+    /// Whether nothing of new keys and members is kept for these members.
+    pub is_bounded: bool,
+    /// When it will have filled `maxmemory`, if it goes on growing as it has.
+    pub full_in_ms: Option<u64>,
+    /// The nodes that are refused because their last visits were too short.
+    pub kept_out: Vec<u32>,
+}
+
 /// The status of replication on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
@@ -118,6 +135,7 @@ pub struct Status {
     pub keys_waiting: u64,
     /// Number of keys with tombstones that not all members have confirmed.
     pub tombstones_waiting: u64,
+    pub garbage: GarbageStatus,
     /// How often this node has pulled the whole state.
     pub full_resyncs: u64,
     /// Number of anti-entropy rounds that this node has begun.

@@ -172,7 +172,7 @@ impl<'a> VersionReports<'a> {
     }
 
     /// The latest report of a node.
-    fn of(&self, node: u32) -> Option<&VersionReport> {
+    pub(crate) fn of(&self, node: u32) -> Option<&'a VersionReport> {
         Some(&self.peers.get(&node)?.version_report()?.report)
     }
 
@@ -234,7 +234,7 @@ impl Confirmations for VersionReports<'_> {
 
     fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
         self.all(|ArrivedReport { report, .. }| {
-            report.swept_ms >= swept_ms && covers(&report.stable, may)
+            report.fence().is_none() && report.swept_ms >= swept_ms && covers(&report.stable, may)
         }) || is_planted!(DroppedBeforeStable)
     }
 

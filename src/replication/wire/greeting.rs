@@ -97,6 +97,10 @@ pub enum PeerRefusal {
         .0.names()
     )]
     Awaiting(Box<Awaiting>),
+    #[error(
+        "it has come and gone without catching up, and is admitted once it has run for longer (cluster-garbage-budget)"
+    )]
+    OnProbation,
 }
 
 /// The answer to a removed node while members are away. `refusal` ignores these members. The node

@@ -131,6 +131,25 @@ pub struct VersionReport {
     pub(crate) is_searching: TrailingField<bool>,
     /// Whether the sender has started in a hand-over, and has yet to fetch its keys.
     pub(crate) is_copying: TrailingField<bool>,
+    pub(crate) side: TrailingField<Option<SideReport>>,
+    /// How many fences of the sender have ended in its current boot.
+    pub(crate) ended_fences: TrailingField<u64>,
+}
+
+impl VersionReport {
+    /// The id of the sender's fence. While it has one, `stable` covers only young incarnations.
+    pub(crate) fn fence(&self) -> Option<u64> {
+        self.side.0.as_ref()?.fence
+    }
+}
+
+/// Says that a node has exchanged no data with the `absent` members since it drew the `mark` (see
+/// `absence`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SideReport {
+    pub(crate) absent: Vec<u32>,
+    pub(crate) mark: u64,
+    pub(crate) fence: Option<u64>,
 }
 
 /// Records that a group's first node has started without data, and has received none from its

@@ -130,7 +130,7 @@ impl Keys<'_> {
             self.trash.push(Garbage::Shard(Box::new(shard)));
         }
         self.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
-        self.keyspace.noted.lock().clear();
+        self.keyspace.noted.lock().chunks.clear();
         self.keyspace.grouped.lock().clear();
         // `Retries` caches this key, and has to drop its copy.
         self.keyspace.note_retried(REPEATS);

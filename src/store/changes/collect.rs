@@ -1,72 +1,70 @@
 //! Garbage collection of tombstones, by causal stability (see docs/design/replication.md).
 //!
-//! Keys with tombstones are listed by GC epoch, a period that the caller closes. Once all members
-//! have confirmed that they hold what this node held at that moment, the caller *collects* the keys
-//! of the epoch. Expired incarnations take two more steps: the caller marks them as *causally
-//! stable*, and *drops* them once all members have done the same.
+//! Once all members have confirmed that they hold what this node held when it closed a GC epoch,
+//! the caller *collects* the keys of that epoch. Expired incarnations take two more steps: the
+//! caller marks them as *causally stable*, and *drops* them once all members have done the same.
 
-use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
+use super::OldNames;
+use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Garbage, Keyspace, NodeTombstones};
-use headcount_base::{Name, Replica, Tag};
-use headcount_crdt::{Adoption, DeadlineRegister, GcEpoch, Key};
+use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, NodeTombstones, Shard};
+use headcount_base::{Name, Tag};
+use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-/// A key that gained tombstones in a GC epoch.
+/// A key with some of its expired incarnations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyTombstones {
+pub struct ExpiredKey {
     pub db: u16,
     pub name: Name,
-    /// The deadline tags of the key's expired incarnations, sorted.
+    /// The deadline tags of the incarnations, sorted.
     expired: SmallVec<[Tag; 1]>,
 }
 
-impl KeyTombstones {
-    pub fn new(db: u16, name: Name, expired: impl IntoIterator<Item = Tag>) -> KeyTombstones {
-        KeyTombstones { db, name, expired: sorted(expired) }
+impl ExpiredKey {
+    pub fn new(db: u16, name: Name, expired: impl IntoIterator<Item = Tag>) -> ExpiredKey {
+        ExpiredKey { db, name, expired: sorted(expired) }
     }
 
     /// The deadline tags of the key's expired incarnations.
     pub fn expired(&self) -> &[Tag] {
         &self.expired
     }
-
-    /// Merges two lists: each key appears once, with the expired incarnations of both.
-    pub fn join(older: &[KeyTombstones], newer: &[KeyTombstones]) -> Vec<KeyTombstones> {
-        let mut all: BTreeMap<(u16, &Name), SmallVec<[Tag; 1]>> = BTreeMap::new();
-        for KeyTombstones { db, name, expired } in older.iter().chain(newer) {
-            all.entry((*db, name)).or_default().extend_from_slice(expired);
-        }
-        let key_tombstones = all.into_iter();
-        key_tombstones
-            .map(|((db, name), expired)| KeyTombstones::new(db, name.clone(), expired))
-            .collect()
-    }
 }
 
-/// What all members have confirmed of a key.
-struct Confirmed<'a> {
-    upto: GcEpoch,
-    /// The Unix time that all clocks have reached.
-    passed_ms: u64,
-    /// The deadline tags of the incarnations that are causally stable on all members.
-    expired: &'a [Tag],
-    /// The removed nodes for which tombstones are archived.
-    removed: &'a [u32],
+/// What the members have confirmed.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfirmedGarbage<'a> {
+    pub upto: GcEpoch,
+    /// The Unix time that all clocks have reached. Members that expire later stay.
+    pub passed_ms: u64,
+    /// The removed nodes, the tombstones of whose writes move to their archives.
+    pub removed: &'a [u32],
+    /// The names whose garbage stays, if some members are absent.
+    pub old: Option<&'a OldNames>,
 }
 
-/// The time that a caller is expected to take at most from reading the clock to closing a GC epoch.
-/// A tombstone from further ahead shows that the clock was set back.
-const CLOSING_MAX_MS: u64 = 2_000;
+/// A step of garbage collection.
+#[derive(Debug, Default)]
+pub struct CollectionStep {
+    /// The number of keys and members that the step may still handle.
+    pub budget: usize,
+    /// What is left of the last key, if the budget has ended within it.
+    pub rest: Option<Due>,
+    /// What was dropped, by database and name.
+    pub dropped: Vec<(u16, Name, Dropped)>,
+}
 
 /// What is left to do for a key after its collection.
+#[derive(Default)]
 struct Collected {
     /// Whether peers have to receive the key.
     resets: bool,
-    /// Whether an unused deadline waits for one more confirmation.
+    /// Whether the key's resets or an unused deadline wait for one more confirmation.
     waits: bool,
+    /// Whether the next GC epoch has to list the key for another reason.
+    is_unfinished: bool,
     to_archive: NodeTombstones,
 }
 
@@ -79,118 +77,82 @@ fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<[Tag; 1]> {
 }
 
 impl Keyspace {
-    /// Closes the current GC epoch. Returns its number, and the keys that gained tombstones in it.
-    /// The next [`Keyspace::drain`] reports all of these tombstones.
-    pub fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<KeyTombstones>) {
-        // A tombstone that is created between these two lines carries the closed epoch but is in
-        // the next list, so it is collected a little later.
-        let keys = std::mem::take(&mut *self.noted.lock());
-        let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
-        let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
-        self.ever_noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
-        let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms
-            || noted_ms > now_ms + CLOSING_MAX_MS;
-        let key_tombstones = keys.into_iter().map(|(db, name)| {
-            let key = KeyRef::new(db, &name);
-            if is_set_back {
-                self.requeue_expiry(key, now_ms);
-            }
-            let mut shard = self.shard(self.lock_of(key)).write();
-            let Some(entry) = shard.find_mut(key.hash, key.name) else {
-                return KeyTombstones::new(db, name, []);
-            };
-            let expired = entry.newly_expired(self.me(), now_ms);
-            // What has expired after the caller had read the clock belongs to the next epoch.
-            if !is_set_back
-                && noted_ms > now_ms
-                && entry.newly_expired(self.me(), noted_ms) != expired
-            {
-                self.noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
-                self.noted.lock().push((db, name.clone()));
-            }
-            entry.note_listed(now_ms);
-            KeyTombstones { db, name, expired }
-        });
-        (gc_epoch, key_tombstones.collect())
-    }
-
-    /// Brings back what had expired in these keys before the clock was set back to `now_ms`.
-    /// Returns the keys with those of their incarnations that have still expired.
-    pub fn restore_unexpired(&self, keys: &[KeyTombstones], now_ms: u64) -> Vec<KeyTombstones> {
-        let restore = |KeyTombstones { db, name, expired }: &KeyTombstones| {
-            let key = KeyRef::new(*db, name);
-            self.requeue_expiry(key, now_ms);
-            let shard = self.shard(self.lock_of(key)).read();
-            let entry = shard.find(key.hash, name).into_iter();
-            let held = entry.flat_map(|entry| entry.expired_deadlines(self.me(), now_ms));
-            KeyTombstones::new(
-                *db,
-                name.clone(),
-                held.filter(|it| expired.binary_search(it).is_ok()),
-            )
-        };
-        keys.iter().map(restore).collect()
-    }
-
-    /// Brings back what had expired in a key before the clock was set back, and queues it for
-    /// expiry again.
-    fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
-        let mut shard = self.shard(self.lock_of(key)).write();
-        self.purge_expired(&mut shard, key, now_ms);
-        let Some(position) = shard.position(key.hash, key.name) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
-        let before = EntrySummary::of(entry);
-        let mut state = entry.take_key(self.me());
-        entry.recall_unexpired(&mut state, now_ms);
-        state.restore_unexpired(now_ms);
-        entry.set_key(state, self.me(), now_ms);
-        self.account(key.db, entry, &before, now_ms);
-        let after = EntrySummary::of(entry);
-        // The expiry tree may have no time for the entry, whatever its state says.
-        let before = EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before };
-        shard.note_change(key, before, after, now_ms, &self.sweep);
-        if after.visible {
-            self.note_fingerprint(key.db, &mut shard, position, now_ms);
-            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
-            self.notify_change(&shard, key, 0);
-        }
-    }
-
-    /// Whether any key waits for the current GC epoch to be closed.
-    pub fn has_noted_tombstones(&self) -> bool {
-        !self.noted.lock().is_empty()
-    }
-
-    /// Number of keys that hold tombstones.
-    pub fn tombstones_waiting(&self) -> usize {
-        self.locks_in_use().map(|lock| self.shard(lock).read().key_tombstones()).sum()
-    }
-
-    /// Drops the tombstones of these keys up to GC epoch `upto`, which all members have confirmed.
-    /// Expired members stay unless their deadlines are at most `passed_ms`, which is past by all
-    /// clocks. Tombstones of the writes of the `removed` nodes move to their archives. Returns the
-    /// keys with expired incarnations, which have to become causally stable.
-    pub fn collect(
+    /// Drops the confirmed tombstones of the key that all of `listings` name. The call has to be
+    /// repeated while the step has a rest.
+    pub fn collect_listed(
         &self,
-        keys: &[KeyTombstones],
-        upto: GcEpoch,
-        passed_ms: u64,
-        removed: &[u32],
+        listings: &[ListedKey],
+        confirmed: &ConfirmedGarbage<'_>,
+        step: &mut CollectionStep,
         now_ms: u64,
-    ) -> Vec<KeyTombstones> {
-        for key_tombstones in keys {
-            self.collect_key(
-                key_tombstones,
-                &Confirmed { upto, passed_ms, expired: &[], removed },
-                now_ms,
-            );
+    ) {
+        let Some(listed) = listings.first() else { return };
+        let all = confirmed.old.map_or(confirmed.upto.into(), |_| Due::on_side(confirmed.upto));
+        let mut due = step.rest.take().unwrap_or(all);
+        for name in self.names_of(*listed) {
+            let key = listed.named(&name);
+            self.purge_in_steps(key, now_ms);
+            let mut shard = self.shard(self.lock_of(key)).write();
+            self.settle_deadlines(&mut shard, key, now_ms);
+            let Some(entry) = shard.find(key.hash, key.name) else { continue };
+            let has_gc_epochs = entry.noted() > 0;
+            if !has_gc_epochs && entry.flags.has(EXPIRED) && entry.is_past(now_ms) {
+                continue;
+            }
+            let is_whole = match has_gc_epochs {
+                true => entry.renewed() <= confirmed.upto.0,
+                false => listings.contains(&listed.with_tombstones(entry.tombstones_noted())),
+            };
+            let is_unlisted = !has_gc_epochs && !is_whole && entry.flags.has(HAS_TOMBSTONES);
+            shard.collected = shard.collected.max(confirmed.upto);
+            let to_archive = self.edit_garbage(&mut shard, key, now_ms, |_, state| {
+                step.budget =
+                    step.budget.saturating_sub(state.narrow(now_ms, &mut due, step.budget));
+                let is_whole = is_whole && due.rest().is_none();
+                let (collected, dropped) =
+                    self.collect_state(key, state, confirmed, (due, is_whole), now_ms);
+                step.dropped.extend((!dropped.is_empty()).then(|| (key.db, name.clone(), dropped)));
+                Collected { waits: collected.waits || is_unlisted, ..collected }
+            });
+            drop(shard);
+            self.archive(key, to_archive);
         }
-        keys.iter().filter(|key_tombstones| !key_tombstones.expired.is_empty()).cloned().collect()
+        (step.budget, step.rest) = (step.budget.saturating_sub(1), due.rest());
+    }
+
+    /// Finds the expired incarnations for which keys are listed, apart from the `old` ones.
+    pub fn expired_keys(&self, keys: &[ListedKey], old: Option<&OldNames>) -> Vec<ExpiredKey> {
+        let mut found = Vec::new();
+        for listings in keys.chunk_by(|one, next| one.is_same_key(next) && one <= next) {
+            let listed = listings[0];
+            for name in self.names_of(listed) {
+                let key = listed.named(&name);
+                let shard = self.shard(self.lock_of(key)).read();
+                let all = shard
+                    .find(key.hash, &name)
+                    .into_iter()
+                    .flat_map(|it| it.all_deadlines(self.me()));
+                let is_listed = |tag| listings.binary_search(&listed.with_expired(tag)).is_ok();
+                let (young, old): (SmallVec<[_; 1]>, _) = (all.map(|(id, it)| (id, it.tag())))
+                    .filter(|(_, tag)| is_listed(*tag))
+                    .partition(|(id, _)| !old.is_some_and(|old| old.has_incarnation(key, *id)));
+                // Incarnations that share a deadline are marked and dropped together.
+                let old = sorted(old.into_iter().map(|(_, tag)| tag));
+                let young = young.into_iter().map(|(_, tag)| tag);
+                let expired = sorted(young.filter(|tag| old.binary_search(tag).is_err()));
+                found.extend((!expired.is_empty()).then_some(ExpiredKey {
+                    db: key.db,
+                    name,
+                    expired,
+                }));
+            }
+        }
+        found
     }
 
     /// Archives tombstones for what the `removed` nodes have written in the expired incarnations
     /// of these keys, which are about to become causally stable.
-    pub fn archive_expired(&self, keys: &[KeyTombstones], removed: &[u32]) {
+    pub fn archive_expired(&self, keys: &[ExpiredKey], removed: &[u32]) {
         for key in keys {
             let of = |node: &u32| {
                 Some((*node, self.state(key.db, &key.name)?.into_expired_for(*node, key.expired())))
@@ -203,8 +165,8 @@ impl Keyspace {
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
     /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
     /// boot.
-    pub fn mark_stable(&self, keys: &[KeyTombstones], gc_epoch: GcEpoch, now_ms: u64) {
-        for KeyTombstones { db, name, expired } in keys {
+    pub fn mark_stable(&self, keys: &[ExpiredKey], gc_epoch: GcEpoch, now_ms: u64) {
+        for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
             let mut shard = self.shard(self.lock_of(key)).write();
             if shard.find(key.hash, name).is_none() {
@@ -218,63 +180,77 @@ impl Keyspace {
     }
 
     /// Drops the incarnations that all members have marked as causally stable.
-    pub fn drop_stable(&self, keys: &[KeyTombstones], now_ms: u64) {
-        for key_tombstones in keys {
-            let expired = &key_tombstones.expired;
-            let confirmed = Confirmed { upto: GcEpoch(0), passed_ms: 0, expired, removed: &[] };
-            self.collect_key(key_tombstones, &confirmed, now_ms);
+    pub fn drop_stable(&self, keys: &[ExpiredKey], now_ms: u64) {
+        for ExpiredKey { db, name, expired } in keys {
+            let key = KeyRef::new(*db, name);
+            self.purge_in_steps(key, now_ms);
+            let mut shard = self.shard(self.lock_of(key)).write();
+            self.settle_deadlines(&mut shard, key, now_ms);
+            self.edit_garbage(&mut shard, key, now_ms, |entry, state| {
+                state.collect(now_ms, Due::NOTHING, |_| false, expired);
+                entry.drop_superseded(expired);
+                Collected::default()
+            });
         }
     }
 
-    fn collect_key(&self, key_tombstones: &KeyTombstones, confirmed: &Confirmed<'_>, now_ms: u64) {
-        let Confirmed { upto, expired, .. } = *confirmed;
-        let key = KeyRef::new(key_tombstones.db, &key_tombstones.name);
-        self.purge_in_steps(key, now_ms);
-        let mut guard = self.shard(self.lock_of(key)).write();
-        let shard = &mut *guard;
+    /// Drops what [`Keyspace::collect_listed`] had dropped, when the log is replayed.
+    pub fn drop_again(&self, key: KeyRef<'_>, dropped: &Dropped, now_ms: u64) {
+        let mut shard = self.shard(self.lock_of(key)).write();
+        self.edit_garbage(&mut shard, key, now_ms, |entry, state| {
+            dropped.ids().for_each(|id| entry.recall_one(state, id));
+            state.drop_again(dropped);
+            Collected::default()
+        });
+    }
+
+    fn settle_deadlines(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
         // Data whose expiry is noticed only now is not confirmed yet, so it becomes a new
         // tombstone.
         self.purge_expired(shard, key, now_ms);
         self.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
-        let Some(position) = shard.position(key.hash, key.name) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
+    }
+
+    /// Lets `edit` drop garbage of a key, and removes the entry if nothing is left.
+    fn edit_garbage(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry, &mut Key) -> Collected,
+    ) -> NodeTombstones {
+        let Some(position) = shard.position(key.hash, key.name) else { return Vec::new() };
+        let Some(entry) = shard.at_mut(position) else { return Vec::new() };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.me());
-        let is_whole = entry.renewed() <= upto.0;
-        let Collected { resets, waits, to_archive } =
-            self.collect_state(key, &mut state, confirmed, is_whole, now_ms);
-        entry.drop_superseded(expired);
+        let Collected { resets, waits, is_unfinished, to_archive } = edit(entry, &mut state);
         entry.recall_newest(&mut state);
-        let has_offers = state.has_offers(now_ms);
-        let is_gone = state.incarnations().is_empty() && !entry.flags.has(DIRTY);
         let is_empty = state.incarnations().is_empty();
+        let is_gone = is_empty && !entry.flags.has(DIRTY);
         entry.set_key(state, self.me(), now_ms);
-        entry.state.shrink_emptied(usize::MAX);
-        self.account(key.db, entry, &before, now_ms);
-        if waits || has_offers || is_empty && !is_gone {
-            // A dirty entry is removed in a later GC epoch, once it has been drained.
-            self.note_tombstones(key.db, entry, waits);
-        } else if !entry.flags.has(HAS_TOMBSTONES) && entry.noted() != self.gc_epoch().0 {
-            entry.clear_gc_epochs();
-        }
+        entry.state.shrink_emptied();
+        self.update_flags(key.db, entry, now_ms);
         let after = EntrySummary::of(entry);
+        let is_new = waits || after.tombstones != 0 && after.tombstones != before.tombstones;
         if is_gone {
             self.put_fingerprint(key.db, shard, position, 0);
+        } else if is_new || is_unfinished || is_empty {
+            // A dirty entry is removed in a later GC epoch, once it has been drained.
+            self.note_tombstones(key.db, entry, is_new, now_ms);
+        } else if !after.key_tombstones && entry.noted() != self.gc_epoch().0 {
+            entry.clear_gc_epochs();
         }
         shard.note_change(key, before, after, now_ms, &self.sweep);
         shard.retain_stable_deadlines(key, self.me(), now_ms);
-        shard.collected = shard.collected.max(upto);
         if is_gone {
-            let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
-            self.free_later(removed.map(Garbage::Entry).into_iter().collect());
+            shard.remove(key.hash, key.name);
         } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| resets) {
             self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
             self.gc_changes.fetch_add(self.has_peers().into(), Ordering::Relaxed);
         } else {
             self.set_aside_superseded(key.db, shard, position);
         }
-        drop(guard);
-        self.archive(key, to_archive);
+        to_archive
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.
@@ -282,21 +258,27 @@ impl Keyspace {
         &self,
         key: KeyRef<'_>,
         state: &mut Key,
-        confirmed: &Confirmed<'_>,
-        is_whole: bool,
+        confirmed: &ConfirmedGarbage<'_>,
+        (due, is_whole): (Due, bool),
         now_ms: u64,
-    ) -> Collected {
-        let Confirmed { upto, passed_ms, expired, removed } = *confirmed;
-        let resets = self.record_reset(key, state, now_ms, |state| {
-            state.reset_expired(now_ms, upto, self.gc_epoch(), passed_ms)
+    ) -> (Collected, Dropped) {
+        let ConfirmedGarbage { passed_ms, removed, old, .. } = *confirmed;
+        let is_young = |id: Tag| !old.is_some_and(|old| old.has_incarnation(key, id));
+        if let Some(old) = old {
+            state.hold(now_ms, due, |id, member| old.has_member(key, id, member));
+        }
+        let postponed = self.record_reset(key, state, now_ms, |state| {
+            state.reset_expired(now_ms, due, self.gc_epoch(), passed_ms)
         });
-        let had_member_tombstones = state.has_member_tombstones();
-        let of = |node: &u32| (*node, state.tombstones_for(*node, upto, is_whole, now_ms));
+        let had_member_tombstones = state.has_member_tombstones() || due.is_rest();
+        let of = |node: &u32| (*node, state.tombstones_for(*node, due, is_whole, now_ms));
         let to_archive = removed.iter().map(of).collect();
-        state.collect(now_ms, upto, is_whole, expired);
-        state.drop_old_offers(passed_ms);
-        let is_unused =
-            is_whole && !state.has_member_tombstones() && state.has_unused_deadlines(now_ms);
+        let mut dropped = state.collect(now_ms, due, |id| is_whole && is_young(id), &[]);
+        let has_offers = state.collect_offers((passed_ms, now_ms), is_young, &mut dropped);
+        let is_unused = is_whole
+            && !state.has_member_tombstones()
+            && state.has_unused_deadlines(now_ms)
+            && state.incarnations().iter().all(|it| it.is_past(now_ms) || is_young(it.id()));
         // No batch announces that a collection member has expired, so peers may still have been
         // writing to the key when they confirmed this GC epoch. The deadline stays until they have
         // confirmed one more batch.
@@ -304,7 +286,11 @@ impl Keyspace {
         if is_unused && !waits {
             self.record_reset(key, state, now_ms, |state| state.reset_unused_deadlines(now_ms));
         }
-        Collected { resets: resets || is_unused, waits, to_archive }
+        let is_unfinished = has_offers
+            || postponed != Postponed::Nothing
+            || old.is_none() && due.rest().is_none() && state.has_member_tombstones();
+        let resets = postponed == Postponed::Reset || is_unused;
+        (Collected { resets, waits, is_unfinished, to_archive }, dropped)
     }
 
     /// Runs `reset`, and records what it has changed if a test asks for amendments.
@@ -334,25 +320,5 @@ impl Keyspace {
     /// changed keys are dropped only once these changes are on disk too.
     pub fn gc_changes(&self) -> u64 {
         self.gc_changes.load(Ordering::Relaxed)
-    }
-}
-
-impl Entry {
-    /// The deadlines of the incarnations that are not set aside.
-    fn deadlines(&self, me: Replica) -> impl Iterator<Item = DeadlineRegister> {
-        let whole = self.key().into_iter().flat_map(Key::incarnations);
-        whole.map(|it| *it.deadline()).chain(self.is_compact().then(|| self.deadline(me)))
-    }
-
-    /// The deadline tags of the entry's expired incarnations.
-    pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> impl Iterator<Item = Tag> {
-        let all = self.deadlines(me).chain(self.superseded_deadlines().map(|(_, it)| it));
-        all.filter(move |it| it.is_past(now_ms)).map(|it| it.tag())
-    }
-
-    /// The sorted deadline tags of the expired incarnations that the next GC epoch has to list.
-    fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
-        let all = self.deadlines(me).chain(self.unlisted_deadlines());
-        sorted(all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()))
     }
 }

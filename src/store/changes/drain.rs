@@ -223,7 +223,7 @@ impl Drain<'_> {
         entry.drain(self.keyspace.me(), &stable, dirty.since, true, |name, delta| {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
-        entry.state.shrink_emptied(0);
+        entry.state.shrink_emptied();
         if !entry.is_compact() {
             self.keyspace.set_aside_superseded(db, shard, position);
         }

@@ -1,7 +1,7 @@
 //! Reads large collections for peers, in steps between which clients can use their keys.
 
 use super::states::without_stable;
-use crate::forms::{Entry, State};
+use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::Keyspace;
 use headcount_base::{Name, Tag};
@@ -113,7 +113,6 @@ impl Keyspace {
         read: impl FnOnce(&dyn FullMembers, DeadlineRegister) -> R,
     ) -> Option<R> {
         let key = self.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
-        self.decode_emptied(key);
         let shard = self.shard(self.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name)?;
         let deadline = entry.deadline_of(id.incarnation, self.me())?;
@@ -124,19 +123,6 @@ impl Keyspace {
             Some(full) => read(full, deadline),
             None => read(members.to_collections().each().next()?.1, deadline),
         })
-    }
-
-    /// Gives an emptied collection its full form, which each step would otherwise have to decode.
-    fn decode_emptied(&self, key: KeyRef<'_>) {
-        let is_emptied = |entry: &Entry| matches!(*entry.state, State::Emptied(_));
-        let shard = self.shard(self.lock_of(key));
-        if shard.read().find(key.hash, key.name).is_some_and(is_emptied)
-            && let Some(entry) = shard.write().find_mut(key.hash, key.name)
-            && let State::Emptied(emptied) = &*entry.state
-            && let Some(full) = State::of_members(emptied.0.kind(), emptied.0.to_collections())
-        {
-            entry.state.set(full);
-        }
     }
 }
 

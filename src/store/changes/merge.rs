@@ -306,7 +306,6 @@ impl Keyspace {
         {
             return (MergeOutcome { whole, ..MergeOutcome::USUAL }, 0);
         }
-        let removable = entry.state.removable();
         let mut key = entry.take_key(me);
         entry.recall_for_merge(&mut key, theirs);
         let is_new = key.incarnations().is_empty();
@@ -341,7 +340,7 @@ impl Keyspace {
         if is_new && self.history.chunks_lists() {
             entry.state.in_place().into_iter().for_each(State::compact_list);
         }
-        entry.state.shrink_emptied(if is_new { usize::MAX } else { removable });
+        entry.state.shrink_emptied();
         let merged = MergeOutcome { whole, conflict, revived, has_ended, ..MergeOutcome::USUAL };
         (MergeOutcome { needs_forwarding, lacks_string, ..merged }, fingerprint)
     }

@@ -18,27 +18,12 @@ impl fmt::Debug for EmptiedMembers {
     }
 }
 
-impl State {
-    /// Number of members that deleting the key would remove, as an argument for
-    /// [`StateAndExtras::shrink_emptied`].
-    pub(crate) fn removable(&self) -> usize {
-        match self {
-            State::Whole(whole) => {
-                whole.key.newest().and_then(|it| it.collections().only()).map_or(0, Members::len)
-            }
-            _ => self.members().map_or(0, Members::len),
-        }
-    }
-}
-
 impl StateAndExtras {
     /// Encodes the tombstones of a collection that has no live members, to save memory. Encoding
     /// takes time for each tombstone, and so does decoding at the next write. So a large collection
-    /// is encoded only if the caller has just spent about as long on it, by processing `handled`
-    /// members.
-    pub(crate) fn shrink_emptied(&mut self, handled: usize) {
-        let max = handled.saturating_mul(2).saturating_add(LARGE / 2);
-        if let Some(emptied) = self.to_emptied(max) {
+    /// stays as it is.
+    pub(crate) fn shrink_emptied(&mut self) {
+        if let Some(emptied) = self.to_emptied(LARGE / 2) {
             self.set(State::Emptied(Box::new(emptied)));
         }
     }

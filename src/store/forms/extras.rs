@@ -449,7 +449,8 @@ impl Entry {
         }
     }
 
-    /// The GC epoch in which the key was last queued for garbage collection.
+    /// The GC epoch in which the key was last queued for garbage collection. It is 0 for a key
+    /// that has not changed since its only deletion or expiry.
     pub(crate) fn noted(&self) -> u32 {
         self.state.epochs().noted
     }

@@ -142,7 +142,7 @@ impl Entry {
         }
         let members =
             self.state.members_mut().filter(|it| is_new || !it.may_need_amendment(delta))?;
-        let removable = if is_new { usize::MAX } else { members.len() };
+        let had_members = !members.is_empty();
         let mut merged = members.merge_delta(delta, tombstones, has_peers)?;
         // The removal of a later dot may have given a member an earlier deadline.
         merged.has_changed |= members.purge_expired(now_ms, tombstones) > 0;
@@ -153,8 +153,8 @@ impl Entry {
             merged.has_changed = true;
         }
         if is_empty {
-            self.state.shrink_emptied(removable);
-            merged.has_changed &= !is_new && removable > 0;
+            self.state.shrink_emptied();
+            merged.has_changed &= had_members;
         }
         Some(merged)
     }

@@ -185,11 +185,19 @@ impl Entry {
         self.recall(key, 0, |it| it.expired_at_ms > now_ms);
     }
 
-    /// Recalls the incarnations whose successors were collected. The next write needs the newest
-    /// one to choose an id.
+    /// Recalls the incarnation with this id.
+    pub(crate) fn recall_one(&mut self, key: &mut Key, id: Tag) {
+        if let Some(at) = self.state.superseded().and_then(|all| all.position(id)) {
+            self.recall(key, at, |it| it.id == id);
+        }
+    }
+
+    /// Recalls the newest incarnation if its successors were collected. The next write needs it to
+    /// choose an id.
     pub(crate) fn recall_newest(&mut self, key: &mut Key) {
-        let newest = key.newest().map(Incarnation::id);
-        self.recall(key, self.superseded().partition_point(|it| Some(it.id) < newest), |_| true);
+        let (newest, all) = (key.newest().map(Incarnation::id), self.superseded());
+        let last = all.iter().rposition(|it| !it.id.replica.is_for_deadlines()).unwrap_or(0);
+        self.recall(key, all.partition_point(|it| Some(it.id) < newest).max(last), |_| true);
     }
 
     /// Recalls the incarnations that have values, before a DEL or SET. It has to reset these, too,
@@ -235,6 +243,11 @@ impl Entry {
     pub(crate) fn unlisted_deadlines(&self) -> impl Iterator<Item = DeadlineRegister> {
         let listed = self.state.superseded().map_or(0, |superseded| superseded.listed);
         self.superseded()[listed as usize..].iter().map(ExpiredIncarnation::deadline)
+    }
+
+    /// Records that no GC epoch lists any superseded incarnation.
+    pub(crate) fn note_unlisted(&mut self) {
+        self.state.edit_superseded(|superseded| superseded.listed = 0);
     }
 
     /// Records that a GC epoch lists the superseded incarnations that had expired by `now_ms`.

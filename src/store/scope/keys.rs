@@ -206,10 +206,9 @@ impl<'k> Keys<'k> {
         let me = self.keyspace.me();
         let visible = self.change(key, |entry, write| {
             let visible = entry.kind(write.now_ms).is_some();
-            let removed = entry.state.removable();
             entry.delete(me, write);
             if afterwards == Afterwards::StaysDeleted {
-                entry.state.shrink_emptied(removed);
+                entry.state.shrink_emptied();
             }
             visible
         });

@@ -1,9 +1,11 @@
 //! Bookkeeping of every change to an entry: its write stamp, its visibility, and its tombstones.
 
 use super::keyspace::Keyspace;
+use super::listed_keys::ListedKey;
 use super::shard::{EntrySummary, Shard};
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
 use crate::key::{KeyRef, TOKENS};
+use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
 use std::sync::atomic::Ordering;
@@ -49,13 +51,35 @@ impl Keyspace {
     /// collection. `before` is the entry's summary from before the change. The caller then calls
     /// [`Shard::note_change`](super::shard::Shard::note_change).
     pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &EntrySummary, now_ms: u64) {
+        let had_tombstones = before.tombstones != 0 && self.history.keeps_invisible_entries();
+        if !self.update_flags(db, entry, now_ms) && !had_tombstones {
+            return;
+        }
+        let (tombstones, has_member_tombstones) =
+            (entry.tombstones_noted(), entry.has_member_tombstones());
+        let is_changed = tombstones != before.tombstones;
+        let is_first = is_changed && entry.noted() == 0;
+        let is_simple =
+            || !entry.flags.has(VISIBLE) && entry.is_compact() && !entry.has_superseded();
+        if is_first && before.tombstones == 0 && !has_member_tombstones && is_simple() {
+            // Most keys are never written again, and need no room for GC epochs. The collector
+            // sees by a hash whether their tombstones are still the same.
+            self.queue(db, entry, now_ms);
+        } else if is_first || is_changed && tombstones != 0 || has_member_tombstones {
+            self.note_tombstones(db, entry, is_changed && tombstones != 0, now_ms);
+        }
+    }
+
+    /// Updates the flags of an entry after a change. Returns whether it has tombstones.
+    #[inline]
+    pub(crate) fn update_flags(&self, db: u16, entry: &mut Entry, now_ms: u64) -> bool {
         if db == TOKENS {
             self.note_replies(entry, now_ms);
         }
         if !self.history.keeps_invisible_entries() {
             // An entry that has become invisible is removed (`is_gone`), so only visible ones stay.
             entry.flags.put(VISIBLE, true);
-            return;
+            return false;
         }
         let (visible, past) = (entry.kind(now_ms).is_some(), entry.is_past(now_ms));
         // A key that had expired returns for a command that has read the clock a little earlier.
@@ -68,17 +92,11 @@ impl Keyspace {
         entry.flags.put(VISIBLE, visible);
         entry.flags.put(EXPIRED, past);
         entry.mark_tombstones(now_ms);
-        let (tombstones, has_member_tombstones) =
-            (entry.tombstones_noted(), entry.has_member_tombstones());
-        entry.flags.put(
-            HAS_TOMBSTONES,
-            tombstones != 0 || has_member_tombstones || entry.has_superseded(),
-        );
-        let is_new = tombstones != 0 && tombstones != before.tombstones;
-        if is_new || has_member_tombstones {
-            self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
-            self.note_tombstones(db, entry, is_new);
-        }
+        let has_tombstones = entry.tombstones_noted() != 0
+            || entry.has_member_tombstones()
+            || entry.has_superseded();
+        entry.flags.put(HAS_TOMBSTONES, has_tombstones);
+        has_tombstones
     }
 
     /// Sets aside the superseded incarnations of the entry at a position in its shard, unless the
@@ -95,15 +113,23 @@ impl Keyspace {
 
     /// Queues the key for garbage collection after the current GC epoch. `is_new` means that it has
     /// a new tombstone, other than that of a member.
-    pub(crate) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool) {
+    pub(crate) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool, now_ms: u64) {
         let gc_epoch = self.gc_epoch();
-        if is_new {
+        if is_new || entry.noted() == 0 && entry.tombstones_noted() != 0 {
             entry.set_renewed(gc_epoch.0);
         }
-        if entry.noted() != gc_epoch.0 {
+        if entry.noted() == gc_epoch.0 {
+            self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
+        } else {
             entry.set_noted(gc_epoch.0);
-            self.noted.lock().push((db, entry.name.clone()));
+            self.queue(db, entry, now_ms);
         }
+    }
+
+    fn queue(&self, db: u16, entry: &Entry, now_ms: u64) {
+        self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
+        let key = ListedKey::new(db, hash_name(&entry.name));
+        self.noted.lock().push(key);
     }
 }
 

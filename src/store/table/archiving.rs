@@ -7,14 +7,12 @@ use headcount_base::{Name, Stamp};
 use headcount_crdt::Key;
 use headcount_crdt::wire::{Decoder, Encoder};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The part of the archives that is not in keys.
 #[derive(Debug, Default)]
 pub(crate) struct Archiving {
     /// The encoded tombstones that were collected and are not in an archive yet, with their nodes.
     pub(crate) waiting: Mutex<Vec<(u32, Vec<u8>)>>,
-    is_memory_full: AtomicBool,
 }
 
 /// The tombstones of one key for each removed node.
@@ -30,16 +28,6 @@ impl Keyspace {
         for (node, states) in tombstones {
             self.archiving.waiting.lock().extend(states.iter().map(|it| (node, encode(key, it))));
         }
-    }
-
-    /// Records whether writes are refused for lack of memory.
-    pub fn set_memory_full(&self, is_full: bool) {
-        self.archiving.is_memory_full.store(is_full, Ordering::Relaxed);
-    }
-
-    /// Whether the archives have to give way to the writes of clients.
-    pub fn is_memory_full(&self) -> bool {
-        self.archiving.is_memory_full.load(Ordering::Relaxed)
     }
 }
 

@@ -108,14 +108,12 @@ impl Keyspace {
         self.expire_some(now_ms, budget)
     }
 
-    /// Reclaims all data that has expired at `now_ms`, for a caller that blocks scripts already.
-    /// Returns false if nothing was reclaimed because expiry is paused.
-    pub fn expire_all(&self, now_ms: u64) -> bool {
-        let is_paused = self.sweep.is_paused(now_ms);
-        if !is_paused && self.may_have_expired(now_ms) {
-            self.expire_some(now_ms, usize::MAX);
-        }
-        !is_paused
+    /// Like [`Keyspace::expire`], for a caller that blocks scripts already. Returns `None` if
+    /// expiry is paused.
+    pub fn expire_step(&self, now_ms: u64, budget: usize) -> Option<usize> {
+        let step =
+            || if self.may_have_expired(now_ms) { self.expire_some(now_ms, budget) } else { 0 };
+        (!self.sweep.is_paused(now_ms)).then(step)
     }
 
     fn expire_some(&self, now_ms: u64, budget: usize) -> usize {
@@ -252,7 +250,7 @@ impl Keyspace {
         let expired = self.purge_members(entry, key, now_ms, max);
         let gone = entry.kind(now_ms).is_none();
         if gone {
-            entry.state.shrink_emptied(expired);
+            entry.state.shrink_emptied();
         }
         let is_fully_expired = entry.is_fully_expired() && !entry.flags.has(DIRTY);
         if is_fully_expired {

@@ -8,7 +8,9 @@ use super::eviction_pool::EvictionState;
 use super::expiry::ExpirySweep;
 use super::history::{ChangeHistory, HistoryPolicy};
 use super::large_replies::LargeReplies;
+use super::listed_keys::NotedKeys;
 use super::mark::DirtyShards;
+use super::memory_use::MemoryGauge;
 use super::recording::Recording;
 use super::removals::Removals;
 use super::retried::Retried;
@@ -25,7 +27,7 @@ use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
 use headcount_base::hash::SHARD_SHIFT;
-use headcount_base::{Name, Replica, Stamp};
+use headcount_base::{Replica, Stamp};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -64,7 +66,7 @@ pub struct Keyspace {
     /// The removals without tombstones, summed up over all shards.
     pub removals: Removals,
     /// The keys that got tombstones in the current GC epoch.
-    pub(crate) noted: Mutex<Vec<(u16, Name)>>,
+    pub(crate) noted: Mutex<NotedKeys>,
     /// The latest time at which a key got a tombstone, which reveals a clock that was set back.
     pub(crate) noted_ms: AtomicU64,
     /// The maximum of `noted_ms` over all closed GC epochs.
@@ -81,6 +83,8 @@ pub struct Keyspace {
     /// Number of changes that garbage collection has made and that have to be replicated.
     pub(crate) gc_changes: AtomicU64,
     pub(crate) archiving: Archiving,
+    /// How much of `maxmemory` is left.
+    pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
     /// The locks that come before those of shards.
     pub locks: LockManager,
@@ -134,6 +138,7 @@ impl Keyspace {
             closed_ms: AtomicU64::new(0),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
+            memory: MemoryGauge::default(),
             archiving: Archiving::default(),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),

@@ -128,7 +128,7 @@ impl Shard {
         let Some(stable) = self.stable_deadlines.get_mut(&key.hash) else { return };
         let mut held = BTreeSet::new();
         let entry = self.table.find(key.hash, key.name);
-        // The stable incarnations are the oldest, so the search usually ends early.
+        // The search usually ends before the incarnations that wait for absent members.
         for tag in entry.into_iter().flat_map(|entry| entry.expired_deadlines(me, now_ms)) {
             if stable.binary_search(&tag).is_ok() && held.insert(tag) && held.len() == stable.len()
             {

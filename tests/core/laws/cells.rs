@@ -27,7 +27,7 @@ fn merged(keys: &[&Key]) -> Key {
 
 /// Makes all overlay cells stable and drops all tombstones, as when all nodes have confirmed them.
 fn collect_all(key: &mut Key) {
-    key.collect(NOW_MS, GcEpoch(0), true, &[]);
+    key.collect(NOW_MS, GcEpoch(0), |_| true, &[]);
     assert!(!key.has_member_tombstones());
 }
 
@@ -112,7 +112,7 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     assert_eq!(string(&c), left);
 
     let fresh = c.clone();
-    c.collect(NOW_MS, GcEpoch(0), false, &[]);
+    c.collect(NOW_MS, GcEpoch(0), |_| false, &[]);
     assert_eq!(
         string(&merged(&[&c, &Key::default()])),
         left,
@@ -129,9 +129,9 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     let mut late = Key::default();
     late.merge(&fresh, Tombstones::Keep(GcEpoch(1)));
     for mut left in [c, late] {
-        left.collect(NOW_MS, GcEpoch(0), true, &[]);
+        left.collect(NOW_MS, GcEpoch(0), |_| true, &[]);
         let mut others = [fresh.clone(), left.clone()];
-        others[0].collect(NOW_MS, GcEpoch(0), true, &[]);
+        others[0].collect(NOW_MS, GcEpoch(0), |_| true, &[]);
         left.delete(&write(20, 3));
         let deletion = left.take_delta(Replica { node: 3, epoch: 1 });
         for other in &mut others {

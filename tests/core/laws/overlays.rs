@@ -276,7 +276,7 @@ impl World {
         };
         at.closed.retain(|closed| closed.gc_epoch > upto);
         let before = at.key.fingerprint(b"k", NOW_MS);
-        at.key.collect(self.now_ms, GcEpoch(upto), at.renewed <= upto, &[]);
+        at.key.collect(self.now_ms, GcEpoch(upto), |_| at.renewed <= upto, &[]);
         assert_eq!(at.key.fingerprint(b"k", NOW_MS), before, "collecting changes nothing to see");
         at.note();
     }

@@ -277,7 +277,7 @@ fn a_cell_that_was_replaced_does_not_come_back() {
     lost.put_bits(&write(5, LOST), [(1, true)]);
     let mut other = lost.clone();
     other.put_bits(&write(7, OTHER), [(1, false)]);
-    other.collect(START_MS + 9, GcEpoch(0), true, &[]);
+    other.collect(START_MS + 9, GcEpoch(0), |_| true, &[]);
     let since = Stamp::at_ms(START_MS + 4);
     assert_eq!(undelivered(&lost, None, since, &other), Key::default());
 }

@@ -1,5 +1,6 @@
 //! Three nodes that receive each other's deltas in order, but at different times.
 
+use crate::collecting::Collecting;
 use crate::drains::Drains;
 use crate::store_replication::commands::DATABASES;
 use headcount_base::{KEY_SLOTS, Name, Replica, Stamp, key_slot};
@@ -80,12 +81,12 @@ impl Mesh {
         let closed: Vec<_> =
             self.nodes.iter().map(|node| node.close_gc_epoch(self.now_ms)).collect();
         for (node, (gc_epoch, keys)) in self.nodes.iter().zip(&closed) {
-            node.mark_stable(keys, *gc_epoch, self.now_ms);
+            node.mark_listed(keys, *gc_epoch, self.now_ms);
         }
         for ((node, (gc_epoch, keys)), _) in
             self.nodes.iter().zip(&closed).zip(collecting).filter(|(_, collects)| **collects)
         {
-            let ended = node.collect(keys, *gc_epoch, self.now_ms, &[], self.now_ms);
+            let ended = node.collect(keys, *gc_epoch, self.now_ms, self.now_ms);
             node.drop_stable(&ended, self.now_ms);
         }
     }

@@ -3,11 +3,11 @@
 use super::clock::Clock;
 use super::commands::execute;
 use super::network::{BYTES_PER_MS, Connection};
-use super::process::{Process, address_of};
+use super::process::{Process, address_of, default_settings};
 use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
-use headcount_replication::{JournalRecord, LinkId, Now, ReplicationSettings, Status};
-use headcount_store::{KeyRef, Keys, Mode};
+use headcount_replication::{InputFault, JournalRecord, LinkId, Now, Status};
+use headcount_store::{KeyRef, Keys, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -46,6 +46,14 @@ pub struct Conditions {
     pub merge_us_per_kb: u64,
     /// `cluster-window`, unless it is the default.
     pub window_bytes: Option<usize>,
+    /// The same for `cluster-garbage-budget`, `node-forget-after` and `maxmemory`.
+    pub garbage_budget_bytes: Option<u64>,
+    pub forget_after_ms: Option<u64>,
+    pub max_bytes: Option<u64>,
+    /// Whether the third node is in a group of its own.
+    pub has_other_group: bool,
+    /// The node whose disk takes nothing.
+    pub stalled_disk: Option<usize>,
 }
 
 #[derive(Default)]
@@ -138,16 +146,28 @@ impl SimulatedCluster {
         process.engine().status_without_keys(self.now(node))
     }
 
+    pub fn tombstones_waiting(&mut self, node: usize) -> usize {
+        self.machines[node].awake().expect("a running node").run(|_, it| it.tombstones_waiting())
+    }
+
+    /// The memory of a node that counts towards `maxmemory`.
+    pub fn counted_bytes(&self, node: usize) -> u64 {
+        self.machines[node].process.as_ref().map_or(0, Process::counted_bytes)
+    }
+
     fn start_process(&mut self, node: usize) {
         let seeds = [address_of(self.machines[if node == 0 { 2 } else { 0 }].id)];
         let (now, machine) = (self.now(node), &mut self.machines[node]);
         let replica = Replica { node: machine.id, epoch: self.random.next() as u32 };
-        let process = machine.process.insert(Process::start(replica, &seeds, &machine.log, now));
-        if let Some(window_bytes) = self.conditions.window_bytes {
-            process.run(|it, _| {
-                it.configure(ReplicationSettings { window_bytes, ..it.settings().clone() })
-            });
+        let (mut settings, given) = (default_settings(replica, &seeds), self.conditions);
+        settings.window_bytes = given.window_bytes.unwrap_or(settings.window_bytes);
+        settings.garbage_budget_bytes =
+            given.garbage_budget_bytes.unwrap_or(settings.garbage_budget_bytes);
+        settings.forget_after_ms = given.forget_after_ms.unwrap_or(settings.forget_after_ms);
+        if given.has_other_group && node == 2 {
+            settings.group = "other".to_owned();
         }
+        machine.process = Some(Process::start(&settings, &machine.log, now));
         machine.state = State::Running;
         machine.closed.clear();
         self.sync(node);
@@ -174,7 +194,8 @@ impl SimulatedCluster {
 
     pub fn sync(&mut self, node: usize) {
         let (now, machine) = (self.now(node), &mut self.machines[node]);
-        let records = machine.awake().map(|process| process.sync(now)).unwrap_or_default();
+        let process = machine.awake().filter(|_| self.conditions.stalled_disk != Some(node));
+        let records = process.map(|process| process.sync(now)).unwrap_or_default();
         self.totals.disk_bytes += records.iter().map(|it| it.payload.len() as u64).sum::<u64>();
         machine.log.extend(records);
         machine.next_sync_ms = self.now_ms + SYNC_MS;
@@ -235,7 +256,10 @@ impl SimulatedCluster {
                 let received = process.run(|engine, keyspace| {
                     engine.receive(keyspace, *link, frame.kind, &frame.payload, now)
                 });
-                received.map_err(io::Error::other)?;
+                // The engine has asked to close a connection that it calls superseded.
+                if received != Err(InputFault::Superseded) {
+                    received.map_err(io::Error::other)?;
+                }
                 let took_us = frame.payload.len() as u64 * self.conditions.merge_us_per_kb / 1_000;
                 self.longest_merge_ms = self.longest_merge_ms.max(took_us / 1_000);
                 busy_until_us += took_us;
@@ -254,7 +278,12 @@ impl SimulatedCluster {
         let now = self.now(node);
         let Some(process) = self.machines[node].awake() else { return };
         let is_due = process.due_ms() <= now.mono_ms;
+        let memory = self
+            .conditions
+            .max_bytes
+            .map(|max_bytes| MemoryUse { used_bytes: process.counted_bytes(), max_bytes });
         let (dials, closings) = process.run(|engine, keyspace| {
+            keyspace.memory.set(memory);
             let dials = is_due.then(|| {
                 engine.tick(keyspace, now);
                 keyspace.deferred_frees.free_all();

@@ -19,8 +19,9 @@ pub struct Process {
 
 impl Process {
     /// Starts a node with the records of its log.
-    pub fn start(replica: Replica, seeds: &[String], log: &[JournalRecord], now: Now) -> Process {
-        let (settings, mut memory) = (default_settings(replica, seeds), Account::default());
+    pub fn start(settings: &ReplicationSettings, log: &[JournalRecord], now: Now) -> Process {
+        let (replica, mut memory) =
+            (Replica { node: settings.node, epoch: settings.epoch }, Account::default());
         let node = memory.charge(|| {
             let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms);
             let mut replay = JournalReplay::default();
@@ -47,6 +48,12 @@ impl Process {
         let Process { node, mut memory } = self;
         memory.charge(|| drop(node));
         assert!(memory.bytes.abs() < UNFREED_BYTES_MAX, "{} bytes are miscounted", memory.bytes);
+    }
+
+    /// The memory that counts towards `maxmemory`.
+    pub fn counted_bytes(&self) -> u64 {
+        let progress = self.engine().progress();
+        (self.memory.bytes as u64).saturating_sub(progress.window_bytes() + progress.buffer_bytes())
     }
 
     pub fn engine(&self) -> &ReplicationEngine {
@@ -88,12 +95,13 @@ pub fn address_of(id: u32) -> String {
 }
 
 /// Returns what `src/peer/settings.rs` derives from the default configuration.
-fn default_settings(replica: Replica, seeds: &[String]) -> ReplicationSettings {
+pub fn default_settings(replica: Replica, seeds: &[String]) -> ReplicationSettings {
     let config = Config::default();
     let sync_interval_ms = u64::from(config.cluster_sync_interval_s) * 1_000;
     ReplicationSettings {
         seeds: seeds.to_vec(),
         window_bytes: config.cluster_window_bytes as usize,
+        garbage_budget_bytes: config.cluster_garbage_budget_bytes,
         sync_interval_ms,
         scrub_interval_ms: 60 * sync_interval_ms,
         forget_after_ms: u64::from(config.node_forget_after_s) * 1_000,

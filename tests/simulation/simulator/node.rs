@@ -278,6 +278,7 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         tick_ms: setting.tick_ms,
         window_bytes: setting.window_bytes,
         notes_max: setting.notes_max,
+        garbage_budget_bytes: setting.garbage_budget_bytes,
         page: if setting.has_tiny_pages && setting.window_bytes < 1_000 {
             PageSize(64)
         } else {

@@ -43,6 +43,7 @@ pub struct Setting {
     pub snapshot_step_ms: u64,
     pub window_bytes: usize,
     pub notes_max: usize,
+    pub garbage_budget_bytes: u64,
     /// Whether a tiny window comes with pages so small that two members are a large collection.
     pub has_tiny_pages: bool,
     pub sync_interval_ms: u64,

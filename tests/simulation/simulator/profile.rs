@@ -65,11 +65,13 @@ pub struct Troubles {
     pub pause: u32,
     /// Keys are moved to another group.
     pub assign: u32,
+    /// Nodes are down or cut off for long enough that garbage is collected without them.
+    pub absent: u32,
 }
 
 impl Troubles {
     /// The weights in the order in which [`Drawn::trouble`] numbers the faults.
-    fn weights(&self) -> [u32; 20] {
+    fn weights(&self) -> [u32; 21] {
         [
             self.cut,
             self.split,
@@ -91,6 +93,7 @@ impl Troubles {
             self.roll,
             self.pause,
             self.assign,
+            self.absent,
         ]
     }
 
@@ -116,6 +119,7 @@ impl Troubles {
         roll: 0,
         pause: 0,
         assign: 0,
+        absent: 0,
     };
 
     /// Faults of the network and of machines, and actions of operators.
@@ -204,6 +208,7 @@ impl Profile {
             snapshot_step_ms: [40, 500][seed as usize % 2],
             window_bytes: random.pick(&self.window_bytes),
             notes_max: self.notes_max,
+            garbage_budget_bytes: if self.trouble.absent > 0 { 0 } else { u64::MAX },
             has_tiny_pages: seed % 5 < 3,
             sync_interval_ms: random.pick(&[500, 2_000, 5_000]),
             forget_after_ms: 600_000,
@@ -277,6 +282,7 @@ impl Drawn {
                 let for_ms = self.random.between(100, 5_000);
                 self.fault(from_ms, Fault::Pause { node, for_ms });
             }
+            20 => self.absent(node, other, from_ms / 2),
             _ => {
                 let units = self.random.between(1, (1 << UNITS) - 1) as u32;
                 let to = self.random.index(self.groups);
@@ -400,6 +406,31 @@ impl Drawn {
             self.join(from_ms + later_ms);
         }
         self.fault(from_ms + away_ms, Fault::Heal);
+    }
+
+    fn absent(&mut self, node: NodeIndex, other: NodeIndex, from_ms: u64) {
+        let to_ms = from_ms + self.random.between(5_000, 16_000);
+        let side = 1 << node | u8::from(self.random.chance(300)) << other;
+        let (begin, end) = match self.setting.durable && self.random.chance(400) {
+            true => (Fault::Kill { node }, Fault::Start { node }),
+            false => (Fault::Split { side }, Fault::Heal),
+        };
+        // The last writes before the absence may reach only some of the others.
+        if self.random.chance(500) {
+            self.cut(node, other, from_ms.saturating_sub(1_000), to_ms);
+        }
+        self.fault(from_ms, begin);
+        // The node may be back for a moment, perhaps on only some of its links.
+        if self.random.chance(400) {
+            let back_ms = self.random.between(from_ms, to_ms);
+            let gone_ms = (back_ms + self.random.between(100, 1_500)).min(to_ms - 1);
+            self.fault(back_ms, end);
+            if self.random.chance(500) {
+                self.cut(node, other, back_ms, to_ms);
+            }
+            self.fault(gone_ms, begin);
+        }
+        self.fault(to_ms, end);
     }
 
     fn jump(&mut self, node: NodeIndex, at_ms: u64, most_ms: u64) {

@@ -226,3 +226,44 @@ pub const DELIVERY_AND_AWAY: Profile = Profile { trouble: TYPES_AWAY.trouble, ..
 
 /// The same while the keys move.
 pub const DELIVERY_AND_MOVES: Profile = Profile { mix: DELIVERY.mix, ..MOVES };
+
+/// Counts and members that are written and deleted on all sides of long absences.
+pub const ABSENCES: Profile = Profile {
+    mix: Mix { count: 25, insert: 20, remove: 20, delete: 30, whole: 1, copy: 0, ..Mix::NONE },
+    trouble: Troubles {
+        absent: 40,
+        cut: 1,
+        split: 1,
+        halt: 4,
+        crash: 1,
+        join: 1,
+        pause: 2,
+        ..Troubles::NETWORK
+    },
+    troubles: (1, 4),
+    span_ms: (12_000, 24_000),
+    commands: (80, 200),
+    ttl_max_ms: 0,
+    durable_permille: 600,
+    ..Profile::ALL
+};
+
+/// The same in two groups, between which keys move.
+pub const ABSENCES_AND_MOVES: Profile = Profile {
+    nodes: (4, 4),
+    mix: Mix { whole: 0, ..ABSENCES.mix },
+    trouble: Troubles { assign: 40, crash: 0, join: 0, ..ABSENCES.trouble },
+    troubles: (2, 6),
+    groups: 2,
+    ..ABSENCES
+};
+
+/// The same with absent nodes that an operator removes.
+pub const ABSENCES_AND_REMOVALS: Profile = Profile {
+    trouble: Troubles { forget: 40, crash: 0, join: 0, ..ABSENCES.trouble },
+    troubles: (2, 4),
+    ..ABSENCES
+};
+
+/// The commands of [`TYPES`] during long absences.
+pub const ABSENCES_OF_TYPES: Profile = Profile { mix: TYPES.mix, commands: (40, 80), ..ABSENCES };

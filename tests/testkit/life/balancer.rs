@@ -20,6 +20,8 @@ pub struct Balancer<'c> {
     /// The longest time that a command has taken, with its retries, since this was last reset.
     pub longest_wait_ms: u64,
     pub wrong: BTreeMap<Wrong, u64>,
+    /// The node that has none of the keys.
+    pub keyless: Option<usize>,
     withdrawn: Option<usize>,
     /// The node that has users of its own.
     split: Option<usize>,
@@ -36,6 +38,7 @@ impl<'c> Balancer<'c> {
             random: Random::new(1, 0),
             longest_wait_ms: 0,
             wrong: BTreeMap::new(),
+            keyless: None,
             withdrawn: None,
             split: None,
             absent: None,
@@ -69,7 +72,7 @@ impl<'c> Balancer<'c> {
 
     /// Returns the nodes that no fault keeps from getting the majority's writes.
     pub fn present_nodes(&self) -> Vec<usize> {
-        (0..NODES).filter(|node| self.absent != Some(*node)).collect()
+        (0..NODES).filter(|node| ![self.absent, self.keyless].contains(&Some(*node))).collect()
     }
 
     pub fn count_wrong(&mut self, wrong: Wrong, count: u64) {
@@ -89,7 +92,7 @@ impl<'c> Balancer<'c> {
         let is_reached = |node: &usize| match (self.cluster.primary(), self.split) {
             (Some(primary), _) => *node == primary,
             (None, Some(split)) => (*node == split) == (user % NODES == split),
-            (None, None) => self.withdrawn != Some(*node),
+            (None, None) => ![self.withdrawn, self.keyless].contains(&Some(*node)),
         };
         let nodes = (0..NODES).map(|offset| (self.node + offset) % NODES);
         let nodes: Vec<usize> = nodes.filter(is_reached).collect();

@@ -2,6 +2,7 @@
 //! and what that costs. The benchmark runs it on processes, and the simulator in virtual time; each
 //! implements [`Cluster`]. docs/benchmarks/running.md describes the method.
 
+mod absences;
 mod balancer;
 mod cluster;
 mod lag;
@@ -10,7 +11,8 @@ mod report;
 mod run;
 mod workloads;
 
+pub use absences::{ABSENCES, Absence};
 pub use cluster::{Answer, Cluster, Command, Fault, NODES, Reply, Usage};
 pub use report::{Measure, PhaseReport, Statistic, Wrong};
-pub use run::{Size, run};
+pub use run::{Size, run, run_absence};
 pub use workloads::{MIXED, WORKLOADS, Workload};

@@ -1,9 +1,10 @@
 //! Takes a cluster through all phases under one workload.
 
+use super::absences::{Absence, PERIOD_S};
 use super::balancer::Balancer;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Usage};
 use super::lag::Probe;
-use super::phases::{PHASES, Phase, WARM_UP};
+use super::phases::{PHASES, Phase, Step, WARM_UP};
 use super::report::{PhaseReport, Sample};
 use super::workloads::{Application, Workload};
 use std::io;
@@ -39,21 +40,33 @@ pub fn run(
     workload: &Workload,
     size: Size,
 ) -> io::Result<Vec<PhaseReport>> {
-    let empty = cluster.usage()?;
-    let application = (workload.start)(size);
-    let mut life = Life { balancer: Balancer::new(cluster), application, size, probe: None };
-    life.run_phase(&WARM_UP)?;
-    let mut reports = Vec::new();
-    for phase in &PHASES {
-        let samples = life.run_phase(phase)?;
-        if !life.balancer.is_split() {
-            life.balancer.cluster.wait_until(life.balancer.now_ms() + SETTLE_MS)?;
-            life.application.audit(&mut life.balancer)?;
-        }
-        let wrong = take(&mut life.balancer.wrong);
-        reports.push(PhaseReport { phase: phase.name, wrong, samples, empty });
-    }
-    Ok(reports)
+    let mut life = Life::new(cluster, workload, size)?;
+    life.run_phase(&WARM_UP, &[])?;
+    PHASES.iter().map(|phase| life.report(phase, &[])).collect()
+}
+
+/// Runs the workload on an empty cluster, of which a node is away for `duration_s`. Returns reports
+/// of the time before, of the two halves of the absence, and of the return.
+///
+/// # Errors
+/// Fails like [`run`].
+pub fn run_absence(
+    cluster: &mut dyn Cluster,
+    workload: &Workload,
+    size: Size,
+    absence: &Absence,
+    duration_s: u64,
+) -> io::Result<[PhaseReport; 4]> {
+    let mut life = Life::new(cluster, workload, size)?;
+    life.balancer.keyless = absence.is_in_other_group.then_some(2);
+    let half = |name, steps| Phase { name, duration_s: duration_s / 2, steps };
+    life.run_phase(&Phase { duration_s: 40, ..WARM_UP }, &[])?;
+    Ok([
+        life.report(&PHASES[0], &[])?,
+        life.report(&half("first half", absence.begin), absence.repeated)?,
+        life.report(&half("second half", &[]), absence.repeated)?,
+        life.report(&Phase { name: "return", duration_s: 30, steps: absence.end }, &[])?,
+    ])
 }
 
 struct Life<'c> {
@@ -61,11 +74,28 @@ struct Life<'c> {
     application: Box<dyn Application>,
     size: Size,
     probe: Option<Probe>,
+    empty: Usage,
 }
 
-impl Life<'_> {
+impl<'c> Life<'c> {
+    fn new(cluster: &'c mut dyn Cluster, workload: &Workload, size: Size) -> io::Result<Life<'c>> {
+        let (empty, application) = (cluster.usage()?, (workload.start)(size));
+        Ok(Life { balancer: Balancer::new(cluster), application, size, probe: None, empty })
+    }
+
+    /// Runs a phase, and checks the data at its end.
+    fn report(&mut self, phase: &Phase, repeated: &[(u64, Step)]) -> io::Result<PhaseReport> {
+        let samples = self.run_phase(phase, repeated)?;
+        if !self.balancer.is_split() {
+            self.balancer.cluster.wait_until(self.balancer.now_ms() + SETTLE_MS)?;
+            self.application.audit(&mut self.balancer)?;
+        }
+        let wrong = take(&mut self.balancer.wrong);
+        Ok(PhaseReport { phase: phase.name, wrong, samples, empty: self.empty })
+    }
+
     /// Returns a sample for each second of the phase.
-    fn run_phase(&mut self, phase: &Phase) -> io::Result<Vec<Sample>> {
+    fn run_phase(&mut self, phase: &Phase, repeated: &[(u64, Step)]) -> io::Result<Vec<Sample>> {
         let shortest_s = phase.steps.last().map_or(0, |(at_s, _)| *at_s) + AFTER_STEPS_S;
         let duration_s = (phase.duration_s * self.size.duration_percent / 100).max(shortest_s);
         let mut before = self.balancer.cluster.usage()?;
@@ -73,7 +103,10 @@ impl Life<'_> {
         self.probe = None;
         let mut samples = Vec::new();
         for second in 0..duration_s {
-            for (_, step) in phase.steps.iter().filter(|(at_s, _)| *at_s == second) {
+            let is_whole_period = second / PERIOD_S < duration_s / PERIOD_S;
+            let again =
+                repeated.iter().filter(|(at_s, _)| is_whole_period && *at_s == second % PERIOD_S);
+            for (_, step) in phase.steps.iter().filter(|(at_s, _)| *at_s == second).chain(again) {
                 self.balancer.take_step(*step)?;
             }
             let mut sample = Sample { before, ..Sample::default() };

@@ -36,7 +36,7 @@ pub(crate) fn memory(node: &Node, report: &mut InfoReport) {
     report.field("rss_overhead_bytes", 0);
     report.field("mem_fragmentation_ratio", format!("{ratio:.2}"));
     report.field("mem_fragmentation_bytes", unused);
-    report.field("mem_not_counted_for_evict", node.log_buffer_bytes());
+    report.field("mem_not_counted_for_evict", node.uncounted_bytes());
     report.constant(
         0,
         &["mem_replication_backlog", "mem_total_replication_buffers", "mem_clients_slaves"],

@@ -67,6 +67,8 @@ fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
     report.field("keys_waiting", status.keys_waiting);
     report.field("keys_in_doubt", status.keys_in_doubt);
     report.field("tombstones_waiting", status.tombstones_waiting);
+    report.field("garbage_bytes", status.garbage.bytes);
+    report.field("garbage_bounded", u8::from(status.garbage.is_bounded));
     report.field("full_resyncs", status.full_resyncs);
     report.field("sync_rounds", status.sync_rounds);
     report.field("keys_pulled", status.keys_pulled);

@@ -1,7 +1,13 @@
 //! Tests what the batch log keeps and drops.
 
 use super::*;
-use headcount_crdt::Delta;
+use headcount_base::Name;
+use headcount_crdt::{Delta, Kind, LocalContribution};
+use headcount_store::Baseline;
+
+fn limits(bytes: usize, notes: usize) -> WindowLimits {
+    WindowLimits { bytes, useless_upto: 0, thinned_from_bytes: u64::MAX, notes }
+}
 
 fn own(added: u64) -> LocalContribution {
     LocalContribution { added: added.into(), ..LocalContribution::default() }
@@ -25,22 +31,22 @@ fn what_overflows_for_one_dead_peer_is_bounded() {
     for n in 1..=20_000 {
         push(&mut batch_log, n);
         // One peer was sent three batches and died; another has all but the last.
-        batch_log.trim(&[0..=3, n - 1..=n], 1_000, 1_000_000);
+        batch_log.trim(&[0..=3, n - 1..=n], limits(1_000, 1_000_000));
     }
     assert_eq!(batch_log.dropped_baselines.count(), 4);
     for upto in 0..=3 {
-        assert_eq!(batch_log.as_of(0, b"hot", upto), AsOf::Was(own(upto)));
+        assert_eq!(batch_log.as_of(0, b"hot", &own(20_000), upto), AsOf::Was(own(upto)));
     }
-    assert_eq!(batch_log.as_of(0, b"hot", 19_999), AsOf::Was(own(19_999)));
-    assert_eq!(batch_log.as_of(0, b"hot", 20_000), AsOf::Unchanged);
-    assert_eq!(batch_log.as_of(0, b"cold", 0), AsOf::Unchanged);
+    assert_eq!(batch_log.as_of(0, b"hot", &own(20_000), 19_999), AsOf::Was(own(19_999)));
+    assert_eq!(batch_log.as_of(0, b"hot", &own(20_000), 20_000), AsOf::Unchanged);
+    assert_eq!(batch_log.as_of(0, b"cold", &own(20_000), 0), AsOf::Unchanged);
     let baselines = batch_log.baselines_after(2);
     let before = Baseline { own: own(2), since: Stamp(3) };
     assert_eq!(
         baselines.into_iter().collect::<Vec<_>>(),
         [((0, Name::from_slice(b"hot")), (3, before))]
     );
-    batch_log.trim(&[20_000..=20_000], 1_000, 1_000_000);
+    batch_log.trim(&[20_000..=20_000], limits(1_000, 1_000_000));
     assert_eq!((batch_log.dropped_baselines.count(), batch_log.bytes()), (0, 0));
 }
 
@@ -62,7 +68,7 @@ fn what_is_noted_of_members_is_bounded_too() {
     let mut batch_log = BatchLog::default();
     for n in 1..=100 {
         push_members(&mut batch_log, n, 100);
-        batch_log.trim(&[0..=0], 100_000, 1_000);
+        batch_log.trim(&[0..=0], limits(100_000, 1_000));
         assert!(batch_log.bytes() <= 100_000);
     }
     assert!(batch_log.later(0).count() < 10, "what is noted counts");
@@ -96,9 +102,9 @@ fn the_baselines_of_many_keys_are_freed_in_steps() {
         );
     }
     batch_log.push(1, Stamp(1), (frames(), None), baselines);
-    batch_log.trim(&[0..=0], 0, 1_000_000);
+    batch_log.trim(&[0..=0], limits(0, 1_000_000));
     let steps = (1..100).find(|_| {
-        batch_log.trim(&[1..=1], 0, 1_000_000);
+        batch_log.trim(&[1..=1], limits(0, 1_000_000));
         !batch_log.is_freeing()
     });
     assert_eq!(steps, Some(5));

@@ -1,0 +1,165 @@
+//! A block of encoded tombstones, in the scan order of their members.
+//!
+//! A record has the member's position in scan order and the length of the rest, which is the GC
+//! epoch, the name and the member. The bytes exist only in memory, so their format may change.
+
+use super::member::Member;
+use super::wire::{decode_member, encode_member};
+use super::{Tombstone, Value};
+use crate::GcEpoch;
+use crate::wire::{Decoder, Encoder};
+use headcount_base::codec::{Malformed, Reader, put_bytes};
+use std::ops::Range;
+
+/// A longer block is split.
+const BYTES_MAX: usize = 512;
+
+const WRITTEN_HERE: &str = "the bytes are those that `TombstoneBlock::insert` has written";
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct TombstoneBlock {
+    bytes: Vec<u8>,
+    /// No tombstone has an earlier GC epoch, unless it is [held](GcEpoch::HELD).
+    pub(super) earliest: Option<GcEpoch>,
+    pub(super) may_have_held: bool,
+}
+
+/// An encoded tombstone.
+#[derive(Clone, Copy)]
+pub(super) struct TombstoneRecord<'a> {
+    pub(super) position: u32,
+    body: &'a [u8],
+}
+
+impl<'a> TombstoneRecord<'a> {
+    fn head(self) -> (u64, &'a [u8]) {
+        let mut from = Reader::new(self.body);
+        (from.varint().expect(WRITTEN_HERE), from.bytes().expect(WRITTEN_HERE))
+    }
+
+    pub(super) fn gc_epoch(self) -> GcEpoch {
+        GcEpoch((self.head().0 >> 1) as u32)
+    }
+
+    pub(super) fn name(self) -> &'a [u8] {
+        self.head().1
+    }
+
+    pub(super) fn decode<V: Value>(self, base_ms: u64) -> Tombstone<V> {
+        let decode = |from: &mut Decoder<'_>| -> Result<_, Malformed> {
+            let (head, _name) = (from.varint()?, from.bytes()?);
+            let member = match head & 1 {
+                0 => Member::new(Default::default(), V::decode(from)?),
+                _ => decode_member(from)?,
+            };
+            Ok(Tombstone { member, gc_epoch: GcEpoch((head >> 1) as u32) })
+        };
+        decode(&mut Decoder::in_memory(base_ms, self.body)).expect(WRITTEN_HERE)
+    }
+}
+
+impl TombstoneBlock {
+    /// The length in bytes.
+    pub(super) fn len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    pub(super) fn records(&self) -> impl Iterator<Item = TombstoneRecord<'_>> {
+        self.located().map(|(_, record)| record)
+    }
+
+    pub(super) fn find(&self, position: u32, name: &[u8]) -> Option<TombstoneRecord<'_>> {
+        self.locate(position, name).map(|(_, record)| record)
+    }
+
+    /// Adds the tombstone of a member that has none.
+    pub(super) fn insert<V: Value>(
+        &mut self,
+        (position, name): (u32, &[u8]),
+        Tombstone { member, gc_epoch }: &Tombstone<V>,
+        base_ms: u64,
+    ) {
+        let (mut body, has_dots) = (Encoder::in_memory(base_ms), !member.dots().is_empty());
+        body.varint(u64::from(gc_epoch.0) << 1 | u64::from(has_dots));
+        if has_dots {
+            encode_member(&mut body, name, member);
+        } else {
+            body.bytes(name);
+            member.value.encode(&mut body);
+        }
+        let (body, end) = (body.finish(), self.bytes.len());
+        debug_assert_eq!(TombstoneRecord { position, body: &body }.decode(base_ms).member, *member);
+        let later = self.located().find(|(_, it)| it.position > position);
+        let at = later.map_or(end, |(range, _)| range.start);
+        self.bytes.reserve_exact(size_of::<u64>() + body.len());
+        self.bytes.extend_from_slice(&position.to_le_bytes());
+        put_bytes(&mut self.bytes, &body);
+        self.bytes[at..].rotate_left(end - at);
+        self.note(*gc_epoch);
+    }
+
+    pub(super) fn remove<V: Value>(
+        &mut self,
+        (position, name): (u32, &[u8]),
+        base_ms: u64,
+    ) -> Option<Tombstone<V>> {
+        let (range, record) = self.locate(position, name)?;
+        let tombstone = record.decode(base_ms);
+        self.bytes.drain(range);
+        if self.bytes.capacity() > 2 * self.bytes.len() + BYTES_MAX {
+            self.bytes.shrink_to_fit();
+        }
+        Some(tombstone)
+    }
+
+    /// Keeps only some of the tombstones, and returns the number of the others.
+    pub(super) fn retain(&mut self, is_kept: impl Fn(TombstoneRecord<'_>) -> bool) -> usize {
+        let (mut kept, mut dropped) = (TombstoneBlock::default(), 0);
+        for (range, record) in self.located() {
+            if is_kept(record) {
+                kept.bytes.extend_from_slice(&self.bytes[range]);
+                kept.note(record.gc_epoch());
+            } else {
+                dropped += 1;
+            }
+        }
+        // The bytes are copied, because an allocator may keep the spare capacity of a block.
+        *self = TombstoneBlock { bytes: kept.bytes.as_slice().into(), ..kept };
+        dropped
+    }
+
+    /// Takes the second half out of a block that is too long. Returns it with its first position.
+    pub(super) fn split_if_long(&mut self) -> Option<(u32, TombstoneBlock)> {
+        let first = self.records().next().filter(|_| self.len() > BYTES_MAX)?.position;
+        let mut later = self.located().filter(|(_, it)| it.position > first);
+        let position = later.find(|(range, _)| range.end > self.len() / 2)?.1.position;
+        drop(later);
+        let at = self.located().find(|(_, it)| it.position == position)?.0.start;
+        let second = TombstoneBlock { bytes: self.bytes[at..].into(), ..*self };
+        self.bytes = self.bytes[..at].into();
+        Some((position, second))
+    }
+
+    fn note(&mut self, gc_epoch: GcEpoch) {
+        match gc_epoch {
+            GcEpoch::HELD => self.may_have_held = true,
+            _ => self.earliest = Some(self.earliest.map_or(gc_epoch, |it| it.min(gc_epoch))),
+        }
+    }
+
+    fn locate(&self, position: u32, name: &[u8]) -> Option<(Range<usize>, TombstoneRecord<'_>)> {
+        let mut earlier = self.located().take_while(|(_, it)| it.position <= position);
+        earlier.find(|(_, it)| it.position == position && it.name() == name)
+    }
+
+    /// The records, each with the range of its bytes.
+    fn located(&self) -> impl Iterator<Item = (Range<usize>, TombstoneRecord<'_>)> {
+        let mut from = Reader::new(&self.bytes);
+        std::iter::from_fn(move || {
+            let start = self.len() - from.rest().len();
+            let position = u32::from_le_bytes(from.array().ok()?);
+            let body = from.bytes().ok()?;
+            Some((start..self.len() - from.rest().len(), TombstoneRecord { position, body }))
+        })
+    }
+}

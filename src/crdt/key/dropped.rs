@@ -1,0 +1,95 @@
+//! What garbage collection has dropped of a key, in the form in which a log records it.
+//!
+//! A replay drops the same at the same point. Otherwise it would hold all tombstones since the last
+//! snapshot at once. docs/design/file-format.md has the encoding.
+
+use super::Key;
+use crate::wire::{Decoder, Encoder};
+use crate::{Due, Incarnation, Kind};
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Tag};
+use smallvec::SmallVec;
+
+/// The codes of the parts. That of members is `MEMBERS` plus the number of their type.
+const INCARNATION: u64 = 0;
+const RESETS: u64 = 1;
+const MEMBERS: u64 = 2;
+
+/// The parts that were dropped, each with the id of its incarnation.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Dropped(pub(super) SmallVec<[(Tag, DroppedPart); 1]>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum DroppedPart {
+    Incarnation,
+    /// All that was reset, apart from the tombstones of members.
+    Resets,
+    Members(Kind, Vec<Name>),
+}
+
+impl Dropped {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The ids of the incarnations of which something was dropped.
+    pub fn ids(&self) -> impl Iterator<Item = Tag> {
+        self.0.iter().map(|(id, _)| *id)
+    }
+
+    pub fn encode(&self, out: &mut Encoder) {
+        out.varint(self.0.len() as u64);
+        for (id, part) in &self.0 {
+            out.tag(*id);
+            match part {
+                DroppedPart::Incarnation => out.varint(INCARNATION),
+                DroppedPart::Resets => out.varint(RESETS),
+                DroppedPart::Members(kind, names) => {
+                    out.varint(MEMBERS + *kind as u64);
+                    out.varint(names.len() as u64);
+                    names.iter().for_each(|name| out.bytes(name));
+                }
+            }
+        }
+    }
+
+    /// Reads what [`Dropped::encode`] has written.
+    pub fn decode(from: &mut Decoder<'_>) -> Result<Dropped, Malformed> {
+        let parts = (0..from.varint()?).map(|_| Ok((from.tag()?, decode_part(from)?)));
+        parts.collect::<Result<_, _>>().map(Dropped)
+    }
+}
+
+fn decode_part(from: &mut Decoder<'_>) -> Result<DroppedPart, Malformed> {
+    Ok(match from.varint()? {
+        INCARNATION => DroppedPart::Incarnation,
+        RESETS => DroppedPart::Resets,
+        code => {
+            let kind = Kind::ALL.iter().find(|kind| MEMBERS + **kind as u64 == code);
+            let kind = *kind.ok_or(Malformed("a data type of a later release"))?;
+            let names = (0..from.varint()?).map(|_| from.bytes().map(Name::from_slice));
+            DroppedPart::Members(kind, names.collect::<Result<_, _>>()?)
+        }
+    })
+}
+
+impl Key {
+    /// Drops what garbage collection had dropped of this state, whatever has expired since.
+    pub fn drop_again(&mut self, dropped: &Dropped) {
+        for (id, part) in &dropped.0 {
+            let Ok(at) = self.incarnations.binary_search_by_key(id, Incarnation::id) else {
+                continue;
+            };
+            match part {
+                DroppedPart::Incarnation => drop(self.incarnations.remove(at)),
+                DroppedPart::Resets => _ = self.incarnations[at].collect(Due::NOTHING, true),
+                DroppedPart::Members(kind, names) => {
+                    let all = self.incarnations[at].collections.each_mut();
+                    for members in all.filter(|members| members.kind() == *kind) {
+                        names.iter().for_each(|name| members.drop_known(name));
+                    }
+                }
+            }
+        }
+    }
+}

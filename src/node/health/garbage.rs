@@ -1,0 +1,50 @@
+//! The problem of deleted and expired data that waits for other nodes.
+
+use super::board::Check;
+use super::facts::Facts;
+use super::rises::Rises;
+use super::text::{name, size, some_of, time};
+use super::{Problem, Severity};
+use headcount_replication::{GarbageStatus, PeerStatus};
+
+pub(crate) const CHECKS: &[Check] = &[held];
+
+/// Garbage that will have filled the memory within this time is critical.
+const URGENT_MS: u64 = 600_000;
+
+fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let cluster = facts.cluster.as_ref().filter(|it| it.garbage.is_over_budget)?;
+    let GarbageStatus { bytes, awaited, is_bounded, full_in_ms, kept_out, .. } = &cluster.garbage;
+    let peers: Vec<&PeerStatus> =
+        cluster.peers.iter().filter(|it| awaited.contains(&it.node)).collect();
+    let away_ms = peers.iter().map(|peer| peer.last_contact_ms.unwrap_or(0)).max()?;
+    let forget_ms = u64::from(facts.config.node_forget_after_s) * 1_000;
+    let mut effect = String::from(match is_bounded {
+        true => "It levels off: nothing is kept of keys and members that are created from now on.",
+        false => "It grows with everything that is deleted or expires.",
+    });
+    let removal_ms =
+        peers.iter().any(|it| !it.is_reached()).then(|| forget_ms.saturating_sub(away_ms));
+    let full_in_ms = full_in_ms.filter(|it| removal_ms.is_none_or(|removal_ms| *it < removal_ms));
+    if let Some(left_ms) = full_in_ms {
+        effect += &format!(
+            " At the current rate maxmemory is reached in {}. Before that, a majority removes what it waits for.",
+            time(left_ms)
+        );
+    } else if let Some(left_ms) = removal_ms {
+        effect += &format!(" node-forget-after is reached in {}.", time(left_ms));
+    }
+    if !kept_out.is_empty() {
+        effect += " A node that keeps failing is admitted only after it has run for a while.";
+    }
+    let is_urgent = !is_bounded && full_in_ms.is_some_and(|left_ms| left_ms < URGENT_MS);
+    let severity = if is_urgent { Severity::Critical } else { Severity::Warning };
+    let names = some_of(peers.into_iter().map(name));
+    let title = format!("{} of deleted and expired data wait for {names}", size(*bytes));
+    Some(
+        Problem::new(severity, "garbage-held", title)
+            .effect(effect)
+            .advice("Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.")
+            .docs("cluster/absence.md"),
+    )
+}

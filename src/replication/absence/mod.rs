@@ -1,0 +1,32 @@
+//! Bounds the garbage that waits for absent members (R9). docs/design/absence.md has the argument.
+
+mod held_garbage;
+mod side;
+mod side_reports;
+mod visits;
+
+pub(crate) use held_garbage::{HeldGarbage, budget_bytes, window_bytes};
+pub(crate) use side::{FenceChange, Side};
+pub(crate) use side_reports::SideReports;
+pub(crate) use visits::{Presence, Visits};
+
+/// What this node does about members that do not confirm its garbage.
+#[derive(Debug, Default)]
+pub(crate) struct Absence {
+    pub(crate) garbage: HeldGarbage,
+    /// The members for which the garbage waits.
+    pub(crate) awaited: Vec<u32>,
+    /// Whether this node or a connected one has more garbage than its budget allows.
+    pub(crate) is_over_budget: bool,
+    pub(crate) side: Option<Side>,
+    /// The number of fences that have ended in this boot.
+    pub(crate) ended_fences: u64,
+    pub(crate) visits: Visits,
+}
+
+impl Absence {
+    /// Whether garbage is being collected without some members.
+    pub(crate) fn has_fence(&self) -> bool {
+        self.side.as_ref().is_some_and(|side| side.fence().is_some())
+    }
+}

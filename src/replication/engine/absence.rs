@@ -1,0 +1,263 @@
+//! Connects the rules for absent members (R9) with the other parts of the engine.
+
+use super::ReplicationEngine;
+use crate::absence::{FenceChange, HeldGarbage, Presence, Side, budget_bytes};
+use crate::anti_entropy::SecondRound;
+use crate::caller::Now;
+use crate::journal::Journal;
+use crate::peers::PeerState;
+use crate::status::{GarbageStatus, Health};
+use crate::versions::VersionReports;
+use crate::wire::message::{SideReport, VersionReport};
+use crate::wire::{Greeting, MemberState, vector};
+use headcount_base::is_planted;
+use headcount_store::Keyspace;
+use rand::RngExt;
+use std::collections::BTreeSet;
+
+/// A connected member lags if garbage has waited this long for it.
+const LAGGING_MS: u64 = 5_000;
+
+/// A member that runs is removed only after lagging for so many times `cluster-node-timeout`.
+const STALLED_TIMEOUTS: u64 = 4;
+
+impl ReplicationEngine {
+    /// Measures what waits for other members, and acts if that is too much.
+    pub(super) fn review_absence(&mut self, keyspace: &Keyspace, now: Now) {
+        let away = self.review_members(now);
+        let waits_long = self.collector.since_ms().is_some_and(|it| now.mono_ms >= it + LAGGING_MS);
+        if keyspace.has_peers() && (waits_long || !self.absence.awaited.is_empty()) {
+            let other_bytes =
+                self.collector.old_names_bytes() + self.outbound.batch_log().notes_bytes();
+            self.absence.garbage.measure(keyspace, other_bytes, now);
+        } else {
+            self.absence.garbage = HeldGarbage::default();
+        }
+        let (bytes, memory) = (self.absence.garbage.bytes(), keyspace.memory.get());
+        let budget = budget_bytes(self.settings(), memory);
+        self.absence.is_over_budget = bytes > budget || self.sides_of_peers().next().is_some();
+        // A smaller side needs a new fence, which makes all names old. So a node of the side that
+        // loses its connections gets a budget of its own.
+        let is_needed = match &mut self.absence.side {
+            Some(side) if side.absent == away => {
+                side.connected_bytes = bytes;
+                false
+            }
+            side => {
+                bytes > budget.saturating_add(side.as_ref().map_or(0, |it| it.connected_bytes))
+                    || self.sides_of_peers().any(|side| side.absent == away)
+            }
+        };
+        if is_needed && !away.is_empty() && self.may_have_side(now) {
+            self.end_side();
+            self.absence.side = Some(Side::new(self.view.hash(), away, self.rng.random(), bytes));
+        }
+        if self.absence.garbage.is_critical(memory) {
+            self.remove_awaited(now);
+        }
+    }
+
+    /// Finds the members for which garbage waits. Returns those without a connection.
+    fn review_members(&mut self, now: Now) -> Vec<u32> {
+        self.absence.visits.advance(|node| self.view.is_member(node));
+        let (mut away, mut awaited) = (Vec::new(), Vec::new());
+        for node in self.view.others().map(|entry| entry.node) {
+            let since_ms = self.collector.since_ms().unwrap_or(now.mono_ms);
+            let presence = match self.peers.get(&node).is_some_and(PeerState::is_connected) {
+                false => Presence::Away,
+                true if self.lags(node, LAGGING_MS, now) => Presence::Lagging,
+                true if Some(since_ms) > self.absence.visits.began_ms(node) => Presence::Collected,
+                true => Presence::UpToDate,
+            };
+            let is_away = self.absence.visits.note(node, presence);
+            away.extend(is_away.then_some(node));
+            if is_away || matches!(presence, Presence::Away | Presence::Lagging) {
+                awaited.push(node);
+            }
+        }
+        self.absence.awaited = awaited;
+        away
+    }
+
+    /// Whether garbage has waited this long for a member to confirm what running nodes have written.
+    fn lags(&self, node: u32, for_ms: u64, now: Now) -> bool {
+        let oldest = self.collector.oldest_unconfirmed();
+        oldest.filter(|(since_ms, _)| now.mono_ms >= since_ms + for_ms).is_some_and(|(_, may)| {
+            let Some(report) = self.reports().of(node) else { return true };
+            let mut lacked = vector::beyond(may, &report.holds).into_keys();
+            lacked.any(|batch_log| batch_log == self.me() || self.peers.arrives(batch_log))
+        })
+    }
+
+    fn sides_of_peers(&self) -> impl Iterator<Item = &SideReport> {
+        let connected = self.peers.values().filter(|peer| peer.has_reported_on_link());
+        connected.filter_map(|peer| peer.version_report()?.report.side.0.as_ref())
+    }
+
+    /// Whether data can reach this node only from its clients and its connected peers.
+    fn may_have_side(&self, now: Now) -> bool {
+        !self.identity.is_asking()
+            && self.rejoining.waiting() == 0
+            && !self.collector.record().is_merging(now)
+    }
+
+    /// Ends the side or its fence if they no longer hold. Call this before relying on either.
+    pub(super) fn check_side(&mut self, now: Now) {
+        let Some(side) = &self.absence.side else { return };
+        if side.view != self.view.hash() || !self.may_have_side(now) {
+            return self.end_side();
+        }
+        let ReplicationEngine { identity, versions, view, peers, absence, .. } = self;
+        if let Some(side) = &mut absence.side {
+            let fence = side.fence();
+            side.check_fence(VersionReports { identity, versions, view, peers });
+            if side.fence() != fence {
+                self.end_fence();
+            }
+        }
+    }
+
+    /// Takes the next step in building the fence of this node's side.
+    pub(super) fn build_fence(&mut self, keyspace: &Keyspace, now: Now) {
+        let ReplicationEngine { identity, versions, view, peers, absence, .. } = self;
+        let Some(side) = &mut absence.side else { return };
+        let (reports, page) =
+            (VersionReports { identity, versions, view, peers }, identity.settings().page);
+        match side.build_fence(keyspace, reports, 8 * page.budget().members, now) {
+            Some(FenceChange::Begun) => {
+                let others: Vec<u32> = side.others(reports).collect();
+                others.into_iter().for_each(|node| peers.compare_after(node, now));
+            }
+            Some(FenceChange::Built(names)) => {
+                let absent: Vec<_> = side.absent.iter().map(|node| format!("{node:08x}")).collect();
+                tracing::info!(
+                    "Too much deleted and expired data waits for {} (cluster-garbage-budget). \
+                     Of keys and members that are created from now on, nothing will",
+                    absent.join(", ")
+                );
+                self.collector.begin_fence(names, now);
+                self.journal.iter_mut().for_each(Journal::withdraw_stable);
+            }
+            None => {}
+        }
+    }
+
+    /// Ends the side before any data goes to or comes from one of its absent members.
+    #[inline]
+    pub(super) fn end_side_without(&mut self, node: u32) {
+        if self.absence.side.as_ref().is_some_and(|side| side.absent.contains(&node))
+            && !is_planted!(FenceOutlivesContact)
+        {
+            self.end_side();
+        }
+    }
+
+    pub(super) fn end_side(&mut self) {
+        if self.absence.has_fence() {
+            self.end_fence();
+        }
+        self.absence.side = None;
+    }
+
+    fn end_fence(&mut self) {
+        self.collector.end_fence();
+        self.journal.iter_mut().for_each(Journal::withdraw_stable);
+        self.absence.ended_fences += 1;
+        self.second_round = SecondRound::AfterFirstRounds;
+        self.ticks.wake_soon();
+        // By R4, the absent members must not get batches with data that was collected without them.
+        let last = self.outbound.batch_log().last();
+        self.outbound.note_sent(last);
+        for node in self.absence.side.iter().flat_map(|side| &side.absent) {
+            self.peers.get_mut(node).into_iter().for_each(|peer| peer.note_joined(last));
+        }
+    }
+
+    /// Whether garbage is being collected without a member.
+    pub(super) fn is_fenced_off(&self, node: u32) -> bool {
+        self.absence
+            .side
+            .as_ref()
+            .is_some_and(|it| it.fence().is_some() && it.absent.contains(&node))
+    }
+
+    /// Treats a peer that may have collected garbage without this node like one that it has just
+    /// met. Call this before the report replaces the previous one.
+    pub(super) fn note_ended_fences(&mut self, node: u32, report: &VersionReport) {
+        let before = self.reports().of(node).map(|it| it.ended_fences.0);
+        let has_ended = before.unwrap_or(0) != report.ended_fences.0;
+        if has_ended {
+            self.second_round = SecondRound::AfterFirstRounds;
+        }
+        if has_ended
+            || before.is_none() && !vector::covers(self.versions.holds(), &report.collected)
+        {
+            self.collector.record().learn(&report.collected);
+        }
+    }
+
+    /// Records that data is about to be exchanged with a peer.
+    pub(super) fn note_visit(&mut self, node: u32, now: Now) {
+        self.end_side_without(node);
+        if let Some(peer) = self.peers.get(&node) {
+            self.absence.visits.note_contact(node, (peer.address(), peer.boot_id()), now);
+        }
+    }
+
+    /// Whether a peer on probation has to stay out. A minority needs every node that it can get.
+    pub(super) fn keeps_out(&mut self, peer: &Greeting) -> bool {
+        let here = 1 + self.peers.values().filter(|peer| peer.is_up()).count();
+        self.absence.is_over_budget
+            && 2 * here >= self.view.members().count()
+            && self.absence.visits.keeps_out(peer)
+    }
+
+    /// Removes the members for which the garbage waits, if the others are a majority.
+    fn remove_awaited(&mut self, now: Now) {
+        let (me, timeout_ms) = (self.settings().node, self.settings().node_timeout_ms);
+        let members = self.view.members().map(|entry| entry.node);
+        let here: BTreeSet<u32> = members.filter(|it| !self.absence.awaited.contains(it)).collect();
+        for (node, _) in self.view.missing(&here) {
+            let Some(peer) = self.peers.get(&node) else { continue };
+            let stalled_ms = STALLED_TIMEOUTS * timeout_ms;
+            let is_due = match self.absence.visits.began_ms(node) {
+                // Without a log, nodes confirm nothing between their snapshots.
+                Some(began_ms) => {
+                    now.mono_ms >= began_ms + stalled_ms
+                        && self.lags(node, stalled_ms, now)
+                        && self.journal.as_ref().is_none_or(Journal::is_whole)
+                }
+                // The two ends of a broken link must not remove each other.
+                None if self.peers.values().any(|it| it.is_up() && it.reaches(node)) => {
+                    me < node && peer.away_ms(now) >= stalled_ms
+                }
+                None => {
+                    self.detector.health(node) != Some(Health::Alive)
+                        && peer.away_ms(now) >= timeout_ms
+                }
+            };
+            if is_due {
+                tracing::warn!(
+                    "Removed node {node:08x} early, because maxmemory is nearly reached, and {} \
+                     bytes of deleted and expired data wait for it",
+                    self.absence.garbage.bytes()
+                );
+                self.remove_member(node, MemberState::Removed, "is removed");
+                self.absence.visits.note_removed(node);
+            }
+        }
+    }
+
+    pub(super) fn garbage_status(&self) -> GarbageStatus {
+        let awaited = self.absence.awaited.iter().copied().filter(|it| self.view.is_member(*it));
+        let awaited: Vec<u32> = awaited.collect();
+        GarbageStatus {
+            bytes: self.absence.garbage.bytes(),
+            is_over_budget: self.absence.is_over_budget,
+            is_bounded: !awaited.is_empty() && awaited.iter().all(|it| self.is_fenced_off(*it)),
+            full_in_ms: self.absence.garbage.full_in_ms(),
+            kept_out: self.absence.visits.kept_out().collect(),
+            awaited,
+        }
+    }
+}

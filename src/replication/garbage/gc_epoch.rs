@@ -1,0 +1,229 @@
+//! The steps in which the garbage of one GC epoch is collected.
+
+use super::closing::ListedGcEpoch;
+use super::collected::GcRecord;
+use super::collector::{CollectorStep, Confirmations};
+use crate::caller::Now;
+use crate::wire::VersionVector;
+use crate::wire::message::VersionReport;
+use crate::wire::vector::{covers, join};
+use headcount_base::assert_rule;
+use headcount_crdt::{Due, GcEpoch};
+use headcount_store::{
+    CHUNK_KEYS, CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey, OldNames,
+};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// Some of the keys with tombstones of one GC epoch, shared with anti-entropy rounds.
+pub(crate) type SharedTombstones = Arc<[ListedKey]>;
+
+/// How far the collection of a GC epoch has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum GcPhase {
+    /// The keys wait until all members have confirmed the deletions.
+    Noted,
+    /// The tombstones are dropped, and only keys with expired incarnations are left.
+    Confirmed,
+    /// The expired incarnations are causally stable here, and wait until they are on all members.
+    Stable,
+}
+
+/// What is known of some garbage, in whichever GC epoch it is listed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct GarbageMarks {
+    /// When the oldest of it was first listed (monotonic ms).
+    pub(super) since_ms: Option<u64>,
+    /// Whether a peer may lack the tombstones although it holds their batches.
+    pub(super) is_doubted: bool,
+    /// Whether an anti-entropy round waits until it is collected.
+    pub(super) is_watched: bool,
+}
+
+impl GarbageMarks {
+    pub(super) fn join(&mut self, other: GarbageMarks) {
+        self.since_ms = self.since_ms.into_iter().chain(other.since_ms).min();
+        self.is_doubted |= other.is_doubted;
+        self.is_watched |= other.is_watched;
+    }
+}
+
+/// A closed GC epoch, with the keys in which something is left to collect.
+#[derive(Debug)]
+pub(super) struct ClosedGcEpoch {
+    pub(super) gc_epoch: GcEpoch,
+    pub(super) may: VersionVector,
+    /// What this node held when the epoch was closed. It cannot declare incarnations of later
+    /// batches causally stable.
+    pub(super) holds: VersionVector,
+    pub(super) closed: Now,
+    /// Whether everything that had expired when the GC epoch was closed is recorded in it or in an
+    /// earlier one.
+    pub(super) is_swept: bool,
+    pub(super) marks: GarbageMarks,
+    pub(super) phase: GcPhase,
+    /// The keys that have yet to take the step to the next phase.
+    waiting: VecDeque<SharedTombstones>,
+    /// How many of their first chunk have taken it, and what is left of the next key.
+    position: (usize, Option<Due>),
+    /// The keys that wait for the next phase.
+    stepped: VecDeque<SharedTombstones>,
+}
+
+/// One call of the collector.
+pub(super) struct Pass<'a, C> {
+    pub(super) keyspace: &'a Keyspace,
+    pub(super) members: &'a C,
+    pub(super) old: Option<&'a OldNames>,
+    pub(super) now: Now,
+    /// The number of keys and members that may still be handled.
+    pub(super) budget: usize,
+    pub(super) steps: Vec<CollectorStep>,
+}
+
+impl ClosedGcEpoch {
+    pub(super) fn new(
+        listed: ListedGcEpoch,
+        (holds, may): (&VersionVector, &VersionVector),
+        marks: GarbageMarks,
+    ) -> ClosedGcEpoch {
+        ClosedGcEpoch {
+            gc_epoch: listed.ended.gc_epoch,
+            may: may.clone(),
+            holds: listed.holds.unwrap_or_else(|| holds.clone()),
+            closed: listed.at,
+            is_swept: listed.is_swept,
+            marks: GarbageMarks { since_ms: marks.since_ms.or(Some(listed.at.mono_ms)), ..marks },
+            phase: GcPhase::Noted,
+            waiting: listed.keys.into(),
+            position: (0, None),
+            stepped: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn chunks(&self) -> impl Iterator<Item = &SharedTombstones> {
+        self.stepped.iter().chain(&self.waiting)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.chunks().map(|chunk| chunk.len()).sum()
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.chunks().next().is_none()
+    }
+
+    /// Takes over the keys of an earlier GC epoch. Both wait for their confirmation.
+    pub(super) fn absorb(&mut self, older: &ClosedGcEpoch) {
+        join(&mut self.may, &older.may);
+        self.marks.join(older.marks);
+        let mut keys: Vec<_> =
+            older.chunks().chain(self.chunks()).flat_map(|it| it.iter().copied()).collect();
+        keys.sort();
+        keys.dedup();
+        self.restart_phase(keys.chunks(CHUNK_KEYS).map(Arc::from).collect());
+    }
+
+    /// Brings back what has expired too early, if the clock was set back since the GC epoch.
+    pub(super) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.closed.wall_ms > now.wall_ms && self.phase != GcPhase::Stable {
+            let restored =
+                self.chunks().map(|it| keyspace.restore_unexpired(it, now.wall_ms).into());
+            self.restart_phase(restored.collect());
+            self.closed.wall_ms = now.wall_ms;
+        }
+    }
+
+    pub(super) fn collect(&mut self, pass: &mut Pass<'_, impl Confirmations>, record: &GcRecord) {
+        let Pass { keyspace, members, old, now, budget, .. } = *pass;
+        let may = members.needed(&self.may);
+        if !members.confirmed(&may, 0) {
+            return;
+        }
+        assert_rule!(
+            "R3",
+            members.reports().all(|it| it.is_some_and(|it| covers(&it.holds, &may))),
+            "tombstones are dropped before every member has reported {may:?}"
+        );
+        record.note(self.gc_epoch, &may);
+        let (passed_ms, removed) =
+            (members.passed_ms().min(now.wall_ms), members.partly_delivered());
+        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, removed: &removed, old };
+        let mut step = CollectionStep { budget, rest: self.position.1, dropped: Vec::new() };
+        while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
+            if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
+            {
+                keyspace.collect_listed(listings, &confirmed, &mut step, now.wall_ms);
+                self.position.0 += if step.rest.is_none() { listings.len() } else { 0 };
+            } else {
+                let expired: Arc<[_]> =
+                    chunk.iter().copied().filter(ListedKey::has_expired).collect();
+                self.stepped.extend((!expired.is_empty()).then_some(expired));
+                self.waiting.pop_front();
+                self.position.0 = 0;
+            }
+        }
+        (pass.budget, self.position.1) = (step.budget, step.rest);
+        // After a crash, tombstones that are not in their archive yet have to be collected again.
+        if removed.is_empty() {
+            pass.steps.push(CollectorStep::Collected(step.dropped));
+        }
+        self.enter_if_stepped(GcPhase::Confirmed);
+    }
+
+    pub(super) fn mark_stable(&mut self, pass: &mut Pass<'_, impl Confirmations>, grace_ms: u64) {
+        let Pass { keyspace, members, now, .. } = *pass;
+        let grace_over_ms = self.closed.mono_ms.saturating_add(grace_ms);
+        let is_due = now.mono_ms >= grace_over_ms
+            && members.passed_ms() >= self.closed.wall_ms
+            && members.confirmed(&members.needed(&self.may), grace_over_ms);
+        if is_due {
+            let keys = self.take_expired(pass);
+            keyspace.archive_expired(&keys, &members.partly_delivered());
+            keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms);
+            pass.steps.push(CollectorStep::Stable(keys));
+            self.enter_if_stepped(GcPhase::Stable);
+        }
+    }
+
+    pub(super) fn drop_incarnations(&mut self, pass: &mut Pass<'_, impl Confirmations>) {
+        let (may, closed_ms) = (pass.members.needed(&self.may), self.closed.wall_ms);
+        if pass.members.stable(&may, closed_ms) {
+            let is_stable_in =
+                |it: &VersionReport| it.swept_ms >= closed_ms && covers(&it.stable, &may);
+            assert_rule!(
+                "R5",
+                self.phase == GcPhase::Stable
+                    && pass.members.reports().all(|it| it.is_some_and(is_stable_in)),
+                "expired incarnations are dropped before every member has marked them"
+            );
+            let keys = self.take_expired(pass);
+            pass.keyspace.drop_stable(&keys, pass.now.wall_ms);
+            pass.steps.push(CollectorStep::Dropped(keys));
+            self.stepped.clear();
+        }
+    }
+
+    /// Returns the expired incarnations of as many waiting keys as the budget allows.
+    fn take_expired<C>(&mut self, pass: &mut Pass<'_, C>) -> Vec<ExpiredKey> {
+        let mut keys = Vec::new();
+        while pass.budget > 0
+            && let Some(chunk) = self.waiting.pop_front()
+        {
+            keys.extend(pass.keyspace.expired_keys(&chunk, pass.old));
+            pass.budget = pass.budget.saturating_sub(chunk.len());
+            self.stepped.push_back(chunk);
+        }
+        keys
+    }
+
+    fn enter_if_stepped(&mut self, phase: GcPhase) {
+        if self.waiting.is_empty() {
+            (self.phase, self.waiting) = (phase, std::mem::take(&mut self.stepped));
+        }
+    }
+
+    fn restart_phase(&mut self, keys: VecDeque<SharedTombstones>) {
+        (self.waiting, self.position, self.stepped) = (keys, (0, None), VecDeque::new());
+    }
+}

@@ -1,0 +1,86 @@
+//! The records of garbage collection, which replaying the merges would not repeat.
+
+use super::{DROPPED, JournalRecord, STABLE};
+use crate::garbage::CollectorStep;
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_crdt::Dropped;
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_store::ExpiredKey;
+use serde::{Deserialize, Serialize};
+
+/// Expired incarnations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ExpiredIncarnations {
+    /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
+    /// had passed by then.
+    pub(crate) at_ms: u64,
+    of_keys: Vec<OfKey>,
+}
+
+/// A key's database and name, and the tags of the deadlines of its expired incarnations.
+type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
+
+impl ExpiredIncarnations {
+    /// The expired incarnations of `keys`; `None` if there are none.
+    pub(crate) fn of(keys: &[ExpiredKey], at_ms: u64) -> Option<ExpiredIncarnations> {
+        let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
+        let tags =
+            |key: &ExpiredKey| key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect();
+        let of_keys: Vec<_> =
+            with_incarnations.map(|key| (key.db, key.name.to_vec(), tags(key))).collect();
+        (!of_keys.is_empty()).then_some(ExpiredIncarnations { at_ms, of_keys })
+    }
+
+    /// The database of each key.
+    pub(crate) fn databases(&self) -> impl Iterator<Item = u16> {
+        self.of_keys.iter().map(|(db, ..)| *db)
+    }
+
+    /// The incarnations in the form that the store takes.
+    pub(crate) fn keys(self) -> Vec<ExpiredKey> {
+        let expired_key = |(db, name, tags): OfKey| {
+            let tags = tags.into_iter().map(|(stamp, replica)| Tag::new(stamp, replica));
+            ExpiredKey::new(db, Name::from_slice(&name), tags)
+        };
+        self.of_keys.into_iter().map(expired_key).collect()
+    }
+}
+
+/// The record of a step; `None` if it has changed nothing. Tombstones follow the incarnations of a
+/// [`DROPPED`] record, where earlier releases ignore them.
+pub(super) fn record_of(step: &CollectorStep, at_ms: u64) -> Option<JournalRecord> {
+    let (kind, incarnations, tombstones) = match step {
+        CollectorStep::Stable(keys) => (STABLE, ExpiredIncarnations::of(keys, at_ms)?, Vec::new()),
+        CollectorStep::Dropped(keys) => {
+            (DROPPED, ExpiredIncarnations::of(keys, at_ms)?, Vec::new())
+        }
+        CollectorStep::Collected(keys) if keys.is_empty() => return None,
+        CollectorStep::Collected(keys) => {
+            let mut out = Encoder::new(Stamp::at_ms(at_ms));
+            for (db, name, dropped) in keys {
+                out.varint((*db).into());
+                out.bytes(name);
+                dropped.encode(&mut out);
+            }
+            (DROPPED, ExpiredIncarnations::default(), out.finish())
+        }
+    };
+    Some(JournalRecord {
+        kind,
+        payload: [postcard::to_stdvec(&incarnations).ok()?, tombstones].concat(),
+    })
+}
+
+/// Reads what follows the incarnations of a [`DROPPED`] record.
+pub(super) fn read_tombstones(bytes: &[u8]) -> Result<Vec<(u16, Name, Dropped)>, Malformed> {
+    let mut keys = Vec::new();
+    if !bytes.is_empty() {
+        let mut from = Decoder::new(bytes)?;
+        while !from.is_empty() {
+            let db = u16::try_from(from.varint()?).map_err(|_| Malformed("an unknown database"))?;
+            keys.push((db, Name::from_slice(from.bytes()?), Dropped::decode(&mut from)?));
+        }
+    }
+    Ok(keys)
+}

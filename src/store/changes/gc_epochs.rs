@@ -1,0 +1,196 @@
+//! Lists the keys with tombstones by GC epoch, a period that the caller ends.
+
+use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
+use crate::key::KeyRef;
+use crate::table::{EntrySummary, Keyspace, ListedKey, NotedKeys, db_of};
+use headcount_base::hash::hash_name;
+use headcount_base::{Name, Replica, Tag};
+use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
+use smallvec::SmallVec;
+use std::sync::atomic::Ordering;
+
+/// The time that a caller is expected to take at most from reading the clock to ending a GC epoch.
+/// A tombstone from further ahead shows that the clock was set back.
+const CLOSING_MAX_MS: u64 = 2_000;
+
+/// Looking at so many entries takes about as long as listing one key.
+pub(super) const ENTRIES_PER_KEY: usize = 16;
+
+/// A GC epoch that has ended, with the keys that have yet to be listed.
+#[derive(Debug)]
+pub struct EndedGcEpoch {
+    pub gc_epoch: GcEpoch,
+    keys: std::iter::Flatten<std::vec::IntoIter<Vec<ListedKey>>>,
+    ended_ms: u64,
+    /// The latest time at which a key got a tombstone.
+    noted_ms: u64,
+    is_set_back: bool,
+}
+
+impl Keyspace {
+    /// Ends the current GC epoch. A [`Keyspace::drain`] that follows the listing of its keys
+    /// reports all of their tombstones.
+    pub fn end_gc_epoch(&self, now_ms: u64) -> EndedGcEpoch {
+        // A tombstone that is created between these two lines carries the closed epoch but is in
+        // the next list, so it is collected a little later.
+        let keys = std::mem::take(&mut self.noted.lock().chunks).into_iter().flatten();
+        let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
+        let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
+        self.ever_noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
+        let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms
+            || noted_ms > now_ms + CLOSING_MAX_MS;
+        EndedGcEpoch { gc_epoch, keys, ended_ms: now_ms, noted_ms, is_set_back }
+    }
+
+    /// Adds the next key of a GC epoch to `list`. Returns false if none is left.
+    pub fn list_next(&self, ended: &mut EndedGcEpoch, list: &mut Vec<ListedKey>) -> bool {
+        let Some(listed) = ended.keys.next() else { return false };
+        let (EndedGcEpoch { ended_ms, noted_ms, is_set_back, .. }, me) = (&*ended, self.me());
+        let start = list.len();
+        for name in self.names_of(listed) {
+            let key = listed.named(&name);
+            if *is_set_back {
+                self.requeue_expiry(key, *ended_ms);
+            }
+            let mut shard = self.shard(self.lock_of(key)).write();
+            let Some(entry) = shard.find_mut(key.hash, key.name) else { continue };
+            let expired = entry.newly_expired(me, *ended_ms);
+            // What has expired after the caller had read the clock belongs to the next epoch.
+            if !is_set_back && noted_ms > ended_ms && entry.newly_expired(me, *noted_ms) != expired
+            {
+                self.noted_ms.fetch_max(*noted_ms, Ordering::Relaxed);
+                self.noted.lock().push(listed);
+            }
+            entry.note_listed(*ended_ms);
+            match (expired.is_empty(), entry.noted()) {
+                (true, 0) => list.push(listed.with_tombstones(entry.tombstones_noted())),
+                (true, _) => list.push(listed),
+                (false, _) => list.extend(expired.iter().map(|tag| listed.with_expired(*tag))),
+            }
+        }
+        list[start..].sort_unstable();
+        true
+    }
+
+    /// The name of a listed key, unless it is gone. There are several if their hashes are equal.
+    pub fn names_of(&self, listed: ListedKey) -> SmallVec<[Name; 1]> {
+        let key = listed.named(&[]);
+        let shard = self.shard(self.lock_of(key)).read();
+        let names = shard.iter_hash(key.hash).map(|entry| &entry.name);
+        names.filter(|name| hash_name(name) == key.hash).cloned().collect()
+    }
+
+    /// Records that the caller has discarded all lists. It has to finish [`Keyspace::relist`]
+    /// before it ends the next GC epoch.
+    pub fn discard_lists(&self) {
+        *self.noted.lock() = NotedKeys { chunks: Vec::new(), unlisted_from: Some(0) };
+    }
+
+    /// Takes a step of about `budget` keys towards noting all keys with tombstones in the current
+    /// GC epoch, if the lists were discarded. Returns whether that is done.
+    pub fn relist(&self, mut budget: usize) -> bool {
+        let Some(from) = self.noted.lock().unlisted_from else { return true };
+        let mut locks = self.locks_in_use().filter(|lock| *lock >= from).peekable();
+        while let Some(lock) = locks.next_if(|_| budget > 0) {
+            let mut shard = self.shard(lock).write();
+            budget = budget.saturating_sub(shard.len() / ENTRIES_PER_KEY);
+            for entry in
+                shard.iter_mut().filter(|it| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0)
+            {
+                entry.note_unlisted();
+                self.noted.lock().push(ListedKey::new(db_of(lock), hash_name(&entry.name)));
+            }
+        }
+        self.noted.lock().unlisted_from = locks.peek().copied();
+        locks.peek().is_none()
+    }
+
+    /// Brings back what had expired in these keys before the clock was set back to `now_ms`.
+    /// Returns the keys with those of their incarnations that have still expired.
+    pub fn restore_unexpired(&self, keys: &[ListedKey], now_ms: u64) -> Vec<ListedKey> {
+        let mut restored = Vec::new();
+        for listings in keys.chunk_by(ListedKey::is_same_key) {
+            let (first, start) = (listings[0], restored.len());
+            restored.push(ListedKey::new(first.db, first.hash));
+            for name in self.names_of(first) {
+                let key = first.named(&name);
+                self.requeue_expiry(key, now_ms);
+                let shard = self.shard(self.lock_of(key)).read();
+                let entry = shard.find(key.hash, &name).into_iter();
+                let expired = entry.flat_map(|entry| entry.expired_deadlines(self.me(), now_ms));
+                let expired = expired.map(|tag| first.with_expired(tag));
+                restored.extend(expired.filter(|it| listings.contains(it)));
+            }
+            restored[start..].sort_unstable();
+        }
+        restored
+    }
+
+    /// Brings back what had expired in a key before the clock was set back, and queues it for
+    /// expiry again.
+    fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
+        let mut shard = self.shard(self.lock_of(key)).write();
+        self.purge_expired(&mut shard, key, now_ms);
+        let Some(position) = shard.position(key.hash, key.name) else { return };
+        let Some(entry) = shard.at_mut(position) else { return };
+        let before = EntrySummary::of(entry);
+        let mut state = entry.take_key(self.me());
+        entry.recall_unexpired(&mut state, now_ms);
+        state.restore_unexpired(now_ms);
+        entry.set_key(state, self.me(), now_ms);
+        self.account(key.db, entry, &before, now_ms);
+        let after = EntrySummary::of(entry);
+        // The expiry tree may have no time for the entry, whatever its state says.
+        let before = EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before };
+        shard.note_change(key, before, after, now_ms, &self.sweep);
+        if after.visible {
+            self.note_fingerprint(key.db, &mut shard, position, now_ms);
+            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
+            self.notify_change(&shard, key, 0);
+        }
+    }
+
+    /// Whether any key waits for the current GC epoch to be closed.
+    pub fn has_noted_tombstones(&self) -> bool {
+        !self.noted.lock().chunks.is_empty()
+    }
+
+    /// Number of keys that hold tombstones.
+    pub fn tombstones_waiting(&self) -> usize {
+        self.locks_in_use().map(|lock| self.shard(lock).read().key_tombstones()).sum()
+    }
+}
+
+impl ListedKey {
+    pub(super) fn named(self, name: &[u8]) -> KeyRef<'_> {
+        KeyRef { db: self.db, name, hash: self.hash }
+    }
+}
+
+impl Entry {
+    /// The ids and deadlines of the incarnations that are not set aside.
+    fn deadlines(&self, me: Replica) -> impl Iterator<Item = (Tag, DeadlineRegister)> {
+        let whole = self.key().into_iter().flat_map(Key::incarnations);
+        let compact = self.is_compact().then(|| (self.id(), self.deadline(me)));
+        whole.map(|it| (it.id(), *it.deadline())).chain(compact)
+    }
+
+    /// The ids and deadlines of all incarnations. Those that wait for absent members come last.
+    pub(super) fn all_deadlines(
+        &self,
+        me: Replica,
+    ) -> impl Iterator<Item = (Tag, DeadlineRegister)> {
+        self.deadlines(me).chain(self.superseded_deadlines().rev())
+    }
+
+    /// The deadline tags of the entry's expired incarnations.
+    pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> impl Iterator<Item = Tag> {
+        self.all_deadlines(me).filter(move |(_, it)| it.is_past(now_ms)).map(|(_, it)| it.tag())
+    }
+
+    /// The deadline tags of the expired incarnations that the next GC epoch has to list.
+    fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+        let all = self.deadlines(me).map(|(_, it)| it).chain(self.unlisted_deadlines());
+        all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()).collect()
+    }
+}

@@ -1,0 +1,132 @@
+//! The names that absent members may know (docs/design/absence.md).
+//!
+//! A *name* is that of a key incarnation, or of a member in one. It is *old* if this node had any
+//! state of it during a scan, and *young* otherwise. Only 40 bits of its hash are kept, so a few
+//! young names count as old: one in 100,000 if there are ten million old ones.
+
+use super::CollectionId;
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::table::{Keyspace, db_of};
+use headcount_base::Tag;
+use headcount_crdt::{MemberCursor, MemberScan, MemberVisitor, ScanBudget};
+use std::cell::RefCell;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// Sorting so many hashes takes about as long as reading one name.
+const SORTED_PER_NAME: usize = 8;
+
+/// A set of names: for each value of a hash's highest byte, the sorted low halves.
+#[derive(Debug)]
+pub struct OldNames(Box<[Vec<u32>; 256]>);
+
+impl Default for OldNames {
+    fn default() -> OldNames {
+        OldNames(Box::new([const { Vec::new() }; 256]))
+    }
+}
+
+impl OldNames {
+    pub(super) fn has_incarnation(&self, key: KeyRef<'_>, id: Tag) -> bool {
+        self.contains(hash_of(key, id))
+    }
+
+    pub(super) fn has_member(&self, key: KeyRef<'_>, id: Tag, member: &[u8]) -> bool {
+        let incarnation = hash_of(key, id);
+        self.contains(incarnation) && self.contains(xxh3_64_with_seed(member, incarnation))
+    }
+
+    pub fn heap_bytes(&self) -> usize {
+        size_of_val(&*self.0) + self.0.iter().map(|it| size_of_val(&it[..])).sum::<usize>()
+    }
+
+    fn contains(&self, hash: u64) -> bool {
+        self.0[(hash >> 56) as usize].binary_search(&(hash as u32)).is_ok()
+    }
+
+    fn push(&mut self, hash: u64) {
+        self.0[(hash >> 56) as usize].push(hash as u32);
+    }
+}
+
+fn hash_of(key: KeyRef<'_>, id: Tag) -> u64 {
+    let writer = u64::from(id.replica.node) << 32 | u64::from(id.replica.epoch);
+    xxh3_64([key.db.into(), key.hash, id.stamp.0, writer].map(u64::to_le_bytes).as_flattened())
+}
+
+/// A scan for [`OldNames`], between whose steps clients can write.
+#[derive(Debug, Default)]
+pub struct NameScan {
+    names: OldNames,
+    /// The lock number of the current shard.
+    lock: u32,
+    /// The number of its entries that are left. The scan goes backwards, because a removal moves
+    /// the last entry.
+    left: Option<usize>,
+    /// The collections of the last entry that are left.
+    collections: Vec<(CollectionId, MemberCursor)>,
+    /// The number of sorted lists.
+    sorted: usize,
+}
+
+impl NameScan {
+    /// Reads about `budget` names. Returns all of them if the scan has ended.
+    pub fn step(&mut self, keyspace: &Keyspace, budget: usize) -> Option<OldNames> {
+        let mut budget = ScanBudget { members: budget, bytes: usize::MAX };
+        let first = self.lock;
+        let mut locks = keyspace.locks_in_use().filter(|lock| *lock >= first).peekable();
+        while !budget.is_spent() {
+            if let Some((id, cursor)) = self.collections.pop() {
+                self.read_members(keyspace, id, cursor, &mut budget);
+            } else if let Some(lock) = locks.peek().copied() {
+                let shard = keyspace.shard(lock).read();
+                self.left = self.left.unwrap_or(usize::MAX).min(shard.len()).checked_sub(1);
+                self.lock = lock + u32::from(self.left.is_none());
+                match self.left.and_then(|position| shard.at(position)) {
+                    Some(entry) => budget.spend(self.read_entry(keyspace, db_of(lock), entry), 0),
+                    None => _ = locks.next(),
+                }
+            } else if let Some(hashes) = self.names.0.get_mut(self.sorted) {
+                hashes.sort_unstable();
+                *hashes = hashes.as_slice().into();
+                budget.spend(hashes.len() / SORTED_PER_NAME, 0);
+                (self.lock, self.sorted) = (u32::MAX, self.sorted + 1);
+            } else {
+                return Some(std::mem::take(&mut self.names));
+            }
+        }
+        None
+    }
+
+    /// Adds the incarnations of an entry, and returns their number.
+    fn read_entry(&mut self, keyspace: &Keyspace, db: u16, entry: &Entry) -> usize {
+        for (incarnation, members) in entry.collections() {
+            let id =
+                CollectionId { db, name: entry.name.clone(), incarnation, kind: members.kind() };
+            self.collections.push((id, MemberCursor::Start));
+        }
+        let (key, mut count) = (KeyRef::new(db, &entry.name), 0);
+        for (id, _) in entry.all_deadlines(keyspace.me()) {
+            self.names.push(hash_of(key, id));
+            count += 1;
+        }
+        count
+    }
+
+    fn read_members(
+        &mut self,
+        keyspace: &Keyspace,
+        id: CollectionId,
+        mut cursor: MemberCursor,
+        budget: &mut ScanBudget,
+    ) {
+        let incarnation = hash_of(KeyRef::new(id.db, &id.name), id.incarnation);
+        let names = RefCell::new(&mut self.names);
+        let visitor = MemberVisitor::Picks(&|member| {
+            names.borrow_mut().push(xxh3_64_with_seed(member, incarnation));
+            false
+        });
+        keyspace.scan_collection(&id, MemberScan { cursor: &mut cursor, budget, visitor });
+        self.collections.extend((cursor != MemberCursor::End).then_some((id, cursor)));
+    }
+}

@@ -1,0 +1,54 @@
+//! Takes each step of garbage collection at once, as an engine does in several ticks.
+
+use headcount_crdt::GcEpoch;
+use headcount_store::{CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey};
+
+pub trait Collecting {
+    /// Returns false if expiry is paused.
+    fn expire_all(&self, now_ms: u64) -> bool;
+
+    fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<ListedKey>);
+
+    /// Returns the keys with expired incarnations.
+    fn collect(
+        &self,
+        keys: &[ListedKey],
+        upto: GcEpoch,
+        passed_ms: u64,
+        now_ms: u64,
+    ) -> Vec<ExpiredKey>;
+
+    fn mark_listed(&self, keys: &[ListedKey], gc_epoch: GcEpoch, now_ms: u64);
+}
+
+impl Collecting for Keyspace {
+    fn expire_all(&self, now_ms: u64) -> bool {
+        self.expire_step(now_ms, usize::MAX).is_some()
+    }
+
+    fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<ListedKey>) {
+        let (mut ended, mut keys) = (self.end_gc_epoch(now_ms), Vec::new());
+        while self.list_next(&mut ended, &mut keys) {}
+        keys.dedup();
+        (ended.gc_epoch, keys)
+    }
+
+    fn collect(
+        &self,
+        keys: &[ListedKey],
+        upto: GcEpoch,
+        passed_ms: u64,
+        now_ms: u64,
+    ) -> Vec<ExpiredKey> {
+        let confirmed = ConfirmedGarbage { upto, passed_ms, removed: &[], old: None };
+        let mut step = CollectionStep { budget: usize::MAX, ..CollectionStep::default() };
+        for listings in keys.chunk_by(ListedKey::is_same_key) {
+            self.collect_listed(listings, &confirmed, &mut step, now_ms);
+        }
+        self.expired_keys(keys, None)
+    }
+
+    fn mark_listed(&self, keys: &[ListedKey], gc_epoch: GcEpoch, now_ms: u64) {
+        self.mark_stable(&self.expired_keys(keys, None), gc_epoch, now_ms);
+    }
+}
