@@ -3,7 +3,7 @@
 //! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
 //! and events and history.
 //!
-//! `cargo bench --bench cluster` takes about 35 minutes and stores the results in
+//! `cargo bench --bench cluster` takes about 45 minutes and stores the results in
 //! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
 //! docs/benchmarks/running.md has the options.
 //!
@@ -70,8 +70,9 @@ const QUICK: Extent = Extent {
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 13] = [
+const PARTS: [Part<Extent>; 14] = [
     ("life", life::compare),
+    ("absence", life::absence::measure),
     ("cost", cost::compare),
     ("many-nodes", cost::many_nodes::compare),
     ("lag", lag::compare),

@@ -86,8 +86,7 @@ pub struct Config {
     pub cluster_member: MemberSettings,
     /// Shared secret of the cluster, which may be empty. It must not appear in logs.
     pub cluster_secret: String,
-    pub cluster_window_bytes: u64,
-    pub cluster_garbage_budget_bytes: u64,
+    pub cluster_lag: LagLimits,
     pub cluster_sync_interval_s: u32,
     pub cluster_clocks: ClockLimits,
     pub cluster_node_timeout_ms: u32,
@@ -368,8 +367,7 @@ impl Default for Config {
             cluster_announce: Announce::default(),
             cluster_member: MemberSettings::default(),
             cluster_secret: String::new(),
-            cluster_window_bytes: 64 * MB,
-            cluster_garbage_budget_bytes: 16 * MB,
+            cluster_lag: LagLimits { window_bytes: 64 * MB, garbage_budget_bytes: 16 * MB },
             cluster_sync_interval_s: 10,
             cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,
@@ -390,6 +388,13 @@ impl Default for Config {
             inert: Inert::default(),
         }
     }
+}
+
+/// How much a node keeps for nodes that lag or are away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LagLimits {
+    pub window_bytes: u64,
+    pub garbage_budget_bytes: u64,
 }
 
 /// How far the clocks of nodes may differ.

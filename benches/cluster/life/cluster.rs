@@ -28,11 +28,12 @@ pub struct RealCluster<'s> {
 }
 
 impl<'s> RealCluster<'s> {
-    /// Starts the servers, and waits until they are connected and serve clients.
-    pub fn start(side: &'s Side) -> io::Result<RealCluster<'s>> {
+    /// Starts the servers, and waits until they are connected and serve clients. Each gets its
+    /// `flags`, which begin with a space.
+    pub fn start(side: &'s Side, flags: [&str; NODES]) -> io::Result<RealCluster<'s>> {
         let network = Network::new(HOSTS);
         connect_all_but(&network, None);
-        let nodes = (0..NODES).map(|host| Node::start(side, &network, host));
+        let nodes = (0..NODES).map(|host| Node::start(side, &network, host, flags[host]));
         let mut nodes = nodes.collect::<io::Result<Vec<_>>>()?;
         let mut ids = Vec::new();
         for (host, node) in nodes.iter_mut().enumerate() {
@@ -56,7 +57,7 @@ impl<'s> RealCluster<'s> {
         if let Some(id) = self.ids.get(node) {
             self.nodes[(node + 1) % NODES].administer(&["CLUSTER", "FORGET", id])?;
         }
-        let new = Node::start(self.side, &self.network, HOSTS - 1)?;
+        let new = Node::start(self.side, &self.network, HOSTS - 1, "")?;
         self.replaced.push(std::mem::replace(&mut self.nodes[node], new));
         Ok(())
     }

@@ -2,6 +2,7 @@
 //! are those of `headcount_testkit::life`. Each workload has servers of its own on each side, and
 //! all run at the same time.
 
+pub mod absence;
 mod cluster;
 mod commands;
 mod meter;
@@ -79,7 +80,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
 fn run_all(sides: &[Side], size: Size) -> io::Result<Vec<Outcome>> {
     let run = |workload: &Workload, side| {
         let reports =
-            RealCluster::start(side).and_then(|mut it| life::run(&mut it, workload, size));
+            RealCluster::start(side, [""; 3]).and_then(|mut it| life::run(&mut it, workload, size));
         reports.map_err(|error| io::Error::other(format!("{}: {error}", workload.name)))
     };
     thread::scope(|scope| {

@@ -38,11 +38,17 @@ pub struct Node<'s> {
 impl<'s> Node<'s> {
     /// Starts an empty server at an address of the network. The one at the first address is the
     /// primary of Redis, or the peer that new nodes dial.
-    pub fn start(side: &'s Side, network: &Network, host: usize) -> io::Result<Node<'s>> {
+    pub fn start(
+        side: &'s Side,
+        network: &Network,
+        host: usize,
+        more_flags: &str,
+    ) -> io::Result<Node<'s>> {
         let (port, first) = (free_port(), network.address(0));
         let mut flags =
             "--appendonly yes --appendfsync everysec --dir . --bind 127.0.0.1".to_owned();
         flags += &format!(" --logfile /dev/null --bind-source-addr {}", source(host));
+        flags += more_flags;
         if side.is_redis() {
             network.lead_to(host, port);
             // Headcount does not wait for more nodes before a full sync either.

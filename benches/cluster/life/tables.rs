@@ -80,7 +80,7 @@ pub fn details(outcomes: &[Outcome], versions: &[String]) -> String {
     text
 }
 
-fn cell(report: &PhaseReport, measure: Option<Measure>) -> String {
+pub fn cell(report: &PhaseReport, measure: Option<Measure>) -> String {
     let Some(measure) = measure else {
         let counts = report.wrong.iter().map(|(wrong, count)| format!("{count} {}", wrong.name()));
         let counts = counts.collect::<Vec<_>>().join(", ");

@@ -63,6 +63,14 @@ Only cluster clients understand that. With `no`, the node forwards their command
 cluster-port.",
         ),
         Directive::new(
+            "cluster-garbage-budget",
+            AtRunTime,
+            number!(cluster_lag.garbage_budget_bytes, Memory, 0..=LONG_MAX),
+            "Bytes of deleted and expired data that a node keeps for absent nodes before it limits that data.
+From then on it keeps nothing of the keys and members that are created and end during the absence.
+The budget is at most a quarter of what is left of maxmemory.",
+        ),
+        Directive::new(
             "cluster-group",
             AtStart,
             ValueKind::Text { get: |config| config.cluster_member.group.clone().into(), set: set_group },
@@ -130,18 +138,10 @@ after 60 times this interval.",
         Directive::new(
             "cluster-window",
             AtRunTime,
-            number!(cluster_window_bytes, Memory, 1 << 20..=LONG_MAX),
+            number!(cluster_lag.window_bytes, Memory, 1 << 20..=LONG_MAX),
             "Maximum size in bytes of the changes that a node keeps for peers that lag behind.
 A peer that lags further behind is brought up to date by comparing the data instead. These changes do not count
 towards maxmemory, and take at most half of what is left of it, or a sixteenth of it.",
-        ),
-        Directive::new(
-            "cluster-garbage-budget",
-            AtRunTime,
-            number!(cluster_garbage_budget_bytes, Memory, 0..=LONG_MAX),
-            "Bytes of deleted and expired data that a node keeps for absent nodes before it limits that data.
-From then on it keeps nothing of the keys and members that are created and end during the absence.
-The budget is at most a quarter of what is left of maxmemory.",
         ),
         Directive::new(
             "node-forget-after",

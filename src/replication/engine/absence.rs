@@ -79,7 +79,7 @@ impl ReplicationEngine {
         away
     }
 
-    /// Whether garbage has waited this long for a member to confirm what running nodes have written.
+    /// Whether garbage has waited this long for a member to confirm writes of running nodes.
     fn lags(&self, node: u32, for_ms: u64, now: Now) -> bool {
         let oldest = self.collector.oldest_unconfirmed();
         oldest.filter(|(since_ms, _)| now.mono_ms >= since_ms + for_ms).is_some_and(|(_, may)| {

@@ -56,7 +56,7 @@ impl Keyspace {
     /// get the result of an earlier call in the same millisecond, because finding that nothing can
     /// be evicted means searching every shard.
     ///
-    /// `uncounted_bytes` is memory that waits for the disk or for peers, which eviction cannot reduce.
+    /// `uncounted_bytes` waits for the disk or for peers, so eviction cannot reduce it.
     pub fn make_room(
         &self,
         config: &Config,
