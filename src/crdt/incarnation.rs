@@ -2,6 +2,7 @@
 
 use super::{
     Collection, Collections, Counter, DeadlineRegister, Due, GcEpoch, Kind, Set, Tombstones, Value,
+    Write,
 };
 use headcount_base::{Stamp, Tag};
 
@@ -87,6 +88,12 @@ impl Incarnation {
     pub(super) fn reset(&mut self, tombstones: Tombstones) {
         self.counter.reset_with_overlays(tombstones);
         self.collections.each_mut().for_each(|members| members.reset(tombstones));
+    }
+
+    /// Like [`Incarnation::reset`], in a short time even if there are many members.
+    pub(super) fn delete(&mut self, write: &Write) {
+        self.collections.each_mut().for_each(|members| members.reset_if_large(write));
+        self.reset(write.tombstones);
     }
 
     /// Merges the state of another replica. Returns false if it is a delta with a causal gap.

@@ -136,7 +136,8 @@ pub struct Write {
     /// The stamp and the replica of the write. The stamp exceeds every stamp in the written key.
     pub tag: Tag,
     pub tombstones: Tombstones,
-    /// Whether dots say when their deadlines were set. All members must be able to read that.
+    /// Whether dots say when their deadlines were set, and hashes and sorted sets may get reset
+    /// vectors. All members must be able to read that.
     pub stamps_deadlines: bool,
 }
 

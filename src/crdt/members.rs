@@ -6,7 +6,7 @@ use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
     CausalContext, Collections, DeadlineRegister, Due, GcEpoch, Kind, LocalContribution,
-    MemberScan, MembersDelta, Merged, Postponed, Tombstones,
+    MemberScan, MembersDelta, Merged, Postponed, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
 
@@ -172,6 +172,10 @@ pub trait FullMembers: Members {
     /// Adds to `own` the contributions of the replica `me` to the members that it has not recorded.
     fn complete_own(&self, me: Replica, own: &mut LocalContribution);
     fn reset(&mut self, tombstones: Tombstones);
+    /// Does most of the work of [`FullMembers::reset`] at once, if there are many members.
+    fn reset_if_large(&mut self, write: &Write);
+    /// Whether the next delta may have members that a merge has left to be forwarded.
+    fn needs_forwarding(&self) -> bool;
     /// The heap bytes of the tombstones of members.
     fn tombstone_bytes(&self) -> usize;
 

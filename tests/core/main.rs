@@ -13,6 +13,7 @@ mod drains;
 mod forwarded_writes;
 mod hand_over;
 mod journal;
+mod large_deletions;
 mod laws;
 mod limit_convergence;
 mod limits;

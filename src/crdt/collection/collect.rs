@@ -26,7 +26,7 @@ impl<V: Value> Collection<V> {
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let waits = |it: &Member<V>| it.expires_after(passed_ms) || it.has_offer_for(passed_ms);
-        let due = self.tombstones.due(due).map(|it| (it.name(), self.tombstones.decode(it).member));
+        let due = self.tombstones.due(due).map(|it| (it.name(), it.decode().member));
         let later = due.filter(|(_, member)| waits(member) || has_live_part(member));
         let later: Vec<_> = later.map(|(name, member)| (Name::from_slice(name), member)).collect();
         let mut postponed = Postponed::Nothing;
@@ -63,8 +63,7 @@ impl<V: Value> Collection<V> {
             Some(state)
         };
         let due = self.tombstones.due(due);
-        let removed =
-            due.filter_map(move |it| state_of((it.name(), &self.tombstones.decode(it).member)));
+        let removed = due.filter_map(move |it| state_of((it.name(), &it.decode().member)));
         let partly_reset = (whole && self.has_reset_parts()).then(|| {
             let in_series = self.series.partly_reset().into_iter();
             let in_series =

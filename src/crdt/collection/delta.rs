@@ -12,7 +12,7 @@ use super::series::{NameRef, Series};
 use super::tracking::DeltaTracking;
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
-use super::{Collection, Value};
+use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Value};
 use crate::wire::Encoder;
 use crate::{DeliveredWrites, FullMembers, GcEpoch, LocalContribution, MissingWrites};
 use either::Either::{Left, Right};
@@ -27,6 +27,7 @@ impl<V: Value> Collection<V> {
     #[must_use]
     pub fn take_delta(&mut self, me: Replica) -> Collection<V> {
         self.begin_dot_range(me);
+        let sends_reset_vector = self.sends_reset_vector();
         let Some(tracking) = &mut self.tracking else { return self.clone() };
         let resets = std::mem::take(&mut tracking.resets);
         let (unsent, dot_range) = tracking.take_changes();
@@ -43,7 +44,9 @@ impl<V: Value> Collection<V> {
                 let changed = changed.map(|(name, it)| {
                     (name, dot_range.renewal_of(&it, &resets).map_or(it, Cow::Owned))
                 });
-                self.with_context(context, changed)
+                let mut delta = self.with_context(context, changed);
+                delta.reset_vector.retain(|_, _| sends_reset_vector);
+                delta
             }
         }
     }
@@ -55,7 +58,7 @@ impl<V: Value> Collection<V> {
     /// are incomplete without it.
     #[must_use]
     pub(crate) fn take_part(&mut self, max: usize) -> Option<Collection<V>> {
-        let is_small = self.len() <= max;
+        let is_small = self.len() + self.tombstones.len() <= max;
         let unsent = &mut self.tracking.as_mut()?.unsent;
         if let Some(cursor) = unsent.next_cursor().filter(|cursor| cursor.is_some() || !is_small) {
             let (part, next) = self.part_from(cursor, max);
@@ -90,7 +93,8 @@ impl<V: Value> Collection<V> {
         let changed: SmallVec<[_; 1]> = changed.collect();
         let range = tracking.next_dot_range();
         let dot_range = Some(range);
-        let (created, reset_vector) = (self.created, Some(&self.reset_vector));
+        let (created, reset_vector) =
+            (self.created, self.sends_reset_vector().then_some(&self.reset_vector));
         CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
             .encode(out);
         for (name, member) in &changed {
@@ -140,18 +144,24 @@ impl<V: Value> Collection<V> {
 
     /// Returns a part of the whole state and the cursor of the next part, so that a large
     /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
-    /// everything except the live members of the table. Each further part has about `count` of
-    /// these.
+    /// everything except the tombstones and the members of the table. Each further part has about
+    /// `count` of these.
     pub(crate) fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
         let Some(cursor) = cursor else {
             let in_series = self.series.iter();
             let in_series = in_series.map(|(name, member)| (Right(name), Cow::Owned(member)));
-            let dead = self.dead().map(|(name, member)| (Left(name), member));
-            return (self.with_context(self.whole_context(), in_series.chain(dead)), 0);
+            return (self.with_context(self.whole_context(), in_series), 0);
         };
-        let (next, names) = self.members.scan(cursor, count);
-        let members = names.into_iter().filter_map(|name| self.find_entry(Left(name)));
-        (self.with_context(DeltaTracking::default(), members), next)
+        let mut part = self.with_context(DeltaTracking::default(), std::iter::empty());
+        let mut scan = MemberScan {
+            cursor: &mut MemberCursor::Start,
+            budget: &mut ScanBudget { members: count.max(1), bytes: usize::MAX },
+            visitor: MemberVisitor::Picks(&|_| true),
+        };
+        match u32::try_from(cursor).map(|from| self.scan_table(from, &mut scan, &mut part)) {
+            Ok(MemberCursor::InTable(next)) => (part, next.into()),
+            _ => (part, 0),
+        }
     }
 
     /// The tombstones and the reset vector, without causal context.

@@ -152,9 +152,9 @@ impl<V: Value> Member<V> {
         if part.value.is_blank() && !self.is_recreated() { part } else { self.clone() }
     }
 
-    /// Drops the dots that a reset vector covers.
+    /// Drops the dots that a reset vector covers, unless they belong to counted values.
     pub(crate) fn drop_covered_dots(&mut self, reset_vector: &ReplicaMap<Stamp>) {
-        if !reset_vector.is_empty() {
+        if !V::COUNTS && !reset_vector.is_empty() {
             self.dots.retain(|dot| !reset_vector.includes(dot.tag()));
             self.drop_removed_writes();
         }

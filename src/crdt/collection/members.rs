@@ -7,7 +7,8 @@ use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Val
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
-    Collections, Due, FullMembers, GcEpoch, Kind, LocalContribution, Members, Postponed, Tombstones,
+    Collections, Due, FullMembers, GcEpoch, Kind, LocalContribution, Members, Postponed,
+    Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -40,12 +41,8 @@ impl<V: Value> Members for Collection<V> {
     /// The heap bytes of the collection. The size of long names and values is estimated from a
     /// sample of the first members.
     fn heap_bytes(&self) -> usize {
-        const SAMPLE: usize = 5;
-        let spilled: usize = self.members.iter().take(SAMPLE).map(MemberRef::spilled_bytes).sum();
-        let taken = self.members.len().clamp(1, SAMPLE);
         size_of::<Collection<V>>()
             + self.members.heap_bytes()
-            + spilled * self.members.len() / taken
             + self.tombstones.heap_bytes()
             + self.expiry_queue.heap_bytes()
             + self.series.heap_bytes()
@@ -173,6 +170,14 @@ impl<V: Value> FullMembers for Collection<V> {
         Collection::reset(self, tombstones);
     }
 
+    fn reset_if_large(&mut self, write: &Write) {
+        Collection::reset_if_large(self, write);
+    }
+
+    fn needs_forwarding(&self) -> bool {
+        Collection::needs_forwarding(self)
+    }
+
     fn tombstone_bytes(&self) -> usize {
         self.tombstones.heap_bytes()
     }
@@ -207,7 +212,7 @@ impl<V: Value> FullMembers for Collection<V> {
     }
 
     fn has_live_tombstones(&self) -> bool {
-        self.tombstones.values().any(|it| it.member.latest().is_some())
+        self.tombstones.encoded().any(|it| it.decode().member.latest().is_some())
     }
 
     fn restore_unexpired(&mut self, now_ms: u64) {

@@ -1,12 +1,10 @@
 //! Merging the state or a delta of another replica into a collection.
 
-use super::dots::Dot;
 use super::member::Member;
 use super::series::{MemberLocation, NameRef};
 use super::wire::CollectionHead;
 use super::{Collection, Index, Value};
 use crate::{GcEpoch, Tombstones};
-use headcount_base::Name;
 use std::borrow::Cow;
 
 impl<V: Value> Collection<V> {
@@ -54,6 +52,14 @@ impl<V: Value> Collection<V> {
 
     pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
         self.note_latest_dots(theirs);
+        match V::COUNTS && !self.reset_vector.is_empty() {
+            true => self.merge_after_reset(name, theirs, gc_epoch),
+            false => self.merge_states(name, theirs, gc_epoch),
+        }
+    }
+
+    #[inline]
+    pub(super) fn merge_states(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
         let mut is_forwarded = false;
         let merge = |mine: &mut Member<V>| is_forwarded = mine.merge_and_check(theirs);
         if let Err(location) = self.edit_live(name, gc_epoch, merge) {
@@ -65,7 +71,8 @@ impl<V: Value> Collection<V> {
 
     /// Whether the next delta may have members that a merge has left to be forwarded.
     pub fn needs_forwarding(&self) -> bool {
-        !V::LEAVES_TOMBSTONES && self.tracking.as_ref().is_some_and(|it| !it.unsent.is_empty())
+        (!V::LEAVES_TOMBSTONES || V::COUNTS && !self.reset_vector.is_empty())
+            && self.tracking.as_ref().is_some_and(|it| !it.unsent.is_empty())
     }
 
     fn merge_tombstone(
@@ -81,37 +88,13 @@ impl<V: Value> Collection<V> {
         if member.merge_and_check(theirs) {
             self.note_change(name);
         }
-        member.drop_covered_dots(&self.reset_vector);
+        member.apply_reset_vector(&self.reset_vector);
         match tombstone {
             // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.
             Some(tombstone) if tombstone.member == member => {
                 self.tombstones.insert(name, &tombstone);
             }
             _ => self.put_member_or_tombstone(location, name, member, gc_epoch),
-        }
-    }
-
-    /// Drops all dots that the reset vector covers.
-    pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
-        let is_covered = |dot: &Dot| self.reset_vector.includes(dot.tag());
-        let covered = self.live().filter(|(_, member)| member.dots().iter().any(is_covered));
-        let covered: Vec<Name> = covered.map(|(name, _)| Name::from_slice(&name)).collect();
-        for name in covered {
-            _ = self.edit_live(&name, gc_epoch, |_| {});
-        }
-        if self.live().next().is_none() {
-            // As after a local DEL, a new stream of the same name must not inherit the order of
-            // arrival.
-            self.index = V::Index::default();
-        }
-        for (name, mut tombstone) in self.tombstones.take_all() {
-            let before = tombstone.member.dots().len();
-            tombstone.member.drop_covered_dots(&self.reset_vector);
-            if tombstone.member.dots().len() == before {
-                self.tombstones.insert(&name, &tombstone);
-            } else {
-                self.add_member_or_tombstone(&name, tombstone.member, gc_epoch);
-            }
         }
     }
 
@@ -129,7 +112,7 @@ impl<V: Value> Collection<V> {
         // The deadline changes if the latest dot is removed.
         let before = member.deadline_ms();
         edit(&mut member);
-        member.drop_covered_dots(&self.reset_vector);
+        member.apply_reset_vector(&self.reset_vector);
         if member.is_live() {
             self.put_live(location, name, member, before);
         } else {

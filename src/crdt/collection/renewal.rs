@@ -20,11 +20,13 @@ pub(super) struct UnsentResets {
     pub(super) replaced: BTreeSet<Stamp>,
     /// Whether this node has also removed members.
     pub(super) has_removals: bool,
+    /// Whether it has raised the reset vector of a hash or sorted set.
+    pub(super) has_vector: bool,
 }
 
 impl UnsentResets {
     pub(super) const NONE: &UnsentResets =
-        &UnsentResets { replaced: BTreeSet::new(), has_removals: false };
+        &UnsentResets { replaced: BTreeSet::new(), has_removals: false, has_vector: false };
 
     /// Whether a reset score belongs to the writer of this live dot, and is not among these. A
     /// removal would have killed the dot that came with the score.

@@ -115,7 +115,7 @@ impl<V: Value> Collection<V> {
         MemberCursor::InTable(0)
     }
 
-    fn scan_table(
+    pub(super) fn scan_table(
         &self,
         mut from: u32,
         scan: &mut MemberScan<'_>,
@@ -125,7 +125,7 @@ impl<V: Value> Collection<V> {
         while !scan.budget.is_spent() {
             let mut end = self.members.block_end(from);
             while let Some(record) = dead.next_if(|it| u64::from(it.position) < end) {
-                scan.visit(part, record.name(), || self.tombstones.decode(record).member);
+                scan.visit(part, record.name(), || record.decode().member);
                 if scan.budget.is_spent() {
                     end = u64::from(record.position) + 1;
                 }

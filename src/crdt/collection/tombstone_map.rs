@@ -2,22 +2,44 @@
 //!
 //! They are kept in the scan order of the live members. So one cursor covers both, and a scan
 //! cannot miss a member that is removed or added again meanwhile. They are encoded in blocks, where
-//! they take about as much memory as their members did.
+//! they take about as much memory as their members did. Those of a large DEL stay in their table.
 
-use super::packed::table::scan_position;
+use super::deleted_table::{DeletedMember, DeletedTable};
+use super::packed::table::{MemberTable, scan_position};
 use super::tombstone_block::{TombstoneBlock, TombstoneRecord};
 use super::{Tombstone, Value};
-use crate::Due;
+use crate::{Due, GcEpoch};
+use either::Either::{self, Left, Right};
 use headcount_base::Name;
 use std::collections::BTreeMap;
-use std::marker::PhantomData;
 
 /// The memory that a block takes besides its records.
 const BLOCK_BYTES: usize = 2 * size_of::<TombstoneBlock>();
 
 /// Tombstones by the names of their members.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TombstoneMap<V>(Option<Box<Blocks>>, PhantomData<fn() -> V>);
+pub(super) struct TombstoneMap<V> {
+    blocks: Option<Box<Blocks>>,
+    /// It has none of the names in the blocks.
+    table: Option<Box<DeletedTable<V>>>,
+}
+
+/// A tombstone that is not decoded yet.
+pub(super) struct TombstoneRef<'a, V> {
+    pub(super) position: u32,
+    /// A record comes with the time to which its stamps are relative.
+    stored: Either<(TombstoneRecord<'a>, u64), DeletedMember<'a, V>>,
+}
+
+impl<'a, V: Value> TombstoneRef<'a, V> {
+    pub(super) fn name(&self) -> &'a [u8] {
+        self.stored.as_ref().either(|(record, _)| record.name(), DeletedMember::name)
+    }
+
+    pub(super) fn decode(&self) -> Tombstone<V> {
+        self.stored.as_ref().either(|(it, base_ms)| it.decode(*base_ms), DeletedMember::tombstone)
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 struct Blocks {
@@ -71,37 +93,49 @@ impl Blocks {
 
 impl<V: Value> TombstoneMap<V> {
     pub(super) fn len(&self) -> usize {
-        self.0.as_ref().map_or(0, |blocks| blocks.count)
+        self.blocks.as_ref().map_or(0, |it| it.count) + self.table.as_ref().map_or(0, |it| it.len())
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_none()
+        self.blocks.is_none() && self.table.is_none()
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
         let bytes = |it: &Blocks| size_of::<Blocks>() + it.bytes + it.others.len() * BLOCK_BYTES;
-        self.0.as_deref().map_or(0, bytes)
+        self.blocks.as_deref().map_or(0, bytes)
+            + self.table.as_ref().map_or(0, |it| it.heap_bytes())
     }
 
     pub(super) fn get(&self, name: &[u8]) -> Option<Tombstone<V>> {
-        let (blocks, position) = (self.0.as_ref()?, scan_position(name));
-        Some(blocks.at(position).1.find(position, name)?.decode(blocks.base_ms))
+        self.table.as_ref().and_then(|table| table.get(name)).or_else(|| {
+            let (blocks, position) = (self.blocks.as_ref()?, scan_position(name));
+            Some(blocks.at(position).1.find(position, name)?.decode(blocks.base_ms))
+        })
     }
 
     pub(super) fn remove(&mut self, name: &[u8]) -> Option<Tombstone<V>> {
-        let (blocks, position) = (self.0.as_mut()?, scan_position(name));
-        let base_ms = blocks.base_ms;
-        let tombstone = blocks.edit(position, |block| block.remove((position, name), base_ms))?;
-        blocks.count -= 1;
-        self.0.take_if(|blocks| blocks.count == 0);
-        Some(tombstone)
+        self.remove_from_table(name).or_else(|| {
+            let (blocks, position) = (self.blocks.as_mut()?, scan_position(name));
+            let base_ms = blocks.base_ms;
+            let tombstone = blocks.edit(position, |it| it.remove((position, name), base_ms))?;
+            blocks.count -= 1;
+            self.blocks.take_if(|blocks| blocks.count == 0);
+            Some(tombstone)
+        })
+    }
+
+    fn remove_from_table(&mut self, name: &[u8]) -> Option<Tombstone<V>> {
+        let tombstone = self.table.as_mut()?.remove(name);
+        self.table.take_if(|table| table.len() == 0);
+        tombstone
     }
 
     /// Adds a tombstone, or replaces that of the same member.
     pub(super) fn insert(&mut self, name: &[u8], tombstone: &Tombstone<V>) {
+        self.remove_from_table(name);
         let new = || Blocks { base_ms: tombstone.member.max_stamp().ms(), ..Blocks::default() };
-        let (blocks, position) = (self.0.get_or_insert_with(|| new().into()), scan_position(name));
-        let base_ms = blocks.base_ms;
+        let blocks = self.blocks.get_or_insert_with(|| new().into());
+        let (base_ms, position) = (blocks.base_ms, scan_position(name));
         blocks.count += blocks.edit(position, |block| {
             let replaced = block.remove::<V>((position, name), base_ms);
             block.insert((position, name), tombstone, base_ms);
@@ -109,9 +143,20 @@ impl<V: Value> TombstoneMap<V> {
         });
     }
 
-    /// Takes the tombstones out. Each block is freed when it is read.
-    pub(super) fn take_all(&mut self) -> impl Iterator<Item = (Name, Tombstone<V>)> + use<V> {
-        let Blocks { base_ms, first, others, .. } = self.0.take().map(|it| *it).unwrap_or_default();
+    /// Adds the tombstones of all members of a table. Of two such tables, the smaller is encoded.
+    pub(super) fn add_table(&mut self, members: MemberTable<V>, gc_epoch: GcEpoch) {
+        let new = Box::new(DeletedTable::new(members, gc_epoch));
+        let mut tables = [self.table.take().unwrap_or_default(), new];
+        tables.sort_by_key(|table| table.len());
+        let [smaller, larger] = tables;
+        smaller.from(0).for_each(|(_, member)| self.insert(member.name(), &member.tombstone()));
+        self.table = Some(larger).filter(|table| table.len() > 0);
+    }
+
+    /// Takes out the tombstones that [`TombstoneMap::encoded`] returns, and frees each block.
+    pub(super) fn take_encoded(&mut self) -> impl Iterator<Item = (Name, Tombstone<V>)> + use<V> {
+        let Blocks { base_ms, first, others, .. } =
+            self.blocks.take().map(|it| *it).unwrap_or_default();
         [first].into_iter().chain(others.into_values()).flat_map(move |block| {
             let decoded =
                 block.records().map(|it| (Name::from_slice(it.name()), it.decode(base_ms)));
@@ -119,41 +164,72 @@ impl<V: Value> TombstoneMap<V> {
         })
     }
 
+    /// The tombstones in the blocks. Only these can have live writes.
+    pub(super) fn encoded(&self) -> impl Iterator<Item = TombstoneRef<'_, V>> {
+        self.in_scan_order(self.encoded_from(0), std::iter::empty())
+    }
+
     pub(super) fn names(&self) -> impl Iterator<Item = &[u8]> {
-        self.records_from(0).map(TombstoneRecord::name)
+        self.records_from(0).map(|it| it.name())
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = Tombstone<V>> {
-        self.records_from(0).map(|record| self.decode(record))
+        self.records_from(0).map(|it| it.decode())
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], Tombstone<V>)> {
-        self.records_from(0).map(|record| (record.name(), self.decode(record)))
+        self.records_from(0).map(|it| (it.name(), it.decode()))
     }
 
     /// The tombstones from a position in scan order on.
-    pub(super) fn records_from(&self, from: u32) -> impl Iterator<Item = TombstoneRecord<'_>> {
-        let blocks = self.0.iter().flat_map(move |blocks| blocks.from(from));
-        blocks.flat_map(|(_, block)| block.records()).skip_while(move |it| it.position < from)
-    }
-
-    pub(super) fn decode(&self, record: TombstoneRecord<'_>) -> Tombstone<V> {
-        record.decode(self.0.as_ref().map_or(0, |blocks| blocks.base_ms))
+    pub(super) fn records_from(&self, from: u32) -> impl Iterator<Item = TombstoneRef<'_, V>> {
+        self.in_scan_order(
+            self.encoded_from(from),
+            self.table.iter().flat_map(move |it| it.from(from)),
+        )
     }
 
     /// The tombstones that are due, in scan order.
-    pub(super) fn due(&self, due: Due) -> impl Iterator<Item = TombstoneRecord<'_>> {
-        let blocks = self.0.iter().flat_map(move |blocks| blocks.due(due));
+    pub(super) fn due(&self, due: Due) -> impl Iterator<Item = TombstoneRef<'_, V>> {
+        let blocks = self.blocks.iter().flat_map(move |blocks| blocks.due(due));
         let records = blocks.flat_map(|(_, block)| block.records());
-        records.filter(move |it| due.includes(it.position, it.gc_epoch()))
+        let records = records.filter(move |it| due.includes(it.position, it.gc_epoch()));
+        self.in_scan_order(records, self.table.iter().flat_map(move |table| table.due(due)))
     }
 
     pub(super) fn drop_due(&mut self, due: Due) {
-        let Some(blocks) = &mut self.0 else { return };
+        self.table.iter_mut().for_each(|table| table.drop_due(due));
+        self.table.take_if(|table| table.len() == 0);
+        let Some(blocks) = &mut self.blocks else { return };
         for start in blocks.due(due).map(|(start, _)| start).collect::<Vec<_>>() {
             blocks.count -= blocks
                 .edit(start, |block| block.retain(|it| !due.includes(it.position, it.gc_epoch())));
         }
-        self.0.take_if(|blocks| blocks.count == 0);
+        self.blocks.take_if(|blocks| blocks.count == 0);
+    }
+
+    fn encoded_from(&self, from: u32) -> impl Iterator<Item = TombstoneRecord<'_>> {
+        let blocks = self.blocks.iter().flat_map(move |blocks| blocks.from(from));
+        blocks.flat_map(|(_, block)| block.records()).skip_while(move |it| it.position < from)
+    }
+
+    /// Merges tombstones of the blocks with those of the table.
+    fn in_scan_order<'a>(
+        &'a self,
+        encoded: impl Iterator<Item = TombstoneRecord<'a>> + 'a,
+        deleted: impl Iterator<Item = (u32, DeletedMember<'a, V>)> + 'a,
+    ) -> impl Iterator<Item = TombstoneRef<'a, V>> {
+        let base_ms = self.blocks.as_ref().map_or(0, |blocks| blocks.base_ms);
+        // The box keeps the iterator small in the usual case, in which there is no table.
+        let mut deleted = self.table.is_some().then(|| Box::new(deleted.peekable()));
+        let mut encoded = encoded.peekable();
+        std::iter::from_fn(move || {
+            let is_next = |(at, _): &(u32, _)| encoded.peek().is_none_or(|it| *at < it.position);
+            let (position, stored) = match deleted.as_mut().and_then(|it| it.next_if(is_next)) {
+                Some((position, member)) => (position, Right(member)),
+                None => encoded.next().map(|it| (it.position, Left((it, base_ms))))?,
+            };
+            Some(TombstoneRef { position, stored })
+        })
     }
 }

@@ -187,7 +187,7 @@ impl DeltaTracking {
 
     /// Clears the running sums after all members were removed.
     pub(crate) fn clear_sums(&mut self) {
-        (self.digest, self.latest_dots) = (OnceLock::new(), None);
+        self.digest = OnceLock::new();
         self.clear_reset_parts();
     }
 
@@ -293,6 +293,7 @@ impl DeltaTracking {
             && gaps.is_empty()
             && baselines.is_empty()
             && resets.replaced.is_empty()
+            && !resets.has_vector
             && !matches!(unsent, UnsentMembers::From(..))
     }
 

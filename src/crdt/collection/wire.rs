@@ -94,7 +94,7 @@ impl<'a, V: Value> CollectionDelta<'a, V> {
     /// Reads what [`FullMembers::encode`](crate::FullMembers::encode) has written.
     pub(crate) fn decode(from: &mut Decoder<'a>) -> Result<CollectionDelta<'a, V>, Malformed> {
         let flags = from.byte()?;
-        let reset_vector = if V::COUNTS { 0 } else { RESET_VECTOR };
+        let reset_vector = if V::COUNTS && !V::LEAVES_TOMBSTONES { 0 } else { RESET_VECTOR };
         if flags & !(CREATED | reset_vector | SEEN | DOT_RANGE) != 0 {
             return Err(Malformed("an unknown kind of collection"));
         }

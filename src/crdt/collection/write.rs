@@ -96,7 +96,7 @@ impl<V: Value> Collection<V> {
     /// each.
     pub fn reset(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
-        let (members, former) = (self.members.drain(), self.tombstones.take_all());
+        let (members, former) = (self.members.drain(), self.tombstones.take_encoded());
         let series = std::mem::take(&mut self.series);
         self.expiry_queue.clear();
         self.index = V::Index::default();

@@ -9,6 +9,12 @@ use either::{Left, Right};
 use headcount_base::decimal::Decimal;
 
 impl Key {
+    /// Whether the next delta may have members that a merge has left to be forwarded.
+    pub fn needs_forwarding(&self) -> bool {
+        let mut all = self.incarnations.iter().flat_map(|it| it.collections.each());
+        all.any(|(_, members)| members.needs_forwarding())
+    }
+
     /// Visits the names of all members, live or removed, once for each collection that has them.
     pub fn for_each_member_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
         let all = self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());

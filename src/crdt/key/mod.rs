@@ -210,7 +210,7 @@ impl Key {
     /// SETRANGE).
     pub fn set_string(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.incarnations.iter_mut().for_each(|incarnation| incarnation.reset(write.tombstones));
+        self.incarnations.iter_mut().for_each(|incarnation| incarnation.delete(write));
         self.writable(write).counter.write(write.tag, value);
         match deadline {
             Deadline::Keep => {}
@@ -271,7 +271,7 @@ impl Key {
     /// resets them, and so does [`Key::reset_unused_deadlines`].
     pub fn delete(&mut self, write: &Write) {
         for incarnation in &mut self.incarnations {
-            incarnation.reset(write.tombstones);
+            incarnation.delete(write);
             if is_planted!(DelWritesBase) {
                 incarnation.counter.write_nothing(write.tag);
             }
@@ -287,7 +287,7 @@ impl Key {
         self.clear_deadlines_if_missing(write.now_ms);
         let is_spared = |it: &Incarnation| it.is_past(write.now_ms) && it.counter.is_counted();
         let taken = self.incarnations.iter_mut().filter(|it| !is_spared(it));
-        taken.for_each(|incarnation| incarnation.reset(write.tombstones));
+        taken.for_each(|incarnation| incarnation.delete(write));
         if let Some(value) = replacement {
             self.writable(write).counter.write(write.tag, value);
             self.set_deadline(write, None);
@@ -389,7 +389,7 @@ impl Key {
         let newest = self.incarnations.len() - 1;
         let incarnation = &mut self.incarnations[newest];
         if incarnation.is_past(write.now_ms) {
-            incarnation.reset(write.tombstones);
+            incarnation.delete(write);
             incarnation.deadline.write(write.tag, None);
         }
         incarnation

@@ -6,8 +6,8 @@ use crate::locks::sync::RwLockWriteGuard;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
-    Adoption, Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, Limit,
-    ListElement, MembersDelta, Merged, Packed, Tombstones,
+    Adoption, Compact, Counter, DeadlineRegister, DecodedState, Incarnation, Key, ListElement,
+    MembersDelta, Merged, Packed, Tombstones,
 };
 
 /// The result of a merge.
@@ -25,7 +25,7 @@ pub struct MergeOutcome {
     /// Whether an incarnation that was live here has got a deadline in the past, or bits may have
     /// got a write or reset that other nodes cannot apply.
     pub has_ended: bool,
-    /// Whether the merge has changed a stream or a limit in a way that peers cannot reproduce.
+    /// Whether the merge has changed a collection in a way that peers cannot reproduce.
     pub(crate) needs_forwarding: bool,
     /// Whether the state renews a string that this node lacks.
     pub lacks_string: bool,
@@ -322,8 +322,7 @@ impl Keyspace {
         let has_ended =
             is_contradicted || ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
         let needs_forwarding = self.has_peers()
-            && (key.remove_repeated_entries(theirs, tombstones)
-                || key.members(now_ms).any(Limit::needs_forwarding));
+            && (key.remove_repeated_entries(theirs, tombstones) || key.needs_forwarding());
         if readers == Readers::None {
             key.clear_arrival_order();
         }

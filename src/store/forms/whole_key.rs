@@ -149,7 +149,7 @@ impl Entry {
         count: usize,
         me: Replica,
     ) -> Option<(Key, u64)> {
-        let members = self.state.members().filter(|members| members.len() > count)?;
+        let members = self.state.members().filter(|members| members.known_len() > count)?;
         let (part, next) = members.part_from(cursor, count)?;
         let part = self.key_of(me, part);
         Some((if cursor.is_none() { self.with_superseded(part) } else { part }, next))

@@ -26,6 +26,8 @@ pub(super) struct MemberBlock<V> {
     /// The members that have no record, because they are very long or partly reset.
     others: Option<SlimBox<Vec<Unpacked<V>>>>,
     len: u32,
+    /// No member was written later, if the table has bounds (see `stamps`).
+    pub(super) written: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -227,6 +229,7 @@ impl<V: Value> MemberBlock<V> {
             at = end;
         }
         self.len -= out.len;
+        out.written = self.written;
         self.records = SlimBytes::new(kept.into());
         out.records = SlimBytes::new(out_records.into());
         if let Some(others) = self.others.take() {
@@ -243,6 +246,7 @@ impl<V: Value> MemberBlock<V> {
     /// Adds the members of another block.
     pub(crate) fn join(&mut self, other: MemberBlock<V>) {
         self.len += other.len;
+        self.written = self.written.max(other.written);
         self.records.append(&other.records);
         self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
     }

@@ -8,6 +8,7 @@
 
 mod block;
 mod scan;
+mod stamps;
 
 use super::super::Value;
 use super::super::member::Member;
@@ -35,6 +36,7 @@ pub(crate) struct MemberTable<V> {
     /// An upper bound of the number of members in any block.
     longest: usize,
     header: PackedHeader,
+    bounds: Option<Box<stamps::StampBounds>>,
 }
 
 /// The location at which a member is or would be stored. Any change of the table invalidates it.
@@ -123,6 +125,7 @@ impl<V: Value> MemberTable<V> {
             self.grow();
             block = self.block_of(hash);
         }
+        self.note_stamps(block, &member);
         let block = &mut self.blocks[block];
         block.put(&position, hash, name, member, &mut self.header);
         self.longest = self.longest.max(block.len());
@@ -133,6 +136,15 @@ impl<V: Value> MemberTable<V> {
             block.remove(&location.position);
             self.len -= 1;
             self.join_sparse();
+        }
+    }
+
+    /// Removes a member of a table that will be dropped, for which joining blocks does not pay.
+    pub(crate) fn remove_in_place(&mut self, name: &[u8]) {
+        let location = self.locate(name);
+        if location.is_taken() {
+            self.blocks[location.block].remove(&location.position);
+            self.len -= 1;
         }
     }
 
@@ -183,13 +195,16 @@ impl<V: Value> MemberTable<V> {
         }
     }
 
-    /// The heap bytes of the table without those of long names and values, estimated from the first
-    /// blocks.
+    /// The heap bytes of the table, estimated from its first blocks and members.
     pub(crate) fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
+        const SPILLED_SAMPLE: usize = 5;
         let sampled: usize = self.blocks.iter().take(SAMPLE).map(MemberBlock::heap_bytes).sum();
         let blocks = self.blocks.len();
-        self.blocks.heap_bytes() + sampled * blocks / blocks.clamp(1, SAMPLE)
+        let spilled: usize = self.iter().take(SPILLED_SAMPLE).map(MemberRef::spilled_bytes).sum();
+        self.blocks.heap_bytes()
+            + sampled * blocks / blocks.clamp(1, SAMPLE)
+            + spilled * self.len / self.len.clamp(1, SPILLED_SAMPLE)
     }
 
     fn block_of(&self, hash: u64) -> usize {
