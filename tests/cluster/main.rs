@@ -15,6 +15,7 @@ mod agreement;
 mod clients;
 mod nodes;
 
+mod absence;
 mod backups;
 mod campaign;
 mod channels;

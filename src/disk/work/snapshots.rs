@@ -106,7 +106,8 @@ impl LogWriterLoop {
         }
     }
 
-    /// Requests a snapshot if the log has outgrown the last one, or a save point is reached.
+    /// Requests a snapshot if the log has outgrown the last one, a save point is reached, or
+    /// garbage waits for one.
     fn want_if_due(&mut self, now: Instant) {
         let last = self.disk.snapshots.get();
         let is_long = self.disk.stats.log_bytes.load(Relaxed) >= LOG_BYTES_MIN.max(last.bytes);
@@ -130,6 +131,17 @@ impl LogWriterLoop {
             tracing::info!("{} changes in {} seconds. Saving...", point.changes, point.seconds);
             // A failed snapshot is retried, but not at once.
             self.next_save = now + SAVE_PAUSE;
+        } else if !self.disk.is_logging()
+            && last.begun.is_none()
+            && self
+                .disk
+                .cluster
+                .engine
+                .lock()
+                .garbage_needs_snapshot(&self.node.keyspace, last.bytes / 4)
+            && self.disk.snapshots.request().is_some()
+        {
+            tracing::info!("Deleted and expired data waits for a snapshot. Saving...");
         }
     }
 

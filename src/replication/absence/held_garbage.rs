@@ -29,6 +29,9 @@ pub(crate) struct HeldGarbage {
     /// Two earlier sizes, each after its monotonic time.
     earlier: Option<[(u64, u64); 2]>,
     full_in_ms: Option<u64>,
+    is_tight: bool,
+    /// The smallest size since growth was last taken.
+    lowest_bytes: u64,
 }
 
 impl HeldGarbage {
@@ -43,6 +46,22 @@ impl HeldGarbage {
             (now.mono_ms.saturating_sub(older.0), self.bytes.saturating_sub(older.1));
         let free_bytes = keyspace.memory.get().map(MemoryUse::free_bytes);
         self.full_in_ms = free_bytes.and_then(|it| it.saturating_mul(took_ms).checked_div(grown));
+        self.is_tight = free_bytes.is_some_and(|it| it < self.bytes);
+        self.lowest_bytes = self.lowest_bytes.min(self.bytes);
+    }
+
+    /// Whether as much garbage again would not fit.
+    pub(crate) fn is_tight(&self) -> bool {
+        self.is_tight
+    }
+
+    /// Returns true each time that the garbage has grown by more than `step_bytes`.
+    pub(crate) fn take_growth(&mut self, step_bytes: u64) -> bool {
+        let has_grown = self.bytes - self.lowest_bytes > step_bytes;
+        if has_grown {
+            self.lowest_bytes = self.bytes;
+        }
+        has_grown
     }
 
     pub(crate) fn bytes(&self) -> u64 {

@@ -139,18 +139,20 @@ impl Visits {
     }
 
     /// Records that a node has dialled or answered, and returns whether it has to stay out. A node
-    /// without a directory has a new id at each start, and is known by its address.
-    pub(crate) fn keeps_out(&mut self, peer: &Greeting) -> bool {
+    /// without a directory has a new id at each start, and is known by its address. `is_wary`
+    /// imposes the shortest probation on a node that has not failed yet.
+    pub(crate) fn keeps_out(&mut self, peer: &Greeting, is_wary: bool) -> bool {
         let (boot_id, now_s) = (peer.boot_id, self.now_s);
         let visitor = match self.visitors.contains_key(&peer.node) {
             true => self.visitors.get_mut(&peer.node),
             false => self.at(&peer.address),
         };
         visitor.is_some_and(|visitor| {
-            let (first_s, is_meant) = (visitor.meet(boot_id, now_s), visitor.is_on_probation());
+            let first_s = visitor.meet(boot_id, now_s);
+            let is_meant = visitor.is_on_probation() || is_wary && visitor.visit.is_none();
+            let probation_s = if visitor.failures > 0 { visitor.probation_s } else { 0 };
             visitor.dials = is_meant.then_some(RefusedDials { boot_id, first_s, last_s: now_s });
-            is_meant
-                && now_s < first_s + visitor.probation_s.clamp(PROBATION_S_MIN, PROBATION_S_MAX)
+            is_meant && now_s < first_s + probation_s.clamp(PROBATION_S_MIN, PROBATION_S_MAX)
         })
     }
 

@@ -204,12 +204,24 @@ impl ReplicationEngine {
         }
     }
 
-    /// Whether a peer on probation has to stay out. A minority needs every node that it can get.
+    /// Whether a peer on probation has to stay out. A minority needs every node that it can get,
+    /// unless one failed visit could fill its memory.
     pub(super) fn keeps_out(&mut self, peer: &Greeting) -> bool {
         let here = 1 + self.peers.values().filter(|peer| peer.is_up()).count();
-        self.absence.is_over_budget
-            && 2 * here >= self.view.members().count()
-            && self.absence.visits.keeps_out(peer)
+        let is_outside = self.is_fenced_off(peer.node) || !self.view.is_member(peer.node);
+        let is_wary = is_outside && self.absence.has_fence() && self.absence.garbage.is_tight();
+        (is_wary || self.absence.is_over_budget && 2 * here >= self.view.members().count())
+            && self.absence.visits.keeps_out(peer, is_wary)
+    }
+
+    /// Whether a node without a log should take a snapshot, because much garbage waits for one.
+    /// Less than `min_bytes` of new garbage is not worth it while memory lasts.
+    pub fn garbage_needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
+        let memory = keyspace.memory.get();
+        let step_bytes = budget_bytes(self.settings(), memory).max(min_bytes);
+        let garbage = &mut self.absence.garbage;
+        self.collector.has_garbage()
+            && (garbage.take_growth(step_bytes) || garbage.is_critical(memory))
     }
 
     /// Removes the members for which the garbage waits, if the others are a majority.

@@ -124,3 +124,17 @@ fn an_absent_node_is_removed_only_if_its_garbage_does_not_fit() {
         sessions.assert_third_node_is_back();
     }
 }
+
+/// The first node is a minority, so it can remove nobody.
+#[test]
+fn short_returns_do_not_fill_a_node_that_has_room_for_one_absence() {
+    let mut sessions = Sessions::start(Some(MAX_BYTES));
+    sessions.create(35, 35);
+    for _ in 0..4 {
+        sessions.cluster.apply(Fault::Cut, 0).expect("the nodes run");
+        sessions.create(45, 35);
+        sessions.cluster.apply(Fault::Heal, 0).expect("the nodes run");
+        sessions.create(1, 35);
+    }
+    sessions.assert_third_node_is_back();
+}

@@ -100,8 +100,8 @@ pub fn default_settings(replica: Replica, seeds: &[String]) -> ReplicationSettin
     let sync_interval_ms = u64::from(config.cluster_sync_interval_s) * 1_000;
     ReplicationSettings {
         seeds: seeds.to_vec(),
-        window_bytes: config.cluster_window_bytes as usize,
-        garbage_budget_bytes: config.cluster_garbage_budget_bytes,
+        window_bytes: config.cluster_lag.window_bytes as usize,
+        garbage_budget_bytes: config.cluster_lag.garbage_budget_bytes,
         sync_interval_ms,
         scrub_interval_ms: 60 * sync_interval_ms,
         forget_after_ms: u64::from(config.node_forget_after_s) * 1_000,

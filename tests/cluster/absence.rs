@@ -1,0 +1,84 @@
+//! Deleted and expired data does not fill the memory of real nodes.
+
+use crate::clients::{ask, tell, try_ask};
+use crate::nodes::Cluster;
+use crate::overview::await_overview;
+use crate::support::eventually;
+use headcount_testkit::random::Random;
+
+fn number(cluster: &Cluster, node: usize, field: &str) -> u64 {
+    cluster.server(node).info(field).and_then(|it| it.parse().ok()).expect("a number")
+}
+
+/// Writes 1 MB of sessions that end at once, and counts that.
+fn create_sessions(cluster: &Cluster) {
+    let mut client = cluster.connect(0);
+    let round: u64 = ask(&mut client, "INCR rounds");
+    let value = "x".repeat(20_000);
+    (0..50).for_each(|at| tell(&mut client, &[&format!("SET s{round}:{at} {value} PX 1")]));
+}
+
+#[test]
+fn new_sessions_leave_nothing_for_a_node_that_is_down() {
+    let mut cluster = Cluster::with(3, &["--cluster-garbage-budget", "100kb"]);
+    let mut client = cluster.connect(0);
+    tell(&mut client, &["SET old 1", "WAIT 2 0"]);
+    cluster.kill(2);
+    create_sessions(&cluster);
+    eventually("garbage is bounded", || {
+        (0..2).all(|it| number(&cluster, it, "garbage_bounded") == 1)
+    });
+    let before = number(&cluster, 0, "used_memory");
+    tell(&mut client, &["DEL old"]);
+    (0..10).for_each(|_| create_sessions(&cluster));
+    eventually("the sessions are freed", || {
+        number(&cluster, 0, "used_memory") < before + 3_000_000
+    });
+    await_overview(&cluster, 0, "the problem is shown", |it| {
+        it["problems"].to_string().contains("garbage-held")
+    });
+    cluster.run(2);
+    cluster.converge();
+    let back: (u64, Option<u64>) = ask(&mut cluster.connect(2), "MGET rounds old");
+    assert_eq!(back, (11, None));
+    eventually("the garbage is gone", || number(&cluster, 0, "garbage_bytes") == 0);
+}
+
+#[test]
+fn the_window_causes_no_refusal() {
+    let mut cluster = Cluster::with(3, &["--maxmemory", "12mb"]);
+    cluster.kill(2);
+    let (mut client, mut random) = (cluster.connect(0), Random::new(1, 0));
+    for _ in 0..150 {
+        let value: Vec<String> = (0..8_000).map(|_| format!("{:x}", random.next())).collect();
+        tell(&mut client, &[&format!("SET k {}", value.concat()), "WAIT 1 0"]);
+    }
+}
+
+#[test]
+fn nodes_without_a_log_take_snapshots_for_their_garbage() {
+    let flags = ["--appendonly", "no", "--save", "3600 1", "--cluster-garbage-budget", "100kb"];
+    let cluster = Cluster::with(2, &flags);
+    create_sessions(&cluster);
+    eventually("both nodes save", || {
+        (0..2).all(|node| cluster.log(node).contains("waits for a snapshot"))
+    });
+}
+
+#[test]
+fn a_restart_does_not_revive_collected_tombstones() {
+    let mut cluster = Cluster::with(2, &["--appendonly", "yes"]);
+    let mut client = cluster.connect(0);
+    let names = (0..5_000).map(|at| format!("user:{at}")).collect::<Vec<_>>().join(" ");
+    tell(&mut client, &[&format!("SADD online stays {names}"), "WAIT 1 0"]);
+    tell(&mut client, &[&format!("SREM online {names}")]);
+    let is_small = |it: &Cluster| ask::<u64>(&mut it.connect(0), "MEMORY USAGE online") < 5_000;
+    eventually("the tombstones are collected", || is_small(&cluster));
+    // Without the other node, nothing is collected after the restart.
+    cluster.kill(1);
+    tell(&mut client, &["SET last 1", "WAITAOF 1 0 0"]);
+    cluster.kill(0);
+    cluster.run(0);
+    eventually("the node serves", || try_ask::<u64>(&mut cluster.connect(0), "GET last").is_ok());
+    assert!(is_small(&cluster));
+}
