@@ -174,6 +174,9 @@ pub trait FullMembers: Members {
     fn reset(&mut self, tombstones: Tombstones);
     /// Does most of the work of [`FullMembers::reset`] at once, if there are many members.
     fn reset_if_large(&mut self, write: &Write);
+    /// The id of the table that a large deletion has left, if it can be dropped as a whole.
+    fn due_table(&self, due: Due) -> Option<Stamp>;
+    fn drop_table(&mut self, id: Stamp);
     /// Whether the next delta may have members that a merge has left to be forwarded.
     fn needs_forwarding(&self) -> bool;
     /// The heap bytes of the tombstones of members.

@@ -3,13 +3,16 @@
 use super::packed::table::{MemberRef, MemberTable, scan_position};
 use super::{Tombstone, Value};
 use crate::{Due, GcEpoch};
-use headcount_base::Name;
+use headcount_base::{Name, Stamp};
 
 /// Members as they were before their deletion. Each is reset when it is read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeletedTable<V> {
     members: MemberTable<V>,
     gc_epoch: GcEpoch,
+    /// The latest stamp of the reset vector, by which the log names the table. It is `None` if
+    /// members have deadlines, because their tombstones have to be collected one by one.
+    pub(super) id: Option<Stamp>,
     /// The average memory of a member. The table cannot estimate it once it is partly empty.
     member_bytes: usize,
 }
@@ -30,9 +33,13 @@ impl<'a, V: Value> DeletedMember<'a, V> {
 }
 
 impl<V: Value> DeletedTable<V> {
-    pub(super) fn new(members: MemberTable<V>, gc_epoch: GcEpoch) -> DeletedTable<V> {
+    pub(super) fn new(
+        members: MemberTable<V>,
+        gc_epoch: GcEpoch,
+        id: Option<Stamp>,
+    ) -> DeletedTable<V> {
         let member_bytes = members.heap_bytes().div_ceil(members.len().max(1));
-        DeletedTable { members, gc_epoch, member_bytes }
+        DeletedTable { members, gc_epoch, id, member_bytes }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -63,8 +70,12 @@ impl<V: Value> DeletedTable<V> {
         })
     }
 
+    pub(super) fn is_due(&self, due: Due) -> bool {
+        due.includes(due.first, self.gc_epoch)
+    }
+
     pub(super) fn due(&self, due: Due) -> impl Iterator<Item = (u32, DeletedMember<'_, V>)> {
-        let members = due.includes(due.first, self.gc_epoch).then(|| self.from(due.first));
+        let members = self.is_due(due).then(|| self.from(due.first));
         members.into_iter().flatten().take_while(move |(position, _)| *position <= due.last)
     }
 

@@ -191,6 +191,14 @@ impl<V: Value> FullMembers for Collection<V> {
         count
     }
 
+    fn due_table(&self, due: Due) -> Option<Stamp> {
+        self.tombstones.due_table(due)
+    }
+
+    fn drop_table(&mut self, id: Stamp) {
+        self.tombstones.drop_table(id);
+    }
+
     fn due_names(&self, due: Due) -> Vec<Name> {
         self.tombstones.due(due).map(|record| Name::from_slice(record.name())).collect()
     }

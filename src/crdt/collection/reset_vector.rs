@@ -5,6 +5,7 @@
 //! them: each node deletes the members whose writes it covers, and keeps their tombstones. A member
 //! with a concurrent write needs its tombstone from a node that has it.
 
+use super::deleted_table::DeletedTable;
 use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
@@ -75,6 +76,7 @@ impl<V: Value> Collection<V> {
             return false;
         }
         let mut table = std::mem::take(&mut self.members);
+        let id = self.next_expiry_ms().is_none().then(|| vector.max_stamp());
         self.expiry_queue.clear();
         self.index = V::Index::default();
         self.tracking.iter_mut().for_each(|tracking| tracking.clear_sums());
@@ -84,7 +86,7 @@ impl<V: Value> Collection<V> {
         }
         if V::COUNTS {
             self.members.iter().for_each(|survivor| table.remove_in_place(survivor.name()));
-            self.tombstones.add_table(table, gc_epoch);
+            self.tombstones.add_table(DeletedTable::new(table, gc_epoch, id));
         }
         true
     }

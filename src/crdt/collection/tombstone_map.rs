@@ -5,12 +5,12 @@
 //! they take about as much memory as their members did. Those of a large DEL stay in their table.
 
 use super::deleted_table::{DeletedMember, DeletedTable};
-use super::packed::table::{MemberTable, scan_position};
+use super::packed::table::scan_position;
 use super::tombstone_block::{TombstoneBlock, TombstoneRecord};
 use super::{Tombstone, Value};
-use crate::{Due, GcEpoch};
+use crate::Due;
 use either::Either::{self, Left, Right};
-use headcount_base::Name;
+use headcount_base::{Name, Stamp};
 use std::collections::BTreeMap;
 
 /// The memory that a block takes besides its records.
@@ -144,13 +144,21 @@ impl<V: Value> TombstoneMap<V> {
     }
 
     /// Adds the tombstones of all members of a table. Of two such tables, the smaller is encoded.
-    pub(super) fn add_table(&mut self, members: MemberTable<V>, gc_epoch: GcEpoch) {
-        let new = Box::new(DeletedTable::new(members, gc_epoch));
-        let mut tables = [self.table.take().unwrap_or_default(), new];
+    pub(super) fn add_table(&mut self, new: DeletedTable<V>) {
+        let mut tables = [self.table.take().unwrap_or_default(), Box::new(new)];
         tables.sort_by_key(|table| table.len());
         let [smaller, larger] = tables;
         smaller.from(0).for_each(|(_, member)| self.insert(member.name(), &member.tombstone()));
         self.table = Some(larger).filter(|table| table.len() > 0);
+    }
+
+    /// The id of the table, if it can be dropped as a whole.
+    pub(super) fn due_table(&self, due: Due) -> Option<Stamp> {
+        self.table.as_ref().filter(|table| table.is_due(due))?.id
+    }
+
+    pub(super) fn drop_table(&mut self, id: Stamp) {
+        self.table.take_if(|table| table.id == Some(id));
     }
 
     /// Takes out the tombstones that [`TombstoneMap::encoded`] returns, and frees each block.

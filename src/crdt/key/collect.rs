@@ -15,6 +15,25 @@ impl Key {
             .any(|incarnation| incarnation.is_past(now_ms) || incarnation.has_tombstones(now_ms))
     }
 
+    /// Drops the due tables of large deletions, in the incarnations whose ids `is_meant` accepts.
+    pub fn collect_tables(
+        &mut self,
+        now_ms: u64,
+        due: Due,
+        is_meant: impl Fn(Tag) -> bool,
+    ) -> Dropped {
+        let mut dropped = Dropped::default();
+        for Incarnation { id, collections, .. } in self.present_mut(now_ms) {
+            for members in collections.each_mut() {
+                if let Some(table) = members.due_table(due).filter(|_| is_meant(*id)) {
+                    members.drop_table(table);
+                    dropped.0.push((*id, DroppedPart::Table(table)));
+                }
+            }
+        }
+        dropped
+    }
+
     /// Ends `due` after about `max` tombstones of members, and returns their number.
     pub fn narrow(&self, now_ms: u64, due: &mut Due, max: usize) -> usize {
         let members = self.present(now_ms).flat_map(|it| it.collections.each());

@@ -7,13 +7,14 @@ use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{Due, Incarnation, Kind};
 use headcount_base::codec::Malformed;
-use headcount_base::{Name, Tag};
+use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
 
 /// The codes of the parts. That of members is `MEMBERS` plus the number of their type.
 const INCARNATION: u64 = 0;
 const RESETS: u64 = 1;
-const MEMBERS: u64 = 2;
+const TABLE: u64 = 2;
+const MEMBERS: u64 = 3;
 
 /// The parts that were dropped, each with the id of its incarnation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub(super) enum DroppedPart {
     Incarnation,
     /// All that was reset, apart from the tombstones of members.
     Resets,
+    /// The table with this id, which a large deletion has left.
+    Table(Stamp),
     Members(Kind, Vec<Name>),
 }
 
@@ -44,6 +47,10 @@ impl Dropped {
             match part {
                 DroppedPart::Incarnation => out.varint(INCARNATION),
                 DroppedPart::Resets => out.varint(RESETS),
+                DroppedPart::Table(id) => {
+                    out.varint(TABLE);
+                    out.stamp(*id);
+                }
                 DroppedPart::Members(kind, names) => {
                     out.varint(MEMBERS + *kind as u64);
                     out.varint(names.len() as u64);
@@ -64,6 +71,7 @@ fn decode_part(from: &mut Decoder<'_>) -> Result<DroppedPart, Malformed> {
     Ok(match from.varint()? {
         INCARNATION => DroppedPart::Incarnation,
         RESETS => DroppedPart::Resets,
+        TABLE => DroppedPart::Table(from.stamp()?),
         code => {
             let kind = Kind::ALL.iter().find(|kind| MEMBERS + **kind as u64 == code);
             let kind = *kind.ok_or(Malformed("a data type of a later release"))?;
@@ -83,6 +91,9 @@ impl Key {
             match part {
                 DroppedPart::Incarnation => drop(self.incarnations.remove(at)),
                 DroppedPart::Resets => _ = self.incarnations[at].collect(Due::NOTHING, true),
+                DroppedPart::Table(id) => {
+                    self.incarnations[at].collections.each_mut().for_each(|it| it.drop_table(*id));
+                }
                 DroppedPart::Members(kind, names) => {
                     let all = self.incarnations[at].collections.each_mut();
                     for members in all.filter(|members| members.kind() == *kind) {

@@ -26,7 +26,9 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
     let removal_ms =
         peers.iter().any(|it| !it.is_reached()).then(|| forget_ms.saturating_sub(away_ms));
     let full_in_ms = full_in_ms.filter(|it| removal_ms.is_none_or(|removal_ms| *it < removal_ms));
-    if let Some(left_ms) = full_in_ms {
+    if full_in_ms == Some(0) {
+        effect += " maxmemory is reached.";
+    } else if let Some(left_ms) = full_in_ms {
         effect += &format!(
             " At the current rate maxmemory is reached in {}. Before that, a majority removes what it waits for.",
             time(left_ms)
@@ -37,7 +39,7 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
     if !kept_out.is_empty() {
         effect += " A node that keeps failing is admitted only after it has run for a while.";
     }
-    let is_urgent = !is_bounded && full_in_ms.is_some_and(|left_ms| left_ms < URGENT_MS);
+    let is_urgent = full_in_ms.is_some_and(|it| it == 0 || !is_bounded && it < URGENT_MS);
     let severity = if is_urgent { Severity::Critical } else { Severity::Warning };
     let names = some_of(peers.into_iter().map(name));
     let title = format!("{} of deleted and expired data wait for {names}", size(*bytes));

@@ -45,7 +45,10 @@ impl HeldGarbage {
         let (took_ms, grown) =
             (now.mono_ms.saturating_sub(older.0), self.bytes.saturating_sub(older.1));
         let free_bytes = keyspace.memory.get().map(MemoryUse::free_bytes);
-        self.full_in_ms = free_bytes.and_then(|it| it.saturating_mul(took_ms).checked_div(grown));
+        self.full_in_ms = free_bytes.and_then(|it| match it {
+            0 => Some(0),
+            _ => it.saturating_mul(took_ms).checked_div(grown),
+        });
         self.is_tight = free_bytes.is_some_and(|it| it < self.bytes);
         self.lowest_bytes = self.lowest_bytes.min(self.bytes);
     }

@@ -106,12 +106,16 @@ impl Keyspace {
             let is_unlisted = !has_gc_epochs && !is_whole && entry.flags.has(HAS_TOMBSTONES);
             shard.collected = shard.collected.max(confirmed.upto);
             let to_archive = self.edit_garbage(&mut shard, key, now_ms, |_, state| {
+                let is_old = |id| confirmed.old.is_some_and(|old| old.has_incarnation(key, id));
+                let tables = state
+                    .collect_tables(now_ms, due, |id| confirmed.removed.is_empty() && !is_old(id));
                 step.budget =
                     step.budget.saturating_sub(state.narrow(now_ms, &mut due, step.budget));
                 let is_whole = is_whole && due.rest().is_none();
                 let (collected, dropped) =
                     self.collect_state(key, state, confirmed, (due, is_whole), now_ms);
-                step.dropped.extend((!dropped.is_empty()).then(|| (key.db, name.clone(), dropped)));
+                let dropped = [tables, dropped].into_iter().filter(|it| !it.is_empty());
+                step.dropped.extend(dropped.map(|it| (key.db, name.clone(), it)));
                 Collected { waits: collected.waits || is_unlisted, ..collected }
             });
             drop(shard);
