@@ -82,3 +82,18 @@ fn a_restart_does_not_revive_collected_tombstones() {
     eventually("the node serves", || try_ask::<u64>(&mut cluster.connect(0), "GET last").is_ok());
     assert!(is_small(&cluster));
 }
+
+#[test]
+fn a_peer_merges_a_long_batch_without_decoding_all_of_it() {
+    const KEYS: u64 = 100_000;
+    let cluster = Cluster::start(2);
+    let mut client = cluster.connect(0);
+    for first in (0..KEYS).step_by(1_000) {
+        let pairs: Vec<String> = (first..first + 1_000).map(|key| format!("k{key} 1")).collect();
+        tell(&mut client, &[&format!("MSET {}", pairs.join(" ")), "WAIT 1 0"]);
+    }
+    let before = number(&cluster, 1, "used_memory_peak");
+    tell(&mut client, &["FLUSHDB", "WAIT 1 0"]);
+    assert_eq!(ask::<u64>(&mut cluster.connect(1), "DBSIZE"), 0);
+    assert!(number(&cluster, 1, "used_memory_peak") < before + 100 * KEYS);
+}

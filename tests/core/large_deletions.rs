@@ -3,8 +3,10 @@
 use crate::drains::Drains;
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::wire::Encoder;
-use headcount_crdt::{Collection, Field, MemberDeadline, Score, Tombstones, Value, Write};
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_crdt::{
+    Collection, Dropped, Due, Field, GcEpoch, MemberDeadline, Score, Tombstones, Value, Write,
+};
 use headcount_store::{KeyRef, Keys, Missing, Mode};
 use headcount_testkit::random::Random;
 use std::collections::VecDeque;
@@ -152,7 +154,7 @@ fn the_deletion_is_short_unless_an_earlier_release_has_to_read_it() {
         let (mesh, mut batch) = (mesh_with_large_hash(), Encoder::new(Stamp::at_ms(START_MS)));
         mesh.nodes[0].set_stamps_deadlines(is_readable);
         assert!(on(&mesh, 0, |keys, key| keys.delete(key)));
-        mesh.nodes[0].drain_states(START_MS, &mut |drained| batch.key(&drained.state));
+        mesh.nodes[0].drain_states(START_MS, &mut |drained| batch.key(drained.state));
         assert_eq!(batch.finish().len() < 100, is_readable);
     }
 }
@@ -175,4 +177,19 @@ fn stores_forward_the_reset_of_a_concurrent_count_and_collect_the_rest() {
         });
         assert!(!mesh.nodes[node].state(0, b"large").expect("a key").has_member_tombstones());
     }
+}
+
+#[test]
+fn the_table_is_collected_at_once_and_so_is_it_by_a_replay() {
+    let mesh = mesh_with_large_hash();
+    assert!(on(&mesh, 0, |keys, key| keys.delete(key)));
+    let mut state = mesh.nodes[0].state(0, b"large").expect("tombstones");
+    let (mut replayed, mut record) = (state.clone(), Encoder::new(Stamp::at_ms(START_MS)));
+    assert!(state.collect_tables(START_MS, Due::NOTHING, |_| true).is_empty());
+    state.collect_tables(START_MS, GcEpoch(u32::MAX).into(), |_| true).encode(&mut record);
+    let record = record.finish();
+    let read = |bytes| Dropped::decode(&mut Decoder::new(bytes)?);
+    assert!((0..record.len()).all(|len| read(&record[..len]).is_err()));
+    replayed.drop_again(&read(&record).expect("a record"));
+    assert!(record.len() < 50 && !replayed.has_member_tombstones() && replayed == state);
 }

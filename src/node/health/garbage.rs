@@ -30,7 +30,7 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
         effect += " maxmemory is reached.";
     } else if let Some(left_ms) = full_in_ms {
         effect += &format!(
-            " At the current rate maxmemory is reached in {}. Before that, a majority removes what it waits for.",
+            " At the current rate maxmemory is reached in {}. Only a majority can remove a node before that.",
             time(left_ms)
         );
     } else if let Some(left_ms) = removal_ms {
@@ -46,7 +46,10 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
     Some(
         Problem::new(severity, "garbage-held", title)
             .effect(effect)
-            .advice("Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.")
+            .advice(match removal_ms.is_some() || facts.config.appendonly {
+                true => "Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.",
+                false => "Nodes without a log confirm deletions by snapshots. Save more often, or set appendonly yes.",
+            })
             .docs("cluster/absence.md"),
     )
 }

@@ -91,7 +91,7 @@ impl ReplicationEngine {
 
     fn sides_of_peers(&self) -> impl Iterator<Item = &SideReport> {
         let connected = self.peers.values().filter(|peer| peer.has_reported_on_link());
-        connected.filter_map(|peer| peer.version_report()?.report.side.0.as_ref())
+        connected.filter_map(|peer| peer.version_report()?.report.side.0.as_deref())
     }
 
     /// Whether data can reach this node only from its clients and its connected peers.

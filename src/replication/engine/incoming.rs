@@ -8,7 +8,7 @@ use crate::caller::{Affected, InputFault, LinkId, Now};
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
-use crate::wire::batch::{AnswerKind, ReceivedState};
+use crate::wire::batch::{AnswerKind, BatchHead, EncodedStates, ReceivedState};
 use crate::wire::message::{
     Ack, ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
     VersionReport,
@@ -19,6 +19,9 @@ use headcount_store::Keyspace;
 
 /// The size up to which the acknowledgement of a batch may wait longer.
 const LIGHT_BATCH_BYTES: usize = 512;
+
+/// The number of deltas up to which a batch is decoded at once, which takes 300 bytes for each.
+const DECODED_MAX: u32 = 50_000;
 
 impl ReplicationEngine {
     /// Handles a frame that has arrived on an accepted connection.
@@ -160,22 +163,28 @@ impl ReplicationEngine {
         payload: &[u8],
         now: Now,
     ) -> Result<(), InputFault> {
-        let (head, mut deltas) = batch::read_batch(payload)?;
+        let (head, states) = batch::split_batch(payload)?;
         if head.epoch != sender.epoch {
             return Err(InputFault::OutOfSequence);
         }
         if !self.versions.is_new(sender, head.seq) {
             return Ok(());
         }
-        self.check_states(keyspace, sender.node, head.stamp, &deltas, now)?;
-        self.peers.note_accepted(sender.node);
-        self.merger.delay_if_planted(&mut deltas);
         let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
-        // This node's upper bound has to cover forwarded states before they enter the store.
-        marks.iter().for_each(|marks| self.versions.expect(&marks.may));
         let is_light = marks.is_none() && payload.len() <= LIGHT_BATCH_BYTES;
-        self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
-        let MergedFrame { has_gap, gap_keys, .. } = self.merge(keyspace, &deltas, now);
+        let MergedFrame { has_gap, gap_keys, .. } = if marks.is_none() && head.deltas > DECODED_MAX
+        {
+            self.merge_in_pieces(keyspace, sender, (head, states), now)?
+        } else {
+            let mut deltas = states.read()?;
+            self.check_states(keyspace, sender.node, head.stamp, &deltas, now)?;
+            self.merger.delay_if_planted(&mut deltas);
+            // This node's upper bound has to cover forwarded states before they enter the store.
+            marks.iter().for_each(|marks| self.versions.expect(&marks.may));
+            self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
+            self.merge(keyspace, &deltas, now)
+        };
+        self.peers.note_accepted(sender.node);
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
         }
@@ -193,6 +202,35 @@ impl ReplicationEngine {
             }
         }
         Ok(())
+    }
+
+    /// Merges a long batch. It is decoded twice, so that nothing of an invalid one is merged.
+    #[cold]
+    fn merge_in_pieces(
+        &mut self,
+        keyspace: &Keyspace,
+        sender: Replica,
+        (head, states): (BatchHead, EncodedStates<'_>),
+        now: Now,
+    ) -> Result<MergedFrame, InputFault> {
+        let mut checked = Ok(());
+        states.read_in_pieces(|piece| {
+            if checked.is_ok() {
+                checked = self.check_states(keyspace, sender.node, head.stamp, piece, now);
+            }
+        })?;
+        checked?;
+        self.recent_merges.note_unlisted(&[(sender, head.seq)].into());
+        let was_blocking = std::mem::replace(&mut self.merger.is_blocking, true);
+        let _blocked = (!was_blocking).then(|| keyspace.merge_together());
+        let mut all = MergedFrame::default();
+        let read = states.read_in_pieces(|piece| {
+            let MergedFrame { has_gap, gap_keys, .. } = self.merge(keyspace, piece, now);
+            all.has_gap |= has_gap;
+            all.gap_keys.extend(gap_keys);
+        });
+        self.merger.is_blocking = was_blocking;
+        read.map(|()| all)
     }
 
     /// Handles batches that have nothing for this group. The next heartbeat acknowledges them. They

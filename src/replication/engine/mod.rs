@@ -417,7 +417,8 @@ impl ReplicationEngine {
             self.outbound.free_buffers();
         }
         self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
-        self.progress.set_window_bytes(self.outbound.batch_log().bytes());
+        self.progress
+            .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());
         // The journal may also have grown by batches of peers.
         self.progress.set_journal_bytes(self.journal_bytes() as u64);
     }

@@ -167,7 +167,7 @@ impl ReplicationEngine {
             })),
             is_searching: TrailingField(self.is_searching()),
             is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
-            side: TrailingField(self.absence.side.as_ref().map(Side::report)),
+            side: TrailingField(self.absence.side.as_ref().map(Side::report).map(Box::new)),
             ended_fences: TrailingField(self.absence.ended_fences),
         }
     }

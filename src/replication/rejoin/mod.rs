@@ -73,6 +73,11 @@ impl Rejoining {
         Rejoining { unreplicated, waiting, sent, replayed, ..Rejoining::default() }
     }
 
+    /// The size of the batches of earlier boots that are kept.
+    pub(crate) fn replayed_bytes(&self) -> usize {
+        self.replayed.bytes()
+    }
+
     /// The writes that the members may lack.
     pub(crate) fn unreplicated(&self) -> &UnreplicatedKeys {
         &self.unreplicated

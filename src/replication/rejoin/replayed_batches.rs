@@ -88,6 +88,10 @@ impl ReplayedBatches {
         }
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.values().map(|Ends { early, late }| early.bytes + late.bytes).sum()
+    }
+
     /// Discards each batch log for whose last batch `is_held` returns true.
     pub(crate) fn discard_held(&mut self, is_held: impl Fn(Replica, u64) -> bool) {
         self.0.retain(|batch_log, ends| {

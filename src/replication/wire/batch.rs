@@ -215,7 +215,7 @@ fn take_head<'a, H: Deserialize<'a>>(payload: &'a [u8]) -> Result<(H, &'a [u8]),
 
 impl<'a> EncodedStates<'a> {
     /// Decodes all states.
-    fn read(self) -> Result<Vec<ReceivedState<'a>>, InputFault> {
+    pub(crate) fn read(self) -> Result<Vec<ReceivedState<'a>>, InputFault> {
         // The count is not trusted. Hardly any state is shorter than this, with its name.
         const USUAL_BYTES_MIN: usize = 16;
         let likely = (self.count as usize).min(self.bytes.len() / USUAL_BYTES_MIN);
@@ -226,6 +226,25 @@ impl<'a> EncodedStates<'a> {
             Ok(())
         })?;
         Ok(received)
+    }
+
+    /// Decodes the states, and passes a few hundred at a time to `handle`.
+    pub(crate) fn read_in_pieces(
+        self,
+        mut handle: impl FnMut(&[ReceivedState<'a>]),
+    ) -> Result<(), InputFault> {
+        const PIECE_LEN: usize = 256;
+        let mut piece = Vec::with_capacity(PIECE_LEN);
+        self.each(|db, name, decoder| {
+            if piece.len() == PIECE_LEN {
+                handle(&piece);
+                piece.clear();
+            }
+            piece.push(ReceivedState { db, name: Name::from_slice(name), state: decoder.state()? });
+            Ok(())
+        })?;
+        handle(&piece);
+        Ok(())
     }
 
     /// Calls `read` with each key's database and name, and with the decoder, from which `read` has

@@ -131,7 +131,7 @@ pub struct VersionReport {
     pub(crate) is_searching: TrailingField<bool>,
     /// Whether the sender has started in a hand-over, and has yet to fetch its keys.
     pub(crate) is_copying: TrailingField<bool>,
-    pub(crate) side: TrailingField<Option<SideReport>>,
+    pub(crate) side: TrailingField<Option<Box<SideReport>>>,
     /// How many fences of the sender have ended in its current boot.
     pub(crate) ended_fences: TrailingField<u64>,
 }
