@@ -3,6 +3,7 @@
 use crate::clients::{ask, tell, try_ask};
 use crate::nodes::Cluster;
 use crate::overview::await_overview;
+use crate::proxy::Way;
 use crate::support::eventually;
 use headcount_testkit::random::Random;
 
@@ -19,11 +20,11 @@ fn create_sessions(cluster: &Cluster) {
 }
 
 #[test]
-fn new_sessions_leave_nothing_for_a_node_that_is_down() {
-    let mut cluster = Cluster::with(3, &["--cluster-garbage-budget", "100kb"]);
+fn new_sessions_leave_nothing_for_a_node_that_is_cut_off() {
+    let cluster = Cluster::with(3, &["--cluster-garbage-budget", "100kb"]);
     let mut client = cluster.connect(0);
     tell(&mut client, &["SET old 1", "WAIT 2 0"]);
-    cluster.kill(2);
+    cluster.between(&[0, 1], &[2], Way::Reset);
     create_sessions(&cluster);
     eventually("garbage is bounded", || {
         (0..2).all(|it| number(&cluster, it, "garbage_bounded") == 1)
@@ -37,8 +38,7 @@ fn new_sessions_leave_nothing_for_a_node_that_is_down() {
     await_overview(&cluster, 0, "the problem is shown", |it| {
         it["problems"].to_string().contains("garbage-held")
     });
-    cluster.run(2);
-    cluster.converge();
+    cluster.heal().converge();
     let back: (u64, Option<u64>) = ask(&mut cluster.connect(2), "MGET rounds old");
     assert_eq!(back, (11, None));
     eventually("the garbage is gone", || number(&cluster, 0, "garbage_bytes") == 0);
@@ -67,7 +67,7 @@ fn nodes_without_a_log_take_snapshots_for_their_garbage() {
 
 #[test]
 fn a_restart_does_not_revive_collected_tombstones() {
-    let mut cluster = Cluster::with(2, &["--appendonly", "yes"]);
+    let mut cluster = Cluster::with(2, &["--appendonly", "yes", "--save", ""]);
     let mut client = cluster.connect(0);
     let names = (0..5_000).map(|at| format!("user:{at}")).collect::<Vec<_>>().join(" ");
     tell(&mut client, &[&format!("SADD online stays {names}"), "WAIT 1 0"]);
@@ -77,8 +77,7 @@ fn a_restart_does_not_revive_collected_tombstones() {
     // Without the other node, nothing is collected after the restart.
     cluster.kill(1);
     tell(&mut client, &["SET last 1", "WAITAOF 1 0 0"]);
-    cluster.kill(0);
-    cluster.run(0);
+    cluster.restart_unconnected(0);
     eventually("the node serves", || try_ask::<u64>(&mut cluster.connect(0), "GET last").is_ok());
     assert!(is_small(&cluster));
 }

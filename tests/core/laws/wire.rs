@@ -149,8 +149,8 @@ fn what_no_replica_can_say_is_refused() {
         // A second flag byte that is empty, or that has the bit of an unknown type.
         (&[128, 0], "an unknown kind of incarnation"),
         (&[128, 128], "a data type of a later release"),
-        // Hashes are reset field by field, so they have no reset vector.
-        (&[128, 1, 2], "an unknown kind of collection"),
+        // Limits are reset name by name, so they have no reset vector.
+        (&[128, 16, 2], "an unknown kind of collection"),
         (&[128, 1, 0, 1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 64, 0], "a field with bits"),
         (&[8, 128], "an unknown kind of counter"),
         (&[8, 64, 4], "an unknown kind of overlay"),
