@@ -51,7 +51,8 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     Ok(format!(
         "## A long absence\n\nOne of three nodes is away for {} minutes, under all workloads of *life* at {} requests a second, \
          with `{LIMITS}`. The cells show the time before, and the two halves of the absence. Memory is that of the largest node \
-         at their ends, and the other costs are per request. The crash loop starts the node every four seconds, for one.\n\n{}",
+         at their ends, and the other costs are per request. The crash loop starts the node every four seconds, for one, \
+         and the CPU time includes these starts.\n\n{}",
         DURATION_S * size.duration_percent / 6_000,
         size.requests_per_s,
         table(&head, &rows)
