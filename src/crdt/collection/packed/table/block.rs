@@ -18,6 +18,10 @@ use std::ops::Range;
 const RECORD_MAX: usize = 1 << 10;
 /// The estimated length of a record without its name.
 const REST_BYTES: usize = 64;
+/// The bits that count the members of a block, which has a few thousand at worst.
+const LEN_BITS: u32 = 20;
+/// The number of times that a block can tell apart.
+pub(super) const TIMES: u64 = 1 << (u32::BITS - LEN_BITS);
 
 /// One bucket of a member table. Nearly all of its members are records in one allocation.
 #[derive(Clone, Debug, Default)]
@@ -25,9 +29,8 @@ pub(super) struct MemberBlock<V> {
     records: SlimBytes,
     /// The members that have no record, because they are very long or partly reset.
     others: Option<SlimBox<Vec<Unpacked<V>>>>,
-    len: u32,
-    /// No member was written later, if the table has bounds (see `stamps`).
-    pub(super) written: u32,
+    /// The number of members, and in the bits above it [`MemberBlock::written`].
+    counts: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -134,7 +137,16 @@ impl<V: Value> MemberBlock<V> {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.len as usize
+        (self.counts % (1 << LEN_BITS)) as usize
+    }
+
+    /// The time of the table at the last write to this block, modulo [`TIMES`] (see `stamps`).
+    pub(super) fn written(&self) -> u64 {
+        (self.counts >> LEN_BITS).into()
+    }
+
+    pub(super) fn set_written(&mut self, time: u64) {
+        self.counts = (time as u32) << LEN_BITS | self.len() as u32;
     }
 
     pub(crate) fn get<'a>(
@@ -193,7 +205,7 @@ impl<V: Value> MemberBlock<V> {
             return self.records.splice(span.clone(), record);
         }
         self.remove(position);
-        self.len += 1;
+        self.counts += 1;
         match record {
             Some(record) => self.records.append(&record),
             None => self.join_others(vec![Unpacked { name: Name::from_slice(name), member }]),
@@ -202,7 +214,7 @@ impl<V: Value> MemberBlock<V> {
 
     pub(crate) fn remove(&mut self, position: &BlockPosition) {
         if !matches!(position, BlockPosition::Absent) {
-            self.len -= 1;
+            self.counts -= 1;
         }
         match position {
             BlockPosition::Record(span) => self.records.splice(span.clone(), &[]),
@@ -223,20 +235,20 @@ impl<V: Value> MemberBlock<V> {
         while at < self.records.len() {
             let (record, end) = PackedRecord::at(&self.records, at + 1);
             let is_out = is_out(hash_name(record.name()));
-            out.len += u32::from(is_out);
+            out.counts += u32::from(is_out);
             let part = if is_out { &mut out_records } else { &mut kept };
             part.extend_from_slice(&self.records[at..end]);
             at = end;
         }
-        self.len -= out.len;
-        out.written = self.written;
+        self.counts -= out.counts;
+        out.set_written(self.written());
         self.records = SlimBytes::new(kept.into());
         out.records = SlimBytes::new(out_records.into());
         if let Some(others) = self.others.take() {
             let is_out = |other: &Unpacked<V>| is_out(hash_name(&other.name));
             let (more, kept): (Vec<_>, _) = others.into_box().into_iter().partition(is_out);
-            self.len -= more.len() as u32;
-            out.len += more.len() as u32;
+            self.counts -= more.len() as u32;
+            out.counts += more.len() as u32;
             self.join_others(kept);
             out.join_others(more);
         }
@@ -245,8 +257,7 @@ impl<V: Value> MemberBlock<V> {
 
     /// Adds the members of another block.
     pub(crate) fn join(&mut self, other: MemberBlock<V>) {
-        self.len += other.len;
-        self.written = self.written.max(other.written);
+        self.counts += other.len() as u32;
         self.records.append(&other.records);
         self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
     }
@@ -260,7 +271,7 @@ impl<V: Value> MemberBlock<V> {
     /// Removes and returns the members that are not stored as records.
     pub(crate) fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
         let others = self.others.take().map(|others| *others.into_box()).unwrap_or_default();
-        self.len -= others.len() as u32;
+        self.counts -= others.len() as u32;
         others.into_iter().map(|other| (other.name, other.member))
     }
 

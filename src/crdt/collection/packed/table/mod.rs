@@ -249,6 +249,7 @@ impl<V: Value> MemberTable<V> {
             let Some(last) = self.blocks.pop() else { return };
             let into = self.blocks.len() - next_bit(self.blocks.len());
             self.blocks[into].join(last);
+            self.note_written(into);
             self.longest = self.longest.max(self.blocks[into].len());
         }
     }
