@@ -120,7 +120,7 @@ impl ClosedGcEpoch {
         let mut keys: Vec<_> =
             older.chunks().chain(self.chunks()).flat_map(|it| it.iter().copied()).collect();
         keys.sort();
-        keys.dedup();
+        keys.dedup_by(|next, kept| kept.replaces(next));
         self.restart_phase(keys.chunks(CHUNK_KEYS).map(Arc::from).collect());
     }
 

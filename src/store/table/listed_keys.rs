@@ -41,6 +41,12 @@ impl ListedKey {
         self.check & 1 == 1
     }
 
+    /// Whether a list with this listing needs no `other`. An entry that stores its GC epochs is
+    /// collected without a hash of its tombstones.
+    pub fn replaces(&self, other: &ListedKey) -> bool {
+        self == other || self.is_same_key(other) && self.check == 0 && !other.has_expired()
+    }
+
     pub fn is_same_key(&self, other: &ListedKey) -> bool {
         (self.db, self.hash) == (other.db, other.hash)
     }
