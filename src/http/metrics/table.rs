@@ -118,7 +118,7 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("slots_moving", "headcount_cluster_slots_moving", "Key slots that are moving to another group."),
     counter("stream_batches", "headcount_cluster_batches_total", "Batches of changes that this node has sent."),
     gauge("data_age_ms", "headcount_cluster_data_age_seconds", "Age of the oldest write that this node may lack.").milliseconds(),
-    gauge("window_bytes", "headcount_cluster_lag.window_bytes", "Batches that are kept for peers that lag."),
+    gauge("window_bytes", "headcount_cluster_window_bytes", "Batches that are kept for peers that lag."),
     gauge("keys_waiting", "headcount_cluster_keys_waiting", "Changed keys that are not in a batch yet."),
     gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Keys that are still to be compared with the others, after they had removed this node."),
     gauge("tombstones_waiting", "headcount_cluster_tombstones", "Keys with deletions that not all members have confirmed."),
