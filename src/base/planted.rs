@@ -92,7 +92,7 @@ pub enum Bug {
     NoOldNames,
     /// A node notes the old names without fetching what the others of its side have.
     FenceWithoutRounds,
-    /// A fence still stands after a contact with an absent member.
+    /// A fence stays active after a contact with an absent member.
     FenceOutlivesContact,
     /// A node drops young garbage that the others of its side have not confirmed.
     SideNotAsked,

@@ -50,7 +50,7 @@ impl Side {
         SideReport { absent: self.absent.clone(), mark: self.mark, fence: self.fence() }
     }
 
-    /// The id of the fence, if it stands.
+    /// The id of the fence, if it is active.
     pub(crate) fn fence(&self) -> Option<u64> {
         self.fence.as_ref().filter(|(_, it)| matches!(it, FenceStage::Standing)).map(|(id, _)| *id)
     }

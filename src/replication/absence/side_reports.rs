@@ -12,7 +12,7 @@ use crate::wire::vector::covers;
 use headcount_base::{Replica, is_planted};
 use std::borrow::Cow;
 
-/// The latest version reports of the other nodes of a side whose fence stands.
+/// The latest version reports of the other nodes of a side whose fence is active.
 pub(crate) struct SideReports<'a> {
     pub(crate) all: VersionReports<'a>,
     pub(crate) side: &'a Side,

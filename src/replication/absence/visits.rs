@@ -22,7 +22,7 @@ const DIAL_GAP_S: u64 = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Visits {
     visitors: BTreeMap<u32, Visitor>,
-    /// The number of housekeepings. It is a clock that stands still while this node is stalled.
+    /// The number of housekeepings. It is a clock that pauses while this node is stalled.
     now_s: u64,
 }
 

@@ -88,7 +88,7 @@ pub(crate) struct Collector {
     /// The Unix time at which the last GC epoch was closed.
     closed_ms: u64,
     closing: Closing,
-    /// While a fence stands, the names whose garbage stays. No list names that garbage.
+    /// While a fence is active, the names whose garbage stays. No list names that garbage.
     old: Option<OldNames>,
     /// The marks of the garbage that no closed GC epoch lists.
     unlisted: GarbageMarks,
