@@ -34,6 +34,10 @@ pub enum Bug {
     ExpiredMemberJoinsNew,
     /// A field or score that was renewed stays reset by a node on which it had expired.
     RenewedMemberReset,
+    /// A fold is committed before all members have its proposal.
+    FoldNotConfirmed,
+    /// The proposal of a fold survives a concurrent deletion of its counter.
+    ProposalOutlivesDeletion,
     /// A batch is acknowledged before it is merged.
     AckBeforeMerge,
     /// A change of a set member's deadline counts as an addition of the member.

@@ -54,6 +54,18 @@ impl Replica {
         Replica { epoch: xxh3_64(&seed) as u32, ..self }
     }
 
+    /// A replica whose counter cells replace those of retired writers. No node has its node id, and
+    /// it sorts before all other writers.
+    pub const fn for_fold(number: u32) -> Replica {
+        Replica { node: 0, epoch: number }
+    }
+
+    /// Whether this writer is one of [`Replica::for_fold`].
+    #[inline]
+    pub fn is_for_folds(self) -> bool {
+        self.node == 0
+    }
+
     /// Whether this is a replica that only changes deadlines.
     pub fn is_for_deadlines(self) -> bool {
         self.node == DEADLINES

@@ -367,7 +367,11 @@ impl Default for Config {
             cluster_announce: Announce::default(),
             cluster_member: MemberSettings::default(),
             cluster_secret: String::new(),
-            cluster_lag: LagLimits { window_bytes: 64 * MB, garbage_budget_bytes: 16 * MB },
+            cluster_lag: LagLimits {
+                window_bytes: 64 * MB,
+                garbage_budget_bytes: 16 * MB,
+                folds_writers: true,
+            },
             cluster_sync_interval_s: 10,
             cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,
@@ -390,11 +394,12 @@ impl Default for Config {
     }
 }
 
-/// How much a node keeps for nodes that lag or are away.
+/// How much a node keeps for nodes that lag, are away or are gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LagLimits {
     pub window_bytes: u64,
     pub garbage_budget_bytes: u64,
+    pub folds_writers: bool,
 }
 
 /// How far the clocks of nodes may differ.

@@ -47,6 +47,16 @@ impl Count {
         cells.fold(self.created.max(self.deadline.tag().stamp).max(self.id.stamp), Stamp::max)
     }
 
+    /// Leaves out the cells of other than the `active` replicas, if there are several. This is for a
+    /// delta in which this node has only incremented after the stamp `since`. A key with a deadline
+    /// stays whole, because it may have expired on a peer.
+    pub fn omit_inactive(&mut self, active: &[Replica], since: Stamp) {
+        let inactive = self.cells.iter().filter(|(by, _)| !active.contains(by)).count();
+        if (2..self.cells.len()).contains(&inactive) && self.deadline.is_clear_since(since) {
+            self.cells.retain(|(by, _)| active.contains(by));
+        }
+    }
+
     /// Merges another state of the same incarnation. Returns whether anything has changed.
     pub fn merge(&mut self, other: &Count) -> bool {
         let before = (self.deadline, self.created);

@@ -2,6 +2,7 @@
 
 mod overlays;
 mod restored;
+mod retired;
 mod undelivered;
 mod wire;
 
@@ -180,6 +181,15 @@ impl Counter {
         self.base.merge(&other.base);
         self.cells.merge_with(&other.cells, CounterCell::merge);
         self.floats.merge_with(&other.floats, FloatCell::merge);
+        if self.is_folded() {
+            self.reset_void_proposals();
+        }
+    }
+
+    /// Whether a fold has written any cell.
+    #[inline]
+    pub(crate) fn is_folded(&self) -> bool {
+        self.cells.has_folds() || self.floats.has_folds()
     }
 
     /// Drops a reset base and the cells that are entirely reset. The caller must know that the

@@ -25,6 +25,11 @@ impl DeadlineRegister {
         DeadlineRegister { tag, at_ms }
     }
 
+    /// Whether there is no deadline, and none was cleared after this stamp.
+    pub(crate) fn is_clear_since(&self, stamp: Stamp) -> bool {
+        self.at_ms().is_none() && self.tag().stamp <= stamp
+    }
+
     /// The deadline in Unix milliseconds, if there is one.
     pub fn at_ms(&self) -> Option<u64> {
         self.at_ms

@@ -5,7 +5,7 @@ use super::collection::{Ages, Packer, Unpacker, Value};
 use super::packed_field;
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, Plain};
-use super::{DeliveredWrites, PlainCell, StringParts, Visible, Write};
+use super::{DeliveredWrites, FoldChange, PlainCell, StringParts, Visible, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -302,6 +302,30 @@ impl Value for Field {
 
     fn unrestored(&self, theirs: &Field, upto: Stamp) -> Field {
         Field::of_counter(self.to_counter().unrestored(&theirs.to_counter(), upto))
+    }
+
+    fn is_folded(&self) -> bool {
+        match &self.0 {
+            FieldForm::Count { replica, .. } => replica.is_for_folds(),
+            FieldForm::Whole(counter) => counter.is_folded(),
+            _ => false,
+        }
+    }
+
+    fn fold_change(&self, change: FoldChange<'_>, other: &Field) -> Option<Field> {
+        matches!(self.0, FieldForm::Count { .. } | FieldForm::Whole(_)).then_some(())?;
+        self.to_counter().fold_change(change, &other.to_counter()).map(Field::of_counter)
+    }
+
+    fn for_each_writer(&self, visit: &mut dyn FnMut(Replica)) {
+        match &self.0 {
+            FieldForm::Count { replica, .. } => visit(*replica),
+            FieldForm::Whole(counter) => {
+                counter.cells().for_each(|(replica, _)| visit(replica));
+                counter.floats().for_each(|(replica, _)| visit(replica));
+            }
+            _ => {}
+        }
     }
 
     fn own(&self, me: Replica) -> LocalContribution {

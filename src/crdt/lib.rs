@@ -25,6 +25,7 @@ mod delivered;
 mod due;
 mod field;
 mod float_cell;
+mod fold;
 pub mod hll;
 mod incarnation;
 mod key;
@@ -53,9 +54,9 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, Series, Unpacker};
 pub use collection::{
-    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, Index, MemberCursor,
-    MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered, Packed, PackedValue,
-    ScanBudget, Sequence, Value,
+    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, FoldSearch, Index,
+    MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered,
+    Packed, PackedValue, ScanBudget, Sequence, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -67,6 +68,7 @@ pub use delivered::{DeliveredWrites, MissingWrites};
 pub use due::{Due, Postponed};
 pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
+pub use fold::{Fold, FoldChange, FoldStep, RetiredWriters};
 pub use incarnation::Incarnation;
 pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};

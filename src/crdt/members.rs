@@ -5,8 +5,9 @@ use super::Collection;
 use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
-    CausalContext, Collections, DeadlineRegister, Due, GcEpoch, Kind, LocalContribution,
-    MemberScan, MembersDelta, Merged, Postponed, Tombstones, Write,
+    CausalContext, Collections, DeadlineRegister, Due, Fold, FoldSearch, FoldStep, GcEpoch, Kind,
+    LocalContribution, MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones,
+    Write,
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
 
@@ -166,6 +167,13 @@ pub trait FullMembers: Members {
     fn causal_context(&self) -> CausalContext;
     /// The collection without any member or tombstone, and with another causal context.
     fn head_with(&self, context: &CausalContext) -> Collections;
+    /// Looks at about `count` members, from a cursor on.
+    fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch;
+    /// Takes a step of a fold in a member, and returns whether that has changed it.
+    fn fold_member(&mut self, name: &[u8], step: (FoldStep, &Fold), tombstones: Tombstones)
+    -> bool;
+    /// Drops the retired writers that the causal context does not need.
+    fn prune_context(&mut self, retired: &RetiredWriters);
     fn is_blank(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;

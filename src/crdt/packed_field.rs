@@ -28,14 +28,15 @@ struct SumLayout {
 }
 
 impl SumLayout {
-    const CELLS_MAX: usize = 7;
+    const CELLS_MAX: usize = 15;
+    const FLOATS_MAX: usize = 7;
 
     fn of(byte: u8) -> SumLayout {
-        SumLayout { has_base: byte & 1 != 0, cells: byte >> 1 & 7, floats: byte >> 4 }
+        SumLayout { has_base: byte & 1 != 0, cells: byte >> 1 & 15, floats: byte >> 5 }
     }
 
     fn to_byte(&self) -> u8 {
-        u8::from(self.has_base) | self.cells << 1 | self.floats << 4
+        u8::from(self.has_base) | self.cells << 1 | self.floats << 5
     }
 }
 
@@ -43,7 +44,7 @@ impl SumLayout {
 /// each with its tag. Returns `None` if anything in it is reset.
 pub(super) fn pack_sum(counter: &Counter, out: &mut Packer<'_>) -> Option<u8> {
     let (base, cells, floats) = (counter.base().get(), counter.cells(), counter.floats());
-    let is_small = cells.len() <= SumLayout::CELLS_MAX && floats.len() <= SumLayout::CELLS_MAX;
+    let is_small = cells.len() <= SumLayout::CELLS_MAX && floats.len() <= SumLayout::FLOATS_MAX;
     if !is_small || counter.has_overlays() || counter.tombstones_hash() != 0 {
         return None;
     }

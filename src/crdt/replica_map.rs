@@ -71,6 +71,12 @@ impl<T> ReplicaMap<T> {
         self.entries.is_empty()
     }
 
+    /// Whether any replica is one of [`Replica::for_fold`].
+    #[inline]
+    pub(crate) fn has_folds(&self) -> bool {
+        self.entries.first().is_some_and(|(replica, _)| replica.is_for_folds())
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }

@@ -113,6 +113,7 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         window_bytes: usize::try_from(config.cluster_lag.window_bytes).unwrap_or(usize::MAX),
         notes_max: 1 << 20,
         garbage_budget_bytes: config.cluster_lag.garbage_budget_bytes,
+        folds_writers: config.cluster_lag.folds_writers,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000,
         scrub_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000 * SCRUB_INTERVALS,

@@ -14,6 +14,7 @@ mod caller;
 mod capabilities;
 mod compat;
 mod engine;
+mod folding;
 mod garbage;
 mod groups;
 mod identity;

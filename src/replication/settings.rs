@@ -48,6 +48,8 @@ pub struct ReplicationSettings {
     pub notes_max: usize,
     /// The size of the garbage beyond which it is collected without the absent members.
     pub garbage_budget_bytes: u64,
+    /// Whether this node agrees to folding the state of retired writers.
+    pub folds_writers: bool,
     pub page: PageSize,
     /// Time between two anti-entropy rounds with a peer that has writes which do not arrive here.
     pub sync_interval_ms: u64,
@@ -105,6 +107,7 @@ impl ReplicationSettings {
             window_bytes: 1 << 20,
             notes_max: 1 << 20,
             garbage_budget_bytes: 16 << 20,
+            folds_writers: true,
             page: PageSize::USUAL,
             sync_interval_ms: 10_000,
             scrub_interval_ms: u64::MAX,

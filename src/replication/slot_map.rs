@@ -9,7 +9,7 @@ use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
 use headcount_store::SlotSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The phase of a slot's latest move.
@@ -114,7 +114,7 @@ pub struct HandingOver {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotMap {
     /// The groups of the nodes that are not in `main`, each with the node's incarnation.
-    groups: BTreeMap<u32, (u64, String)>,
+    groups: Arc<BTreeMap<u32, (u64, String)>>,
     /// The assignments by the first slot of their range. Slots before the first range were never
     /// moved.
     assignments: BTreeMap<u16, SlotAssignment>,
@@ -156,7 +156,7 @@ impl SlotMap {
     /// Records the group of a node.
     pub(crate) fn join_group(&mut self, node: u32, incarnation: u64, group: &str) {
         if group != FIRST_GROUP || self.groups.contains_key(&node) {
-            self.groups.insert(node, (incarnation, group.to_owned()));
+            Arc::make_mut(&mut self.groups).insert(node, (incarnation, group.to_owned()));
             self.rehash();
         }
     }
@@ -230,8 +230,8 @@ impl SlotMap {
         if other.hash == before {
             return false;
         }
-        for (node, theirs) in &other.groups {
-            let mine = self.groups.entry(*node).or_default();
+        for (node, theirs) in other.groups.iter() {
+            let mine = Arc::make_mut(&mut self.groups).entry(*node).or_default();
             *mine = theirs.max(mine).clone();
         }
         let starts: BTreeSet<u16> =

@@ -55,7 +55,7 @@ impl Threads {
         if let Some(http) = http {
             end_by(by, "HTTP clients", || http.stop());
         }
-        end_by(by, "clients", || workers.join());
+        let are_clients_gone = end_by(by, "clients", || workers.join()).is_some();
         // While the other threads end, the disk thread already writes and syncs the changes that
         // were acknowledged to clients.
         if let Some(disk) = node.disk() {
@@ -67,7 +67,10 @@ impl Threads {
             .is_none_or(|it| end_by(by, "linearizable keys", || it.stop()).unwrap_or(false));
         // Peers end after the clients, so that they receive all acknowledged writes.
         if let Some(peers) = peers {
-            end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
+            let ended = end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
+            if ended.is_some() && are_clients_gone && is_script_over {
+                node.cluster.iter().for_each(|cluster| cluster.engine.lock().close_epoch());
+            }
         }
         let disk_thread = disk_thread.lock().take();
         let is_written = disk_thread.is_none_or(|disk_thread| match is_script_over {

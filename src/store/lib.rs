@@ -20,8 +20,8 @@ pub use access::{
 };
 pub use changes::{
     Baseline, CollectionId, CollectionStep, ConfirmedGarbage, DrainExtent, DrainTarget, Drained,
-    EndedGcEpoch, ExpiredKey, Extent, GarbageMeter, LargeKey, LoadPartition, LoadedState, NameScan,
-    NotMerged, OldNames, Readers, Undrained,
+    EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable, GarbageMeter, LargeKey, LoadPartition,
+    LoadedState, NameScan, NotMerged, OldNames, Readers, Undrained,
 };
 pub use forms::AtomicCounter;
 pub use forms::{AccessError, StringEncoding};

@@ -33,6 +33,7 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         window_bytes: WINDOW_BYTES,
         notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
+        folds_writers: true,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: 5_000,
         scrub_interval_ms: u64::MAX,

@@ -28,7 +28,7 @@ fn merge(
 ) -> Result<(), NotMerged<NotAdmitted>> {
     let (key, collected) = (KeyRef::new(0, name), node.engine.collected());
     let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-    keys.merge(key, payload.state.clone(), &collected.writers(false), |upto| {
+    keys.merge(key, (payload.state.clone(), payload.read_ms), &collected.writers(false), |upto| {
         collected.admit(&payload.origin, upto, at(ms))
     })
 }
@@ -279,7 +279,7 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let key = KeyRef::new(0, b"k");
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
     keys.set_string(key, b"7", Deadline::Clear);
-    let merged = keys.merge(key, payload.state, &[], |_| Ok::<(), ()>(()));
+    let merged = keys.merge(key, (payload.state, payload.read_ms), &[], |_| Ok::<(), ()>(()));
     assert_eq!(merged, Err(NotMerged::NoTombstones));
 }
 

@@ -34,6 +34,7 @@ fn node(id: u32) -> Node {
         window_bytes: 64 << 20,
         notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
+        folds_writers: true,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: 1 << 40,
         scrub_interval_ms: u64::MAX,

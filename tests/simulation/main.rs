@@ -7,6 +7,7 @@ mod simulator;
 
 mod absence;
 mod add_wins;
+mod ageing;
 mod allowances;
 mod applications;
 mod catching_up;

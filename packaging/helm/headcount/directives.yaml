@@ -69,6 +69,7 @@ cluster-config-file: inert
 cluster-config-save-behavior: inert
 cluster-databases: inert
 cluster-enabled: switch
+cluster-fold-writers: switch
 cluster-garbage-budget: number
 cluster-group: string
 cluster-link-sendbuf-limit: inert

@@ -234,7 +234,7 @@ fn merge_payload(
     let key = call.key(1);
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
     let has_lost = engine.collected.has_lost(&payload, loss);
-    let Payload { origin, state, .. } = payload;
+    let Payload { origin, state, read_ms } = payload;
     let limit_ms = call.node.config().cluster_clocks.max_stamp_ahead_ms;
     let here_ms = call.now_ms().max(call.node.keyspace.last_stamp().ms());
     let ahead_ms = state.max_stamp().ms().saturating_sub(here_ms);
@@ -252,7 +252,7 @@ fn merge_payload(
         }
         engine.collected.admit(&origin, upto, now)
     };
-    call.keys.merge(key, state, &writers, admits).map_err(|why| match why {
+    call.keys.merge(key, (state, read_ms), &writers, admits).map_err(|why| match why {
         NotMerged::NoTombstones => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,
         NotMerged::Ahead(Replica { node, .. }) => CommandError::text(format!(

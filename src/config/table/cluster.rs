@@ -63,6 +63,13 @@ Only cluster clients understand that. With `no`, the node forwards their command
 cluster-port.",
         ),
         Directive::new(
+            "cluster-fold-writers",
+            AtRunTime,
+            yes_no!(cluster_lag.folds_writers),
+            "Whether the counts of nodes that have crashed, lost their data or been replaced are added up, so that
+counters do not grow with each of them. The cluster does that only if all of its nodes say `yes`.",
+        ),
+        Directive::new(
             "cluster-garbage-budget",
             AtRunTime,
             number!(cluster_lag.garbage_budget_bytes, Memory, 0..=LONG_MAX),

@@ -14,7 +14,7 @@ use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Value};
 use crate::wire::Encoder;
-use crate::{DeliveredWrites, FullMembers, GcEpoch, LocalContribution, MissingWrites};
+use crate::{DeliveredWrites, FoldChange, FullMembers, GcEpoch, LocalContribution, MissingWrites};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
@@ -209,9 +209,12 @@ impl<V: Value> Collection<V> {
             let mut written = Member::default();
             member.dots().iter().filter(is_lacking).for_each(|dot| written.put(*dot));
             let mut kept = member.only_tombstones();
+            let theirs = theirs.and_then(|theirs| theirs.find(&name));
+            let theirs = theirs.as_ref().map(|theirs| &theirs.value);
+            let deleted =
+                theirs.and_then(|it| it.fold_change(FoldChange::Delete(delivered), &member.value));
+            deleted.inspect(|deleted| kept.value.merge(deleted));
             if written.has_live_dot() {
-                let theirs = theirs.and_then(|theirs| theirs.find(&name));
-                let theirs = theirs.as_ref().map(|theirs| &theirs.value);
                 let delivered = delivered.of_member(V::KIND, &name);
                 written.value = member.value.undelivered(&delivered, theirs);
                 kept.merge(&written);

@@ -7,8 +7,8 @@ use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Val
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
-    Collections, Due, FullMembers, GcEpoch, Kind, LocalContribution, Members, Postponed,
-    Tombstones, Write,
+    Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcEpoch, Kind, LocalContribution,
+    Members, Postponed, RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -139,6 +139,23 @@ impl<V: Value> FullMembers for Collection<V> {
 
     fn head_with(&self, context: &CausalContext) -> Collections {
         Box::new(Collection::head_with(self, context)).into()
+    }
+
+    fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
+        Collection::search_foldable(self, fold, cursor, count)
+    }
+
+    fn fold_member(
+        &mut self,
+        name: &[u8],
+        step: (FoldStep, &Fold),
+        tombstones: Tombstones,
+    ) -> bool {
+        Collection::fold_member(self, name, step, tombstones)
+    }
+
+    fn prune_context(&mut self, retired: &RetiredWriters) {
+        Collection::prune_context(self, retired);
     }
 
     fn is_blank(&self) -> bool {

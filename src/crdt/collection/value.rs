@@ -4,7 +4,7 @@ use super::packed::MEMBERS_MAX;
 use super::series::Series;
 use super::{Ages, Collection, MemberDeadline, Packer, Unpacker};
 use crate::wire::{Decoder, Encoder};
-use crate::{DeliveredWrites, InCollections, Key, LocalContribution, TypeRules, Write};
+use crate::{DeliveredWrites, FoldChange, InCollections, Key, LocalContribution, TypeRules, Write};
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -165,6 +165,19 @@ pub trait Value:
     fn unrestored(&self, _theirs: &Self, _upto: Stamp) -> Self {
         Self::default()
     }
+
+    /// Whether a fold has written any counter cell.
+    fn is_folded(&self) -> bool {
+        false
+    }
+
+    /// Returns a value that makes the change when it is merged; `None` if nothing changes.
+    fn fold_change(&self, _change: FoldChange<'_>, _other: &Self) -> Option<Self> {
+        None
+    }
+
+    /// Visits the replicas that the value names. After a fold, some have no dot in its member.
+    fn for_each_writer(&self, _visit: &mut dyn FnMut(Replica)) {}
 
     /// The increments of the replica `me` alone.
     fn own(&self, _me: Replica) -> LocalContribution {

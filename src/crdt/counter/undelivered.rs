@@ -1,7 +1,7 @@
 //! The part of a counter that a removed node brings back when it rejoins.
 
 use super::Counter;
-use crate::{CounterCell, DeliveredWrites, FloatCell, GcEpoch, Tombstones};
+use crate::{CounterCell, DeliveredWrites, FloatCell, FoldChange, GcEpoch, Tombstones};
 use headcount_base::Tag;
 
 impl Counter {
@@ -26,6 +26,7 @@ impl Counter {
             part.created = self.created;
         }
         part.merge_with_overlays(&self.only_tombstones(), Tombstones::KEEP);
+        theirs.fold_change(FoldChange::Delete(delivered), self).inspect(|it| part.merge(it));
         part
     }
 

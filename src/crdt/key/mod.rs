@@ -11,6 +11,7 @@ mod members;
 mod offers;
 mod overlays;
 mod repeats;
+mod retired;
 mod scores;
 mod shapes;
 mod stale_update;

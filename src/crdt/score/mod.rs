@@ -5,6 +5,7 @@ mod order;
 mod packed;
 mod repeats;
 mod restored;
+mod retired;
 mod share;
 mod sum;
 mod value;

@@ -1,11 +1,11 @@
 //! Scores as the values of a sorted set's members.
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
-use super::{Score, ScoreForm, ScoreOrder, restored};
+use super::{Score, ScoreForm, ScoreOrder, restored, retired};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Ages, Collection, DeliveredWrites, Key, LocalContribution, LocalScore, Packer, ReplicaMap,
-    Unpacker, Value, Write,
+    Ages, Collection, DeliveredWrites, FoldChange, Key, LocalContribution, LocalScore, Packer,
+    ReplicaMap, Unpacker, Value, Write,
 };
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
@@ -48,6 +48,9 @@ impl Value for Score {
         }
         self.change(|mine| {
             other.shares(|theirs| mine.merge_with(theirs, ScoreShare::merge));
+            if mine.has_folds() {
+                retired::reset_void_proposals(mine);
+            }
         });
     }
 
@@ -117,6 +120,22 @@ impl Value for Score {
 
     fn unrestored(&self, theirs: &Score, upto: Stamp) -> Score {
         self.shares(|mine| theirs.shares(|theirs| restored::unrestored(mine, theirs, upto)))
+    }
+
+    fn is_folded(&self) -> bool {
+        self.shares(ReplicaMap::has_folds)
+    }
+
+    fn fold_change(&self, change: FoldChange<'_>, other: &Score) -> Option<Score> {
+        retired::change_of(self, change, other)
+    }
+
+    fn for_each_writer(&self, visit: &mut dyn FnMut(Replica)) {
+        match &self.0 {
+            ScoreForm::Written { tag: Tag { replica, .. }, .. }
+            | ScoreForm::Counted { replica, .. } => visit(*replica),
+            ScoreForm::Shared(shares) => shares.iter().for_each(|(replica, _)| visit(replica)),
+        }
     }
 
     fn own(&self, me: Replica) -> LocalContribution {

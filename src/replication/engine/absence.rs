@@ -84,7 +84,7 @@ impl ReplicationEngine {
         let oldest = self.collector.oldest_unconfirmed();
         oldest.filter(|(since_ms, _)| now.mono_ms >= since_ms + for_ms).is_some_and(|(_, may)| {
             let Some(report) = self.reports().of(node) else { return true };
-            let mut lacked = vector::beyond(may, &report.holds).into_keys();
+            let mut lacked = may.exceeding(&report.holds).map(|(batch_log, _)| batch_log);
             lacked.any(|batch_log| batch_log == self.me() || self.peers.arrives(batch_log))
         })
     }

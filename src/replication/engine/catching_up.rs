@@ -6,6 +6,7 @@ use crate::caller::Now;
 use crate::peers::PeerState;
 use crate::service::{ALONE, LocalData};
 use crate::wire::Service;
+use crate::wire::VersionVector;
 use headcount_base::Replica;
 use headcount_store::Keyspace;
 
@@ -185,11 +186,11 @@ impl ReplicationEngine {
     /// this one holds of a batch log whose writer is gone.
     pub(super) fn is_only_source(&self) -> bool {
         let lacks = |peer: &PeerState| {
-            let theirs = |log| peer.version_report().and_then(|it| it.report.holds.get(log));
+            let nothing = VersionVector::new();
+            let theirs = peer.version_report().map_or(&nothing, |it| &it.report.holds);
             let is_gone = |log: Replica| log != self.me() && !self.peers.arrives(log);
-            let mut held = self.versions.holds().iter();
-            !has_data(peer)
-                || held.any(|(log, seq)| theirs(log).unwrap_or(&0) < seq && is_gone(*log))
+            let mut lacked = self.versions.holds().exceeding(theirs);
+            !has_data(peer) || lacked.any(|(log, seq)| seq > 0 && is_gone(log))
         };
         let stays = |peer: &&PeerState| peer.is_connected() && peer.service() != Service::Ending;
         let mut staying = self.group_peers().filter(stays).peekable();

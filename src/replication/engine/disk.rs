@@ -58,6 +58,14 @@ impl ReplicationEngine {
         Some(journal.close_record_group(replica_state, claims))
     }
 
+    /// Lets the next boot continue in the current epoch. Call this at a shutdown, when no client
+    /// and no peer is connected any more, and then take a last record group.
+    pub fn close_epoch(&mut self) {
+        if self.logs_all() && !self.settings().is_alone() {
+            self.identity.close_epoch();
+        }
+    }
+
     /// Reports that all record groups up to this one are durable.
     pub fn note_durable(&mut self, record_group: u64) {
         let is_alone = self.settings().is_alone();
@@ -193,7 +201,8 @@ impl ReplicationEngine {
             holds: self.versions.holds().clone(),
             may: self.versions.may().clone(),
             inbound: self.versions.inbound().clone(),
-            view: self.view.entries(),
+            view: self.view.entries().clone(),
+            departures: self.view.departures.clone(),
             in_sync_replicas: self.view.in_sync_replicas().clone(),
             slot_map: self.view.slot_map().clone(),
             ends: self.versions.ends().clone(),
@@ -243,7 +252,8 @@ impl ReplicationEngine {
     ) -> ReplicationEngine {
         let mut engine =
             ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
-        replica_state.view.iter().for_each(|entry| engine.admit(entry, now));
+        engine.admit_all(&replica_state.view, now);
+        engine.view.merge_departures(&replica_state.departures);
         engine.peers.restore_encodings(replica_state.common_encodings);
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();

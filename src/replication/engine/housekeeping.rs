@@ -6,6 +6,7 @@ use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
 use crate::absence;
 use crate::caller::Now;
 use crate::outbound::WindowLimits;
+use crate::peers::PeerState;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
@@ -15,11 +16,12 @@ use std::collections::BTreeSet;
 
 impl ReplicationEngine {
     pub(super) fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
+        self.review_writers(keyspace, now);
         self.begin_closing(keyspace, now);
         self.go_on_closing(keyspace, now);
         self.peers.values_mut().for_each(|peer| peer.note_caught_up(self.versions.holds()));
         self.close_ended_gaps(now);
-        self.review_epochs();
+        self.review_epochs(now);
         self.moves.check_for_foreign_keys(keyspace);
         self.collect(keyspace, now);
         self.trim_batch_log(keyspace);
@@ -81,12 +83,16 @@ impl ReplicationEngine {
 
     /// Closes an epoch of an earlier boot if no member has more of it than this node. Drops an
     /// abandoned epoch once all members have as much of it as this node.
-    fn review_epochs(&mut self) {
+    fn review_epochs(&mut self, now: Now) {
         let earlier = self.identity.earlier_batch_logs();
         if earlier.is_empty() || !self.reports().settled() {
             return;
         }
+        let retires = self.retires_epochs(now);
         for batch_log in earlier {
+            if retires {
+                self.identity.abandon_epoch(batch_log.epoch);
+            }
             let reports = self.reports();
             let held = reports.certain().get(&batch_log).copied().unwrap_or(0);
             let has_all = reports.has_all_of(batch_log);
@@ -142,6 +148,18 @@ impl ReplicationEngine {
             }
         };
         self.view.others().map(|entry| of(entry.node)).min().unwrap_or(0)
+    }
+
+    /// Lets new members take over the votes of absent ones.
+    pub(super) fn review_voters(&mut self) {
+        // A node of an earlier release would go on counting the votes of all members.
+        let is_earlier =
+            |it: &PeerState| it.version_report().is_some() && it.departure_report().is_none();
+        if !self.peers.values().any(|peer| peer.is_up() && is_earlier(peer)) {
+            let report_of =
+                |node| self.peers.get(&node).filter(|it| it.is_up())?.departure_report();
+            self.view.review_voters(|node| Some(&report_of(node)?.departures.electorate));
+        }
     }
 
     /// Removes members that have been away for longer than `node-forget-after`, and those at whose

@@ -152,7 +152,7 @@ impl ReplicationEngine {
         }
         self.assert_new_identity(refusal, how);
         self.learn_slot_map(keyspace, &slot_map);
-        refusal.members.iter().for_each(|entry| self.admit(entry, now));
+        self.admit_all(&refusal.members, now);
     }
 
     /// Lowers what the members claim to hold of this node's batch logs to what all had confirmed.

@@ -13,7 +13,7 @@ use crate::wire::message::{
     Ack, ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
     VersionReport,
 };
-use crate::wire::{Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ViewEntry, batch};
+use crate::wire::{Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ViewEntry, batch, vector};
 use headcount_base::{Replica, Stamp};
 use headcount_store::Keyspace;
 
@@ -343,7 +343,7 @@ impl ReplicationEngine {
                 return Affected::Sender;
             }
             ControlMessage::VersionReport(report) => {
-                self.receive_report(node, report, now);
+                self.receive_report(node, *report, now);
                 return Affected::Sender;
             }
             ControlMessage::View(entries) => self.receive_view(node, &entries, now),
@@ -390,12 +390,15 @@ impl ReplicationEngine {
             return;
         }
         self.view.inherit(&met, entries);
-        entries.iter().for_each(|entry| self.admit(entry, now));
+        self.admit_all(entries, now);
     }
 
-    fn receive_report(&mut self, node: u32, report: VersionReport, now: Now) {
+    fn receive_report(&mut self, node: u32, mut report: VersionReport, now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        peer.complete(&mut report, [self.versions.holds(), self.versions.ends()]);
+        report.departures.0.iter().for_each(|it| self.view.merge_departures(&it.departures));
         // Every member keeps a copy of these positions, because the peer may lose them in a crash.
-        for (batch_log, held) in &report.ends {
+        for (batch_log, held) in vector::beyond(&report.ends, self.versions.ends()).iter() {
             if !self.view.is_member(batch_log.node)
                 && self.view.are_in_one_group(node, batch_log.node)
             {
@@ -412,10 +415,10 @@ impl ReplicationEngine {
             }
             // The report also follows the batches that are not durable yet.
             if let Some((batch_log, last)) =
-                peer.replica().and_then(|it| report.may.get_key_value(&it))
-                && self.versions.delivered(*batch_log).max(self.versions.held(*batch_log)) < *last
+                peer.replica().and_then(|it| Some((it, report.may.get(&it)?)))
+                && self.versions.delivered(batch_log).max(self.versions.held(batch_log)) < *last
             {
-                peer.sync.note_gap(*batch_log, *last);
+                peer.sync.note_gap(batch_log, *last);
             }
             if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
                 // From now on the member collects only with this node's consent, so later reports

@@ -83,7 +83,7 @@ impl ReplicationEngine {
             self.moves.division().map(|_| Packet::SlotMap(self.slot_map().clone()).to_frame());
         let first = [
             Packet::Notice(self.notices.latest().clone()).to_frame(),
-            ControlMessage::View(self.view.entries()).to_frame(),
+            ControlMessage::View(self.view.entries().to_vec()).to_frame(),
         ];
         let first = first.into_iter().chain(slot_map);
         self.peers.opened(peer.node, link, address, delivered, first, now);
@@ -292,20 +292,32 @@ impl ReplicationEngine {
     /// Merges a node's entry into the membership view, and sends the view to all peers if that
     /// changed it.
     pub(super) fn admit(&mut self, entry: &ViewEntry, now: Now) {
+        self.admit_all(std::slice::from_ref(entry), now);
+    }
+
+    /// As [`ReplicationEngine::admit`], for several entries.
+    pub(super) fn admit_all(&mut self, entries: &[ViewEntry], now: Now) {
+        if entries.iter().filter(|entry| self.merge_entry(entry, now)).count() > 0 {
+            self.send_view();
+        }
+    }
+
+    /// Returns whether the view has changed.
+    fn merge_entry(&mut self, entry: &ViewEntry, now: Now) -> bool {
         let node = entry.node;
         if node == self.settings().node {
-            if self.view.raise_removed(node, entry.removed) {
-                self.send_view();
-            }
-            return;
+            return self.view.raise_removed(node, entry.removed);
         }
         let before = self.view.get(node).cloned();
         if !self.view.merge(entry) {
-            return;
+            return false;
         }
         self.ticks.wake_soon();
         self.check_side(now);
-        let Some(after) = self.view.get(node) else { return };
+        if before.as_ref().is_some_and(ViewEntry::is_member) {
+            self.note_removal(node);
+        }
+        let Some(after) = self.view.get(node) else { return false };
         self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
         if after.removed > before.map_or(0, |before| before.removed) {
             self.identity.abandon_open_epochs();
@@ -314,7 +326,7 @@ impl ReplicationEngine {
             true => self.versions.discard_ends(node),
             false => self.end_batch_logs(node),
         }
-        self.send_view();
+        true
     }
 
     /// Removes a member that is down if an earlier incarnation of it runs at its address, from an
@@ -339,6 +351,7 @@ impl ReplicationEngine {
     pub(super) fn remove_member(&mut self, node: u32, state: MemberState, why: &str) -> bool {
         let is_removed = self.view.set_state(node, state);
         if is_removed {
+            self.note_removal(node);
             self.end_batch_logs(node);
             self.peers.remove(node, why);
             self.ticks.wake_soon();
@@ -356,7 +369,7 @@ impl ReplicationEngine {
 
     fn send_view(&mut self) {
         self.stalls.set_addresses(self.view.others().map(|entry| entry.address.clone()).collect());
-        let frame = ControlMessage::View(self.view.entries()).to_frame();
+        let frame = ControlMessage::View(self.view.entries().to_vec()).to_frame();
         self.peers.send_latest_to_all(QueuedKind::View, &frame);
     }
 }
@@ -398,7 +411,7 @@ mod tests {
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));
         assert_eq!(engine.status_without_keys(now).peers[0].service, Service::Loading);
-        let view = ControlMessage::View(engine.view.entries()).to_frame();
+        let view = ControlMessage::View(engine.view.entries().to_vec()).to_frame();
         engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
         engine.tick(&keyspace, now);
         assert!(asks(&mut engine));

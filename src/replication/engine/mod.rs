@@ -30,6 +30,7 @@ mod packets;
 mod primary;
 mod recording;
 mod reports;
+mod retirement;
 mod rounds;
 mod rules;
 mod survivors;
@@ -39,6 +40,7 @@ use super::absence::{Absence, Side, window_bytes};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
 use super::capabilities::{Capabilities, Capability};
+use super::folding::Folding;
 use super::garbage::{Collector, GcRecord};
 use super::groups::{Moves, SlotTable};
 use super::identity::ReplicaIdentity;
@@ -73,6 +75,8 @@ const REPLACED_AFTER_MS: u64 = 60_000;
 pub struct ReplicationEngine {
     rng: SmallRng,
     ticks: Ticks,
+    /// When this boot began (monotonic ms).
+    started_ms: u64,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     progress: Arc<DrainProgress>,
     /// Set when this node is leaving the cluster. It then dials no other node and does not rejoin.
@@ -92,6 +96,7 @@ pub struct ReplicationEngine {
     second_round: SecondRound,
     collector: Collector,
     absence: Absence,
+    folding: Folding,
     /// When this node's group started without any data; `None` if the group may have earlier data.
     empty_start: Option<EmptyStart>,
     rejoining: Rejoining,
@@ -142,6 +147,7 @@ impl ReplicationEngine {
         let mut engine = ReplicationEngine {
             rng,
             ticks: Ticks::new(now),
+            started_ms: now.mono_ms,
             progress: Arc::default(),
             departure: None,
             view: MembershipView::new(identity.entry(), &identity.settings().group),
@@ -158,6 +164,7 @@ impl ReplicationEngine {
             second_round: SecondRound::default(),
             collector: Collector::default(),
             absence: Absence::default(),
+            folding: Folding::default(),
             empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
             rejoining: Rejoining::default(),
             journal: None,
@@ -260,6 +267,8 @@ impl ReplicationEngine {
             }
         }
         self.build_fence(keyspace, now);
+        self.advance_folding(keyspace, now);
+        self.review_voters();
         self.is_archiving = keyspace.write_archives(now.wall_ms);
         self.begin_round(now);
         self.review_gate(now);
@@ -311,6 +320,7 @@ impl ReplicationEngine {
             || self.succession.is_bidding()
             || self.has_rounds()
             || self.is_archiving
+            || self.folding.is_busy()
             || self.collector.is_closing()
             || self.collector.is_collecting()
             || self.absence.side.as_ref().is_some_and(Side::is_scanning)
@@ -391,7 +401,7 @@ impl ReplicationEngine {
         // The new batches contain the backup payloads that RESTORE has merged, so the upper bound
         // has to cover these.
         let mut merged = self.collector.record().take_merged();
-        merged.remove(&self.me());
+        merged.retain(|batch_log, _| *batch_log != self.me());
         self.versions.expect(&merged);
         self.outbound.finish_drain(drain);
         // A node without peers need not keep batches for anybody.

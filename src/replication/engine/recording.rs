@@ -4,7 +4,7 @@ use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector};
+use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector, vector};
 use headcount_store::{Keyspace, Kind};
 
 /// Clocks are not measured more exactly than this, whatever `cluster-clock-warning` says.
@@ -67,7 +67,9 @@ impl ReplicationEngine {
         let is_yes = self.with_recorder(now, |recorder, facts| recorder.vote(node, facts));
         self.drain(keyspace, now);
         let of_group = |vector: &VersionVector| {
-            let mut vector = vector.clone();
+            // The recorder has the batch logs that have ended as far as it has reported them.
+            let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
+            let mut vector = vector::beyond(vector, &held.take_history());
             vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node));
             vector
         };

@@ -7,10 +7,8 @@ use crate::caller::Now;
 use crate::journal::Journal;
 use crate::peers::PeerState;
 use crate::progress::Confirmed;
-use crate::wire::message::{
-    ControlMessage, EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport,
-};
-use crate::wire::{VersionVector, vector};
+use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport};
+use crate::wire::{ReportFrames, VersionVector, vector};
 use headcount_store::Keyspace;
 
 /// What this node has told its peers in version reports.
@@ -36,6 +34,7 @@ struct Standing {
     is_copying: bool,
     is_serving: bool,
     side: Option<SideReport>,
+    electorate: u64,
 }
 
 impl ReplicationEngine {
@@ -58,6 +57,7 @@ impl ReplicationEngine {
             is_copying: self.moves.is_copying(&self.move_facts()),
             is_serving: self.gate.is_open(),
             side: self.absence.side.as_ref().map(Side::report),
+            electorate: self.view.departures.electorate.number,
         };
         if self.reported.standing != standing {
             self.reported.standing = standing;
@@ -70,8 +70,7 @@ impl ReplicationEngine {
             return;
         }
         let is_due = self.peers.values().any(|peer| peer.is_report_due(now));
-        let report =
-            is_due.then(|| ControlMessage::VersionReport(self.version_report()).to_frame());
+        let mut report = is_due.then(|| ReportFrames::new(self.version_report()));
         let (versions, last) = (&self.versions, self.outbound.batch_log().last());
         let certain = versions.certain(self.identity.settings().survives);
         for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms) {
@@ -80,7 +79,7 @@ impl ReplicationEngine {
                 let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
                 [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
             };
-            peer.acknowledge(arrived, report.as_ref(), last, now);
+            peer.acknowledge(arrived, report.as_mut(), last, now);
         }
     }
 
@@ -116,9 +115,13 @@ impl ReplicationEngine {
             return;
         }
         let reports = self.reports();
+        // A history may also have the batch logs of members that are down.
         let ended = |vector: &VersionVector| {
-            let ended = vector.iter().filter(|(batch_log, _)| reports.has_ended(**batch_log));
-            ended.map(|(batch_log, seq)| (*batch_log, *seq)).collect()
+            let mut recent = vector.clone();
+            let mut ended = recent.take_history();
+            recent.retain(|batch_log, _| reports.has_ended(*batch_log));
+            vector::join(&mut ended, &recent);
+            ended
         };
         let ends = self.versions.ends().clone();
         let ended = [ended(reports.certain()), ended(self.versions.may()), ends];
@@ -169,6 +172,8 @@ impl ReplicationEngine {
             is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
             side: TrailingField(self.absence.side.as_ref().map(Side::report).map(Box::new)),
             ended_fences: TrailingField(self.absence.ended_fences),
+            departures: TrailingField(Some(Box::new(self.departure_report()))),
+            omitted: TrailingField::default(),
         }
     }
 
@@ -219,6 +224,6 @@ impl ReplicationEngine {
         // A node that has seeds but has never met another node does not know what was collected.
         let has_met = self.settings().seeds.is_empty() || self.view.count_known() > 1;
         let is_known = has_met && self.view.others().all(|entry| has_reported(entry.node));
-        self.collector.record().note_members(is_known, self.view.removed(), self.survivors());
+        self.collector.record().note_members(is_known, self.view.entries(), self.survivors());
     }
 }

@@ -9,12 +9,13 @@
 use super::survivors::{Loss, Survivors};
 use crate::caller::Now;
 use crate::wire::vector::{covers, join};
-use crate::wire::{Payload, PayloadOrigin, VersionVector};
+use crate::wire::{Payload, PayloadOrigin, VersionVector, ViewEntry};
 use headcount_base::Replica;
 use headcount_crdt::GcEpoch;
 use headcount_store::MERGING_MS;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+use std::sync::Arc;
 use thiserror::Error;
 
 /// Maximum number of GC epochs that are remembered. A payload for a shard whose last collected GC
@@ -38,8 +39,8 @@ pub struct GcRecord(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The latest removed incarnation of each node.
-    removed: BTreeMap<u32, u64>,
+    /// The entries of the membership view, ordered by node id.
+    view: Arc<Vec<ViewEntry>>,
     /// Upper bound of the payloads that were merged since the engine last took this vector.
     merged: VersionVector,
     /// Whether all members have reported what they had collected before they needed this node's
@@ -49,6 +50,8 @@ struct Inner {
     /// Upper bound of what other members had collected without this node's consent, and of what
     /// this node had collected before it started.
     floor: VersionVector,
+    /// The join of `floor` and `gc_epochs`, which each version report has.
+    all: VersionVector,
     /// For each GC epoch that was collected here, an upper bound of that epoch and all earlier
     /// ones.
     gc_epochs: VecDeque<(GcEpoch, VersionVector)>,
@@ -112,7 +115,8 @@ impl GcRecord {
             return Err(NotAdmitted::Stale);
         }
         let is_removed = |(node, incarnation): &&(u32, u64)| {
-            inner.removed.get(node).is_some_and(|removed| removed >= incarnation)
+            let found = inner.view.binary_search_by_key(node, |entry| entry.node);
+            found.is_ok_and(|at| inner.view[at].removed >= *incarnation.max(&1))
         };
         if let Some((node, _)) = origin.met.iter().find(is_removed) {
             return Err(NotAdmitted::Removed(*node));
@@ -138,6 +142,7 @@ impl GcRecord {
         let mut inner = self.0.lock();
         let mut upto = inner.gc_epochs.back().map(|(_, may)| may.clone()).unwrap_or_default();
         join(&mut upto, may);
+        join(&mut inner.all, may);
         if inner.gc_epochs.back().is_some_and(|(last, _)| *last == gc_epoch) {
             inner.gc_epochs.pop_back();
         }
@@ -150,15 +155,23 @@ impl GcRecord {
     /// Returns the upper bound of everything that this node has collected or knows others to have
     /// collected.
     pub(crate) fn all(&self) -> VersionVector {
-        let inner = self.0.lock();
-        let mut all = inner.floor.clone();
-        inner.gc_epochs.back().iter().for_each(|(_, may)| join(&mut all, may));
-        all
+        self.0.lock().all.clone()
+    }
+
+    /// Moves the entries of all but the `active` replicas to histories, which `holds` may share.
+    pub(crate) fn settle(&self, active: &[Replica], holds: &VersionVector) {
+        let Inner { floor, all, gc_epochs, .. } = &mut *self.0.lock();
+        for vector in [floor, all].into_iter().chain(gc_epochs.back_mut().map(|(_, may)| may)) {
+            vector.settle(active);
+            vector.share_history_of(holds);
+        }
     }
 
     /// Adds what was collected earlier by this node, or by another member.
     pub(crate) fn learn(&self, collected: &VersionVector) {
-        join(&mut self.0.lock().floor, collected);
+        let mut inner = self.0.lock();
+        join(&mut inner.floor, collected);
+        join(&mut inner.all, collected);
     }
 
     /// Takes the upper bound of the payloads that were merged since the last call.
@@ -167,17 +180,16 @@ impl GcRecord {
     }
 
     /// Publishes what commands see of the other members. `is_known` indicates whether all of them
-    /// have reported what they had collected. `removed` has the latest removed incarnation of each
-    /// node.
+    /// have reported what they had collected.
     pub(crate) fn note_members(
         &self,
         is_known: bool,
-        removed: impl Iterator<Item = (u32, u64)>,
+        view: &Arc<Vec<ViewEntry>>,
         survivors: Survivors,
     ) {
         let mut inner = self.0.lock();
         inner.is_known = is_known;
-        inner.removed = removed.collect();
+        inner.view = view.clone();
         inner.survivors = survivors;
     }
 

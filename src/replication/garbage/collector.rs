@@ -121,6 +121,12 @@ impl Collector {
         !self.gc_epochs.is_empty() || self.is_closing()
     }
 
+    /// Whether the tombstones up to a GC epoch that has ended are collected.
+    pub(crate) fn has_collected(&self, upto: GcEpoch) -> bool {
+        let is_left = |it: &ClosedGcEpoch| it.gc_epoch <= upto && it.phase == GcPhase::Noted;
+        !self.is_closing() && !self.gc_epochs.iter().any(is_left)
+    }
+
     pub(crate) fn is_closing(&self) -> bool {
         !matches!(self.closing, Closing::NotDue)
     }
@@ -457,8 +463,8 @@ mod tests {
         assert!(collector.gc_epochs.len() <= WAITING_MAX);
         let keys = collector.gc_epochs.iter().map(ClosedGcEpoch::len).sum::<usize>();
         assert!((1_001..=1_000 + WAITING_MAX).contains(&keys), "{keys}");
-        assert_eq!(collector.gc_epochs.back().map(|closed| closed.may[&me]), Some(1_000));
-        let upto: Vec<u64> = collector.gc_epochs.iter().map(|closed| closed.may[&me]).collect();
+        assert_eq!(collector.gc_epochs.back().and_then(|it| it.may.get(&me)), Some(&1_000));
+        let upto: Vec<_> = collector.gc_epochs.iter().map(|closed| closed.may.get(&me)).collect();
         assert!(upto.is_sorted(), "{upto:?}");
         let none = VersionVector::new();
         assert_eq!(collector.unconfirmed_by(&none).map(|keys| keys.len()).sum::<usize>(), keys);

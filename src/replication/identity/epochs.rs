@@ -3,9 +3,9 @@
 //! A replica's counter cell merges by maximum, so a node may keep counting in an epoch only if it
 //! has everything that any node has of it. After a crash that is not certain: peers may have
 //! received writes that the disk has lost. An epoch therefore becomes *open* before the node
-//! connects with peers in it. It is closed in a later boot, once all members have reported how much
-//! of it they have and this node durably has all of that. A node starts in a closed epoch if it has
-//! one, so the state of a key does not grow with the number of restarts.
+//! connects with peers in it. It is closed by a clean stop or, in a later boot, once all members
+//! have reported how much of it they have and this node durably has all of that. A node starts in a
+//! closed epoch if it has one, so the state of a key does not grow with the number of restarts.
 //!
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
 //! writes in a closed epoch: see [`EpochProposal`](super::EpochProposal).
@@ -115,6 +115,20 @@ impl Epochs {
     /// asked.
     pub(crate) fn abandon_open(&mut self) {
         self.known.iter_mut().for_each(|known| known.is_abandoned |= known.is_open);
+    }
+
+    /// Abandons an epoch, so that its counts can be folded.
+    pub(crate) fn abandon(&mut self, epoch: u32) {
+        for known in self.known.iter_mut().filter(|known| known.epoch == epoch) {
+            (known.is_open, known.is_abandoned) = (true, true);
+        }
+    }
+
+    /// Closes the current epoch, even an abandoned one, because the node has all of it.
+    pub(crate) fn close_current(&mut self) {
+        if let Some(current) = self.known.last_mut() {
+            (current.is_open, current.is_abandoned) = (false, false);
+        }
     }
 
     /// Returns the prefix of an epoch's batch log that all members have confirmed.

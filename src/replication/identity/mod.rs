@@ -272,6 +272,18 @@ impl ReplicaIdentity {
         self.epochs.is_open(self.settings.epoch)
     }
 
+    /// Abandons an epoch of an earlier boot, so that its counts can be folded.
+    pub(crate) fn abandon_epoch(&mut self, epoch: u32) {
+        self.epochs.abandon(epoch);
+    }
+
+    /// Closes the current epoch at a clean stop, unless the node doubts its own disk.
+    pub(crate) fn close_epoch(&mut self) {
+        if self.proposal.is_none() && !self.is_outdated {
+            self.epochs.close_current();
+        }
+    }
+
     /// Abandons the open epochs, because a node that has more of them may never be asked.
     pub(crate) fn abandon_open_epochs(&mut self) {
         self.epochs.abandon_open();

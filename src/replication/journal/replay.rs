@@ -6,7 +6,8 @@ use super::replica_state::ReplicaState;
 use super::{
     BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
     FreshState, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, STABLE,
-    STATE_IN_SAME_GROUPS, STATE_WITH_SAME_WRITES, STATES, SUSPENDED, has_states,
+    STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES, SUSPENDED,
+    has_states,
 };
 use crate::caller::InputFault;
 use crate::rejoin::ReplayedBatches;
@@ -197,7 +198,7 @@ impl JournalReplay {
                 let replica_state = ReplicaState::read(whole, &payload).ok_or(INVALID)?;
                 self.take_replica_state(keyspace, replica_state)
             }
-            same @ (STATE_IN_SAME_GROUPS | STATE_WITH_SAME_WRITES) => {
+            same @ (STATE_IN_SAME_GROUPS | STATE_WITH_SAME_WRITES | STATE_IN_SAME_VIEW) => {
                 let before = self.replica_state.as_ref().ok_or(INVALID)?;
                 let replica_state =
                     ReplicaState::read(same, &payload).ok_or(INVALID)?.completed(same, before);

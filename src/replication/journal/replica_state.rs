@@ -2,7 +2,7 @@
 
 use super::{
     DIVIDED_STATE, JournalRecord, REPLICA_STATE, RESERVED_MS, STATE_IN_SAME_GROUPS,
-    STATE_WITH_SAME_WRITES,
+    STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES,
 };
 use crate::groups::SlotMap;
 use crate::identity::Epochs;
@@ -10,10 +10,11 @@ use crate::members::InSyncReplicas;
 use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
-use crate::wire::{VersionVector, ViewEntry, vector};
+use crate::wire::{Departures, VersionVector, ViewEntry, vector};
 use headcount_base::{Replica, Stamp, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A node's identity, version vectors and membership view, stored with the keys that they describe.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -23,7 +24,7 @@ pub struct ReplicaState {
     pub(crate) holds: VersionVector,
     pub(crate) may: VersionVector,
     pub(crate) inbound: BTreeMap<Replica, Inbound>,
-    pub(crate) view: Vec<ViewEntry>,
+    pub(crate) view: Arc<Vec<ViewEntry>>,
     pub(crate) ends: VersionVector,
     pub(crate) quorum: Vec<u32>,
     pub(crate) unreplicated: UnreplicatedKeys,
@@ -41,12 +42,14 @@ pub struct ReplicaState {
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
     /// The encodings that all members have announced, so that a node which restarts while one is
-    /// away goes on using them. This number and the next field end each record, unless they are
-    /// empty.
+    /// away goes on using them. This number and the next two fields end each record, unless they
+    /// are empty.
     #[serde(skip)]
     pub(crate) common_encodings: u64,
     #[serde(skip)]
     pub(crate) unfetched: Unfetched,
+    #[serde(skip)]
+    pub(crate) departures: Departures,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
@@ -109,6 +112,10 @@ impl ReplicaState {
         let Some(before) = before.filter(|before| has_same_groups(before)) else {
             return self.record();
         };
+        if let Some(changes) = self.changes_since(before) {
+            return self
+                .finish(STATE_IN_SAME_VIEW, postcard::to_stdvec(&changes).unwrap_or_default());
+        }
         if !self.unreplicated.is_empty() && self.unreplicated == before.unreplicated {
             let rest = ReplicaState { unreplicated: UnreplicatedKeys::default(), ..self.clone() };
             let payload = postcard::to_stdvec(&rest).unwrap_or_default();
@@ -121,8 +128,33 @@ impl ReplicaState {
         self.finish(STATE_IN_SAME_GROUPS, payload)
     }
 
+    fn vectors(&self) -> [&VersionVector; 4] {
+        [&self.holds, &self.may, &self.ends, &self.collected]
+    }
+
+    fn vectors_mut(&mut self) -> [&mut VersionVector; 4] {
+        [&mut self.holds, &mut self.may, &mut self.ends, &mut self.collected]
+    }
+
+    /// The content of a [`STATE_IN_SAME_VIEW`] record, if that is possible and much shorter.
+    fn changes_since(&self, before: &ReplicaState) -> Option<ReplicaState> {
+        let is_long = self.may.history_digest() != 0 || self.view.len() > 2 * self.quorum.len() + 1;
+        let is_same =
+            is_long && self.view == before.view && self.unreplicated == before.unreplicated;
+        let mut changes = is_same.then(|| self.clone())?;
+        (changes.view, changes.unreplicated) = Default::default();
+        for (vector, before) in changes.vectors_mut().into_iter().zip(before.vectors()) {
+            before.exceeding(vector).next().is_none().then_some(())?;
+            *vector = vector::beyond(vector, before);
+        }
+        Some(changes)
+    }
+
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
-        if self.unfetched != Unfetched::default() {
+        if self.departures != Departures::default() {
+            let rest = (self.common_encodings, &self.unfetched, &self.departures);
+            payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
+        } else if self.unfetched != Unfetched::default() {
             payload.extend(
                 postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
             );
@@ -134,7 +166,17 @@ impl ReplicaState {
 
     /// Fills in from `before` the fields that a record of this `kind` omits.
     pub(crate) fn completed(mut self, kind: u8, before: &ReplicaState) -> ReplicaState {
-        if kind == STATE_WITH_SAME_WRITES {
+        if kind == STATE_IN_SAME_VIEW {
+            self.view = before.view.clone();
+            for (vector, before) in self.vectors_mut().into_iter().zip(before.vectors()) {
+                vector::join(vector, before);
+                // With a history, the next record need not copy the entries.
+                if vector.history_digest() == 0 {
+                    vector.settle(&[]);
+                }
+            }
+        }
+        if kind != STATE_IN_SAME_GROUPS {
             self.unreplicated = before.unreplicated.clone();
         }
         ReplicaState {
@@ -159,7 +201,8 @@ impl ReplicaState {
             (state.slot_map, rest) = SlotMap::take(rest)?;
         }
         (state.common_encodings, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        Some(ReplicaState { unfetched: postcard::from_bytes(rest).unwrap_or_default(), ..state })
+        (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        Some(ReplicaState { departures: postcard::from_bytes(rest).unwrap_or_default(), ..state })
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
@@ -175,6 +218,7 @@ impl ReplicaState {
             && self.in_sync_replicas == later.in_sync_replicas
             && self.common_encodings == later.common_encodings
             && self.quorum == later.quorum
+            && self.departures == later.departures
             && self.epochs.are_like(&later.epochs)
     }
 
@@ -188,9 +232,9 @@ impl ReplicaState {
         for (batch_log, _) in
             self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node))
         {
-            if !is_member(&later.view, batch_log.node) {
+            if !is_member(&later.view, batch_log.node) && self.ends.get(batch_log).is_none() {
                 let held = self.holds.get(batch_log).copied().unwrap_or(0);
-                self.ends.entry(*batch_log).or_insert(held);
+                vector::raise(&mut self.ends, *batch_log, held);
             }
         }
         self.ends.retain(|batch_log, _| !is_member(&later.view, batch_log.node));
@@ -200,7 +244,7 @@ impl ReplicaState {
         (self.view, self.quorum) = (later.view, later.quorum);
         (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
-        self.common_encodings = later.common_encodings;
+        (self.common_encodings, self.departures) = (later.common_encodings, later.departures);
     }
 
     /// Records that states were pulled, whose upper bound is `may`.
@@ -224,8 +268,7 @@ impl ReplicaState {
         let inbound = self.inbound.entry(batch_log).or_default();
         if inbound.is_new(seq) {
             inbound.merged(seq, incomplete);
-            let held = self.holds.entry(batch_log).or_default();
-            *held = inbound.held(*held);
+            inbound.extend(&mut self.holds, batch_log);
         }
     }
 

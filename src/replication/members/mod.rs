@@ -2,6 +2,7 @@
 //! confirmation causal stability needs (R3). The failure detector discovers nodes, and tells which
 //! ones are down. A member that is down stays in the view until it is removed.
 
+mod departures;
 mod detector;
 mod view;
 

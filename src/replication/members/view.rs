@@ -6,9 +6,10 @@
 //! view.
 
 use crate::groups::{GroupNodes, SlotMap};
-use crate::wire::{MemberState, ViewEntry};
+use crate::wire::{Departures, MemberState, ViewEntry};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The membership view.
@@ -16,7 +17,13 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(crate) struct MembershipView {
     /// This node's id.
     me: u32,
-    nodes: BTreeMap<u32, ViewEntry>,
+    /// All nodes that were ever members, ordered by their ids.
+    nodes: Arc<Vec<ViewEntry>>,
+    /// The positions of the members in `nodes`.
+    members: Vec<usize>,
+    /// The number of `nodes` in this node's group.
+    known_in_my_group: usize,
+    pub(crate) departures: Departures,
     /// The hash of `nodes`, which is needed for every version report.
     members_hash: u64,
     /// Ids of the members that last agreed on the view; empty if this node has never agreed with
@@ -69,6 +76,7 @@ impl MembershipView {
         let has_changed = self.slot_map.merge(slot_map);
         if has_changed {
             self.own_group = self.slot_map.nodes_with(self.me);
+            self.rehash();
         }
         has_changed
     }
@@ -171,25 +179,6 @@ impl MembershipView {
         (self.quorum, self.met_earlier) = (quorum, self.met().collect());
     }
 
-    /// Whether this side of a network partition may remove members. Only the majority may or, of
-    /// two halves, the one with the lowest node id; otherwise each side would remove the other. The
-    /// condition has to hold both among the members that last agreed on the view and among the
-    /// current ones, some of which may have joined on this side since.
-    fn decides(&self, is_here: impl Fn(&u32) -> bool) -> bool {
-        let members: Vec<u32> = self.members().map(|entry| entry.node).collect();
-        let decides = |members: &[u32]| {
-            let here = members.iter().filter(|node| is_here(node)).count();
-            let has_lowest = members.first().is_some_and(&is_here);
-            here * 2 > members.len() || here * 2 == members.len() && has_lowest
-        };
-        // The other side may have agreed on a later view, so every absent member counts.
-        let absent = members.iter().filter(|node| !is_here(node));
-        let mut voters: Vec<u32> = absent.chain(&self.quorum).copied().collect();
-        voters.sort_unstable();
-        voters.dedup();
-        decides(&voters) && decides(&members)
-    }
-
     /// Returns the members that are not `here`, if this side of a network partition may remove
     /// them. The flag says whether another member runs at the same address, which means that the
     /// node has lost its data and was restarted with an empty `dir`.
@@ -203,7 +192,7 @@ impl MembershipView {
             away.iter().map(|entry| (entry.node, is_taken(&entry.address))).collect();
         // A node that was replaced is not on the other side of a network partition.
         let is_here = |node: &u32| here.contains(node) || missing.get(node) == Some(&true);
-        let decides = self.decides(is_here);
+        let decides = self.decides(&is_here);
         let has_group_here = |node: u32| {
             here.iter().any(|other| self.is_member(*other) && self.are_in_one_group(node, *other))
         };
@@ -217,61 +206,57 @@ impl MembershipView {
     /// incarnation wins. For the same incarnation, the later membership state wins, and so does the
     /// later boot with its address. The latest removed incarnation is kept in any case.
     pub(crate) fn merge(&mut self, entry: &ViewEntry) -> bool {
-        let has_changed = match self.nodes.get_mut(&entry.node) {
-            None => {
-                self.nodes.insert(entry.node, entry.clone());
-                true
+        let mut known = self.get(entry.node).unwrap_or(entry).clone();
+        let removed = known.removed.max(entry.removed);
+        match known.incarnation.cmp(&entry.incarnation) {
+            Ordering::Less => known = entry.clone(),
+            Ordering::Equal => {
+                known.state = known.state.max(entry.state);
+                // A node that has moved has restarted, so its latest boot has the current
+                // address.
+                if (known.boot_id, &known.address) < (entry.boot_id, &entry.address) {
+                    (known.boot_id, known.address) = (entry.boot_id, entry.address.clone());
+                }
             }
-            Some(known) => {
-                let before = known.clone();
-                match known.incarnation.cmp(&entry.incarnation) {
-                    Ordering::Less => *known = entry.clone(),
-                    Ordering::Equal => {
-                        known.state = known.state.max(entry.state);
-                        // A node that has moved has restarted, so its latest boot has the current
-                        // address.
-                        if (known.boot_id, &known.address) < (entry.boot_id, &entry.address) {
-                            (known.boot_id, known.address) = (entry.boot_id, entry.address.clone());
-                        }
-                    }
-                    Ordering::Greater => {}
-                }
-                known.removed = before.removed.max(entry.removed);
-                if before.is_member()
-                    && (known.incarnation != before.incarnation || !known.is_member())
-                {
-                    self.former.insert(before.node, before.incarnation);
-                }
-                *known != before
+            Ordering::Greater => {}
+        }
+        self.put(ViewEntry { removed, ..known })
+    }
+
+    /// Adds or replaces an entry, and returns true if the view has changed.
+    fn put(&mut self, entry: ViewEntry) -> bool {
+        let ViewEntry { node, incarnation, state, .. } = entry;
+        let before = match self.nodes.binary_search_by_key(&node, |known| known.node) {
+            Ok(at) if self.nodes[at] == entry => return false,
+            Ok(at) => Some(std::mem::replace(&mut Arc::make_mut(&mut self.nodes)[at], entry)),
+            Err(at) => {
+                Arc::make_mut(&mut self.nodes).insert(at, entry);
+                None
             }
         };
-        if has_changed {
-            self.rehash();
-        }
-        has_changed
+        self.rehash();
+        let member = before.filter(ViewEntry::is_member).map(|before| before.incarnation);
+        let former = member.filter(|it| *it != incarnation || state != MemberState::Member);
+        self.former.extend(former.map(|incarnation| (node, incarnation)));
+        self.add_removals(&[]);
+        true
     }
 
     /// Advances the membership state of a node. Returns false if the node is not in the view, or
     /// already had this state or a later one.
     pub(crate) fn set_state(&mut self, node: u32, state: MemberState) -> bool {
-        match self.nodes.get_mut(&node) {
-            Some(entry) if entry.state < state => {
-                if entry.is_member() {
-                    self.former.insert(node, entry.incarnation);
-                }
-                entry.state = state;
-                if state == MemberState::Removed {
-                    entry.removed = entry.incarnation;
-                }
-                self.rehash();
-                true
-            }
-            _ => false,
-        }
+        let Some(entry) = self.get(node).filter(|it| it.state < state).cloned() else {
+            return false;
+        };
+        self.put(if state == MemberState::Removed {
+            entry.removed()
+        } else {
+            ViewEntry { state, ..entry }
+        })
     }
 
     pub(crate) fn get(&self, node: u32) -> Option<&ViewEntry> {
-        self.nodes.get(&node)
+        self.nodes.binary_search_by_key(&node, |entry| entry.node).ok().map(|at| &self.nodes[at])
     }
 
     /// Whether a node is a member.
@@ -281,7 +266,7 @@ impl MembershipView {
 
     /// The members, in the order of their ids.
     pub(crate) fn members(&self) -> impl Iterator<Item = &ViewEntry> {
-        self.nodes.values().filter(|entry| entry.is_member())
+        self.members.iter().map(|at| &self.nodes[*at])
     }
 
     /// The members except this node.
@@ -296,35 +281,24 @@ impl MembershipView {
 
     /// Like [`MembershipView::count_known`], for this node's group.
     pub(crate) fn count_known_in_my_group(&self) -> usize {
-        self.nodes.keys().filter(|node| self.is_in_my_group(**node)).count()
+        self.known_in_my_group
     }
 
-    /// The nodes of which an incarnation was removed, each with the latest such incarnation.
-    pub(crate) fn removed(&self) -> impl Iterator<Item = (u32, u64)> {
-        let removed = self.nodes.values().filter(|entry| entry.removed > 0);
-        removed.map(|entry| (entry.node, entry.removed))
-    }
-
-    pub(crate) fn entries(&self) -> Vec<ViewEntry> {
-        self.nodes.values().cloned().collect()
+    pub(crate) fn entries(&self) -> &Arc<Vec<ViewEntry>> {
+        &self.nodes
     }
 
     /// Records that an incarnation of a node was removed. Returns true if that was not known.
     pub(crate) fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
-        let Some(entry) = self.nodes.get_mut(&node) else { return false };
-        let is_new = incarnation > entry.removed;
-        if is_new {
-            entry.removed = incarnation;
-            self.rehash();
-        }
-        is_new
+        let entry = self.get(node).filter(|entry| entry.removed < incarnation).cloned();
+        entry.is_some_and(|entry| self.put(ViewEntry { removed: incarnation, ..entry }))
     }
 
     /// Returns the entries of all members, and of the `others_max` former members with the latest
     /// incarnations. The latter come without their addresses.
     pub(crate) fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
         let (mut brief, mut others): (Vec<ViewEntry>, Vec<ViewEntry>) =
-            self.nodes.values().cloned().partition(ViewEntry::is_member);
+            self.nodes.iter().cloned().partition(ViewEntry::is_member);
         others.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.incarnation));
         let others = others.into_iter().take(others_max);
         brief.extend(others.map(|entry| ViewEntry { address: String::new(), ..entry }));
@@ -342,9 +316,13 @@ impl MembershipView {
         self.members_hash
     }
 
+    /// Computes again all that follows from the entries.
     fn rehash(&mut self) {
+        self.members = (0..self.nodes.len()).filter(|at| self.nodes[*at].is_member()).collect();
+        self.known_in_my_group =
+            self.nodes.iter().filter(|it| self.is_in_my_group(it.node)).count();
         let mut bytes = Vec::new();
-        for entry in self.nodes.values() {
+        for entry in self.nodes.iter() {
             bytes.extend(entry.node.to_le_bytes());
             bytes.extend(entry.incarnation.to_le_bytes());
             bytes.push(entry.state as u8);

@@ -6,7 +6,7 @@ use super::backlog::Backlog;
 use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
-use crate::wire::{EncodedFrame, Marks, Packet, PeerRefusal};
+use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
 use headcount_base::{Replica, is_planted};
 use std::collections::VecDeque;
 
@@ -43,6 +43,8 @@ pub(crate) struct OutgoingLink {
     requested: u64,
     /// The number of the last atomic write that the peer was sent on its request.
     pub(super) sent_commands: u64,
+    /// Identifies the histories that the last version report had.
+    sent_histories: u128,
     backlog: Backlog,
     /// When the connection was opened (monotonic ms).
     since_ms: u64,
@@ -67,6 +69,7 @@ pub(crate) struct IncomingLink {
     pub(super) held: HeldFrames,
     /// Whether a version report has arrived.
     pub(super) has_reported: bool,
+    pub(super) histories: Box<Histories>,
     /// When a batch or a part of a frame last arrived (monotonic ms).
     pub(super) data_ms: Option<u64>,
 }
@@ -104,6 +107,7 @@ impl IncomingLink {
             marks: None,
             held: HeldFrames::default(),
             has_reported: false,
+            histories: Box::default(),
             data_ms: None,
         }
     }
@@ -172,6 +176,7 @@ impl OutgoingLink {
             report_due_ms: 0,
             requested: 0,
             sent_commands: 0,
+            sent_histories: 0,
             backlog: Backlog::default(),
             since_ms: now.mono_ms,
         }
@@ -342,11 +347,18 @@ impl OutgoingLink {
     }
 
     /// Queues a version report after batch `after_seq` if one is due.
-    pub(crate) fn push_report(&mut self, report: &EncodedFrame, after_seq: u64, now: Now) {
+    pub(crate) fn push_report(
+        &mut self,
+        report: &mut ReportFrames,
+        keeps_histories: bool,
+        after_seq: u64,
+        now: Now,
+    ) {
         if self.is_report_due(now) {
             self.report_due_ms = u64::MAX;
             self.flush(after_seq);
-            let (frame, kind) = (report.clone(), QueuedKind::VersionReport);
+            let frame = report.next_for(keeps_histories.then_some(&mut self.sent_histories));
+            let kind = QueuedKind::VersionReport;
             let after_seq = if is_planted!(ReportOvertakes) { 0 } else { after_seq };
             self.queue.push_back(QueuedFrame { after_seq, frame, kind });
         }

@@ -16,8 +16,8 @@ use crate::capabilities::Capabilities;
 use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    BootId, ClientAddress, Greeting, HealthReport, Marks, Notice, PeerRefusal, Service,
-    VersionVector, ViewEntry, vector,
+    BootId, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice, PeerRefusal,
+    Service, VersionVector, ViewEntry, vector,
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
@@ -369,7 +369,10 @@ impl PeerState {
         let mut ahead = vector::beyond(&report.holds, holds);
         vector::join(&mut ahead, &report.may);
         self.first_bound.get_or_insert_with(|| {
-            report.holds.clone().into_iter().chain(report.may.clone()).collect()
+            let mut bound = report.holds.clone();
+            vector::join(&mut bound, &report.may);
+            bound.settle(&[]);
+            bound
         });
         self.incoming.iter_mut().for_each(|incoming| incoming.has_reported = true);
         let (at_ms, held) = (now.mono_ms, (me, report.holds.get(&me).copied().unwrap_or(0)));
@@ -422,6 +425,16 @@ impl PeerState {
     /// The latest version report; `None` if the current boot of the peer has sent none yet.
     pub(crate) fn version_report(&self) -> Option<&ArrivedReport> {
         self.version_report.as_ref()
+    }
+
+    /// `None` before the first version report, and for earlier releases.
+    pub(crate) fn departure_report(&self) -> Option<&DepartureReport> {
+        self.version_report.as_ref()?.report.departures.0.as_deref()
+    }
+
+    /// Adds the histories that a version report omits ([`VersionReport::complete`]).
+    pub(crate) fn complete(&mut self, report: &mut VersionReport, own: [&VersionVector; 2]) {
+        self.incoming.iter_mut().for_each(|link| report.complete(&mut link.histories, own));
     }
 
     /// Whether the peer's current boot has sent a notice.

@@ -15,7 +15,7 @@ use super::members::MembershipView;
 use super::peers::PeerTable;
 use super::versions::VersionReports;
 use super::wire::batch::Deltas;
-use super::wire::{BootId, VersionVector};
+use super::wire::{BootId, VersionVector, vector};
 use headcount_base::{Replica, key_slot};
 use headcount_crdt::{Key, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
@@ -211,7 +211,11 @@ impl Rejoining {
         self.unreplicated.all_mut().shrink_to_fit();
         self.waiting = self.unreplicated.waiting().count();
         if !batches.is_empty() {
-            self.sent.insert(fetched.reports.identity.replica(), last + batches.len() as u64);
+            vector::raise(
+                &mut self.sent,
+                fetched.reports.identity.replica(),
+                last + batches.len() as u64,
+            );
         }
         batches
     }

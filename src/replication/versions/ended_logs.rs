@@ -57,6 +57,6 @@ impl EndedBatchLogs {
             let known = self.gaps.get(&batch_log).filter(|known| known.upto == upto);
             (batch_log, known.copied().unwrap_or(BatchLogGap { upto, since_ms: now.mono_ms }))
         };
-        reports.upper_bound().into_iter().filter(is_gap).map(gap).collect()
+        reports.upper_bound().exceeding(reports.versions.holds()).filter(is_gap).map(gap).collect()
     }
 }

@@ -1,5 +1,7 @@
 //! Tracks how much of a peer's batch log has arrived at this node.
 
+use crate::wire::{VersionVector, vector};
+use headcount_base::Replica;
 use serde::{Deserialize, Serialize};
 
 /// The latest contiguous range of batches that have arrived from one replica.
@@ -47,6 +49,12 @@ impl Inbound {
         let gap = self.is_new(first) && self.merged(first, false);
         self.delivered = self.delivered.max(last);
         gap
+    }
+
+    /// Raises the entry of this batch log by [`Inbound::held`].
+    pub(crate) fn extend(&self, holds: &mut VersionVector, batch_log: Replica) {
+        let held = self.held(holds.get(&batch_log).copied().unwrap_or(0));
+        vector::raise(holds, batch_log, held);
     }
 
     /// Extends `held`, up to which this node had all batches, by the contiguous batches that have

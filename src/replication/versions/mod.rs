@@ -121,9 +121,7 @@ impl Versions {
     /// report. A report follows the batches that it covers, so any that are missing have left the
     /// sender's window and will not come.
     pub(crate) fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
-        let mut own =
-            reported.range(Replica { node, epoch: 0 }..=Replica { node, epoch: u32::MAX });
-        own.all(|(batch_log, seq)| self.held(*batch_log) >= *seq)
+        reported.exceeding(&self.holds).all(|(batch_log, seq)| batch_log.node != node || seq == 0)
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that a delta had a causal gap.
@@ -131,8 +129,7 @@ impl Versions {
     pub(crate) fn received(&mut self, batch_log: Replica, seq: u64, incomplete: bool) -> bool {
         let inbound = self.inbound.entry(batch_log).or_default();
         let gap = inbound.merged(seq, incomplete);
-        let held = self.holds.entry(batch_log).or_default();
-        *held = inbound.held(*held);
+        inbound.extend(&mut self.holds, batch_log);
         vector::raise(&mut self.may, batch_log, seq);
         gap
     }
@@ -142,8 +139,7 @@ impl Versions {
     pub(crate) fn skipped(&mut self, batch_log: Replica, first: u64, last: u64) -> bool {
         let inbound = self.inbound.entry(batch_log).or_default();
         let gap = inbound.skipped(first, last);
-        let held = self.holds.entry(batch_log).or_default();
-        *held = inbound.held(*held);
+        inbound.extend(&mut self.holds, batch_log);
         vector::raise(&mut self.may, batch_log, last);
         gap
     }
@@ -157,8 +153,7 @@ impl Versions {
     pub(crate) fn joined(&mut self, held: &VersionVector) {
         vector::join(&mut self.holds, held);
         for (batch_log, inbound) in &self.inbound {
-            let held = self.holds.entry(*batch_log).or_default();
-            *held = inbound.held(*held);
+            inbound.extend(&mut self.holds, *batch_log);
         }
     }
 
@@ -166,6 +161,21 @@ impl Versions {
     /// `upto`.
     pub(crate) fn close_gap(&mut self, batch_log: Replica, upto: u64) {
         vector::raise(&mut self.holds, batch_log, upto);
+    }
+
+    /// Moves the entries of all but the `active` replicas to the histories of the vectors.
+    pub(crate) fn settle(&mut self, active: &[Replica]) {
+        self.holds.settle(active);
+        for vector in [&mut self.may, &mut self.durable, &mut self.ends, &mut self.forwarded] {
+            vector.settle(active);
+            vector.share_history_of(&self.holds);
+        }
+    }
+
+    /// Discards which batches have arrived from other than the `current` writers, if all are held.
+    pub(crate) fn discard_inbound_besides(&mut self, current: &[Replica]) {
+        let held = |batch_log: &Replica| self.holds.get(batch_log).copied().unwrap_or(0);
+        self.inbound.retain(|it, inbound| current.contains(it) || inbound.delivered() > held(it));
     }
 
     /// Records what would survive a crash.
@@ -186,7 +196,9 @@ impl Versions {
     /// already. The former member brings the rest if it rejoins.
     pub(crate) fn note_end_of(&mut self, batch_log: Replica) {
         let held = self.held(batch_log);
-        self.ends.entry(batch_log).or_insert(held);
+        if self.ends.get(&batch_log).is_none() {
+            vector::raise(&mut self.ends, batch_log, held);
+        }
     }
 
     /// Records how much another node held of a batch log when it ended.

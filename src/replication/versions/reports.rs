@@ -202,9 +202,8 @@ impl<'a> VersionReports<'a> {
         }
         let has_all = |node| {
             let Some(VersionReport { holds, .. }) = self.of(node) else { return false };
-            let mut ended = holds.iter().filter(|(batch_log, _)| self.has_ended(**batch_log));
-            self.versions.has_all_from(node, holds)
-                && ended.all(|(batch_log, seq)| self.versions.held(*batch_log) >= *seq)
+            let mut lacked = holds.exceeding(self.versions.holds()).filter(|(_, seq)| *seq > 0);
+            lacked.all(|(batch_log, _)| batch_log.node != node && !self.has_ended(batch_log))
         };
         self.others().all(has_all)
     }

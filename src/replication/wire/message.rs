@@ -3,7 +3,9 @@
 //! Control messages are encoded by postcard, whose format is stable and specified. Batches and
 //! pulled states are encoded by hand (`batch`), because there are many of them.
 
+use super::departures::DepartureReport;
 use super::frame::{EncodedFrame, PeerFrame};
+use super::histories::OmittedHistories;
 use super::member::ViewEntry;
 use super::transfer::{LargeCollection, TransferQuestion, TransferReply};
 use super::vector::VersionVector;
@@ -28,7 +30,7 @@ pub const KIND_EMPTY_BATCHES: u8 = 6;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlMessage {
     Ack(Ack),
-    VersionReport(VersionReport),
+    VersionReport(Box<VersionReport>),
     View(Vec<ViewEntry>),
     /// An encoded [`Packet`](super::Packet).
     Gossip(Vec<u8>),
@@ -134,6 +136,9 @@ pub struct VersionReport {
     pub(crate) side: TrailingField<Option<Box<SideReport>>>,
     /// How many fences of the sender have ended in its current boot.
     pub(crate) ended_fences: TrailingField<u64>,
+    /// `None` from earlier releases, which also need whole vectors.
+    pub(crate) departures: TrailingField<Option<Box<DepartureReport>>>,
+    pub(crate) omitted: TrailingField<OmittedHistories>,
 }
 
 impl VersionReport {

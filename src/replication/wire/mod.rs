@@ -2,10 +2,12 @@
 //! packets. docs/design/messages.md lists them.
 
 pub mod batch;
+mod departures;
 mod frame;
 mod greeting;
 pub mod handshake;
 mod health_report;
+mod histories;
 mod marks;
 mod member;
 pub mod message;
@@ -22,6 +24,7 @@ pub mod transfer;
 pub(crate) mod vector;
 mod view_packet;
 
+pub(crate) use departures::{DepartureReport, Departures, Electorate, Removal, Voters};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
 pub(crate) use greeting::{Awaiting, Away};
@@ -29,6 +32,7 @@ pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalN
 pub use health_report::{
     CatchUp, HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
 };
+pub(crate) use histories::{Histories, ReportFrames};
 pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};
 pub use member::BootId;
 pub(crate) use member::{MemberState, ViewEntry};

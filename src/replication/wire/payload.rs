@@ -51,8 +51,8 @@ impl Payload {
     pub fn encode(&self) -> Vec<u8> {
         let mut encoder = Encoder::new(Stamp::at_ms(self.read_ms));
         for batch_logs in [&self.origin.holds, &self.origin.may] {
-            encoder.varint(batch_logs.len() as u64);
-            for (batch_log, seq) in batch_logs {
+            encoder.varint(batch_logs.iter().count() as u64);
+            for (batch_log, seq) in batch_logs.iter() {
                 encoder.replica(*batch_log);
                 encoder.varint(*seq);
             }
@@ -106,10 +106,5 @@ impl Payload {
 }
 
 fn read_vector(decoder: &mut Decoder<'_>) -> Result<VersionVector, Malformed> {
-    let mut vector = VersionVector::new();
-    for _ in 0..decoder.varint()? {
-        let batch_log = decoder.replica()?;
-        vector.insert(batch_log, decoder.varint()?);
-    }
-    Ok(vector)
+    (0..decoder.varint()?).map(|_| Ok((decoder.replica()?, decoder.varint()?))).collect()
 }

@@ -172,7 +172,7 @@ impl DirectKey<'_> {
             entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);
         if keyspace.is_unmarked(entry) {
-            keyspace.mark(keyspace.lock_of(key), self.shard.dirty(), key.hash, entry);
+            keyspace.mark_counted(keyspace.lock_of(key), self.shard.dirty(), key.hash, entry);
         }
         let sum = atomic_counter.add(by)?;
         if keyspace.recording.has_history(key.name) {

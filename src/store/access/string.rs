@@ -141,7 +141,9 @@ impl Keys<'_> {
             return Ok(sum);
         }
         let me = self.keyspace.me();
-        if let Some(result) = self.change(key, |entry, write| add(entry, me, write, by)) {
+        if let Some(result) =
+            self.change_part(key, Written::Count, |entry, write| add(entry, me, write, by))
+        {
             return result;
         }
         let write = self.keyspace.write(self.now_ms);

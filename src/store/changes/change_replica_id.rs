@@ -1,7 +1,7 @@
 //! Changes the replica id under which the node writes.
 
 use super::Baseline;
-use crate::forms::{DIRTY, GROUPED, ONLY_DEADLINE, State};
+use crate::forms::{DIRTY, GROUPED, PARTLY_DIRTY, State};
 use crate::key::{KeyRef, REPEATS};
 use crate::scope::{Guards, Keys};
 use crate::table::{Garbage, Keyspace, db_of};
@@ -102,7 +102,7 @@ impl Keys<'_> {
                 let Some(entry) = position.and_then(|position| shard.at_mut(position)) else {
                     return;
                 };
-                entry.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+                entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
                 let (db, name) = (db_of(lock), entry.name.clone());
                 let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
                 entry.note_baselines(&mut baseline.own);

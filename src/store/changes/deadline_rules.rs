@@ -1,7 +1,7 @@
 //! The writes by which a node settles races of deadlines that a merge alone would get wrong
 //! (docs/design/expiry.md). They enter the node's batch log, so a replay need not repeat them.
 
-use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, ONLY_DEADLINE, VISIBLE};
+use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, PARTLY_DIRTY, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
 use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
@@ -116,8 +116,33 @@ impl Keyspace {
         now_ms: u64,
         edit: impl FnOnce(&mut Entry, &mut Key, &Write) -> bool,
     ) {
+        if self.edit_state(shard, key, now_ms, edit) {
+            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
+            self.notify_change(shard, key, 0);
+        }
+    }
+
+    /// As [`Keyspace::amend`], for a change that clients cannot see.
+    pub(super) fn edit_invisibly(
+        &self,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Key, &Write) -> bool,
+    ) {
+        self.purge_in_steps(key, now_ms);
+        let mut shard = self.shard(self.lock_of(key)).write();
+        self.edit_state(&mut shard, key, now_ms, |_, state, write| edit(state, write));
+    }
+
+    fn edit_state(
+        &self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry, &mut Key, &Write) -> bool,
+    ) -> bool {
         self.purge_expired(shard, key, now_ms);
-        let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) else { return };
+        let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) else { return false };
         let before = EntrySummary::of(entry);
         let recorded = self.amendments.are_recorded().then(|| entry.to_full_key(self.me()));
         let mut state = entry.take_key(self.me());
@@ -127,7 +152,7 @@ impl Keyspace {
         entry.set_key(state, self.me(), now_ms);
         self.account(key.db, entry, &before, now_ms);
         if has_changed {
-            entry.flags.lower(ONLY_DEADLINE);
+            entry.flags.lower(PARTLY_DIRTY);
             self.mark(self.lock_of(key), dirty, key.hash, entry);
         }
         if let Some(before) = recorded.filter(|_| has_changed) {
@@ -142,9 +167,6 @@ impl Keyspace {
         }
         let after = EntrySummary::of(entry);
         shard.note_change(key, before, after, now_ms, &self.sweep);
-        if has_changed {
-            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
-            self.notify_change(shard, key, 0);
-        }
+        has_changed
     }
 }

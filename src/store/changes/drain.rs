@@ -9,7 +9,7 @@
 //! releases its shards only between two partial drains.
 
 use super::merge::is_stable;
-use crate::forms::{DIRTY, Entry, GROUPED, ONLY_DEADLINE};
+use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::leave_to_others;
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
@@ -85,7 +85,8 @@ impl Keyspace {
         extent: DrainExtent,
         sink: &mut dyn FnMut(Drained<'_>),
     ) {
-        let mut drain = Drain { keyspace: self, target, sink, garbage: Vec::new() };
+        let active = self.active_writers.lock().clone();
+        let mut drain = Drain { keyspace: self, active, target, sink, garbage: Vec::new() };
         match extent {
             DrainExtent::Whole => drain.all_shards(),
             DrainExtent::BesideScript => drain.shards_beside_script(),
@@ -98,6 +99,8 @@ impl Keyspace {
 /// A drain in progress.
 struct Drain<'a> {
     keyspace: &'a Keyspace,
+    /// A copy of [`Keyspace::active_writers`].
+    active: Vec<Replica>,
     target: DrainTarget,
     sink: &'a mut dyn FnMut(Drained<'_>),
     /// Flushed shards, which are freed after all locks are released.
@@ -220,7 +223,7 @@ impl Drain<'_> {
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
         let mut baseline = Some(Baseline { own: dirty.baseline, since: dirty.since });
-        entry.drain(self.keyspace.me(), &stable, dirty.since, true, |name, delta| {
+        entry.drain(self.keyspace.me(), &stable, dirty.since, Some(&self.active), |name, delta| {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
         entry.state.shrink_emptied();
@@ -246,10 +249,10 @@ impl Drain<'_> {
         }
         if let Some((name, patches)) = entry.take_patches(me).filter(|_| !is_stable) {
             patches.into_iter().for_each(|patch| sink(name, &Delta::Patch(patch)));
-            entry.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+            entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
             return true;
         }
-        entry.drain(me, &stable, dirty.since, false, sink);
+        entry.drain(me, &stable, dirty.since, None, sink);
         if !entry.is_compact() {
             self.keyspace.set_aside_superseded(db, shard, position);
         }
@@ -269,20 +272,21 @@ impl Entry {
     /// Passes the entry's name and its delta to `sink`, unless nothing has to be reported. The
     /// common forms are not copied. `stable` are the deadlines of causally stable incarnations,
     /// which are left out. So are offers that no write after the stamp `since` can adopt: peers
-    /// that have dropped them would get them back.
+    /// that have dropped them would get them back. `active` is `None` if the delta is for no peer.
     fn drain(
         &mut self,
         me: Replica,
         stable: &[Tag],
         since: Stamp,
-        has_peers: bool,
+        active: Option<&[Replica]>,
         sink: impl FnOnce(&[u8], &Delta<'_>),
     ) {
-        let omits_strings = self.flags.has(ONLY_DEADLINE);
-        self.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+        let (is_partial, has_peers) = (self.flags.has(PARTLY_DIRTY), active.is_some());
+        let active = active.unwrap_or_default();
+        self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         if !self.is_stable(stable, me) {
             if let Some(plain) = self.plain(me) {
-                if omits_strings && plain.counted.is_none() {
+                if is_partial && plain.counted.is_none() {
                     let counter = Counter::omitted(plain.created);
                     let renewal =
                         Key::single(plain.id, plain.deadline, counter, Collections::default());
@@ -300,14 +304,18 @@ impl Entry {
                 }
                 return members.finish_delta();
             }
-            if let Some(count) = self.count(me) {
+            if let Some(mut count) = self.count(me) {
+                if is_partial && !active.is_empty() {
+                    count.omit_inactive(active, since);
+                }
                 return sink(&self.name, &Delta::Count(&count));
             }
         }
         let mut state = self.take_delta(me);
         state.drop_old_offers(since.ms());
-        if omits_strings {
+        if is_partial {
             state.omit_strings();
+            state.omit_inactive(active, since);
         }
         if let Some(members) = self.state.members_mut() {
             members.shrink();

@@ -107,7 +107,7 @@ impl Keyspace {
     }
 
     /// Reads a collection in its full form, unless its incarnation is causally stable.
-    fn read_collection<R>(
+    pub(super) fn read_collection<R>(
         &self,
         id: &CollectionId,
         read: impl FnOnce(&dyn FullMembers, DeadlineRegister) -> R,
@@ -127,6 +127,15 @@ impl Keyspace {
 }
 
 impl CollectionId {
+    pub(super) fn all_in(db: u16, entry: &Entry) -> impl Iterator<Item = CollectionId> {
+        entry.collections().map(move |(incarnation, members)| CollectionId {
+            db,
+            name: entry.name.clone(),
+            incarnation,
+            kind: members.kind(),
+        })
+    }
+
     fn key_of(&self, deadline: DeadlineRegister, part: Collections) -> Key {
         Key::single(self.incarnation, deadline, Counter::default(), part)
     }

@@ -1,6 +1,6 @@
 //! Merges the states of other replicas.
 
-use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, ONLY_DEADLINE, STALE, State};
+use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, PARTLY_DIRTY, STALE, State};
 use crate::key::{KeyRef, TOKENS};
 use crate::locks::sync::RwLockWriteGuard;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
@@ -221,7 +221,7 @@ impl Keyspace {
     /// reproduce.
     fn mark_merged(&self, shard: &mut Shard, key: KeyRef<'_>) {
         if let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) {
-            entry.flags.lower(ONLY_DEADLINE);
+            entry.flags.lower(PARTLY_DIRTY);
             self.mark(self.lock_of(key), dirty, key.hash, entry);
         }
     }

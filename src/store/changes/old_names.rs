@@ -5,9 +5,9 @@
 //! young names count as old: one in 100,000 if there are ten million old ones.
 
 use super::CollectionId;
-use crate::forms::Entry;
+use super::entry_cursor::EntryCursor;
 use crate::key::KeyRef;
-use crate::table::{Keyspace, db_of};
+use crate::table::Keyspace;
 use headcount_base::Tag;
 use headcount_crdt::{MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 use std::cell::RefCell;
@@ -58,11 +58,7 @@ fn hash_of(key: KeyRef<'_>, id: Tag) -> u64 {
 #[derive(Debug, Default)]
 pub struct NameScan {
     names: OldNames,
-    /// The lock number of the current shard.
-    lock: u32,
-    /// The number of its entries that are left. The scan goes backwards, because a removal moves
-    /// the last entry.
-    left: Option<usize>,
+    entries: EntryCursor,
     /// The collections of the last entry that are left.
     collections: Vec<(CollectionId, MemberCursor)>,
     /// The number of sorted lists.
@@ -73,24 +69,16 @@ impl NameScan {
     /// Reads about `budget` names. Returns all of them if the scan has ended.
     pub fn step(&mut self, keyspace: &Keyspace, budget: usize) -> Option<OldNames> {
         let mut budget = ScanBudget { members: budget, bytes: usize::MAX };
-        let first = self.lock;
-        let mut locks = keyspace.locks_in_use().filter(|lock| *lock >= first).peekable();
         while !budget.is_spent() {
             if let Some((id, cursor)) = self.collections.pop() {
                 self.read_members(keyspace, id, cursor, &mut budget);
-            } else if let Some(lock) = locks.peek().copied() {
-                let shard = keyspace.shard(lock).read();
-                self.left = self.left.unwrap_or(usize::MAX).min(shard.len()).checked_sub(1);
-                self.lock = lock + u32::from(self.left.is_none());
-                match self.left.and_then(|position| shard.at(position)) {
-                    Some(entry) => budget.spend(self.read_entry(keyspace, db_of(lock), entry), 0),
-                    None => _ = locks.next(),
-                }
+            } else if let Some(count) = self.read_entry(keyspace) {
+                budget.spend(count, 0);
             } else if let Some(hashes) = self.names.0.get_mut(self.sorted) {
                 hashes.sort_unstable();
                 *hashes = hashes.as_slice().into();
                 budget.spend(hashes.len() / SORTED_PER_NAME, 0);
-                (self.lock, self.sorted) = (u32::MAX, self.sorted + 1);
+                self.sorted += 1;
             } else {
                 return Some(std::mem::take(&mut self.names));
             }
@@ -98,19 +86,18 @@ impl NameScan {
         None
     }
 
-    /// Adds the incarnations of an entry, and returns their number.
-    fn read_entry(&mut self, keyspace: &Keyspace, db: u16, entry: &Entry) -> usize {
-        for (incarnation, members) in entry.collections() {
-            let id =
-                CollectionId { db, name: entry.name.clone(), incarnation, kind: members.kind() };
-            self.collections.push((id, MemberCursor::Start));
-        }
-        let (key, mut count) = (KeyRef::new(db, &entry.name), 0);
-        for (id, _) in entry.all_deadlines(keyspace.me()) {
-            self.names.push(hash_of(key, id));
-            count += 1;
-        }
-        count
+    /// Adds the incarnations of the next entry, and returns their number.
+    fn read_entry(&mut self, keyspace: &Keyspace) -> Option<usize> {
+        self.entries.read_next(keyspace, |db, entry| {
+            self.collections
+                .extend(CollectionId::all_in(db, entry).map(|id| (id, MemberCursor::Start)));
+            let (key, mut count) = (KeyRef::new(db, &entry.name), 0);
+            for (id, _) in entry.all_deadlines(keyspace.me()) {
+                self.names.push(hash_of(key, id));
+                count += 1;
+            }
+            count
+        })
     }
 
     fn read_members(

@@ -3,8 +3,8 @@
 use crate::forms::State;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_base::Replica;
-use headcount_crdt::{GcEpoch, Key, Tombstones};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::{FoldChange, GcEpoch, Key, Tombstones};
 
 /// Why a state was not merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,8 @@ impl Keys<'_> {
     /// Merges a state into a key, except for expired incarnations. This node then sends the whole
     /// result to its peers, like a write of its own. `admits` decides whether the state may be
     /// merged into a shard whose tombstones were collected up to the given GC epoch; the rule is in
-    /// docs/design/backup.md. `writers` are the other replicas that are writing at present.
+    /// docs/design/backup.md. `writers` are the other replicas that are writing at present, and
+    /// `read_ms` is the Unix time at which the state was read.
     ///
     /// # Errors
     /// The state was not merged, and nothing has changed. A state that is not admitted is an error
@@ -31,7 +32,7 @@ impl Keys<'_> {
     pub fn merge<E>(
         &mut self,
         key: KeyRef<'_>,
-        mut theirs: Key,
+        (mut theirs, read_ms): (Key, u64),
         writers: &[Replica],
         admits: impl FnOnce(GcEpoch) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
@@ -50,11 +51,16 @@ impl Keys<'_> {
         let ahead = writers.find(|writer| mine.is_behind_on(*writer, &theirs));
         match (admits(self.shard_mut(key).collected), ahead) {
             (Ok(()), None) => {
-                self.merge_marked(key, &theirs);
+                theirs.supersede_by(
+                    &mine,
+                    FoldChange::Supersede(Stamp(u64::MAX)),
+                    Tombstones::KEEP,
+                );
+                self.merge_marked(key, &theirs, Stamp::at_ms(read_ms.min(now_ms)));
                 Ok(())
             }
             (Ok(()), Some(writer)) => Err(NotMerged::Ahead(writer)),
-            (Err(why), _) => match changes_live_state(key.name, mine, &theirs, now_ms) {
+            (Err(why), _) => match changes_live_state(key.name, mine, theirs, now_ms) {
                 true => Err(NotMerged::NotAdmitted(why)),
                 false => Ok(()),
             },
@@ -62,7 +68,7 @@ impl Keys<'_> {
     }
 
     /// Merges a state that was admitted, and marks the whole key to be sent to peers.
-    fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key) {
+    fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key, read_at: Stamp) {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let is_new = self.shard_mut(key).find(key.hash, key.name).is_none();
         if is_new {
@@ -75,6 +81,7 @@ impl Keys<'_> {
         self.change(key, |entry, write| {
             keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());
+            whole.supersede_by(theirs, FoldChange::Supersede(read_at), write.tombstones);
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
         });
@@ -83,10 +90,11 @@ impl Keys<'_> {
 }
 
 /// Whether a merge would change the live state.
-fn changes_live_state(name: &[u8], mut mine: Key, theirs: &Key, now_ms: u64) -> bool {
+fn changes_live_state(name: &[u8], mut mine: Key, mut theirs: Key, now_ms: u64) -> bool {
+    theirs.supersede_by(&mine, FoldChange::SupersedeIfIncluded, Tombstones::KEEP);
     mine.purge_expired(now_ms, Tombstones::KEEP);
     let before = mine.fingerprint(name, now_ms);
-    mine.merge(theirs, Tombstones::KEEP);
+    mine.merge(&theirs, Tombstones::KEEP);
     mine.purge_expired(now_ms, Tombstones::KEEP);
     mine.fingerprint(name, now_ms) != before
 }

@@ -2,8 +2,8 @@
 
 use crate::locks::sync::{AtomicU8, Ordering};
 
-/// The flags of an entry. A thread that holds the shard shared may set [`DIRTY`]; all other changes
-/// need the shard exclusively.
+/// The flags of an entry. A thread that holds the shard shared may set [`DIRTY`] and
+/// [`PARTLY_DIRTY`]; all other changes need the shard exclusively.
 #[derive(Debug, Default)]
 pub(crate) struct EntryFlags(AtomicU8);
 
@@ -24,8 +24,9 @@ pub(crate) const SHARES_STRING_STAMP: u8 = 32;
 /// The entry's fingerprint is stale. The shard has a bit that says the same, but that is in another
 /// cache line.
 pub(crate) const STALE: u8 = 64;
-/// The entry is dirty, but its string is as at the last drain, so the next delta leaves it out.
-pub(crate) const ONLY_DEADLINE: u8 = 128;
+/// The entry is dirty, but only its deadline or this replica's counter cell has changed since the
+/// last drain. So the next delta may leave out a string, and the cells of inactive replicas.
+pub(crate) const PARTLY_DIRTY: u8 = 128;
 
 impl EntryFlags {
     /// Whether a flag is set. If so, all writes to memory that preceded setting it are visible.

@@ -49,7 +49,7 @@ pub use atomic_counter::AtomicCounter;
 pub use entry::StringEncoding;
 pub(crate) use entry::{Entry, NEVER_EXPIRES};
 pub(crate) use extras::DeadlineWriter;
-pub(crate) use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, ONLY_DEADLINE, STALE, VISIBLE};
+pub(crate) use flags::{DIRTY, EXPIRED, GROUPED, HAS_TOMBSTONES, PARTLY_DIRTY, STALE, VISIBLE};
 pub(crate) use growing_string::{StringChange, extend};
 pub(crate) use merge_in_place::MergeContext;
 pub(crate) use smallest_form::named_writer;

@@ -3,7 +3,7 @@
 use super::counted::{Counted, countable};
 use super::entry::{Entry, NEVER_EXPIRES};
 use super::extras::{CompactId, DeadlineWriter};
-use super::flags::{DIRTY, GROUPED, ONLY_DEADLINE};
+use super::flags::{DIRTY, GROUPED, PARTLY_DIRTY};
 use super::form::{Form, FormContext};
 use super::smallest_form::Compacted;
 use super::state::{State, with_form};
@@ -228,7 +228,7 @@ impl Entry {
     /// key.
     pub(crate) fn rename(&mut self, name: &[u8], tombstones: Tombstones) {
         self.name = Name::from_slice(name);
-        self.flags.lower(DIRTY | GROUPED | ONLY_DEADLINE);
+        self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         self.state.edit_superseded(std::mem::take);
         self.clear_gc_epochs();
         if let Some(State::Growing(growing)) = self.state.in_place() {

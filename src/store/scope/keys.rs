@@ -7,7 +7,7 @@
 
 use super::guards::{Guard, Guards};
 use super::outcome::ChangeOutcome;
-use crate::forms::{AccessError, Entry, ONLY_DEADLINE, State, VISIBLE};
+use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
 use crate::locks::sync::RwLockReadGuard;
@@ -38,14 +38,17 @@ pub(crate) enum Written {
     String,
     /// Only the key's deadline.
     Deadline,
+    /// An integer increment.
+    Count,
 }
 
 impl Written {
     /// Gives an entry a form that can hold what is written.
     #[inline]
     fn prepare(self, entry: &mut Entry, keyspace: &Keyspace, now_ms: u64) {
-        if self != Written::Deadline {
-            entry.flags.lower(ONLY_DEADLINE);
+        let is_in_place = self == Written::Count && entry.atomic_counter(now_ms).is_some();
+        if self != Written::Deadline && !is_in_place {
+            entry.flags.lower(PARTLY_DIRTY);
             let replaces = self == Written::String && entry.state.only_string().is_some();
             if !replaces || entry.is_past(now_ms) {
                 entry.make_changeable(keyspace.me(), now_ms);
@@ -329,7 +332,7 @@ impl<'k> Keys<'k> {
                 entry.note_parts();
             }
             keyspace.mark(lock, dirty, key.hash, entry);
-            entry.flags.put(ONLY_DEADLINE, true);
+            entry.flags.put(PARTLY_DIRTY, true);
         }
         if is_grouped {
             keyspace.group(lock, key.hash, entry);
@@ -407,14 +410,14 @@ impl<'k> Keys<'k> {
         }
     }
 
-    /// Marks an entry as dirty before it is changed with its shard locked shared.
+    /// Marks an entry as dirty before it is incremented with its shard locked shared.
     #[inline]
     pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) {
         if self.keyspace.is_unmarked(entry)
             && let Some(guard) = self.guard(key)
         {
             let lock = self.keyspace.lock_of(key);
-            self.keyspace.mark(lock, guard.shard().dirty(), key.hash, entry);
+            self.keyspace.mark_counted(lock, guard.shard().dirty(), key.hash, entry);
         }
     }
 

@@ -157,7 +157,7 @@ impl Keyspace {
         }
     }
 
-    pub(crate) fn gc_epoch(&self) -> GcEpoch {
+    pub fn gc_epoch(&self) -> GcEpoch {
         GcEpoch(self.gc_epoch.load(SeqCst))
     }
 

@@ -86,6 +86,8 @@ pub struct Keyspace {
     /// How much of `maxmemory` is left.
     pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
+    /// The replicas of this node and of its connected peers; empty if deltas need all counter cells.
+    pub active_writers: Mutex<Vec<Replica>>,
     /// The locks that come before those of shards.
     pub locks: LockManager,
     /// The entries that commands on several keys have written since the last drain, as lock numbers
@@ -136,6 +138,7 @@ impl Keyspace {
             claims: CachePadded::default(),
             amendments: Amendments::default(),
             closed_ms: AtomicU64::new(0),
+            active_writers: Mutex::default(),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
             memory: MemoryGauge::default(),

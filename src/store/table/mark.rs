@@ -7,7 +7,7 @@
 
 use super::keyspace::Keyspace;
 use super::shard_count::{SHARDS_MAX, shard_count};
-use crate::forms::{DIRTY, Entry, GROUPED};
+use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
 use headcount_base::{Stamp, prefetch};
 use headcount_crdt::LocalContribution;
@@ -135,13 +135,22 @@ impl Keyspace {
     /// Marks an entry that is about to be changed. The caller holds its shard, shared or
     /// exclusively.
     pub(crate) fn mark(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
+        self.mark_as(DIRTY, lock, dirty, hash, entry);
+    }
+
+    /// As [`Keyspace::mark`], before an increment in place.
+    pub(crate) fn mark_counted(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
+        self.mark_as(DIRTY | PARTLY_DIRTY, lock, dirty, hash, entry);
+    }
+
+    fn mark_as(&self, flags: u8, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         let mut dirty = dirty.lock();
         // Another thread that holds the shard shared may have marked the entry first.
         if !entry.flags.has(DIRTY) {
             let before = || (entry.own(self.me()), self.clock.last());
             dirty.push(hash, self.history.keeps_baselines().then(before));
             self.raise_dirty(lock);
-            entry.flags.raise(DIRTY);
+            entry.flags.raise(flags);
         }
     }
 

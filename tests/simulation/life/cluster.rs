@@ -222,6 +222,7 @@ impl SimulatedCluster {
     fn run_node(&mut self, node: usize) -> io::Result<()> {
         match self.machines[node].state {
             State::StopsAt(at_ms) if at_ms <= self.now_ms => {
+                self.machines[node].awake().expect("a node").run(|engine, _| engine.close_epoch());
                 self.sync(node);
                 self.end_process(node);
                 self.machines[node].state = State::StartsAt(at_ms + RESTART_MS);
@@ -349,10 +350,15 @@ impl SimulatedCluster {
         }
     }
 
-    fn replace(&mut self, node: usize) {
+    /// Runs CLUSTER FORGET for a node on another one.
+    pub fn forget(&mut self, node: usize) {
         let lost = self.machines[node].id;
         let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
         assert!(awake.any(|it| it.run(|engine, _| engine.forget(lost))), "the node was a member");
+    }
+
+    /// Starts a new machine, with another address, in place of one that is not running.
+    pub fn start_empty(&mut self, node: usize) {
         self.machines[node] = Machine { id: self.random.next() as u32, ..Machine::default() };
         self.start_process(node);
     }
@@ -410,7 +416,10 @@ impl Cluster for SimulatedCluster {
                 machine.awake().expect("a running node").run(|engine, _| engine.end_service());
                 machine.state = State::StopsAt(self.now_ms + SHUTDOWN_MS);
             }
-            Fault::Replace => self.replace(node),
+            Fault::Replace => {
+                self.forget(node);
+                self.start_empty(node);
+            }
         }
         Ok(())
     }

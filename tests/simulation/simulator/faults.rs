@@ -172,6 +172,11 @@ impl World<'_> {
         }
         self.nodes[index].commit();
         self.follow_up(index);
+        if let Some(process) = &mut self.nodes[index].process {
+            process.engine.close_epoch();
+            process.take(now);
+        }
+        self.nodes[index].commit();
         self.end(index, true)
     }
 

@@ -40,7 +40,8 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
     let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, NOW_MS);
     let merge = || {
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
-        let merged = keys.merge(key, payload.state.clone(), &[], |_| Ok::<(), ()>(()));
+        let merged =
+            keys.merge(key, (payload.state.clone(), payload.read_ms), &[], |_| Ok::<(), ()>(()));
         drop(keys);
         keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
         (merged.is_ok(), keyspace.root(0))

@@ -3,7 +3,7 @@
 //! | bytes | contents |
 //! |---|---|
 //! | 1 | index of the first dot's replica, flags, and the kind of the value |
-//! | 0 or 1 | the index, if it is too large for the byte before |
+//! | 0–3 | the index, if it is too large for the byte before |
 //! | 1–13 | the dot's stamp, relative to that of the collection |
 //! | 0–21 | the dot's [`Expiry`], relative to its stamp |
 //! | | further dots in the same way |
@@ -26,7 +26,7 @@ use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
 const REPLICA_MASK: u8 = 0b111;
-/// The value of the replica bits that says that the index is in the next byte.
+/// The value of the replica bits that says that the index follows as a varint.
 const FAR_REPLICA: u8 = REPLICA_MASK;
 const HAS_DEADLINE: u8 = 1 << 3;
 const HAS_MORE_DOTS: u8 = 1 << 4;
@@ -35,12 +35,17 @@ const HAS_BASELINE: u8 = 1 << 5;
 /// The two highest bits of the first dot hold the kind of the value.
 const KIND_SHIFT: u32 = 6;
 
+/// The number of replicas up to which a linear search is fast.
+const UNORDERED_MAX: usize = 16;
+
 /// The parts of the collection's header that its records refer to.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PackedHeader {
     /// The stamp to which the stamps in the records are relative.
     pub(crate) base: Stamp,
     pub(crate) replicas: SmallVec<[Replica; 4]>,
+    /// The indexes in the order of their replicas, if a table has many.
+    pub(crate) order: Option<Box<[u16]>>,
 }
 
 /// The bytes of a record after its name.
@@ -51,7 +56,7 @@ pub(crate) struct RecordBody<'a>(pub(super) &'a [u8]);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PackedDot {
     /// The index of the dot's replica in the header.
-    pub(super) by: u8,
+    pub(super) by: u16,
     pub(super) stamp: Stamp,
     pub(super) expiry: Expiry,
 }
@@ -71,8 +76,8 @@ impl Iterator for PackedDots<'_> {
         let reader = self.has_more.then_some(&mut self.reader)?;
         let head = reader.byte().unwrap_or_default();
         let by = match head & REPLICA_MASK {
-            FAR_REPLICA => reader.byte().unwrap_or_default(),
-            near => near,
+            FAR_REPLICA => reader.varint().unwrap_or_default() as u16,
+            near => near.into(),
         };
         let stamp = read_stamp(reader, self.base);
         let expiry = match head & HAS_DEADLINE {
@@ -93,9 +98,9 @@ impl PackedDot {
     #[inline]
     fn append(self, out: &mut Vec<u8>, flags: u8, base: Stamp) {
         let has_deadline = if self.expiry != Expiry::NONE { HAS_DEADLINE } else { 0 };
-        out.push(self.by.min(FAR_REPLICA) | has_deadline | flags);
-        if self.by >= FAR_REPLICA {
-            out.push(self.by);
+        out.push(self.by.min(FAR_REPLICA.into()) as u8 | has_deadline | flags);
+        if self.by >= FAR_REPLICA.into() {
+            put_varint(out, self.by.into());
         }
         put_stamp(out, self.stamp, base);
         if has_deadline != 0 {
@@ -191,7 +196,7 @@ impl<'a> RecordBody<'a> {
     /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
     /// bit for each index.
     #[inline]
-    pub(super) fn is_written_after(mut self, since: Stamp, mut replicas: u8, base: Stamp) -> bool {
+    pub(super) fn is_written_after(mut self, since: Stamp, mut replicas: u64, base: Stamp) -> bool {
         while replicas != 0
             && let Ok(at) = self.find_dot(replicas)
             && let Some(dot) = RecordBody(&self.0[at..]).dots(base).next()
@@ -243,8 +248,8 @@ impl<'a> RecordBody<'a> {
     /// Returns the offset of the first dot of one of `replicas`, which is a mask with a bit for
     /// each index. If there is none, the error is the offset after all dots. No dot is decoded.
     #[inline(always)]
-    fn find_dot(self, replicas: u8) -> Result<usize, usize> {
-        self.find_head(|_, by| by < u8::BITS as u8 && replicas >> by & 1 != 0)
+    fn find_dot(self, replicas: u64) -> Result<usize, usize> {
+        self.find_head(|_, by| by < u64::BITS as u8 && replicas >> by & 1 != 0)
     }
 
     /// As [`RecordBody::find_dot`], for a condition on a dot's first byte and its replica's index.
@@ -266,7 +271,7 @@ impl<'a> RecordBody<'a> {
             if is_wanted(*head, by) {
                 return Ok(at);
             }
-            at += if is_far { 2 } else { 1 };
+            at = skip(at + 1, is_far.into());
             // A stamp that equals the base is one varint, and any other stamp is two.
             at = skip(at, if self.0[at] == 0 { 1 } else { 2 });
             if head & HAS_DEADLINE != 0 {
@@ -344,24 +349,41 @@ pub(super) fn tag_of(dots: &[Dot]) -> Tag {
 
 impl PackedHeader {
     #[inline]
-    pub(crate) fn replica(&self, index: u8) -> Replica {
+    pub(crate) fn replica(&self, index: u16) -> Replica {
         self.replicas.get(usize::from(index)).copied().unwrap_or_default()
     }
 
     /// Returns the index of a replica, and adds the replica if it is new. Returns `None` if there
     /// are too many.
-    pub(crate) fn index_for(&mut self, replica: Replica) -> Option<u8> {
+    pub(crate) fn index_for(&mut self, replica: Replica) -> Option<u16> {
         let known = self.index_of(replica);
-        if known.is_some() || self.replicas.len() == usize::from(u8::MAX) {
+        if known.is_some() || self.replicas.len() == usize::from(u16::MAX) {
             return known;
         }
+        let index = self.replicas.len() as u16;
         self.replicas.push(replica);
-        Some(self.replicas.len() as u8 - 1)
+        if self.replicas.len() > UNORDERED_MAX {
+            let mut order = self.order.take().map(Vec::from).unwrap_or_default();
+            for new in order.len() as u16..=index {
+                order
+                    .insert(order.partition_point(|it| self.replica(*it) < self.replica(new)), new);
+            }
+            self.order = Some(order.into());
+        }
+        Some(index)
     }
 
     #[inline]
-    pub(crate) fn index_of(&self, replica: Replica) -> Option<u8> {
-        self.replicas.iter().position(|known| *known == replica).map(|index| index as u8)
+    pub(crate) fn index_of(&self, replica: Replica) -> Option<u16> {
+        match &self.order {
+            None => self.replicas.iter().position(|it| *it == replica).map(|index| index as u16),
+            Some(order) => self.search(order, replica),
+        }
+    }
+
+    #[inline(never)]
+    fn search(&self, order: &[u16], replica: Replica) -> Option<u16> {
+        order.binary_search_by_key(&replica, |index| self.replica(*index)).ok().map(|at| order[at])
     }
 }
 

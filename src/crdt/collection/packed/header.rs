@@ -2,8 +2,8 @@
 //!
 //! | bytes | contents |
 //! |---|---|
-//! | 1 | number of replicas, and the index of the one whose changes go to this node's batch log |
-//! | 1 | length of the other stamps: 0 if no changes have to be reported, else 1, 4, 6 or 8 |
+//! | 2 | number of replicas; the index of the one whose changes go to this node's batch log; and |
+//! | | the length of the other stamps: 0 if no changes have to be reported, else 1, 4, 6 or 8 |
 //! | 8 | stamp at which the key became a collection of this type |
 //! | 0–8 | stamp up to which the changes of that replica were drained |
 //! | 2–10 each | the replicas: a [`ReplicaIndex`], and the stamp up to which all dots are known |
@@ -19,8 +19,8 @@ use headcount_base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
 use smallvec::SmallVec;
 use std::marker::PhantomData;
 
-/// A packed collection has room for this many replicas, so that a set of them fits into a byte.
-const REPLICAS_MAX: usize = 8;
+/// A packed collection has room for this many replicas, so that a set of them fits into a word.
+pub(in super::super) const REPLICAS_MAX: usize = 63;
 
 const REPLICAS: usize = FLAGS + 1;
 const STAMP_BYTES: usize = REPLICAS + 1;
@@ -28,11 +28,11 @@ const CREATED: usize = STAMP_BYTES + 1;
 /// The offset of the first stamp of variable length.
 const STAMPS: usize = CREATED + 8;
 
-/// One byte holds the number of replicas in its low bits, and the index of the local replica in its
-/// high bits.
-const COUNT_MASK: u8 = 0xF;
-const BY_SHIFT: u32 = 4;
-const NO_REPLICA: u8 = 0xF;
+/// The index of the local replica lies between the number of replicas and the length of the stamps.
+const COUNT_MASK: u8 = 0x3F;
+const BY_SHIFT: u32 = 6;
+const NO_REPLICA: usize = REPLICAS_MAX;
+const LENGTH_SHIFT: u32 = 4;
 
 /// Stamps of this length are absolute, not offsets from the creation stamp.
 const ABSOLUTE: usize = 8;
@@ -41,12 +41,17 @@ const EXPIRY_BYTES: usize = 6;
 /// The stored expiry time if no member has a deadline any more.
 const NO_EXPIRY: u64 = (1 << (8 * EXPIRY_BYTES)) - 1;
 
+/// Encodes the first two bytes of a header.
+#[inline]
+fn layout(replicas: usize, by: usize, stamp_bytes: usize) -> [u8; 2] {
+    ((replicas | by << BY_SHIFT | stamp_bytes << (8 + LENGTH_SHIFT)) as u16).to_le_bytes()
+}
+
 impl<V: Value> Packed<V> {
     pub(in super::super) fn new(created: Stamp, is_tracked: bool) -> Packed<V> {
         let stamp_bytes = usize::from(is_tracked);
         let mut block = SlimBytes::new(vec![0; STAMPS + stamp_bytes].into());
-        block[REPLICAS] = NO_REPLICA << BY_SHIFT;
-        block[STAMP_BYTES] = stamp_bytes as u8;
+        block[REPLICAS..CREATED].copy_from_slice(&layout(0, NO_REPLICA, stamp_bytes));
         block[CREATED..STAMPS].copy_from_slice(&created.0.to_le_bytes());
         Packed { block, values: PhantomData }
     }
@@ -73,13 +78,15 @@ impl<V: Value> Packed<V> {
 
     /// The index of the replica that [`Packed::drained`] returns.
     pub(super) fn drained_by(&self) -> usize {
-        usize::from(self.byte_at(REPLICAS) >> BY_SHIFT)
+        let layout = u16::from_le_bytes([self.byte_at(REPLICAS), self.byte_at(STAMP_BYTES)]);
+        usize::from(layout >> BY_SHIFT) & usize::from(COUNT_MASK)
     }
 
     /// Records up to which stamp the changes of a replica were drained. The collection must be
     /// tracked.
     pub(super) fn put_drained(&mut self, by: usize, upto: Stamp) {
-        self.block[REPLICAS] = self.byte_at(REPLICAS) & COUNT_MASK | (by as u8) << BY_SHIFT;
+        [self.block[REPLICAS], self.block[STAMP_BYTES]] =
+            layout(self.replica_count(), by, self.stamp_bytes());
         self.put_stamp(|_| STAMPS, upto);
     }
 
@@ -131,14 +138,14 @@ impl<V: Value> Packed<V> {
     }
 
     /// A mask with a bit for the index of each replica as which `me` has written.
-    pub(super) fn indexes_of(&self, me: Replica) -> u8 {
+    pub(super) fn indexes_of(&self, me: Replica) -> u64 {
         let written = (0..self.replica_count()).filter(|at| me.has_written_as(self.replica(*at)));
         written.fold(0, |bits, index| bits | 1 << index)
     }
 
     pub(super) fn header(&self) -> PackedHeader {
         let replicas = (0..self.replica_count()).map(|index| self.replica(index)).collect();
-        PackedHeader { base: self.created(), replicas }
+        PackedHeader { base: self.created(), replicas, order: None }
     }
 
     /// The earliest time at which a member may expire. It is too early after a deadline was
@@ -194,7 +201,7 @@ impl<V: Value> Packed<V> {
     }
 
     fn stamp_bytes(&self) -> usize {
-        self.byte_at(STAMP_BYTES).into()
+        (self.byte_at(STAMP_BYTES) >> LENGTH_SHIFT).into()
     }
 
     /// The offset in the block of the replica with this index.
@@ -257,7 +264,7 @@ impl<V: Value> Packed<V> {
             .collect();
         let len = stamp_bytes + replicas.len() * (2 + stamp_bytes);
         self.block.splice(STAMPS..end, &[0; (1 + REPLICAS_MAX) * (2 + ABSOLUTE)][..len]);
-        self.block[STAMP_BYTES] = stamp_bytes as u8;
+        [_, self.block[STAMP_BYTES]] = layout(replicas.len(), self.drained_by(), stamp_bytes);
         self.put_stamp(|_| STAMPS, drained);
         for (index, (replica, seen)) in replicas.into_iter().enumerate() {
             let at = self.replica_at(index);

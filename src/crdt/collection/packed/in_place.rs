@@ -81,7 +81,7 @@ impl<V: Value> Packed<V> {
             let needs_one = self.needs_baselines() && before.stamp <= self.drained().stamp;
             let baseline = body.baseline().or(needs_one.then_some(value));
             body::append_value(out, first, baseline, |out| {
-                result = Some(edit(by, value, out)?);
+                result = Some(edit(by as u8, value, out)?);
                 Some(value.kind)
             })
         })?;
@@ -91,12 +91,12 @@ impl<V: Value> Packed<V> {
 
     /// The index of the writing replica. Returns `None` if the collection is empty or the replica's
     /// dot range has not been started, which only [`Packed::change`] does.
-    fn writer(&self, replica: Replica) -> Option<u8> {
+    fn writer(&self, replica: Replica) -> Option<u16> {
         if self.is_empty() {
             return None;
         }
         let index = self.known_index_of(replica)?;
-        (!self.is_tracked() || self.drained_by() == index).then_some(index as u8)
+        (!self.is_tracked() || self.drained_by() == index).then_some(index as u16)
     }
 
     /// The record of a member with a single dot and a value of kind 0; `None` if it is too long.

@@ -23,6 +23,7 @@ pub(super) mod table;
 mod value;
 mod write;
 
+pub(super) use header::REPLICAS_MAX;
 pub use value::PackedValue;
 pub(super) use value::plain_bytes;
 pub(crate) use value::{Packer, Unpacker};
@@ -293,9 +294,12 @@ impl<V: Value> Packed<V> {
             .map_or_else(|| body.expiry::<V>(&self.header()), |it| it.expiry)
     }
 
-    /// Adds the replicas of a member's dots to the header. Returns `None` if that is full.
+    /// Adds the replicas of a member to the header. Returns `None` if that is full.
     fn add_replicas_of(&mut self, member: &Member<V>) -> Option<()> {
-        member.dots().iter().try_for_each(|dot| self.index_of(dot.replica).map(drop))
+        member.dots().iter().try_for_each(|dot| self.index_of(dot.replica).map(drop))?;
+        // If the header has no room for these, packing the member fails.
+        member.value.for_each_writer(&mut |writer| _ = self.index_of(writer));
+        Some(())
     }
 
     fn is_rewritten(&self) -> bool {

@@ -70,7 +70,7 @@ impl<V: Value> Packed<V> {
         let Some(by) = self.index_of(tag.replica) else { return false };
         let mut short = Vec::new();
         V::pack_name(name, tag, &mut short);
-        let dot = PackedDot { by: by as u8, stamp: tag.stamp, expiry: crate::Expiry::NONE };
+        let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
         let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
         let next = (index < self.len()).then(|| self.span_of(index)).flatten();
         self.put_record(Err(next.map_or(self.block.len(), |span| span.start)), &record);

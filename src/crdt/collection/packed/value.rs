@@ -47,9 +47,9 @@ impl<'p> Packer<'p> {
         put_varint(self.out, value);
     }
 
-    /// Writes a tag. Returns `None` if its replica has no dot in the collection.
+    /// Writes a tag. Returns `None` if the header lacks its replica.
     pub(crate) fn tag(&mut self, tag: Tag) -> Option<()> {
-        self.out.push(self.header.index_of(tag.replica)?);
+        put_varint(self.out, self.header.index_of(tag.replica)?.into());
         self.stamp(tag.stamp);
         Some(())
     }
@@ -84,7 +84,7 @@ impl<'p> Unpacker<'p> {
     }
 
     pub(crate) fn tag(&self, reader: &mut Reader<'_>) -> Tag {
-        let replica = self.header.replica(reader.byte().unwrap_or_default());
+        let replica = self.header.replica(reader.varint().unwrap_or_default() as u16);
         Tag::new(self.stamp(reader), replica)
     }
 
@@ -107,7 +107,7 @@ impl<'a> PackedValue<'a> {
     }
 
     pub(crate) fn skip_tag(reader: &mut Reader<'_>) {
-        let _ = reader.byte();
+        let _ = reader.varint();
         PackedValue::skip_stamp(reader);
     }
 

@@ -5,8 +5,8 @@ use crate::caller::{LinkId, Now};
 use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingLink, QueuedKind};
-use crate::wire::EncodedFrame;
 use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
+use crate::wire::{EncodedFrame, ReportFrames};
 use headcount_base::{Replica, assert_rule};
 use std::ops::RangeInclusive;
 
@@ -172,10 +172,11 @@ impl PeerState {
     pub(crate) fn acknowledge(
         &mut self,
         arrived: impl Fn(Replica) -> [u64; 3],
-        report: Option<&EncodedFrame>,
+        report: Option<&mut ReportFrames>,
         last: u64,
         now: Now,
     ) {
+        let keeps_histories = self.departure_report().is_some();
         let (Some(out), Some(replica)) = (&mut self.out, self.replica) else { return };
         let ack = || {
             let (echo_wall_ms, echo_age_ms) = self.clock.offset.echo(now);
@@ -193,7 +194,7 @@ impl PeerState {
             }
         };
         out.push_ack(ack, last, now);
-        report.into_iter().for_each(|report| out.push_report(report, last, now));
+        report.into_iter().for_each(|report| out.push_report(report, keeps_histories, last, now));
     }
 
     /// The last batch of this node's batch log `me` that the peer is known to hold durably.

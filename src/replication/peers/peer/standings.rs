@@ -42,7 +42,13 @@ impl PeerState {
     }
 
     /// Records the peer's standing. Returns true if it has become the primary since its last one.
-    pub(crate) fn note_standing(&mut self, new: Standing, may: VersionVector, now: Now) -> bool {
+    pub(crate) fn note_standing(
+        &mut self,
+        new: Standing,
+        mut may: VersionVector,
+        now: Now,
+    ) -> bool {
+        may.settle(&[]);
         let (link, known) = (self.link_in(), &mut self.standings);
         let has_served = new.last_served > known.received.last_served;
         (known.received, known.may) = (new, may);

@@ -200,7 +200,11 @@ impl<V: Value> MemberBlock<V> {
         member: Member<V>,
         header: &mut PackedHeader,
     ) {
-        let record = encode(hash, name, &member, header);
+        let record = encode(hash, name, &member, header).or_else(|| {
+            let before = header.replicas.len();
+            member.value.for_each_writer(&mut |writer| _ = header.index_for(writer));
+            (header.replicas.len() > before).then(|| encode(hash, name, &member, header))?
+        });
         if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
             return self.records.splice(span.clone(), record);
         }

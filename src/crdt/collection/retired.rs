@@ -1,0 +1,138 @@
+//! What a collection does with the cells, dots and causal context of retired writers
+//! (docs/design/folding.md).
+
+use super::dots::Dot;
+use super::member::Member;
+use super::packed::REPLICAS_MAX;
+use super::{Collection, Value};
+use crate::{Fold, FoldChange, FoldStep, ReplicaMap, RetiredWriters, Tombstones};
+use headcount_base::{Name, Replica, Stamp};
+use std::collections::BTreeSet;
+
+/// A larger collection keeps its causal context, which is small beside its members.
+const PRUNED_MAX: usize = 4_096;
+
+/// The result of a step in the search for members that can be folded.
+#[derive(Debug, Default)]
+pub struct FoldSearch {
+    pub names: Vec<Name>,
+    /// Where the search continues; 0 at the end.
+    pub cursor: u64,
+    /// Whether the search has to be repeated once tombstones have been collected.
+    pub is_postponed: bool,
+    /// Whether the causal context has writers that it does not need.
+    pub can_be_pruned: bool,
+}
+
+impl<V: Value> Member<V> {
+    /// Returns the member without the retired dots on which neither its existence nor its deadline
+    /// depends. Every member of the cluster has these dots, so a removal covers them with the rest.
+    fn without_retired_dots(&self, retired: &RetiredWriters) -> Option<Member<V>> {
+        self.dots().get(1)?;
+        let addition = self.dots().iter().filter(|it| it.is_addition()).max_by_key(|it| it.tag());
+        let needed = [addition, self.latest(), self.decided().map(|(dot, _)| dot)];
+        let author = self.value.clearing_write().map(|tag| tag.replica);
+        let is_redundant = |dot: &Dot| {
+            dot.is_live()
+                && retired.contains(dot.replica)
+                && !needed.contains(&Some(dot))
+                && author != Some(dot.replica)
+        };
+        let mut rest = self.dots().iter().any(is_redundant).then(|| self.clone())?;
+        rest.kill(is_redundant);
+        (rest.expiry() == self.expiry()).then_some(rest)
+    }
+
+    /// Returns the member after a step of a fold; `None` if that changes nothing.
+    fn folded(&self, step: FoldStep, fold: &Fold) -> Option<Member<V>> {
+        let mut after =
+            (step == FoldStep::Commit).then(|| self.without_retired_dots(&fold.writers)).flatten();
+        if let Some(change) = self.value.fold_change(FoldChange::Step(step, fold), &self.value) {
+            after.get_or_insert_with(|| self.clone()).value.merge(&change);
+        }
+        after.filter(|after| after.expiry() == self.expiry())
+    }
+}
+
+impl<V: Value> Collection<V> {
+    /// Looks at about `count` members, from a cursor on.
+    pub(super) fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
+        let can_be_pruned = cursor == 0 && self.pruned_context(&fold.writers).is_some();
+        // Resets in live members are collected only once no further ones follow for a while.
+        if !V::STAMPS_DEADLINES || self.has_reset_parts() {
+            return FoldSearch {
+                can_be_pruned,
+                is_postponed: V::STAMPS_DEADLINES,
+                ..FoldSearch::default()
+            };
+        }
+        let (cursor, names) = self.members.scan(cursor, count);
+        let is_foldable = |name: &&[u8]| {
+            self.live_member(name).is_some_and(|member| {
+                [FoldStep::Propose, FoldStep::Commit]
+                    .iter()
+                    .any(|it| member.folded(*it, fold).is_some())
+            })
+        };
+        let names = names.into_iter().filter(is_foldable).map(Name::from_slice).collect();
+        FoldSearch { names, cursor, can_be_pruned, is_postponed: false }
+    }
+
+    /// Takes a step of a fold in a member, and returns whether that has changed it.
+    pub(super) fn fold_member(
+        &mut self,
+        name: &[u8],
+        (step, fold): (FoldStep, &Fold),
+        tombstones: Tombstones,
+    ) -> bool {
+        let Some(after) = self.live_member(name).and_then(|it| it.folded(step, fold)) else {
+            return false;
+        };
+        self.merge_member(name, &after, tombstones.gc_epoch());
+        self.note_removed(name);
+        true
+    }
+
+    /// Resets the cells that `newer` has folded ([`FoldChange::Supersede`]).
+    pub(crate) fn supersede_by(
+        &mut self,
+        newer: &Collection<V>,
+        change: FoldChange<'_>,
+        tombstones: Tombstones,
+    ) {
+        for (name, theirs) in newer.live().filter(|(_, it)| it.value.is_folded()) {
+            let mine = self.get(&name).unwrap_or_default();
+            if let Some(resets) = mine.fold_change(change, &theirs.value) {
+                self.correct(&name, resets, tombstones);
+            }
+        }
+    }
+
+    /// The causal context without the retired writers that it does not need; `None` if it has none.
+    /// A deletion sends tombstones for the dots that the context does not cover.
+    fn pruned_context(&self, retired: &RetiredWriters) -> Option<ReplicaMap<Stamp>> {
+        let is_small = self.len() + self.tombstones.len() <= PRUNED_MAX;
+        let seen = &self.tracking.as_ref().filter(|_| is_small && !V::IS_STREAM)?.seen;
+        seen.iter().find(|(writer, _)| retired.contains(*writer))?;
+        let mut writers = BTreeSet::<Replica>::new();
+        self.live().for_each(|(_, it)| writers.extend(it.dots().iter().map(|dot| dot.replica)));
+        let is_kept =
+            |it| !retired.contains(it) || writers.len() <= REPLICAS_MAX && writers.contains(&it);
+        let kept: ReplicaMap<Stamp> =
+            seen.iter().filter(|(writer, _)| is_kept(*writer)).map(|(by, at)| (by, *at)).collect();
+        (kept.len() < seen.len()).then_some(kept)
+    }
+
+    /// Drops what this node knows of retired writers beyond their members. Peers need not learn it.
+    pub(super) fn prune_context(&mut self, retired: &RetiredWriters) {
+        let Some((seen, tracking)) = self.pruned_context(retired).zip(self.tracking.as_mut())
+        else {
+            return;
+        };
+        (tracking.seen, tracking.latest_dots) = (seen, None);
+        // A table lists every writer that it has ever had.
+        for (name, member) in self.members.drain() {
+            self.members.put(self.members.location_for(&name), &name, member);
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! Replaces the counter cells of retired writers by one cell with their sum
+//! (docs/design/folding.md).
+//!
+//! A fold consists of two ordinary writes, neither of which changes the value. The *proposal* adds
+//! the *sum* and a *counterweight* with the opposite value. Once all members have these, the
+//! *commit* resets the counterweight and the retired cells. So a deletion that is concurrent with
+//! the commit has seen the sum, and one that has not seen the sum prevents the commit.
+//!
+//! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest.
+
+mod cells;
+
+use super::{DeliveredWrites, ReplicaMap};
+pub(crate) use cells::FoldCell;
+use headcount_base::{Replica, Stamp, is_planted};
+
+/// The writers whose cells and dots are folded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RetiredWriters {
+    /// The sorted replicas, including those as which they have changed deadlines.
+    all: Vec<Replica>,
+    /// The writers whose nodes may return with more increments.
+    spared: Vec<Replica>,
+}
+
+impl RetiredWriters {
+    /// None of the `writers` may ever write again. The counter cells of `spared` ones stay.
+    pub fn new(writers: impl Iterator<Item = Replica>, spared: Vec<Replica>) -> RetiredWriters {
+        let mut all: Vec<Replica> =
+            writers.flat_map(|it| [it, it.for_deadlines(), it.for_offers()]).collect();
+        all.sort_unstable();
+        RetiredWriters { all, spared }
+    }
+
+    pub(crate) fn contains(&self, writer: Replica) -> bool {
+        self.all.binary_search(&writer).is_ok()
+    }
+
+    fn folds_cells_of(&self, writer: Replica) -> bool {
+        writer.is_for_folds() || self.contains(writer) && !self.spared.contains(&writer)
+    }
+}
+
+/// One attempt to fold any number of counters.
+#[derive(Clone, Debug)]
+pub struct Fold {
+    pub writers: RetiredWriters,
+    /// A random number, from which the replicas of the sums and counterweights follow.
+    pub id: u32,
+}
+
+/// The two writes of a fold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FoldStep {
+    Propose,
+    Commit,
+}
+
+/// A change that folding requires of a counter, field or score.
+#[derive(Clone, Copy, Debug)]
+pub enum FoldChange<'a> {
+    Step(FoldStep, &'a Fold),
+    /// Resets the cells that another state has folded. That state was read at this stamp.
+    Supersede(Stamp),
+    /// The same, unless the cells have more than was folded.
+    SupersedeIfIncluded,
+    /// Resets the part of a sum that the other state, which is a removed node's, has deleted.
+    Delete(&'a DeliveredWrites<'a>),
+}
+
+impl FoldChange<'_> {
+    /// Returns the cells that have to be merged into `mine`.
+    pub(crate) fn of<C: FoldCell>(
+        self,
+        mine: &ReplicaMap<C>,
+        other: &ReplicaMap<C>,
+    ) -> ReplicaMap<C> {
+        let change = match self {
+            FoldChange::Step(FoldStep::Propose, fold) => fold.proposal(mine),
+            FoldChange::Step(FoldStep::Commit, fold) => fold.commit(mine),
+            FoldChange::Supersede(read_at) => superseded(mine, other, read_at),
+            FoldChange::SupersedeIfIncluded => {
+                let resets = superseded(mine, other, Stamp(u64::MAX));
+                resets.filter(|resets| weight(resets.iter()) <= weight(committed(other)))
+            }
+            FoldChange::Delete(delivered) => deleted(mine, other, delivered),
+        };
+        change.unwrap_or_default()
+    }
+}
+
+impl Fold {
+    /// The replicas of the sum and of the counterweight.
+    fn replicas(&self) -> [Replica; 2] {
+        [self.id & !1 | 2, self.id | 3].map(Replica::for_fold)
+    }
+
+    /// The cells to be folded. A cell that cancels or restores increments has the node id and the
+    /// stamp of the cell that it corrects, and is folded with it.
+    fn parts<'c, C: FoldCell>(&self, cells: &'c ReplicaMap<C>) -> Vec<(Replica, &'c C)> {
+        let plain = live(cells).filter(|(by, it)| !it.has_reset() && !is_proposed(cells, *by));
+        let (mut parts, mut others): (Vec<_>, Vec<_>) =
+            plain.partition(|(by, _)| self.writers.folds_cells_of(*by));
+        let origin = |(by, cell): &(Replica, &C)| (by.node, cell.opened());
+        others.retain(|other| parts.iter().any(|part| origin(part) == origin(other)));
+        parts.append(&mut others);
+        parts
+    }
+
+    /// The sum and the counterweight; `None` if there is nothing to gain, or no exact sum.
+    fn pair<C: FoldCell>(&self, parts: &[(Replica, &C)]) -> Option<[(Replica, C); 2]> {
+        let stamps = parts.iter().map(|(_, cell)| cell.opened());
+        let oldest = stamps.clone().min()?;
+        let newest = stamps.max().filter(|newest| *newest > oldest)?;
+        let sum = parts.iter().try_fold(C::empty(oldest), |sum, (_, cell)| sum.joined(cell))?;
+        let ([of_sum, of_counterweight], counterweight) = (self.replicas(), sum.opposite(newest));
+        Some([(of_sum, sum), (of_counterweight, counterweight)])
+    }
+
+    fn proposal<C: FoldCell>(&self, cells: &ReplicaMap<C>) -> Option<ReplicaMap<C>> {
+        if cells.len() < 2 || cells.get(self.replicas()[0]).is_some() {
+            return None;
+        }
+        Some(self.pair(&self.parts(cells))?.into_iter().collect())
+    }
+
+    /// The commit also resets abandoned proposals. If the retired cells have changed since the
+    /// proposal, it only withdraws that.
+    fn commit<C: FoldCell>(&self, cells: &ReplicaMap<C>) -> Option<ReplicaMap<C>> {
+        let [sum, counterweight] = self.replicas().map(|by| Some((by, cells.get(by)?)));
+        let proposed = [sum?, counterweight.filter(|(_, it)| it.is_live())?];
+        let parts = self.parts(cells);
+        Some(match self.pair(&parts) == Some(proposed.map(|(by, it)| (by, it.clone()))) {
+            true => {
+                let is_obsolete = |by: Replica| is_proposed(cells, by) && by != proposed[0].0;
+                resets(parts.into_iter().chain(live(cells).filter(|(by, _)| is_obsolete(*by))))
+            }
+            false => resets(proposed.into_iter()),
+        })
+    }
+}
+
+/// Returns the resets of the proposals whose newest retired cell a concurrent write has deleted.
+/// They would otherwise keep a deleted counter alive, with the value 0.
+pub(crate) fn voided<C: FoldCell>(cells: &ReplicaMap<C>) -> ReplicaMap<C> {
+    let is_void = |(by, cell): &(Replica, &C)| {
+        is_counterweight(*by)
+            && !live(cells).any(|(by, it)| it.opened() == cell.opened() && !is_proposed(cells, by))
+            && !is_planted!(ProposalOutlivesDeletion)
+    };
+    let with_sum = |(by, cell)| Some([(partner(by), cells.get(partner(by))?), (by, cell)]);
+    resets(live(cells).filter(is_void).filter_map(with_sum).flatten())
+}
+
+/// The cells of `older` that a sum of `newer` includes. A state from before a fold is recognised by
+/// its oldest retired cell, or by a smaller sum of the same stamp.
+fn superseded<C: FoldCell>(
+    older: &ReplicaMap<C>,
+    newer: &ReplicaMap<C>,
+    read_at: Stamp,
+) -> Option<ReplicaMap<C>> {
+    let gone = || live(older).filter(|(by, it)| !has_live(newer, *by, *it));
+    let (_, sum) = committed(newer).find(|(_, sum)| {
+        gone().any(|(_, it)| it.opened() == sum.opened() && it.weight() < sum.weight())
+    })?;
+    Some(resets(gone().filter(|(_, it)| (sum.opened()..=read_at).contains(&it.opened()))))
+}
+
+/// The reset of what a removed node has deleted of a sum that it does not know.
+fn deleted<C: FoldCell>(
+    cells: &ReplicaMap<C>,
+    stale: &ReplicaMap<C>,
+    delivered: &DeliveredWrites<'_>,
+) -> Option<ReplicaMap<C>> {
+    let is_undelivered =
+        |by: Replica, it: &C| by.node == delivered.writer.node && it.opened() > delivered.upto;
+    let is_paired =
+        |by: Replica| by.is_for_folds() && stale.get(partner(by)).is_some_and(|it| !it.is_live());
+    let dead = || {
+        stale.iter().filter(|(by, it)| !it.is_live() && !is_paired(*by) && !is_undelivered(*by, it))
+    };
+    let gone = || dead().filter(|(by, it)| !has_live(cells, *by, *it)).map(|(_, cell)| cell);
+    // Only a commit resets a counterweight and not its sum.
+    if dead().any(|(by, _)| is_counterweight(by)) {
+        return None;
+    }
+    let (by, sum) =
+        committed(cells).find(|(_, sum)| gone().any(|it| it.opened() == sum.opened()))?;
+    let mut parts = gone().filter(|it| it.opened() >= sum.opened());
+    let part = parts.try_fold(C::empty(sum.opened()), |part, it| part.joined(it))?;
+    let covered = if part.is_part_of(sum) { &part } else { sum };
+    Some(resets([(by, covered)].into_iter()))
+}
+
+/// Whether a live cell is a sum with its counterweight, or that counterweight.
+fn is_proposed<C: FoldCell>(cells: &ReplicaMap<C>, by: Replica) -> bool {
+    by.is_for_folds() && cells.get(partner(by)).is_some_and(C::is_live)
+}
+
+/// The live sums that have no counterweight.
+fn committed<C: FoldCell>(cells: &ReplicaMap<C>) -> impl Iterator<Item = (Replica, &C)> {
+    let sums = live(cells).filter(|(by, _)| by.is_for_folds() && !is_counterweight(*by));
+    sums.filter(|(by, _)| !is_proposed(cells, *by))
+}
+
+pub(crate) fn is_counterweight(replica: Replica) -> bool {
+    replica.is_for_folds() && replica.epoch & 1 == 1
+}
+
+/// The replica of the counterweight of a sum, and the other way round.
+fn partner(replica: Replica) -> Replica {
+    Replica::for_fold(replica.epoch ^ 1)
+}
+
+fn live<C: FoldCell>(cells: &ReplicaMap<C>) -> impl Iterator<Item = (Replica, &C)> {
+    cells.iter().filter(|(_, cell)| cell.is_live())
+}
+
+fn has_live<C: FoldCell>(cells: &ReplicaMap<C>, by: Replica, cell: &C) -> bool {
+    cells.get(by).is_some_and(|it| it.is_live() && it.opened() == cell.opened())
+}
+
+fn resets<'c, C: FoldCell + 'c>(cells: impl Iterator<Item = (Replica, &'c C)>) -> ReplicaMap<C> {
+    cells.map(|(by, cell)| (by, cell.clone().into_reset())).collect()
+}
+
+fn weight<'c, C: FoldCell + 'c>(cells: impl Iterator<Item = (Replica, &'c C)>) -> u128 {
+    cells.fold(0, |sum, (_, cell)| sum.saturating_add(cell.weight()))
+}

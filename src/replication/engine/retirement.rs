@@ -1,0 +1,154 @@
+//! Finds out which writers have retired, and keeps them from costing anything: in the version
+//! vectors, in deltas, and by [`folding`](crate::folding) in the keys.
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::folding::Phase;
+use crate::garbage::Confirmations;
+use crate::peers::PeerState;
+use crate::wire::{DepartureReport, VersionVector};
+use headcount_base::{Replica, is_planted};
+use headcount_crdt::RetiredWriters;
+use headcount_store::Keyspace;
+use rand::RngExt;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Folding a key takes about as long as collecting the garbage of this many.
+const COST: usize = 4;
+/// A node that has run for longer than this is not expected to crash again soon.
+const CRASH_LOOP_MS: u64 = 20_000;
+
+impl ReplicationEngine {
+    /// The replicas of this node and of its connected peers.
+    fn active_writers(&self) -> Vec<Replica> {
+        let up = self.peers.values().filter(|peer| peer.is_up());
+        up.filter_map(PeerState::replica).chain([self.me()]).collect()
+    }
+
+    /// Whether the cluster has had more writers than the two epochs for each member that crashes
+    /// alone lead to.
+    fn is_aged(&self) -> bool {
+        self.versions.may().keys().nth(2 * self.view.members().count()).is_some()
+    }
+
+    pub(super) fn departure_report(&self) -> DepartureReport {
+        DepartureReport {
+            folds: self.settings().folds_writers,
+            epochs: self.identity.epochs().others_than(self.me().epoch).collect(),
+            departures: self.view.departures.clone(),
+        }
+    }
+
+    /// Records what a member may bring if it has just been removed, and returns one day.
+    pub(super) fn note_removal(&mut self, node: u32) {
+        let mut epochs = Vec::new();
+        if let Some(current) = self.peers.get(&node).and_then(PeerState::replica)
+            && let Some(report) = self.reports().of(node)
+        {
+            let lacked = report.holds.exceeding(self.versions.holds()).map(|(it, _)| it);
+            epochs.extend(lacked.chain([current]).filter(|it| it.node == node).map(|it| it.epoch));
+        }
+        self.view.note_removal(node, epochs);
+    }
+
+    /// Whether a fresh epoch at the next crash costs less than keeping an earlier one for it.
+    pub(super) fn retires_epochs(&self, now: Now) -> bool {
+        now.mono_ms > self.started_ms + CRASH_LOOP_MS && self.folds()
+    }
+
+    fn folds(&self) -> bool {
+        self.settings().folds_writers
+            && self.is_aged()
+            && self.view.others().next().is_some()
+            && self
+                .other_members()
+                .all(|(_, peer)| peer.departure_report().is_some_and(|it| it.folds))
+    }
+
+    /// Does the work of each second.
+    pub(super) fn review_writers(&mut self, keyspace: &Keyspace, now: Now) {
+        let active = self.active_writers();
+        self.versions.settle(&active);
+        self.collector.record().settle(&active, self.versions.holds());
+        *keyspace.active_writers.lock() = if self.is_aged() { active } else { Vec::new() };
+        if !self.may_fold() {
+            return;
+        }
+        let (current, view) = (self.current_writers(), self.view.hash());
+        let removals = &self.view.departures.removals;
+        let facts = (view, &current, removals, self.versions.may().history_digest());
+        if self.folding.is_due(xxh3_64(&postcard::to_stdvec(&facts).unwrap_or_default()), now) {
+            self.versions.discard_inbound_besides(&current);
+            // A backup may have brought writers of another cluster, which may still be running.
+            let is_retired =
+                |it: &Replica| !current.contains(it) && self.view.get(it.node).is_some();
+            let all = || self.versions.may().keys().copied();
+            let spared = all().filter(|it| removals.iter().any(|removal| removal.may_bring(*it)));
+            let writers = RetiredWriters::new(all().filter(is_retired), spared.collect());
+            let id = self.rng.random();
+            self.folding.begin(writers, id, view, self.leads_folds());
+        }
+    }
+
+    fn leads_folds(&self) -> bool {
+        let first = self.view.members().find(|it| self.view.is_in_my_group(it.node));
+        first.is_some_and(|it| it.node == self.settings().node)
+    }
+
+    /// The replicas that write, or may do so again.
+    fn current_writers(&self) -> Vec<Replica> {
+        let own = self.departure_report();
+        let others =
+            self.other_members().filter_map(|(_, it)| it.replica().zip(it.departure_report()));
+        let mut all = Vec::new();
+        for (replica, report) in others.chain([(self.me(), &own)]) {
+            let earlier = report.epochs.iter().map(|&epoch| Replica { epoch, ..replica });
+            all.extend(earlier.chain([replica]));
+        }
+        all
+    }
+
+    /// Whether all members are connected and have heard each other, and none is rejoining.
+    fn may_fold(&self) -> bool {
+        self.folds()
+            && self.gate.is_open()
+            && self.departure.is_none()
+            && self.rejoining.unreplicated().is_empty()
+            && self.moves.allows_collection(&self.move_facts())
+            && self.other_members().all(|(_, peer)| peer.is_up())
+            && self.reports().settled()
+            && self.reports().confirmed(&VersionVector::new(), 0)
+    }
+
+    /// Takes a step of the current pass, if there is one.
+    pub(super) fn advance_folding(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.folding.pass.is_none() {
+            return;
+        }
+        self.folding.follow_view(self.view.hash(), self.leads_folds(), now);
+        let is_restoring = self.collector.record().is_merging(now);
+        self.folding.is_paused = !self.may_fold() || self.is_under_back_pressure() || is_restoring;
+        if self.folding.is_paused {
+            return;
+        }
+        let budget = self.settings().page.budget().members.div_ceil(COST);
+        self.folding.step(keyspace, budget, now);
+        let is_confirmed = |may| self.reports().confirmed(may, 0) || is_planted!(FoldNotConfirmed);
+        let next = match self.folding.pass.as_ref().map(|pass| &pass.phase) {
+            Some(Phase::Proposed) => {
+                self.drain(keyspace, now);
+                Phase::Confirming(self.versions.may().clone())
+            }
+            Some(Phase::Confirming(may)) if is_confirmed(may) => Phase::Committing,
+            Some(Phase::Collecting(it))
+                if *it < keyspace.gc_epoch() && self.collector.has_collected(*it) =>
+            {
+                Phase::Scanning
+            }
+            _ => return,
+        };
+        if let Some(pass) = &mut self.folding.pass {
+            pass.phase = next;
+        }
+    }
+}

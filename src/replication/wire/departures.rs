@@ -1,0 +1,46 @@
+//! What nodes tell each other of members and writers that are gone.
+
+use serde::{Deserialize, Serialize};
+
+/// The part of a version report that folding and the removal of members need.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DepartureReport {
+    /// Whether the sender agrees to folding (`cluster-fold-writers`).
+    pub(crate) folds: bool,
+    /// The sender's earlier epochs in which it may write again, or of which members lack writes.
+    pub(crate) epochs: Vec<u32>,
+    pub(crate) departures: Departures,
+}
+
+/// What all members learn from each other, and store. `members::departures` has the rules.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Departures {
+    /// The last few removals, the latest first.
+    pub(crate) removals: Vec<Removal>,
+    pub(crate) electorate: Electorate,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Removal {
+    pub(crate) number: u64,
+    pub(crate) node: u32,
+    /// The epochs of which the node may have undelivered writes; empty if that is not known.
+    pub(crate) epochs: Vec<u32>,
+}
+
+/// Whose majority may remove members. Of two electorates the greater one wins.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Electorate {
+    pub(crate) number: u64,
+    pub(crate) current: Voters,
+    /// The earlier voters, whose majority is needed as well until it knows of the current ones.
+    pub(crate) before: Option<Voters>,
+}
+
+/// Two sorted lists of node ids.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Voters {
+    pub(crate) nodes: Vec<u32>,
+    /// The absent members whose votes new members have taken over.
+    pub(crate) displaced: Vec<u32>,
+}

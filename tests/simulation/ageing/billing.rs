@@ -1,0 +1,166 @@
+//! Each increment is billed exactly once, while writers retire and their counts are folded.
+//!
+//! All nodes increment. One node bills each count, by reading and deleting it in one step.
+
+use super::counts::{Count, SHAPES, Verb};
+use super::{start, wait, wait_for_all};
+use crate::life::cluster::{Conditions, SimulatedCluster};
+use crate::seeds::seeds;
+use headcount_base::planted::{self, Bug};
+use headcount_testkit::life::{Cluster, Fault, NODES};
+use headcount_testkit::random::Random;
+
+const COUNTS: usize = 120;
+
+struct Run {
+    cluster: SimulatedCluster,
+    random: Random,
+    unbilled: [i64; COUNTS],
+    /// The faults and the requests, each of the latter with the number of its count.
+    log: Vec<(Option<usize>, String)>,
+}
+
+fn count(number: usize) -> Count {
+    Count(SHAPES[number % SHAPES.len()], number / SHAPES.len())
+}
+
+impl Run {
+    fn new(seed: u64) -> Run {
+        let mut random = Random::new(seed, 703);
+        let most_ms = random.pick(&[5, 100, 300]);
+        let delays_ms = std::array::from_fn(|_| std::array::from_fn(|_| random.below(most_ms)));
+        let cluster = start(Conditions { seed, delays_ms, ..Conditions::default() });
+        Run { cluster, random, unbilled: [0; COUNTS], log: Vec::new() }
+    }
+
+    fn finish(mut self) -> Result<(), String> {
+        for _ in 0..16 {
+            self.disturb()?;
+            wait_for_all(&mut self.cluster);
+            self.serve(10_000)?;
+        }
+        wait(&mut self.cluster, 60_000);
+        for (number, node) in (0..COUNTS).flat_map(|it| (0..NODES).map(move |node| (it, node))) {
+            if self.request(number, node, Verb::Read)? != self.unbilled[number] {
+                return Err(self.explain(number, node));
+            }
+        }
+        let left = (0..NODES).map(|node| self.cluster.tombstones_waiting(node)).sum::<usize>();
+        if left == 0 { Ok(()) } else { Err(format!("{left} keys keep their tombstones")) }
+    }
+
+    fn disturb(&mut self) -> Result<(), String> {
+        let node = self.random.index(NODES);
+        match self.random.below(7) {
+            0 => self.apply(Fault::Restart, node),
+            1 | 2 => self.crash(node),
+            3 | 4 => {
+                // The others get what only this node has.
+                while self.cluster.status(node).peers.iter().any(|it| it.unconfirmed_batches > 0) {
+                    wait(&mut self.cluster, 100);
+                }
+                self.apply(Fault::Kill, node);
+                self.apply(Fault::Replace, node);
+            }
+            5 => {
+                self.apply(Fault::Cut, node);
+                self.serve(3_000)?;
+                self.apply(Fault::Heal, node);
+            }
+            _ => self.remove_for_a_while(node)?,
+        }
+        Ok(())
+    }
+
+    fn remove_for_a_while(&mut self, node: usize) -> Result<(), String> {
+        self.apply(Fault::Cut, node);
+        self.cluster.forget(node);
+        self.serve(3_000)?;
+        self.crash((node + 1) % NODES);
+        self.serve(20_000)?;
+        self.apply(Fault::Heal, node);
+        wait_for_all(&mut self.cluster);
+        wait(&mut self.cluster, 3_000);
+        Ok(())
+    }
+
+    fn crash(&mut self, node: usize) {
+        self.apply(Fault::Kill, node);
+        self.apply(Fault::Start, node);
+        wait_while_loading(&mut self.cluster, node);
+    }
+
+    fn apply(&mut self, fault: Fault, node: usize) {
+        self.log.push((None, format!("{}: {fault:?} {node}", self.cluster.now_ms())));
+        self.cluster.sync(node);
+        self.cluster.apply(fault, node).expect("the nodes run");
+    }
+
+    fn serve(&mut self, most_ms: u64) -> Result<(), String> {
+        for _ in 0..self.random.between(2_000, most_ms) / 200 {
+            for verb in [[Verb::Increment; 6], [Verb::Read; 6]].concat() {
+                let (number, node) = (self.random.index(COUNTS), self.random.index(NODES));
+                self.request(number, node, verb)?;
+            }
+            // Most counts live long enough to be folded several times.
+            let number = self.random.index(2 * COUNTS);
+            if number < COUNTS {
+                self.request(number, number % NODES, Verb::Delete)?;
+            }
+            wait(&mut self.cluster, 200);
+        }
+        Ok(())
+    }
+
+    /// No count is ever 0, and the node that bills it sees nothing that it has billed.
+    fn request(&mut self, number: usize, node: usize, verb: Verb) -> Result<i64, String> {
+        let Some(before) = count(number).run(&mut self.cluster, node, verb) else { return Ok(0) };
+        let at_ms = self.cluster.now_ms();
+        self.log.push((Some(number), format!("{at_ms}: node {node} has {before:?}: {verb:?}")));
+        if before.is_some_and(|it| it <= 0 || node == number % NODES && it > self.unbilled[number])
+        {
+            return Err(self.explain(number, node));
+        }
+        match verb {
+            Verb::Read => {}
+            Verb::Increment => self.unbilled[number] += 1,
+            Verb::Delete => self.unbilled[number] -= before.unwrap_or(0),
+        }
+        Ok(before.unwrap_or(0))
+    }
+
+    fn explain(&self, number: usize, node: usize) -> String {
+        let lines = self.log.iter().filter(|(of, _)| of.is_none_or(|of| of == number));
+        let lines: Vec<&str> = lines.map(|(_, line)| line.as_str()).collect();
+        let unbilled = self.unbilled[number];
+        format!(
+            "{:?} is wrong on node {node}, {unbilled} are unbilled\n{}",
+            count(number),
+            lines.join("\n")
+        )
+    }
+}
+
+fn wait_while_loading(cluster: &mut SimulatedCluster, node: usize) {
+    while cluster.with_key(node, "", |_, _| ()).is_none() {
+        wait(cluster, 100);
+    }
+}
+
+#[test]
+fn each_increment_is_billed_once() {
+    let failure =
+        |seed| Run::new(seed).finish().err().map(|it| format!("HEADCOUNT_SEED={seed}: {it}"));
+    let failures: Vec<String> = seeds(12).into_iter().filter_map(failure).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[cfg(debug_assertions)]
+#[test]
+fn planted_defects_of_folding_are_found() {
+    for bug in [Bug::FoldNotConfirmed, Bug::ProposalOutlivesDeletion] {
+        planted::plant(Some(bug));
+        assert!((0..50).any(|seed| Run::new(seed).finish().is_err()), "{bug:?}");
+    }
+    planted::plant(None);
+}

@@ -1,0 +1,120 @@
+//! After a thousand restarts and replacements, memory and bytes are at most twice what they were.
+
+use super::counts::{Count, SHAPES, Shape, Verb};
+use super::{start, wait, wait_for_all};
+use crate::life::cluster::{Conditions, SimulatedCluster};
+use headcount_store::{End, KeyRef, Keys, MemberDeadline, Missing};
+use headcount_testkit::life::{Cluster, Fault, NODES};
+
+/// The number of counts of each shape, and of other keys of each kind.
+const KEYS: usize = 6;
+
+#[derive(Clone, Copy, Debug)]
+enum Workload {
+    Counts(Shape),
+    Heartbeats,
+    Profiles,
+    LastSeen,
+    Queues,
+}
+
+impl Workload {
+    fn all() -> impl Iterator<Item = Workload> {
+        use Workload::{Counts, Heartbeats, LastSeen, Profiles, Queues};
+        SHAPES.into_iter().map(Counts).chain([Heartbeats, Profiles, LastSeen, Queues])
+    }
+
+    fn key(self, number: usize) -> String {
+        match self {
+            Workload::Counts(shape) => Count(shape, number).key(),
+            _ => format!("{self:?}:{}", number / 3),
+        }
+    }
+
+    fn run(self, cluster: &mut SimulatedCluster, node: usize) {
+        for number in 0..KEYS {
+            let served = match self {
+                Workload::Counts(shape) => {
+                    Count(shape, number).run(cluster, node, Verb::Increment).map(drop)
+                }
+                _ => cluster.with_key(node, &self.key(number), |keys, key| {
+                    self.write(keys, key, &[number as u8])
+                }),
+            };
+            served.expect("a node that serves clients");
+        }
+        wait(cluster, 10);
+    }
+
+    fn write(self, keys: &mut Keys<'_>, key: KeyRef<'_>, name: &[u8]) {
+        let (new, now_ms) = (Missing::Create, keys.now_ms());
+        let written = match self {
+            Workload::Heartbeats => keys.edit_set(key, new, |it| {
+                _ = it.insert(name, MemberDeadline::Set(Some(now_ms + 600_000)))
+            }),
+            Workload::Profiles => {
+                keys.edit_hash(key, new, |it| _ = it.set(name, b"value", MemberDeadline::Set(None)))
+            }
+            Workload::LastSeen => keys.edit_sorted(key, new, |it| it.write(name, now_ms as f64)),
+            _ => keys.edit_list(key, new, |it| {
+                it.push(End::Right, b"a task");
+                if it.len() > 5 {
+                    it.pop(End::Left);
+                }
+            }),
+        };
+        written.expect("the right type");
+    }
+
+    /// The memory of a key, and the bytes that some writes send and log.
+    fn measure(self, cluster: &mut SimulatedCluster) -> [u64; 3] {
+        let before = cluster.usage().expect("the nodes run");
+        (0..300).for_each(|turn| self.run(cluster, turn % NODES));
+        wait(cluster, 5_000);
+        let after = cluster.usage().expect("the nodes run");
+        let memory = |node| {
+            cluster.with_key(node, &self.key(0), |keys, key| keys.memory_bytes(key).ok()?)?
+        };
+        let memory = (0..NODES).filter_map(memory).max().expect("the key");
+        [memory as u64, after.peer_bytes - before.peer_bytes, after.disk_bytes - before.disk_bytes]
+    }
+}
+
+/// Applies the faults in turns, after each of which the node writes to all keys.
+fn check_after(turns: usize, faults: &[&[Fault]], percent: u64) {
+    let cluster = &mut start(Conditions::default());
+    let fresh: Vec<_> = Workload::all().map(|it| it.measure(cluster)).collect();
+    let allocated = cluster.usage().expect("the nodes run").allocated_bytes;
+    for (turn, faults) in faults.iter().cycle().take(turns).enumerate() {
+        cluster.sync(turn % NODES);
+        faults.iter().for_each(|it| cluster.apply(*it, turn % NODES).expect("the nodes run"));
+        wait_for_all(cluster);
+        Workload::all().for_each(|it| it.run(cluster, turn % NODES));
+        wait(cluster, 2_000);
+    }
+    wait(cluster, 60_000);
+    let mut complaints = Vec::new();
+    for (workload, fresh) in Workload::all().zip(fresh) {
+        let aged = workload.measure(cluster);
+        println!("{workload:?}: {fresh:?}, then {aged:?}");
+        let is_dear = fresh.iter().zip(aged).any(|(fresh, aged)| 100 * aged > percent * fresh);
+        complaints.extend(is_dear.then_some(workload));
+    }
+    let aged = cluster.usage().expect("the nodes run").allocated_bytes;
+    println!("allocated: {allocated}, then {aged}");
+    assert!(complaints.is_empty(), "{complaints:?}");
+    assert!(aged <= allocated * percent / 100);
+    for (shape, node) in SHAPES.into_iter().zip((0..NODES).cycle()) {
+        assert_eq!(Count(shape, 0).run(cluster, node, Verb::Read), Some(Some(600 + turns as i64)));
+    }
+}
+
+#[test]
+fn a_thousand_crashes_and_replacements_at_most_double_the_costs() {
+    check_after(1_000, &[&[Fault::Kill, Fault::Start], &[Fault::Kill, Fault::Replace]], 200);
+}
+
+#[test]
+fn clean_restarts_cost_nothing() {
+    check_after(30, &[&[Fault::Restart]], 120);
+}
