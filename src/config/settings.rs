@@ -367,11 +367,7 @@ impl Default for Config {
             cluster_announce: Announce::default(),
             cluster_member: MemberSettings::default(),
             cluster_secret: String::new(),
-            cluster_lag: LagLimits {
-                window_bytes: 64 * MB,
-                garbage_budget_bytes: 16 * MB,
-                folds_writers: true,
-            },
+            cluster_lag: LagLimits::default(),
             cluster_sync_interval_s: 10,
             cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,
@@ -400,6 +396,10 @@ pub struct LagLimits {
     pub window_bytes: u64,
     pub garbage_budget_bytes: u64,
     pub folds_writers: bool,
+}
+
+impl Default for LagLimits {
+ fn default() -> LagLimits { LagLimits { window_bytes: 64 * MB, garbage_budget_bytes: 16 * MB, folds_writers: true } }
 }
 
 /// How far the clocks of nodes may differ.

@@ -47,7 +47,7 @@ impl Count {
         cells.fold(self.created.max(self.deadline.tag().stamp).max(self.id.stamp), Stamp::max)
     }
 
-    /// Leaves out the cells of other than the `active` replicas, if there are several. This is for a
+    /// Leaves out the cells of all but the `active` replicas, if there are several. This is for a
     /// delta in which this node has only incremented after the stamp `since`. A key with a deadline
     /// stays whole, because it may have expired on a peer.
     pub fn omit_inactive(&mut self, active: &[Replica], since: Stamp) {

@@ -26,6 +26,7 @@ mod due;
 mod field;
 mod float_cell;
 mod fold;
+mod fold_cell;
 pub mod hll;
 mod incarnation;
 mod key;

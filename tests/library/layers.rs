@@ -39,7 +39,7 @@ const INSIDES: &[Inside] = &[
             &["anti_entropy", "identity"],
             &["members", "peers"],
             &["versions"],
-            &["absence", "rejoin"],
+            &["absence", "folding", "rejoin"],
             &["journal"],
             &["engine"],
         ],

@@ -23,7 +23,7 @@ impl Counter {
         self.floats.merge_with(&fold::voided(&self.floats), FloatCell::merge);
     }
 
-    /// Leaves the cells of other than the `active` replicas out of a delta, if there are several.
+    /// Leaves the cells of all but the `active` replicas out of a delta, if there are several.
     /// Resets of a client stay, or a peer could get half of a deletion.
     pub(crate) fn omit_inactive(&mut self, active: &[Replica]) {
         let inactive = || self.cells.iter().filter(|(by, _)| !active.contains(by));

@@ -2,7 +2,8 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
-use crate::fold::{self, FoldCell, FoldChange};
+use crate::fold::{self, FoldChange};
+use crate::fold_cell::FoldCell;
 use crate::{ReplicaMap, Value};
 use headcount_base::Stamp;
 

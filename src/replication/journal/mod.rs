@@ -68,7 +68,7 @@ pub(crate) const STATE_IN_SAME_GROUPS: u8 = 14;
 /// Record kind: like [`STATE_IN_SAME_GROUPS`], but it also omits the unchanged undelivered writes
 /// of a rejoining node. There may be many, and they stay until all members hold them.
 pub(crate) const STATE_WITH_SAME_WRITES: u8 = 15;
-/// Record kind: like [`STATE_WITH_SAME_WRITES`], but it also omits the view, and its version vectors
+/// Record kind: like [`STATE_WITH_SAME_WRITES`], but it also omits the view, and its vectors
 /// have only the entries that were raised. Both grow with each node that the cluster has had.
 pub(crate) const STATE_IN_SAME_VIEW: u8 = 16;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.

@@ -86,7 +86,7 @@ pub struct Keyspace {
     /// How much of `maxmemory` is left.
     pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
-    /// The replicas of this node and of its connected peers; empty if deltas need all counter cells.
+    /// The replicas of this node and its connected peers; empty if deltas need all counter cells.
     pub active_writers: Mutex<Vec<Replica>>,
     /// The locks that come before those of shards.
     pub locks: LockManager,

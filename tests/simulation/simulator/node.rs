@@ -279,7 +279,7 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         window_bytes: setting.window_bytes,
         notes_max: setting.notes_max,
         garbage_budget_bytes: setting.garbage_budget_bytes,
-        // The oracle traces each counter cell to its commands. `ageing` has the schedules that fold.
+        // The oracle traces each counter cell to its commands. `ageing` has schedules that fold.
         folds_writers: false,
         page: if setting.has_tiny_pages && setting.window_bytes < 1_000 {
             PageSize(64)

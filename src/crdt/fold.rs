@@ -8,10 +8,8 @@
 //!
 //! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest.
 
-mod cells;
-
 use super::{DeliveredWrites, ReplicaMap};
-pub(crate) use cells::FoldCell;
+use super::fold_cell::FoldCell;
 use headcount_base::{Replica, Stamp, is_planted};
 
 /// The writers whose cells and dots are folded.
