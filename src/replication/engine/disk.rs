@@ -61,7 +61,7 @@ impl ReplicationEngine {
     /// Lets the next boot continue in the current epoch. Call this at a shutdown, when no client
     /// and no peer is connected any more, and then take a last record group.
     pub fn close_epoch(&mut self) {
-        if self.logs_all() && !self.settings().is_alone() {
+        if self.logs_all() && !self.settings().is_alone() && self.peer_count() > 0 {
             self.identity.close_epoch();
         }
     }

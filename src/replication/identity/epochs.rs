@@ -29,7 +29,8 @@ struct Epoch {
     epoch: u32,
     /// Whether peers may have batches of this epoch that this node lacks.
     is_open: bool,
-    /// Whether the epoch is abandoned. No later boot writes in an abandoned epoch.
+    /// Whether the epoch is abandoned. No later boot writes in an abandoned epoch, and it stays
+    /// open. In an epoch that is not open, this flag records a clean stop of a member.
     is_abandoned: bool,
     /// The prefix of the epoch's batch log that all members have confirmed.
     confirmed: ConfirmedPrefix,
@@ -54,14 +55,18 @@ impl Epochs {
         self.starts == other.starts && mine.eq(others)
     }
 
-    /// Returns these epochs with one more start counted.
-    pub(crate) fn started_again(self) -> Epochs {
+    /// Returns these epochs with one more start counted. The epoch of a clean stop is closed only
+    /// if the node `can_ask` the members, because the directory may be a copy.
+    pub(crate) fn started_again(mut self, can_ask: bool) -> Epochs {
+        if let Some(stopped) = self.known.last_mut().filter(|it| !it.is_open && it.is_abandoned) {
+            (stopped.is_open, stopped.is_abandoned) = (!can_ask, !can_ask);
+        }
         Epochs { starts: self.starts + 1, ..self }
     }
 
     /// Returns the latest epoch if it is closed, so that no other node can have more of it.
     pub(crate) fn unheard(&self) -> Option<u32> {
-        self.known.last().filter(|last| !last.is_open).map(|last| last.epoch)
+        self.known.last().filter(|last| !last.is_open && !last.is_abandoned).map(|last| last.epoch)
     }
 
     /// Returns a closed epoch, which a later boot may write in again.
@@ -127,7 +132,7 @@ impl Epochs {
     /// Closes the current epoch, even an abandoned one, because the node has all of it.
     pub(crate) fn close_current(&mut self) {
         if let Some(current) = self.known.last_mut() {
-            (current.is_open, current.is_abandoned) = (false, false);
+            (current.is_open, current.is_abandoned) = (false, true);
         }
     }
 

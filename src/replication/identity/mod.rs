@@ -184,7 +184,7 @@ impl ReplicaIdentity {
         has_met: bool,
         now: Now,
     ) {
-        self.epochs = epochs.started_again();
+        self.epochs = epochs.started_again(has_met && !self.settings.is_alone());
         if is_stale {
             // Peers and backups may have more of the open epochs than this node will ever know.
             self.epochs.abandon_open();
