@@ -21,6 +21,7 @@ fn start(conditions: Conditions) -> SimulatedCluster {
 
 fn wait(cluster: &mut SimulatedCluster, for_ms: u64) {
     cluster.wait_until(cluster.now_ms() + for_ms).expect("the nodes run");
+    assert!(cluster.now_ms() < 4_000_000, "the test waits for ever");
 }
 
 /// Waits until all nodes serve clients and reach each other.

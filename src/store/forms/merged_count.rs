@@ -135,7 +135,10 @@ impl<C: MergedAtomic, const INLINE: usize> Form for MergedCount<C, INLINE> {
     }
 
     fn own(&self, context: &FormContext) -> LocalContribution {
-        self.cells(context.created).1.as_ref().map(CounterCell::contribution).unwrap_or_default()
+        let (others, own) = self.cells(context.created);
+        // A counter that was loaded before the epoch was decided has no cell of its own.
+        let loaded = || others.iter().find(|(by, _)| *by == context.me).map(|(_, it)| it.to_cell());
+        own.or_else(loaded).as_ref().map(CounterCell::contribution).unwrap_or_default()
     }
 
     fn heap_bytes(&self) -> usize {

@@ -172,7 +172,8 @@ impl Entry {
 
     /// This replica's increments of the key.
     pub(crate) fn own(&self, me: Replica) -> LocalContribution {
-        match self.is_of_another() {
+        // A key that was loaded before the epoch was decided names even this replica.
+        match self.is_of_another() && self.writer(me) != me {
             true => LocalContribution::default(),
             false => with_form!(&*self.state, form => form.own(&self.context(me))),
         }

@@ -164,3 +164,25 @@ fn planted_defects_of_folding_are_found() {
     }
     planted::plant(None);
 }
+
+#[test]
+fn a_node_that_has_kept_its_epoch_brings_its_increments_of_a_billed_count() {
+    for writers in [&[2][..], &[0, 2]] {
+        let mut run = Run::new(31);
+        let request = |run: &mut Run, node, verb| {
+            let before = [0, 3, 6, 9].map(|it| run.request(it, node, verb).expect("a right count"));
+            wait(&mut run.cluster, 5_000);
+            before
+        };
+        writers.iter().for_each(|node| _ = request(&mut run, *node, Verb::Increment));
+        run.apply(Fault::Restart, 2);
+        wait(&mut run.cluster, 5_000);
+        run.apply(Fault::Cut, 2);
+        run.cluster.forget(2);
+        request(&mut run, 2, Verb::Increment);
+        request(&mut run, 0, Verb::Delete);
+        run.apply(Fault::Heal, 2);
+        wait(&mut run.cluster, 20_000);
+        assert_eq!(request(&mut run, 0, Verb::Read), [1; 4]);
+    }
+}
