@@ -34,6 +34,8 @@ pub enum After {
     /// Wait for the snapshot with this number (SAVE, FLUSHALL). If it fails, the reply is an error
     /// unless it `may_fail`.
     AwaitSnapshot { number: u64, may_fail: bool, silent: bool },
+    /// Wait until a flush has deleted all of its keys, and then for a snapshot if it `saves`.
+    AwaitFlush { saves: bool, silent: bool },
     /// Submit these requests on linearizable keys, and wait for their outcomes. Further requests of
     /// the pipeline may join them first.
     AwaitLinearizable(PendingRequests),

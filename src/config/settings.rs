@@ -399,7 +399,9 @@ pub struct LagLimits {
 }
 
 impl Default for LagLimits {
- fn default() -> LagLimits { LagLimits { window_bytes: 64 * MB, garbage_budget_bytes: 16 * MB, folds_writers: true } }
+    fn default() -> LagLimits {
+        LagLimits { window_bytes: 64 * MB, garbage_budget_bytes: 16 * MB, folds_writers: true }
+    }
 }
 
 /// How far the clocks of nodes may differ.

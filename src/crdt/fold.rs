@@ -8,8 +8,8 @@
 //!
 //! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest.
 
-use super::{DeliveredWrites, ReplicaMap};
 use super::fold_cell::FoldCell;
+use super::{DeliveredWrites, ReplicaMap};
 use headcount_base::{Replica, Stamp, is_planted};
 
 /// The writers whose cells and dots are folded.
@@ -60,7 +60,8 @@ pub enum FoldChange<'a> {
     Step(FoldStep, &'a Fold),
     /// Resets the cells that another state has folded. That state was read at this stamp.
     Supersede(Stamp),
-    /// The same, unless the cells have more than was folded.
+    /// The same, unless the cells have more than was folded, and for dots, too. This tells whether
+    /// a state has anything new.
     SupersedeIfIncluded,
     /// Resets the part of a sum that the other state, which is a removed node's, has deleted.
     Delete(&'a DeliveredWrites<'a>),
@@ -79,7 +80,10 @@ impl FoldChange<'_> {
             FoldChange::Supersede(read_at) => superseded(mine, other, read_at),
             FoldChange::SupersedeIfIncluded => {
                 let resets = superseded(mine, other, Stamp(u64::MAX));
-                resets.filter(|resets| weight(resets.iter()) <= weight(committed(other)))
+                resets.filter(|resets| {
+                    weight(resets.iter().filter(|it| !is_proposed(mine, it.0)))
+                        <= weight(committed(other))
+                })
             }
             FoldChange::Delete(delivered) => deleted(mine, other, delivered),
         };

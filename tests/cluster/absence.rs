@@ -96,3 +96,16 @@ fn a_peer_merges_a_long_batch_without_decoding_all_of_it() {
     assert_eq!(ask::<u64>(&mut cluster.connect(1), "DBSIZE"), 0);
     assert!(number(&cluster, 1, "used_memory_peak") < before + 100 * KEYS);
 }
+
+#[test]
+fn a_large_flush_is_answered_when_all_keys_are_deleted() {
+    let mut cluster = Cluster::with(2, &["--appendfsync", "always"]);
+    for flush in ["FLUSHDB", "FLUSHALL"] {
+        let mut client = cluster.connect(0);
+        let pairs: Vec<String> = (0..31_000).map(|at| format!("k{at} 1")).collect();
+        tell(&mut client, &[&format!("MSET {}", pairs.join(" ")), "WAIT 1 0", flush, "WAIT 1 0"]);
+        assert_eq!(ask::<u64>(&mut cluster.connect(1), "DBSIZE"), 0);
+        cluster.restart(0);
+        assert_eq!(ask::<u64>(&mut cluster.connect(0), "DBSIZE"), 0);
+    }
+}

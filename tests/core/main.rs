@@ -10,6 +10,8 @@ mod clocks;
 mod collecting;
 mod comeback;
 mod drains;
+mod flushing;
+mod folding;
 mod forwarded_writes;
 mod hand_over;
 mod journal;

@@ -90,21 +90,35 @@ fn parse_swap(args: Args<'_>, databases: u32) -> Result<(u16, u16), CommandError
 fn flushdb(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     choose_who_frees(call)?;
     call.keys.notify_all_changed();
-    call.keys.flush(call.session.db);
-    call.reply.ok();
+    if flush(call, &[call.session.db], false) {
+        call.reply.ok();
+    }
     Ok(())
 }
 
 fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     choose_who_frees(call)?;
     call.keys.notify_all_changed();
-    for db in every_database(call) {
-        call.keys.flush(db);
-    }
+    let (all, saves) =
+        (Vec::from_iter(every_database(call)), !call.node.config().save_points().is_empty());
+    let is_done = flush(call, &all, saves);
     call.keys.clear_external_writers();
     call.node.keyspace.large_replies.give_up_all();
-    save_flushed(call);
+    if is_done {
+        save_flushed(call);
+    }
     Ok(())
+}
+
+/// Empties databases. Returns false if that takes several steps, after which the connection replies.
+fn flush(call: &mut Call<'_, '_>, dbs: &[u16], saves: bool) -> bool {
+    if call.session.execution.in_exec || call.session.execution.in_script {
+        dbs.iter().for_each(|db| call.keys.flush(*db));
+    } else if call.keys.flush_in_steps(dbs) {
+        call.session.after = After::AwaitFlush { saves, silent: call.session.is_silent() };
+        return false;
+    }
+    true
 }
 
 /// Replies to FLUSHALL. If there are save points, the empty databases are saved first, as in Redis:

@@ -43,6 +43,16 @@ impl<V: Value> Member<V> {
         (rest.expiry() == self.expiry()).then_some(rest)
     }
 
+    /// Removes the dots that a fold may have removed from the `newer` state.
+    fn kill_dots_before(&mut self, newer: &Member<V>) {
+        let (latest, set_at) = (newer.latest().map(Dot::tag), newer.expiry().set_at);
+        self.kill(|dot| {
+            Some(dot.tag()) < latest
+                && dot.expiry().set_at <= set_at
+                && newer.dots().iter().all(|it| it.replica != dot.replica)
+        });
+    }
+
     /// Returns the member after a step of a fold; `None` if that changes nothing.
     fn folded(&self, step: FoldStep, fold: &Fold) -> Option<Member<V>> {
         let mut after =
@@ -100,8 +110,12 @@ impl<V: Value> Collection<V> {
         change: FoldChange<'_>,
         tombstones: Tombstones,
     ) {
-        for (name, theirs) in newer.live().filter(|(_, it)| it.value.is_folded()) {
+        let is_comparison = matches!(change, FoldChange::SupersedeIfIncluded);
+        for (name, theirs) in newer.live().filter(|(_, it)| is_comparison || it.value.is_folded()) {
             let mine = self.get(&name).unwrap_or_default();
+            if is_comparison {
+                _ = self.edit_live(&name, tombstones.gc_epoch(), |it| it.kill_dots_before(&theirs));
+            }
             if let Some(resets) = mine.fold_change(change, &theirs.value) {
                 self.correct(&name, resets, tombstones);
             }

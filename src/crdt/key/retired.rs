@@ -45,6 +45,7 @@ impl Key {
             };
             let resets = mine.counter.fold_change(change, &theirs.counter);
             resets.inspect(|resets| mine.counter.merge(resets));
+            supersede::<()>(mine, theirs, change, tombstones);
             supersede::<Field>(mine, theirs, change, tombstones);
             supersede::<Score>(mine, theirs, change, tombstones);
         }

@@ -6,11 +6,36 @@ use crate::absence::SideReports;
 use crate::caller::Now;
 use crate::garbage::Confirmations;
 use crate::outbound::BatchContext;
+use crate::peers::PeerState;
 use crate::versions::VersionReports;
 use crate::wire::VersionVector;
 use headcount_store::Keyspace;
 
+/// The longest pause of a flush for a peer that has not merged the earlier steps.
+const DELETION_PAUSE_MS: u64 = 100;
+/// The number of steps by which a flush may be ahead of a peer.
+const DELETION_STEPS_AHEAD: usize = 2;
+
 impl ReplicationEngine {
+    /// Takes a step of FLUSHDB or FLUSHALL, unless other writes would queue up after it.
+    pub(super) fn go_on_deleting(&mut self, keyspace: &Keyspace, now: Now) {
+        if !keyspace.is_flushing() || self.is_under_back_pressure() {
+            return;
+        }
+        let (budget, batch_log) =
+            (self.settings().page.budget().members, self.outbound.batch_log());
+        let lags = |(node, peer): (u32, &PeerState)| {
+            peer.is_up()
+                && batch_log.unconfirmed(self.lacks_none_upto(node, peer)).deltas
+                    > (DELETION_STEPS_AHEAD * budget) as u64
+        };
+        if now.mono_ms >= self.deleted_ms + DELETION_PAUSE_MS || !self.other_members().any(lags) {
+            self.deleted_ms = now.mono_ms;
+            keyspace.flush_some(budget, now.wall_ms);
+            self.progress.note_awaited();
+        }
+    }
+
     /// Begins to close the current GC epoch, unless the last one is still being closed.
     pub(super) fn begin_closing(&mut self, keyspace: &Keyspace, now: Now) {
         if self.collector.follow_clock(keyspace, now) > self.settings().clock_slack_ms() {

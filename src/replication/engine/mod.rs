@@ -115,6 +115,8 @@ pub struct ReplicationEngine {
     lacks_ended_since_ms: Option<u64>,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
+    /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
+    deleted_ms: u64,
     notices: ServiceNotices,
     succession: Succession,
     recorder: EventRecorder,
@@ -175,6 +177,7 @@ impl ReplicationEngine {
             downtime_ms: 0,
             lacks_ended_since_ms: None,
             is_archiving: false,
+            deleted_ms: 0,
             notices: ServiceNotices::default(),
             succession: Succession::default(),
             recorder: EventRecorder::default(),
@@ -241,6 +244,7 @@ impl ReplicationEngine {
         }
         self.follow_detector(now);
         self.close_silent_links(now);
+        self.go_on_deleting(keyspace, now);
         // A client that begins to wait later may have written after the drain.
         let is_awaited = !self.is_under_back_pressure() && self.progress.take_awaited();
         self.flush(keyspace, now);
@@ -329,6 +333,7 @@ impl ReplicationEngine {
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
             || self.is_under_back_pressure()
+            || keyspace.is_flushing()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
         let recorder_ms = self.recorder.due_ms().unwrap_or(u64::MAX);

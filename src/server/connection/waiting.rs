@@ -25,6 +25,9 @@ const MEETING: Duration = Duration::from_secs(3);
 /// How long a node that shuts down waits for a request that is in progress.
 const FINISHING: Duration = Duration::from_millis(1500);
 
+/// The interval at which a connection checks whether its flush has ended.
+const FLUSH_POLL: Duration = Duration::from_millis(5);
+
 const SNAPSHOT_FAILED: &str = "ERR the snapshot failed; see the server's log";
 
 impl Connection<'_> {
@@ -60,6 +63,7 @@ impl Connection<'_> {
             After::AwaitShutdown { refusals, silent } => {
                 Box::pin(self.await_shutdown(refusals, silent)).await
             }
+            After::AwaitFlush { saves, silent } => Box::pin(self.await_flush(saves, silent)).await,
             After::AwaitSnapshot { number, may_fail, silent } => {
                 Box::pin(self.await_snapshot(number, may_fail, silent)).await
             }
@@ -187,6 +191,28 @@ impl Connection<'_> {
     pub(super) fn reply(&self, write: impl FnOnce(&mut ReplyWriter<'_>)) {
         let replies = &mut self.shared.io_buffers.borrow_mut().replies.bytes;
         write(&mut ReplyWriter::new(replies, self.session.protocol));
+    }
+
+    /// Replies to FLUSHDB or FLUSHALL when all keys are deleted.
+    async fn await_flush(&mut self, saves: bool, silent: bool) -> Result<(), End> {
+        let node = self.shared.node.clone();
+        let Some(cluster) = &node.cluster else { return Ok(()) };
+        cluster.await_peers();
+        while node.keyspace.is_flushing() {
+            self.wait_for(flag::AWAITS_REPLY, tokio::time::sleep(FLUSH_POLL)).await?;
+        }
+        self.session.drains.wrote = cluster.progress.ticket();
+        self.await_origin().await?;
+        if let Some(disk) = node.disk().filter(|_| saves) {
+            let number = disk.snapshots.request_another();
+            disk.request_write();
+            return self.await_snapshot(number, true, silent).await;
+        }
+        if !silent {
+            self.reply(|reply| reply.ok());
+        }
+        self.await_disk().await?;
+        self.send().await
     }
 
     /// Replies to SAVE when the snapshot with this number has ended.

@@ -160,27 +160,31 @@ impl Keys<'_> {
             self.write_sums(lock);
             match needs_no_tombstones {
                 true => self.flush_shard(lock),
-                false => self.delete_shard(db, lock),
+                false => _ = self.delete_shard(db, lock, |_| true),
             }
         }
     }
 
     /// Deletes the visible keys of a shard one by one, because peers and the log need the tombstone
-    /// of each.
-    fn delete_shard(&mut self, db: u16, lock: u32) {
-        let now_ms = self.now_ms;
-        let counted = self.shard_by_lock(lock).iter_visible();
-        let names: Vec<(Name, bool)> =
-            counted.map(|entry| (entry.name.clone(), entry.first_expiry_ms() <= now_ms)).collect();
-        for (name, has_expired) in &names {
-            let key = KeyRef::new(db, name);
-            // An expired key may not be reclaimed yet. It has to expire, not be deleted.
-            if *has_expired {
-                self.purge_expired(key);
-            }
-            if !has_expired || self.exists(key) == Ok(true) {
-                self.delete(key);
-            }
+    /// of each. `is_meant` selects them by their hashes. Returns how many were visible.
+    pub(super) fn delete_shard(
+        &mut self,
+        db: u16,
+        lock: u32,
+        is_meant: impl Fn(u64) -> bool,
+    ) -> usize {
+        let names: Vec<Name> =
+            self.shard_by_lock(lock).iter_visible().map(|entry| entry.name.clone()).collect();
+        let keys = names.iter().map(|name| KeyRef::new(db, name));
+        keys.filter(|key| is_meant(key.hash)).for_each(|key| self.delete_unexpired(key));
+        names.len()
+    }
+
+    pub(super) fn delete_unexpired(&mut self, key: KeyRef<'_>) {
+        // An expired key may not be reclaimed yet. It has to expire, not be deleted.
+        self.purge_expired(key);
+        if self.exists(key) == Ok(true) {
+            self.delete(key);
         }
     }
 
@@ -190,6 +194,7 @@ impl Keys<'_> {
         if a == b {
             return;
         }
+        self.finish_flush();
         for lock in [self.locks_held(a), self.locks_held(b)].concat() {
             self.write_sums(lock);
         }
@@ -267,7 +272,7 @@ impl Keys<'_> {
     }
 
     /// The lock numbers of a database that this scope holds.
-    fn locks_held(&self, db: u16) -> Vec<u32> {
+    pub(super) fn locks_held(&self, db: u16) -> Vec<u32> {
         let (first, end) = (lock_number(db, 0), lock_number(db + 1, 0));
         self.guards.locks().filter(|lock| (first..end).contains(lock)).collect()
     }

@@ -80,6 +80,9 @@ impl Keyspace {
                 guards.push((number, guard));
             }
         }
+        if self.is_flushing() {
+            return 0;
+        }
         let mut guards = guards.iter();
         let mut held: Option<(usize, &Shard)> = None;
         let mut probes: SmallVec<[Probe<'_>; DIRECT_MAX_KEYS]> = SmallVec::new();

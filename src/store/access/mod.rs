@@ -20,6 +20,7 @@ mod eviction;
 mod external;
 mod external_lists;
 mod external_names;
+mod flushing;
 mod hash;
 mod key_deadlines;
 mod limit;

@@ -34,6 +34,7 @@ impl Keyspace {
         for lock in scope.guards.locks().collect::<Vec<_>>() {
             scope.write_sums(lock);
         }
+        scope.finish_flush();
         self.recording.note_all();
         let kept = keep(&mut scope);
         scope.drop_all();

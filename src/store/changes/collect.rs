@@ -177,8 +177,8 @@ impl Keyspace {
                 continue;
             }
             shard.collected = shard.collected.max(gc_epoch);
-            let stable = shard.stable_deadlines.entry(key.hash).or_default();
-            *stable = sorted(stable.iter().chain(expired).copied());
+            let stable = shard.stable_deadlines_of(key.hash, self.me());
+            shard.stable_deadlines.set(key.hash, &sorted(stable.iter().chain(expired).copied()));
             shard.retain_stable_deadlines(key, self.me(), now_ms);
         }
     }

@@ -19,7 +19,7 @@ impl Keyspace {
         now_ms: u64,
     ) {
         let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash));
+        let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash, self.me()));
         let is_later = |theirs: &Incarnation| {
             let mine = entry.deadline_of(theirs.id(), me);
             mine.is_some_and(|mine| {

@@ -218,7 +218,7 @@ impl Drain<'_> {
     }
 
     fn entry_for_peers(&mut self, db: u16, shard: &mut Shard, dirty: Dirty, now_ms: u64) {
-        let stable = shard.stable_deadlines_of(dirty.hash);
+        let stable = shard.stable_deadlines_of(dirty.hash, self.keyspace.me());
         let Some(position) = shard.dirty_position(dirty.hash) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
@@ -239,7 +239,7 @@ impl Drain<'_> {
         let mut sink = |name: &[u8], delta: &Delta<'_>| {
             (self.sink)(Drained::for_log(db, name, delta));
         };
-        let stable = shard.stable_deadlines_of(dirty.hash);
+        let stable = shard.stable_deadlines_of(dirty.hash, self.keyspace.me());
         let Some(position) = shard.dirty_position(dirty.hash) else { return true };
         let Some(entry) = shard.at_mut(position) else { return true };
         let is_stable = entry.is_stable(&stable, me);

@@ -60,8 +60,11 @@ impl Keyspace {
             kind: members.kind(),
         };
         let collections: Vec<_> = large.map(id_of).collect();
-        let rest =
-            || without_stable(&shard, key, |entry| entry.without_collections(self.me(), &is_large));
+        let rest = || {
+            without_stable(&shard, key, self.me(), |entry| {
+                entry.without_collections(self.me(), &is_large)
+            })
+        };
         (!collections.is_empty()).then(|| LargeKey { rest: rest(), collections })
     }
 
@@ -116,7 +119,7 @@ impl Keyspace {
         let shard = self.shard(self.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name)?;
         let deadline = entry.deadline_of(id.incarnation, self.me())?;
-        shard.stable_deadlines_of(key.hash).binary_search(&deadline.tag()).err()?;
+        shard.stable_deadlines_of(key.hash, self.me()).binary_search(&deadline.tag()).err()?;
         let mut all = entry.collections();
         let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
         Some(match members.as_full() {

@@ -3,6 +3,7 @@
 use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, PARTLY_DIRTY, STALE, State};
 use crate::key::{KeyRef, TOKENS};
 use crate::locks::sync::RwLockWriteGuard;
+use crate::scope::Mode;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
@@ -84,6 +85,10 @@ impl Keyspace {
         readers: Readers,
         now_ms: u64,
     ) -> MergeOutcome {
+        if self.is_flushing() {
+            // Opening the key deletes what preceded the flush.
+            self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+        }
         let in_place = || {
             let mut shard = self.shard(self.lock_of(key)).write();
             self.merge_in_place(&mut shard, key, theirs, now_ms)
@@ -110,9 +115,11 @@ impl Keyspace {
             DecodedState::Members(.., delta) => key.db == TOKENS || delta.has_tokens(),
             DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
         };
-        let is_stable = shard.stable_deadlines.get(&key.hash).is_some_and(|stable| {
-            shard.find(key.hash, key.name).is_some_and(|entry| entry.is_stable(stable, self.me()))
-        });
+        let stable = &shard.stable_deadlines;
+        let is_stable = !stable.is_empty()
+            && shard
+                .find(key.hash, key.name)
+                .is_some_and(|it| stable.contains(key.hash, it.deadline(self.me()).tag()));
         if needs_more || is_stable || !self.history.keeps_invisible_entries() {
             return None;
         }
@@ -242,7 +249,7 @@ impl Keyspace {
         if is_new {
             shard.insert(key.hash, self.new_entry(name, State::whole(Key::default())));
         }
-        let stable = shard.stable_deadlines_of(key.hash);
+        let stable = shard.stable_deadlines_of(key.hash, self.me());
         let Some(position) = shard.position(key.hash, name) else { return MergeOutcome::USUAL };
         // The merge has changed the key if it changes the fingerprint of the current state.
         let is_behind = shard.at(position).is_some_and(|entry| entry.flags.has(DIRTY | STALE));

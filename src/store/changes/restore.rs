@@ -77,7 +77,7 @@ impl Keys<'_> {
         }
         keyspace.observe(theirs.max_stamp());
         keyspace.history.note_merged_backup(now_ms);
-        let stable = self.shard_mut(key).stable_deadlines_of(key.hash);
+        let stable = self.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
         self.change(key, |entry, write| {
             keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());

@@ -39,7 +39,12 @@ impl Keyspace {
                         Some((first, next)) => (first, Some(next)),
                         None => (entry.to_full_key(self.me()), None),
                     };
-                    states.push((name, state, shard.stable_deadlines_of(key.hash), next));
+                    states.push((
+                        name,
+                        state,
+                        shard.stable_deadlines_of(key.hash, self.me()),
+                        next,
+                    ));
                 }
             }
             for (name, state, stable, next) in states.drain(..) {

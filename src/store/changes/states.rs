@@ -36,7 +36,7 @@ impl Keyspace {
                     Some((members, next)) => (members, cursor.map(|_| next)),
                     None => (entry.to_full_key(self.me()), None),
                 };
-                (without_stable(&shard, key, |_| state), next)
+                (without_stable(&shard, key, self.me(), |_| state), next)
             };
             state.iter().for_each(&mut sink);
             let Some(next) = next else { return };
@@ -65,7 +65,7 @@ impl Keyspace {
     ) -> Option<Key> {
         let key = KeyRef::new(db, name);
         let shard = self.shard(self.lock_of(key)).read();
-        without_stable(&shard, key, |entry| state_of(entry, self.me()))
+        without_stable(&shard, key, self.me(), |entry| state_of(entry, self.me()))
     }
 }
 
@@ -73,10 +73,11 @@ impl Keyspace {
 pub(super) fn without_stable(
     shard: &Shard,
     key: KeyRef<'_>,
+    me: Replica,
     state_of: impl FnOnce(&Entry) -> Key,
 ) -> Option<Key> {
     let mut state = state_of(shard.find(key.hash, key.name)?);
-    let stable = shard.stable_deadlines_of(key.hash);
+    let stable = shard.stable_deadlines_of(key.hash, me);
     state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
     (!state.incarnations().is_empty()).then_some(state)
 }
@@ -86,7 +87,9 @@ impl Keys<'_> {
     pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         let state_of = |entry: &Entry| entry.to_full_key(me);
-        self.with_shard(self.keyspace.lock_of(key), |shard| without_stable(shard, key, state_of))
+        self.with_shard(self.keyspace.lock_of(key), |shard| {
+            without_stable(shard, key, me, state_of)
+        })
     }
 
     /// The whole state of a key, including causally stable incarnations, for COUNTER.INFO; `None`

@@ -147,7 +147,10 @@ impl Keyspace {
             }
             Scope::All(named) => {
                 self.create_databases(named);
-                self.open_shards(self.locks_in_use(), mode, wait, now_ms)
+                let mode = self.mode_for(mode);
+                let mut scope = self.open_shards(self.locks_in_use(), mode, wait, now_ms)?;
+                scope.needs_purge = mode == Mode::Shared && self.is_flushing();
+                Some(scope)
             }
             Scope::Scan => {
                 let _held = self.locks.block_scripts_within(wait)?;
@@ -168,11 +171,12 @@ impl Keyspace {
         wait: WaitPolicy,
         now_ms: u64,
     ) -> Option<Keys<'_>> {
-        let guards = Guards::one(self, self.lock_of(key), mode, wait)?;
-        let mut scope = Keys::new(self, guards, None, now_ms);
-        if mode == Mode::Exclusive {
-            scope.needs_purge = scope.purge_opened_step(key);
-        }
+        let mode = self.mode_for(mode);
+        let mut scope = self.open_shard(self.lock_of(key), mode, wait, now_ms)?;
+        scope.needs_purge = match mode {
+            Mode::Exclusive => scope.purge_opened_step(key),
+            Mode::Shared => self.is_flushing(),
+        };
         Some(scope)
     }
 
@@ -183,23 +187,43 @@ impl Keyspace {
         wait: WaitPolicy,
         now_ms: u64,
     ) -> Option<Keys<'_>> {
+        let mode = self.mode_for(mode);
         let mut locks: SmallVec<[u32; 16]> = keys.iter().map(|key| self.lock_of(*key)).collect();
         locks.sort_unstable();
         locks.dedup();
         let mut scope = match locks[..] {
             [] => Keys::new(self, Guards::none(), None, now_ms),
             [only] if !self.has_peers() || is_one_key(keys) => {
-                Keys::new(self, Guards::one(self, only, mode, wait)?, None, now_ms)
+                self.open_shard(only, mode, wait, now_ms)?
             }
             _ => self.open_shards(locks.into_iter(), mode, wait, now_ms)?,
         };
         if keys.len() > PREFETCHED_BY_PIPELINE {
             scope.load_entries(keys);
         }
-        if mode == Mode::Exclusive {
-            scope.needs_purge = keys.iter().any(|key| scope.purge_opened_step(*key));
-        }
+        scope.needs_purge = match mode {
+            Mode::Exclusive => keys.iter().any(|key| scope.purge_opened_step(*key)),
+            Mode::Shared => self.is_flushing(),
+        };
         Some(scope)
+    }
+
+    /// During a flush even a read may have to delete its key. A scope that has been locked shared
+    /// just before one began is opened again.
+    #[inline(always)]
+    fn mode_for(&self, mode: Mode) -> Mode {
+        if self.is_flushing() { Mode::Exclusive } else { mode }
+    }
+
+    #[inline(always)]
+    pub(crate) fn open_shard(
+        &self,
+        lock: u32,
+        mode: Mode,
+        wait: WaitPolicy,
+        now_ms: u64,
+    ) -> Option<Keys<'_>> {
+        Some(Keys::new(self, Guards::one(self, lock, mode, wait)?, None, now_ms))
     }
 
     /// Locks shards in the given order, which must be ascending.
@@ -325,6 +349,9 @@ impl Keys<'_> {
     /// have expired.
     pub(crate) fn purge_opened_step(&mut self, key: KeyRef<'_>) -> bool {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
+        if keyspace.is_flushing() {
+            self.flush_early(key);
+        }
         let shard = self.shard_mut(key);
         let is_past =
             |shard: &Shard| shard.find(key.hash, key.name).is_some_and(|e| e.is_past(now_ms));

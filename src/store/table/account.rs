@@ -37,6 +37,12 @@ impl Keyspace {
         }
     }
 
+    /// Whether a flush has yet to delete some of its keys.
+    #[inline(always)]
+    pub fn is_flushing(&self) -> bool {
+        self.is_flushing.load(Ordering::SeqCst)
+    }
+
     /// Creates an entry for a key that has none.
     pub(crate) fn new_entry(&self, name: &[u8], state: State) -> Entry {
         Entry::new(name, state)

@@ -29,6 +29,7 @@ use headcount_base::clock::Clock;
 use headcount_base::hash::SHARD_SHIFT;
 use headcount_base::{Replica, Stamp};
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -86,6 +87,9 @@ pub struct Keyspace {
     /// How much of `maxmemory` is left.
     pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
+    /// The lock numbers of the shards that a flush has yet to reach, and whether there are any.
+    pub(crate) unflushed: Mutex<BTreeSet<u32>>,
+    pub(crate) is_flushing: AtomicBool,
     /// The replicas of this node and its connected peers; empty if deltas need all counter cells.
     pub active_writers: Mutex<Vec<Replica>>,
     /// The locks that come before those of shards.
@@ -138,6 +142,8 @@ impl Keyspace {
             claims: CachePadded::default(),
             amendments: Amendments::default(),
             closed_ms: AtomicU64::new(0),
+            unflushed: Mutex::default(),
+            is_flushing: AtomicBool::new(false),
             active_writers: Mutex::default(),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
@@ -211,7 +217,7 @@ impl Keyspace {
         self.clock.last()
     }
 
-    /// Changes the replica id before anything was written under the old or the new one.
+    /// Changes the replica id before this boot has written anything.
     pub fn begin_as(&self, me: Replica) {
         self.set_me(me);
     }

@@ -26,10 +26,15 @@ impl ListedKey {
         ListedKey { db, hash, check: 0 }
     }
 
-    pub(crate) fn with_expired(self, Tag { stamp, replica }: Tag) -> ListedKey {
+    pub(crate) fn with_expired(self, tag: Tag) -> ListedKey {
+        ListedKey { check: ListedKey::check_of(tag), ..self }
+    }
+
+    /// An odd hash of the tag of a deadline.
+    pub(super) fn check_of(Tag { stamp, replica }: Tag) -> u32 {
         let writer = u64::from(replica.node) << 32 | u64::from(replica.epoch);
         let hash = xxh3_64([stamp.0, writer].map(u64::to_le_bytes).as_flattened());
-        ListedKey { check: hash as u32 | 1, ..self }
+        hash as u32 | 1
     }
 
     pub(crate) fn with_tombstones(self, digest: u64) -> ListedKey {

@@ -27,6 +27,7 @@ mod retried;
 mod shard;
 mod shard_count;
 mod slots;
+mod stable_deadlines;
 mod stats;
 mod watched;
 mod write_signal;

@@ -7,6 +7,7 @@ use super::mark::{Dirty, DirtyList};
 use super::pending_sums::PendingSums;
 use super::prefetch::{AT_ONCE, OF_EACH, load_entries};
 use super::removals::Removal;
+use super::stable_deadlines::StableDeadlines;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::KeyRef;
 use crate::watchers::WatchTable;
@@ -15,7 +16,7 @@ use headcount_base::name_table::NameTable;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The entries whose hashes map to this shard, under one lock. Frequent operations on existing
 /// counters need the lock only shared.
@@ -39,9 +40,9 @@ pub(crate) struct Shard {
     pub(crate) removed: Vec<Removal>,
     /// The former contents of the shard, once for each FLUSHDB since the last drain.
     pub(crate) flushed: Vec<Shard>,
-    /// The deadlines of incarnations whose expiry is causally stable (known to all nodes), by the
-    /// hash of the key's name. Each list is sorted.
-    pub(crate) stable_deadlines: BTreeMap<u64, SmallVec<[Tag; 1]>>,
+    /// While a flush has yet to reach the shard, the hashes of the keys that it has to leave alone.
+    pub(crate) flushed_early: Option<BTreeSet<u64>>,
+    pub(crate) stable_deadlines: StableDeadlines,
     /// Clients that watch keys of this shard or are blocked on them; see
     /// `watchers::watch`.
     pub(crate) watched: Option<Box<WatchTable>>,
@@ -118,26 +119,34 @@ impl Shard {
     }
 
     /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
-    pub(crate) fn stable_deadlines_of(&self, hash: u64) -> SmallVec<[Tag; 1]> {
-        self.stable_deadlines.get(&hash).cloned().unwrap_or_default()
+    #[inline]
+    pub(crate) fn stable_deadlines_of(&self, hash: u64, me: Replica) -> SmallVec<[Tag; 1]> {
+        if self.stable_deadlines.is_empty() {
+            SmallVec::new()
+        } else {
+            self.find_stable(hash, me, u64::MAX)
+        }
+    }
+
+    /// The sorted stable deadlines that a key still has, and that have passed at `now_ms`.
+    fn find_stable(&self, hash: u64, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+        let entries = self.iter_hash(hash).filter(|entry| hash_name(&entry.name) == hash);
+        let (expired, mut found) =
+            (entries.flat_map(|it| it.expired_deadlines(me, now_ms)), BTreeSet::new());
+        let stable =
+            expired.filter(|tag| self.stable_deadlines.contains(hash, *tag) && found.insert(*tag));
+        // The search usually ends before the incarnations that wait for absent members.
+        let mut stable: SmallVec<[Tag; 1]> =
+            stable.take(self.stable_deadlines.count(hash)).collect();
+        stable.sort_unstable();
+        stable
     }
 
     /// Drops those of a key's causally stable deadlines whose incarnations are gone, or have not
     /// expired at `now_ms`.
     pub(crate) fn retain_stable_deadlines(&mut self, key: KeyRef<'_>, me: Replica, now_ms: u64) {
-        let Some(stable) = self.stable_deadlines.get_mut(&key.hash) else { return };
-        let mut held = BTreeSet::new();
-        let entry = self.table.find(key.hash, key.name);
-        // The search usually ends before the incarnations that wait for absent members.
-        for tag in entry.into_iter().flat_map(|entry| entry.expired_deadlines(me, now_ms)) {
-            if stable.binary_search(&tag).is_ok() && held.insert(tag) && held.len() == stable.len()
-            {
-                return;
-            }
-        }
-        *stable = held.into_iter().collect();
-        if stable.is_empty() {
-            self.stable_deadlines.remove(&key.hash);
+        if self.stable_deadlines.count(key.hash) > 0 {
+            self.stable_deadlines.set(key.hash, &self.find_stable(key.hash, me, now_ms));
         }
     }
 

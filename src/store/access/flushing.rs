@@ -1,0 +1,78 @@
+//! FLUSHDB and FLUSHALL in steps, for a node whose peers need a tombstone of each key.
+//!
+//! The command only marks the shards. Replication then deletes the keys of a few shards in each
+//! tick. A key that is opened or merged before its turn is deleted first, and left alone afterwards.
+//! So commands on keys see all of the flush at once, and no later write is deleted.
+
+use crate::key::KeyRef;
+use crate::locks::WaitPolicy;
+use crate::scope::{Keys, Mode};
+use crate::table::{Keyspace, db_of};
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+/// Deleting this many keys at once takes about 30 ms.
+const AT_ONCE_MAX: usize = 30_000;
+
+impl Keys<'_> {
+    /// As [`Keys::flush`] for each database. Returns true if many keys remain to be deleted, so that
+    /// the caller has to wait while [`Keyspace::is_flushing`].
+    pub fn flush_in_steps(&mut self, dbs: &[u16]) -> bool {
+        let keyspace = self.keyspace;
+        // The recorder, which may be on another node, has to see a set go together with its events.
+        let may_wait = keyspace.has_peers() && keyspace.recording.rules().is_none();
+        if !may_wait || dbs.iter().map(|db| self.len(*db)).sum::<usize>() <= AT_ONCE_MAX {
+            dbs.iter().for_each(|db| self.flush(*db));
+            return false;
+        }
+        let locks: Vec<u32> = dbs.iter().flat_map(|db| self.locks_held(*db)).collect();
+        for lock in &locks {
+            self.write_sums(*lock);
+            let shard = self.shard_by_lock(*lock);
+            shard.notify_all_watchers();
+            shard.flushed_early = Some(BTreeSet::new());
+        }
+        let mut unflushed = keyspace.unflushed.lock();
+        unflushed.extend(locks);
+        keyspace.is_flushing.store(true, Ordering::SeqCst);
+        true
+    }
+
+    /// Deletes a key that is locked exclusively, if a flush has yet to reach it.
+    #[cold]
+    pub(crate) fn flush_early(&mut self, key: KeyRef<'_>) {
+        if self.shard_mut(key).flushed_early.as_mut().is_some_and(|early| early.insert(key.hash)) {
+            self.delete_unexpired(key);
+        }
+    }
+
+    /// Completes a flush in the shards that the scope holds exclusively, and returns the number of
+    /// deleted keys.
+    pub fn finish_flush(&mut self) -> usize {
+        if !self.keyspace.is_flushing() {
+            return 0;
+        }
+        let (keyspace, mut deleted) = (self.keyspace, 0);
+        for lock in self.guards.locks().collect::<Vec<_>>() {
+            if let Some(early) = self.shard_by_lock(lock).flushed_early.take() {
+                deleted += self.delete_shard(db_of(lock), lock, |hash| !early.contains(&hash));
+            }
+            let mut unflushed = keyspace.unflushed.lock();
+            unflushed.remove(&lock);
+            keyspace.is_flushing.store(!unflushed.is_empty(), Ordering::SeqCst);
+        }
+        deleted
+    }
+}
+
+impl Keyspace {
+    /// Deletes about `budget` of the keys that a flush has left. The caller blocks scripts.
+    pub fn flush_some(&self, mut budget: usize, now_ms: u64) {
+        while budget > 0 && self.is_flushing() {
+            let first = self.unflushed.lock().first().copied();
+            let scope = first
+                .and_then(|it| self.open_shard(it, Mode::Exclusive, WaitPolicy::Beside, now_ms));
+            budget = budget.saturating_sub(scope.map_or(0, |mut it| it.finish_flush()).max(1));
+        }
+    }
+}
