@@ -245,15 +245,7 @@ impl ReplicationEngine {
         self.follow_detector(now);
         self.close_silent_links(now);
         self.go_on_deleting(keyspace, now);
-        // A client that begins to wait later may have written after the drain.
-        let is_awaited = !self.is_under_back_pressure() && self.progress.take_awaited();
-        self.flush(keyspace, now);
-        if is_awaited && self.notices.latest().service == Service::Ending {
-            // Other groups would otherwise find a gap at the end of this node's batch log.
-            self.outbound.request_all_acks();
-        } else if is_awaited {
-            self.outbound.request_acks();
-        }
+        self.flush_and_request_acks(keyspace, now);
         if self.outbound.batch_log().is_freeing() {
             self.trim_batch_log(keyspace);
         }
@@ -286,6 +278,18 @@ impl ReplicationEngine {
         self.report_collected();
         let deadline_ms = self.deadline_ms(keyspace).min(now.mono_ms + until_ms);
         self.end_tick(deadline_ms);
+    }
+
+    fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
+        // A client that begins to wait later may have written after the drain.
+        let is_awaited = !self.is_under_back_pressure() && self.progress.take_awaited();
+        self.flush(keyspace, now);
+        if is_awaited && self.notices.latest().service == Service::Ending {
+            // Other groups would otherwise find a gap at the end of this node's batch log.
+            self.outbound.request_all_acks();
+        } else if is_awaited {
+            self.outbound.request_acks();
+        }
     }
 
     /// Replaces [`ReplicationEngine::tick`] while a script runs. It does what needs no keys of the

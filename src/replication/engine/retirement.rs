@@ -33,7 +33,7 @@ impl ReplicationEngine {
 
     pub(super) fn departure_report(&self) -> DepartureReport {
         DepartureReport {
-            folds: self.settings().folds_writers,
+            folds: self.allows_folds(),
             epochs: self.identity.epochs().others_than(self.me().epoch).collect(),
             departures: self.view.departures.clone(),
         }
@@ -56,8 +56,12 @@ impl ReplicationEngine {
         now.mono_ms > self.started_ms + CRASH_LOOP_MS && self.folds()
     }
 
+    fn allows_folds(&self) -> bool {
+        self.settings().folds_writers && !self.folding.awaits_backups()
+    }
+
     fn folds(&self) -> bool {
-        self.settings().folds_writers
+        self.allows_folds()
             && self.is_aged()
             && self.view.others().next().is_some()
             && self
@@ -71,6 +75,7 @@ impl ReplicationEngine {
         self.versions.settle(&active);
         self.collector.record().settle(&active, self.versions.holds());
         *keyspace.active_writers.lock() = if self.is_aged() { active } else { Vec::new() };
+        self.folding.note_restore(self.is_any_group_restoring(now), now);
         if !self.may_fold() {
             return;
         }

@@ -71,6 +71,15 @@ impl ReplicationEngine {
         lost.collect()
     }
 
+    /// Whether a group that has lost its data is merging a backup.
+    pub(super) fn is_any_group_restoring(&self, now: Now) -> bool {
+        let record = self.collector.record();
+        let peers = self.peers.values().filter(|peer| peer.is_up());
+        let mut starts = peers.filter_map(|peer| peer.version_report()?.report.empty_start.0);
+        record.has_restored() && record.is_merging(now)
+            || starts.any(|start| start.finding == Finding::Restored)
+    }
+
     pub(super) fn survivors(&self) -> Survivors {
         let incarnation = self.settings().incarnation;
         let me = LiveNode { writer: self.me(), incarnation, is_in_my_group: true };
