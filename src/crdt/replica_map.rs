@@ -3,6 +3,9 @@
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
+/// A map with room for more values than this frees the room of those that are removed.
+const CAPACITY_KEPT_MAX: usize = 4;
+
 /// A map keyed by replica. It is a sorted vector, because few keys are written by more than a
 /// handful of replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +68,9 @@ impl<T> ReplicaMap<T> {
 
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(Replica, &T) -> bool) {
         self.entries.retain(|(replica, value)| keep(*replica, value));
+        if self.entries.capacity() > CAPACITY_KEPT_MAX {
+            self.entries.shrink_to_fit();
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -148,5 +154,18 @@ impl ReplicaMap<Stamp> {
 
     pub(crate) fn max_stamp(&self) -> Stamp {
         self.entries.iter().map(|(_, stamp)| *stamp).max().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_map_frees_the_room_of_removed_values() {
+        let map = |len| (0..len).map(|node| (Replica { node, epoch: 1 }, 0)).collect();
+        let [mut large, small]: [ReplicaMap<u64>; 2] = [30, 3].map(map);
+        large.retain(|replica, _| replica.node < 3);
+        assert_eq!(large.heap_bytes(), small.heap_bytes());
     }
 }
