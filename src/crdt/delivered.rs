@@ -16,6 +16,8 @@ pub struct DeliveredWrites<'a> {
     /// The writer's increments up to that stamp, if they are known.
     pub counts: Option<&'a LocalContribution>,
     pub missing: MissingWrites,
+    /// The state includes archived tombstones, which may be those of a fold.
+    pub has_archived: bool,
 }
 
 /// What has become of writes that the cluster had received and no longer has.

@@ -312,6 +312,10 @@ impl Value for Field {
         }
     }
 
+    fn has_commit(&self) -> bool {
+        matches!(&self.0, FieldForm::Whole(counter) if counter.has_commit())
+    }
+
     fn fold_change(&self, change: FoldChange<'_>, other: &Field) -> Option<Field> {
         matches!(self.0, FieldForm::Count { .. } | FieldForm::Whole(_)).then_some(())?;
         self.to_counter().fold_change(change, &other.to_counter()).map(Field::of_counter)

@@ -85,6 +85,7 @@ impl FoldChange<'_> {
                         <= weight(committed(other))
                 })
             }
+            FoldChange::Delete(delivered) if delivered.has_archived || has_commit(other) => None,
             FoldChange::Delete(delivered) => deleted(mine, other, delivered),
         };
         change.unwrap_or_default()
@@ -154,6 +155,12 @@ pub(crate) fn voided<C: FoldCell>(cells: &ReplicaMap<C>) -> ReplicaMap<C> {
     resets(live(cells).filter(is_void).filter_map(with_sum).flatten())
 }
 
+/// Whether the latest resets are those of a commit. A removed node must not bring these, because
+/// the members may have abandoned the proposal.
+pub(crate) fn has_commit<C: FoldCell>(cells: &ReplicaMap<C>) -> bool {
+    committed(cells).any(|(by, _)| cells.get(partner(by)).is_some())
+}
+
 /// The cells of `older` that a sum of `newer` includes. A state from before a fold is recognised by
 /// its oldest retired cell, or by a smaller sum of the same stamp.
 fn superseded<C: FoldCell>(
@@ -178,14 +185,20 @@ fn deleted<C: FoldCell>(
         |by: Replica, it: &C| by.node == delivered.writer.node && it.opened() > delivered.upto;
     let is_paired =
         |by: Replica| by.is_for_folds() && stale.get(partner(by)).is_some_and(|it| !it.is_live());
-    let dead = || {
-        stale.iter().filter(|(by, it)| !it.is_live() && !is_paired(*by) && !is_undelivered(*by, it))
+    let is_gone = |(by, it): &(Replica, &C)| {
+        !(it.is_live() || is_paired(*by) || is_undelivered(*by, it) || has_live(cells, *by, *it))
     };
-    let gone = || dead().filter(|(by, it)| !has_live(cells, *by, *it)).map(|(_, cell)| cell);
-    // Only a commit resets a counterweight and not its sum.
-    if dead().any(|(by, _)| is_counterweight(by)) {
-        return None;
-    }
+    // An increment after the deletion has replaced the node's own cell.
+    let writer = delivered.writer;
+    let replaced = stale.get(writer).filter(|it| is_undelivered(writer, it));
+    let replaced = replaced.and(delivered.counts).and_then(C::of_baseline).map(C::into_reset);
+    let gone = || {
+        stale
+            .iter()
+            .chain(replaced.iter().map(|it| (writer, it)))
+            .filter(is_gone)
+            .map(|(_, cell)| cell)
+    };
     let (by, sum) =
         committed(cells).find(|(_, sum)| gone().any(|it| it.opened() == sum.opened()))?;
     let mut parts = gone().filter(|it| it.opened() >= sum.opened());

@@ -1,12 +1,13 @@
 //! The arithmetic that a fold needs of counter cells.
 
-use crate::{CounterCell, FloatCell};
+use crate::{CounterCell, FloatCell, LocalContribution};
 use headcount_base::Stamp;
 use headcount_base::decimal::Decimal;
 
 /// The increments of one replica: integers, decimals or those of a score.
 pub(crate) trait FoldCell: Clone + PartialEq {
     fn empty(opened: Stamp) -> Self;
+    fn of_baseline(own: &LocalContribution) -> Option<Self>;
     fn opened(&self) -> Stamp;
     fn is_live(&self) -> bool;
     fn has_reset(&self) -> bool;
@@ -26,6 +27,10 @@ pub(crate) trait FoldCell: Clone + PartialEq {
 impl FoldCell for CounterCell {
     fn empty(opened: Stamp) -> CounterCell {
         CounterCell::new(opened)
+    }
+
+    fn of_baseline(own: &LocalContribution) -> Option<CounterCell> {
+        Some(CounterCell::of(own.opened, [own.added, own.subtracted, 0, 0]))
     }
 
     fn opened(&self) -> Stamp {
@@ -67,6 +72,11 @@ impl FoldCell for CounterCell {
 impl FoldCell for FloatCell {
     fn empty(opened: Stamp) -> FloatCell {
         FloatCell::new(opened)
+    }
+
+    fn of_baseline(own: &LocalContribution) -> Option<FloatCell> {
+        let own = own.float.as_deref()?;
+        Some(FloatCell::of(own.opened, [(own.seq, own.sum.clone()), Default::default()]))
     }
 
     fn opened(&self) -> Stamp {

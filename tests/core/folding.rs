@@ -1,7 +1,9 @@
 //! States from before and after a fold count once, and collections of many writers stay small.
 
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Fold, FoldStep, Key, MemberDeadline, RetiredWriters};
+use headcount_crdt::{
+    DeliveredWrites, Fold, FoldStep, Key, MemberDeadline, MissingWrites, RetiredWriters,
+};
 use headcount_store::{
     ChangeHistory, DrainExtent, DrainTarget, FoldScan, KeyRef, Keys, Keyspace, Missing, Mode,
     NotMerged,
@@ -148,4 +150,49 @@ fn a_hash_whose_fields_have_many_writers_takes_at_most_twice_the_memory() {
         let (fresh, aged) = (memory(3, fields), memory(writers, fields));
         assert!(aged <= 2 * fresh, "{fields} fields take {aged} bytes instead of {fresh}");
     }
+}
+
+#[test]
+fn a_removed_leader_does_not_bring_its_commit() {
+    for add in SHAPES {
+        let (store, ((members, _), _)) =
+            (empty(), backups(add).into_iter().find(|it| it.1 == 3).expect("a backup"));
+        store.merge_delta(0, NAME, &members, NOW_MS);
+        let fold = Fold { writers: RetiredWriters::new((1..3).map(writer), Vec::new()), id: 0 };
+        let foldable = &FoldScan::default().step(&store, &fold, usize::MAX, NOW_MS)[0];
+        store.fold(foldable, FoldStep::Propose, &fold, NOW_MS);
+        store.fold(foldable, FoldStep::Commit, &fold, NOW_MS);
+        let delivered = DeliveredWrites {
+            writer: store.me(),
+            upto: Stamp::NEVER,
+            counts: None,
+            missing: MissingWrites::Deleted,
+            has_archived: false,
+        };
+        let brought =
+            store.state(0, NAME).expect("the key").undelivered(&delivered, &members, NOW_MS);
+        let cluster = empty();
+        [members, brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
+        assert_eq!(run(&cluster, NOW_MS, |keys, key| add(keys, key, 0)), 3);
+    }
+}
+
+#[test]
+fn a_removed_node_that_has_deleted_a_count_and_counted_again_deletes_the_sum() {
+    let (all, removed, cluster) = (backups(SHAPES[0]), empty(), empty());
+    let (members, _) = &all.last().expect("a backup").0;
+    removed.rewrite_as(writer(1), 0);
+    removed.merge_delta(0, NAME, &all[1].0.0, NOW_MS);
+    run(&removed, NOW_MS, |keys, key| _ = keys.delete(key));
+    run(&removed, NOW_MS, |keys, key| SHAPES[0](keys, key, 100));
+    let delivered = DeliveredWrites {
+        writer: writer(1),
+        upto: Stamp::at_ms(NOW_MS - 1),
+        counts: Some(&all[1].0.0.own(writer(1))),
+        missing: MissingWrites::Deleted,
+        has_archived: false,
+    };
+    let brought = removed.state(0, NAME).expect("the key").undelivered(&delivered, members, NOW_MS);
+    [members, &brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
+    assert_eq!(run(&cluster, NOW_MS, |keys, key| SHAPES[0](keys, key, 0)), 102);
 }

@@ -312,7 +312,8 @@ fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
     incr(&mut b, 3, 16);
     let (writer, missing) = (a.replica, MissingWrites::Deleted);
     a.replica.epoch = 2;
-    let delivered = DeliveredWrites { writer, upto: since, counts: Some(&heard), missing };
+    let delivered =
+        DeliveredWrites { writer, upto: since, counts: Some(&heard), missing, has_archived: false };
     let again = a.key.undelivered(&delivered, &b.key, 0);
     a.key = Key::default();
     a.merge(&b.key);

@@ -208,14 +208,18 @@ impl<V: Value> Collection<V> {
         for (name, member) in self.known() {
             let mut written = Member::default();
             member.dots().iter().filter(is_lacking).for_each(|dot| written.put(*dot));
-            let mut kept = member.only_tombstones();
+            let mut kept = if member.value.has_commit() {
+                Member::default()
+            } else {
+                member.only_tombstones()
+            };
             let theirs = theirs.and_then(|theirs| theirs.find(&name));
             let theirs = theirs.as_ref().map(|theirs| &theirs.value);
+            let delivered = delivered.of_member(V::KIND, &name);
             let deleted =
-                theirs.and_then(|it| it.fold_change(FoldChange::Delete(delivered), &member.value));
+                theirs.and_then(|it| it.fold_change(FoldChange::Delete(&delivered), &member.value));
             deleted.inspect(|deleted| kept.value.merge(deleted));
             if written.has_live_dot() {
-                let delivered = delivered.of_member(V::KIND, &name);
                 written.value = member.value.undelivered(&delivered, theirs);
                 kept.merge(&written);
             }

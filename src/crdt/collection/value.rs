@@ -171,6 +171,11 @@ pub trait Value:
         false
     }
 
+    /// Whether the latest resets in the value are those by which a fold was committed.
+    fn has_commit(&self) -> bool {
+        false
+    }
+
     /// Returns a value that makes the change when it is merged; `None` if nothing changes.
     fn fold_change(&self, _change: FoldChange<'_>, _other: &Self) -> Option<Self> {
         None

@@ -17,6 +17,11 @@ impl Counter {
         })
     }
 
+    /// Implements [`Value::has_commit`](crate::Value::has_commit).
+    pub(crate) fn has_commit(&self) -> bool {
+        fold::has_commit(&self.cells) || fold::has_commit(&self.floats)
+    }
+
     #[cold]
     pub(super) fn reset_void_proposals(&mut self) {
         self.cells.merge_with(&fold::voided(&self.cells), CounterCell::merge);

@@ -25,8 +25,10 @@ impl Counter {
         if part != Counter::default() {
             part.created = self.created;
         }
-        part.merge_with_overlays(&self.only_tombstones(), Tombstones::KEEP);
-        theirs.fold_change(FoldChange::Delete(delivered), self).inspect(|it| part.merge(it));
+        if !self.has_commit() {
+            part.merge_with_overlays(&self.only_tombstones(), Tombstones::KEEP);
+            theirs.fold_change(FoldChange::Delete(delivered), self).inspect(|it| part.merge(it));
+        }
         part
     }
 

@@ -2,7 +2,9 @@
 //! "Archived tombstones" in docs/design/replication.md.
 
 use super::Key;
-use crate::{Collections, Counter, DeadlineRegister, Due, GcEpoch, Incarnation, Tombstones};
+use crate::{
+    Collections, Counter, DeadlineRegister, DeliveredWrites, Due, GcEpoch, Incarnation, Tombstones,
+};
 use headcount_base::Tag;
 
 impl Key {
@@ -26,8 +28,27 @@ impl Key {
         each.flat_map(|it| tombstones_for(it, node, GcEpoch(u32::MAX).into(), true)).collect()
     }
 
-    /// Removes from the undelivered writes of a node those that the `archived` tombstones cover.
-    pub fn remove_archived(&mut self, archived: &Key) {
+    /// As [`Key::undelivered`], without the writes that the `archived` tombstones cover.
+    pub fn undelivered_except(
+        mut self,
+        archived: &Key,
+        delivered: &DeliveredWrites<'_>,
+        theirs: &Key,
+        now_ms: u64,
+    ) -> Key {
+        let own = self.only_tombstones(now_ms);
+        self.remove_archived(archived);
+        let with_archived = DeliveredWrites { has_archived: true, ..*delivered };
+        let mut part = self.undelivered(&with_archived, theirs, now_ms);
+        // Only the node's own tombstones may delete from a folded sum.
+        let deletions = own.undelivered(delivered, theirs, now_ms);
+        if deletions != own.undelivered(&with_archived, theirs, now_ms) {
+            part.merge(&deletions, Tombstones::KEEP);
+        }
+        part
+    }
+
+    fn remove_archived(&mut self, archived: &Key) {
         for mine in &mut self.incarnations {
             let Some(theirs) = archived.incarnations.iter().find(|it| it.id == mine.id) else {
                 continue;

@@ -4,7 +4,7 @@ use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
 use crate::fold::{self, FoldChange};
 use crate::fold_cell::FoldCell;
-use crate::{ReplicaMap, Value};
+use crate::{LocalContribution, ReplicaMap, Value};
 use headcount_base::Stamp;
 
 /// Implements [`Value::fold_change`].
@@ -25,7 +25,7 @@ pub(super) fn reset_void_proposals(shares: &mut ReplicaMap<ScoreShare>) {
     }
 }
 
-fn cells_of(shares: &ReplicaMap<ScoreShare>) -> ReplicaMap<ScoreCell> {
+pub(super) fn cells_of(shares: &ReplicaMap<ScoreShare>) -> ReplicaMap<ScoreCell> {
     shares.iter().map(|(by, share)| (by, share.cell)).filter(|(_, cell)| cell.exists()).collect()
 }
 
@@ -39,6 +39,10 @@ fn shares_of(cells: &ReplicaMap<ScoreCell>) -> ReplicaMap<ScoreShare> {
 impl FoldCell for ScoreCell {
     fn empty(opened: Stamp) -> ScoreCell {
         ScoreCell { opened, ..ScoreCell::default() }
+    }
+
+    fn of_baseline(own: &LocalContribution) -> Option<ScoreCell> {
+        Some(ScoreShare::reset_of(own.score.as_deref()?).cell)
     }
 
     fn opened(&self) -> Stamp {

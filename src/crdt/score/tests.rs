@@ -192,7 +192,8 @@ fn increments_that_were_delivered_and_deleted_do_not_come_back() {
     let (had, theirs) = (crate::Value::own(&score, A), score.clone());
     count(&mut score, 5, A, 2.0);
     let (upto, missing) = (tag(3, A).stamp, crate::MissingWrites::Deleted);
-    let delivered = DeliveredWrites { writer: A, upto, counts: Some(&had), missing };
+    let delivered =
+        DeliveredWrites { writer: A, upto, counts: Some(&had), missing, has_archived: false };
     assert_eq!(joined(&theirs, &score.undelivered(&delivered, Some(&theirs))).get(), Some(13.0));
     assert_eq!(score.undelivered(&delivered, None).get(), Some(2.0));
     assert_eq!(score.undelivered(&DeliveredWrites { counts: None, ..delivered }, None).get(), None);

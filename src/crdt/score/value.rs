@@ -5,7 +5,7 @@ use super::{Score, ScoreForm, ScoreOrder, restored, retired};
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Ages, Collection, DeliveredWrites, FoldChange, Key, LocalContribution, LocalScore, Packer,
-    ReplicaMap, Unpacker, Value, Write,
+    ReplicaMap, Unpacker, Value, Write, fold,
 };
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
@@ -124,6 +124,10 @@ impl Value for Score {
 
     fn is_folded(&self) -> bool {
         self.shares(ReplicaMap::has_folds)
+    }
+
+    fn has_commit(&self) -> bool {
+        self.is_folded() && fold::has_commit(&self.shares(retired::cells_of))
     }
 
     fn fold_change(&self, change: FoldChange<'_>, other: &Score) -> Option<Score> {

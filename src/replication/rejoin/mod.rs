@@ -16,7 +16,7 @@ use super::peers::PeerTable;
 use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{BootId, VersionVector, vector};
-use headcount_base::{Replica, key_slot};
+use headcount_base::{Name, Replica, key_slot};
 use headcount_crdt::{Key, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +142,8 @@ impl Rejoining {
         keyspace.change_replica_id(new, now.wall_ms, |keys| {
             let mut kept = Vec::new();
             for key in old.take_present(keys, &replayed) {
-                let mut state = key.part(&Key::default(), MissingWrites::Deleted, now.wall_ms);
+                let mut state =
+                    key.part(&Key::default(), None, MissingWrites::Deleted, now.wall_ms);
                 state.drop_tombstones(now.wall_ms);
                 if state != Key::default() {
                     deltas.push(key.db, &key.name, &state);
@@ -188,15 +189,14 @@ impl Rejoining {
         if !self.unreplicated.waiting().any(|key| fetched.missing(key).is_some()) {
             return batches;
         }
-        if keyspace.has_archive(keyspace.me().node, now.wall_ms) {
-            self.remove_archived(keyspace, now);
-        }
+        let archived = self.archived(keyspace, now);
         self.unreplicated.all_mut().retain_mut(|key| {
             let Some(missing) = fetched.missing(key).filter(|_| key.sent_in.is_none()) else {
                 return true;
             };
             let theirs = keyspace.state(key.db, &key.name).unwrap_or_default();
-            let part = key.part(&theirs, missing, now.wall_ms);
+            let archived = archived.get(&(key.db, key.name.clone()));
+            let part = key.part(&theirs, archived, missing, now.wall_ms);
             if part == Key::default() {
                 return false;
             }
@@ -220,16 +220,14 @@ impl Rejoining {
         batches
     }
 
-    /// Applies the tombstones that the members have archived for this node.
-    fn remove_archived(&mut self, keyspace: &Keyspace, now: Now) {
-        let name_of = |key: &UnreplicatedKey| (key.db, key.name.clone());
-        let wanted: BTreeSet<_> = self.unreplicated.waiting().map(name_of).collect();
-        let archived = keyspace.read_archive(&wanted, now.wall_ms);
-        for key in self.unreplicated.all_mut() {
-            if let Some(archived) = archived.get(&name_of(key)) {
-                key.remove_archived(archived);
-            }
+    /// The tombstones that the members have archived for the waiting keys.
+    fn archived(&self, keyspace: &Keyspace, now: Now) -> BTreeMap<(u16, Name), Key> {
+        if !keyspace.has_archive(keyspace.me().node, now.wall_ms) {
+            return BTreeMap::new();
         }
+        let wanted: BTreeSet<_> =
+            self.unreplicated.waiting().map(|key| (key.db, key.name.clone())).collect();
+        keyspace.read_archive(&wanted, now.wall_ms)
     }
 
     /// Drops the batches of earlier boots once a member holds them, or no member is left.

@@ -58,25 +58,35 @@ impl UnreplicatedKey {
         })
     }
 
-    /// Removes the writes that the members had received, and whose tombstones they have archived.
-    pub(super) fn remove_archived(&mut self, archived: &Key) {
-        let mut state = self.state.decode().unwrap_or_default();
-        state.remove_archived(archived);
-        self.state = EncodedKey::of(&state);
-    }
-
-    /// The state to merge into `theirs`, which is all that the members have of the key.
-    pub(super) fn part(&self, theirs: &Key, missing: MissingWrites, now_ms: u64) -> Key {
+    /// The state to merge into `theirs`, which is all that the members have of the key except
+    /// for the tombstones that they have `archived`.
+    pub(super) fn part(
+        &self,
+        theirs: &Key,
+        archived: Option<&Key>,
+        missing: MissingWrites,
+        now_ms: u64,
+    ) -> Key {
         if compat::has_repeated_counts(self.batch_log, self.renamed, theirs) {
             return Key::default();
         }
         let state = self.state.decode().unwrap_or_default();
-        state.undelivered(&self.delivered(missing), theirs, now_ms)
+        let delivered = self.delivered(missing);
+        match archived {
+            Some(archived) => state.undelivered_except(archived, &delivered, theirs, now_ms),
+            None => state.undelivered(&delivered, theirs, now_ms),
+        }
     }
 
     fn delivered(&self, missing: MissingWrites) -> DeliveredWrites<'_> {
         let Baseline { own, since } = &self.before;
-        DeliveredWrites { writer: self.batch_log, upto: *since, counts: Some(own), missing }
+        DeliveredWrites {
+            writer: self.batch_log,
+            upto: *since,
+            counts: Some(own),
+            missing,
+            has_archived: false,
+        }
     }
 }
 
@@ -132,7 +142,7 @@ mod tests {
         let bytes = postcard::to_stdvec(&fields).expect("encoded");
         let keys: UnreplicatedKeys = postcard::from_bytes(&bytes).expect("decoded");
         let key = keys.waiting().next().expect("a key");
-        assert_eq!(key.part(&Key::default(), MissingWrites::Deleted, 1), counted(1));
-        assert_eq!(key.part(&counted(2), MissingWrites::Deleted, 1), Key::default());
+        assert_eq!(key.part(&Key::default(), None, MissingWrites::Deleted, 1), counted(1));
+        assert_eq!(key.part(&counted(2), None, MissingWrites::Deleted, 1), Key::default());
     }
 }

@@ -92,8 +92,13 @@ fn view(key: &Key, now_ms: u64) -> String {
 
 /// What `lost` brings to members that have `theirs`, and had received its writes up to `since`.
 fn undelivered(lost: &Key, had: Option<&LocalContribution>, since: Stamp, theirs: &Key) -> Key {
-    let delivered =
-        DeliveredWrites { writer: LOST, upto: since, counts: had, missing: MissingWrites::Deleted };
+    let delivered = DeliveredWrites {
+        writer: LOST,
+        upto: since,
+        counts: had,
+        missing: MissingWrites::Deleted,
+        has_archived: false,
+    };
     let aside = DeliveredWrites { missing: MissingWrites::Unknown, ..delivered };
     // What has expired is not brought, so the node rejoins before the earliest deadline.
     let now_ms = START_MS - 1;
@@ -291,7 +296,13 @@ fn a_set_whose_members_have_expired_counts_as_missing() {
     lost.insert(&write(1, LOST), b"y", MemberDeadline::Keep);
     lost.set_deadline(&write(2, LOST), Some(START_MS + 500));
     let (now_ms, missing) = (START_MS + 20, MissingWrites::Deleted);
-    let delivered = DeliveredWrites { writer: LOST, upto: Stamp::NEVER, counts: None, missing };
+    let delivered = DeliveredWrites {
+        writer: LOST,
+        upto: Stamp::NEVER,
+        counts: None,
+        missing,
+        has_archived: false,
+    };
     let deadline =
         |theirs: &Key| *lost.undelivered(&delivered, theirs, now_ms).incarnations()[0].deadline();
     let mut purged = theirs.clone();

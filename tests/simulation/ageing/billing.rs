@@ -155,6 +155,12 @@ fn each_increment_is_billed_once() {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
+/// In this schedule a node is removed twice, and a cell of it is folded in between.
+#[test]
+fn archived_tombstones_of_a_fold_delete_nothing() {
+    Run::new(122).finish().expect("right counts");
+}
+
 #[cfg(debug_assertions)]
 #[test]
 fn planted_defects_of_folding_are_found() {
