@@ -110,7 +110,7 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Empties databases. Returns false if that takes several steps, after which the connection replies.
+/// Empties databases. Returns false if that takes several steps, which the reply waits for.
 fn flush(call: &mut Call<'_, '_>, dbs: &[u16], saves: bool) -> bool {
     if call.session.execution.in_exec || call.session.execution.in_script {
         dbs.iter().for_each(|db| call.keys.flush(*db));

@@ -1,7 +1,7 @@
 //! FLUSHDB and FLUSHALL in steps, for a node whose peers need a tombstone of each key.
 //!
 //! The command only marks the shards. Replication then deletes the keys of a few shards in each
-//! tick. A key that is opened or merged before its turn is deleted first, and left alone afterwards.
+//! tick. A key that is opened or merged before its turn is deleted first, and then left alone.
 //! So commands on keys see all of the flush at once, and no later write is deleted.
 
 use crate::key::KeyRef;
@@ -15,8 +15,8 @@ use std::sync::atomic::Ordering;
 const AT_ONCE_MAX: usize = 30_000;
 
 impl Keys<'_> {
-    /// As [`Keys::flush`] for each database. Returns true if many keys remain to be deleted, so that
-    /// the caller has to wait while [`Keyspace::is_flushing`].
+    /// As [`Keys::flush`] for each database. Returns true if many keys remain to be deleted, so
+    /// that the caller has to wait while [`Keyspace::is_flushing`].
     pub fn flush_in_steps(&mut self, dbs: &[u16]) -> bool {
         let keyspace = self.keyspace;
         // The recorder, which may be on another node, has to see a set go together with its events.
