@@ -12,7 +12,7 @@ use crate::wire::VersionVector;
 use headcount_store::Keyspace;
 
 /// The longest pause of a flush for a peer that has not merged the earlier steps.
-const DELETION_PAUSE_MS: u64 = 100;
+const DELETION_PAUSE_MS: u64 = 1_000;
 /// The number of steps by which a flush may be ahead of a peer.
 const DELETION_STEPS_AHEAD: usize = 2;
 
