@@ -177,7 +177,10 @@ mod tests {
         let mut folding = Folding::default();
         let days = [(0, false, false), (1, true, true), (7, false, true), (8, false, false)];
         for (day, is_restoring, awaits) in days {
-            folding.note_restore(is_restoring, Now { mono_ms: day * 86_400_000, wall_ms: 0 });
+            folding.note_restore(
+                is_restoring,
+                Now { mono_ms: day * 86_400_000, wall_ms: 0, system_ms: 0 },
+            );
             assert_eq!(folding.awaits_backups(), awaits, "day {day}");
         }
     }
