@@ -113,7 +113,7 @@ impl ReplicationEngine {
         all
     }
 
-    /// Whether all members are connected and have heard each other, and none is rejoining.
+    /// Whether all members are connected and have exchanged reports, and none is rejoining.
     fn may_fold(&self) -> bool {
         self.folds()
             && self.gate.is_open()

@@ -151,7 +151,7 @@ fn wait_while_loading(cluster: &mut SimulatedCluster, node: usize) {
 fn each_increment_is_billed_once() {
     let failure =
         |seed| Run::new(seed).finish().err().map(|it| format!("HEADCOUNT_SEED={seed}: {it}"));
-    let failures: Vec<String> = seeds(12).into_iter().filter_map(failure).collect();
+    let failures: Vec<String> = seeds(12).filter_map(failure).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
