@@ -115,7 +115,7 @@ impl Loader<'_> {
     }
 
     /// Loads a snapshot. Several threads open and merge its blocks of states, in any order. Records
-    /// before these blocks are applied first, and records after them once all states are merged.
+    /// before these blocks are applied first, and all other records once all states are merged.
     fn snapshot(&mut self, files: &DataFiles, file: &str) -> Result<(), String> {
         let mut reader =
             SnapshotReader::open(&files.directory, file).map_err(|error| error.to_string())?;

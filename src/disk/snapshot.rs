@@ -117,9 +117,6 @@ fn write(
         }
     }
     add_states(&mut writer, saving.take())?;
-    if let Some(record) = saving.finish() {
-        add(&mut writer, record.kind, 1, record.payload)?;
-    }
     wait_until_logged(node, disk)?;
     let bytes = writer.bytes();
     writer.finish()?;
@@ -146,10 +143,10 @@ fn wait_until_logged(node: &Node, disk: &Disk) -> Result<(), Failed> {
 }
 
 fn add_states(writer: &mut SnapshotWriter<Directory>, states: StateBlock) -> Result<(), Failed> {
-    match states.count {
-        0 => Ok(()),
-        count => add(writer, super::load::STATES_BLOCK, count, states.bytes),
+    if states.count > 0 {
+        add(writer, super::load::STATES_BLOCK, states.count, states.bytes)?;
     }
+    states.stable.map_or(Ok(()), |record| add(writer, record.kind, 1, record.payload))
 }
 
 fn add(

@@ -37,6 +37,8 @@ const TLS_HANDSHAKE: Duration = Duration::from_secs(10);
 const SURPLUS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum growth of the unused memory before a thread tries again to return it to the system.
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
+/// The fall in allocated memory after which a thread takes back what others have freed.
+const FREED_STEP_BYTES: u64 = 2 << 20;
 
 /// An accepted client on its way to the thread that will serve it.
 pub(crate) struct AcceptedClient {
@@ -250,6 +252,8 @@ struct Surplus {
     /// Whether to try again at the next check, because other threads may have freed memory during
     /// the last attempt.
     again: bool,
+    /// The most memory that was allocated at a check since this thread took back freed blocks.
+    most_bytes: u64,
 }
 
 impl Surplus {
@@ -257,8 +261,14 @@ impl Surplus {
     /// Every thread has to do this itself, also when it is idle, because mimalloc returns only
     /// memory that the calling thread has allocated.
     fn return_to_system(&mut self) {
+        let used_bytes = allocator::used_bytes();
+        self.most_bytes = self.most_bytes.max(used_bytes);
+        if self.most_bytes - used_bytes > FREED_STEP_BYTES {
+            allocator::take_back_freed();
+            self.most_bytes = used_bytes;
+        }
         let surplus_bytes = Surplus::bytes();
-        let is_much = surplus_bytes > allocator::used_bytes() / 8;
+        let is_much = surplus_bytes > used_bytes / 8;
         let step_bytes = SURPLUS_STEP_BYTES.max(self.left_bytes / 8);
         let is_news = surplus_bytes > self.left_bytes + step_bytes;
         if is_much && (is_news || self.again) {

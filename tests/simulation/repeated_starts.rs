@@ -56,9 +56,10 @@ impl Machine {
             }
         };
         apply(&mut replay, &disk.snapshot);
-        if let Some(StateBlock { count, bytes }) = &disk.states {
+        if let Some(StateBlock { count, bytes, stable }) = &disk.states {
             let states = EncodedStates { bytes, count: *count };
             merge(&keyspace, states, LoadPartition::WHOLE, now_ms).expect("what was saved");
+            apply(&mut replay, stable.as_slice());
         }
         apply(&mut replay, &disk.log);
         if let Some(memory) = replay.into_replica_state() {
@@ -99,7 +100,6 @@ impl Machine {
             keyspace.save(0, part, save).expect("a small state");
         }
         (self.states, self.snapshot) = (Some(saving.take()), vec![engine.replica_state_record()]);
-        self.snapshot.extend(saving.finish());
         self.log.clear();
     }
 

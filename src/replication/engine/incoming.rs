@@ -135,7 +135,7 @@ impl ReplicationEngine {
     /// Computes some stale fingerprints if messages wait for them, and handles these messages once
     /// none is left.
     pub(super) fn receive_deferred_roots(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.collector.is_relisting() {
+        if self.collector.is_listing_much() {
             // The round would have to finish that in one step.
             return;
         }

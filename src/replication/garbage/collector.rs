@@ -131,9 +131,10 @@ impl Collector {
         !matches!(self.closing, Closing::NotDue)
     }
 
-    /// Whether the garbage that has waited behind a fence is being listed again.
-    pub(crate) fn is_relisting(&self) -> bool {
+    /// Whether much garbage is being listed: after a fence, or because many keys have expired.
+    pub(crate) fn is_listing_much(&self) -> bool {
         self.old.is_none() && self.unlisted.since_ms.is_some()
+            || self.is_closing() && self.urgency() > 1
     }
 
     pub(crate) fn is_collecting(&self) -> bool {

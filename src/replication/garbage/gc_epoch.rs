@@ -12,7 +12,7 @@ use headcount_crdt::{Due, GcEpoch};
 use headcount_store::{
     CHUNK_KEYS, CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey, OldNames,
 };
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// Some of the keys with tombstones of one GC epoch, shared with anti-entropy rounds.
@@ -68,6 +68,8 @@ pub(super) struct ClosedGcEpoch {
     position: (usize, Option<Due>),
     /// The keys that wait for the next phase.
     stepped: VecDeque<SharedTombstones>,
+    /// The lock numbers of the shards that list causally stable incarnations for this GC epoch.
+    stable_in: BTreeSet<u32>,
 }
 
 /// One call of the collector.
@@ -98,6 +100,7 @@ impl ClosedGcEpoch {
             waiting: listed.keys.into(),
             position: (0, None),
             stepped: VecDeque::new(),
+            stable_in: BTreeSet::new(),
         }
     }
 
@@ -110,7 +113,7 @@ impl ClosedGcEpoch {
     }
 
     pub(super) fn is_done(&self) -> bool {
-        self.chunks().next().is_none()
+        self.chunks().next().is_none() && self.stable_in.is_empty()
     }
 
     /// Takes over the keys of an earlier GC epoch. Both wait for their confirmation.
@@ -180,7 +183,7 @@ impl ClosedGcEpoch {
         if is_due {
             let keys = self.take_expired(pass);
             keyspace.archive_expired(&keys, &members.partly_delivered());
-            keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms);
+            self.stable_in.extend(keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms));
             pass.steps.push(CollectorStep::Stable(keys));
             self.enter_if_stepped(GcPhase::Stable);
         }
@@ -200,7 +203,6 @@ impl ClosedGcEpoch {
             let keys = self.take_expired(pass);
             pass.keyspace.drop_stable(&keys, pass.now.wall_ms);
             pass.steps.push(CollectorStep::Dropped(keys));
-            self.stepped.clear();
         }
     }
 
@@ -208,13 +210,21 @@ impl ClosedGcEpoch {
     fn take_expired<C>(&mut self, pass: &mut Pass<'_, C>) -> Vec<ExpiredKey> {
         let mut keys = Vec::new();
         while pass.budget > 0
-            && let Some(chunk) = self.waiting.pop_front()
+            && let Some(chunk) = self.next_chunk(pass.keyspace)
         {
             keys.extend(pass.keyspace.expired_keys(&chunk, pass.old));
             pass.budget = pass.budget.saturating_sub(chunk.len());
-            self.stepped.push_back(chunk);
         }
         keys
+    }
+
+    fn next_chunk(&mut self, keyspace: &Keyspace) -> Option<SharedTombstones> {
+        while self.phase == GcPhase::Stable && self.waiting.is_empty() {
+            let keys = keyspace.stable_keys(self.stable_in.pop_first()?, self.gc_epoch);
+            // The shard removes them from a sorted list, which costs least at its end.
+            self.waiting.extend(keys.rchunks(CHUNK_KEYS).map(Arc::from));
+        }
+        self.waiting.pop_front()
     }
 
     fn enter_if_stepped(&mut self, phase: GcPhase) {

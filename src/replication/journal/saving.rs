@@ -38,6 +38,8 @@ pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(),
 pub struct StateBlock {
     pub count: u32,
     pub bytes: Vec<u8>,
+    /// The record that has to follow the block, if it has causally stable incarnations.
+    pub stable: Option<JournalRecord>,
 }
 
 /// Encodes the states of a snapshot, block by block.
@@ -74,18 +76,27 @@ impl Saving {
     /// Closes and returns the current block.
     pub fn take(&mut self) -> StateBlock {
         let deltas = std::mem::replace(&mut self.deltas, Deltas::new(self.base));
-        StateBlock { count: deltas.count(), bytes: deltas.finish(&()) }
-    }
-
-    /// Returns the record that follows the last block, with the causally stable incarnations;
-    /// `None` if there are none.
-    pub fn finish(self) -> Option<JournalRecord> {
         // Causally stable incarnations have expired, whatever the clock says when this record is
         // read.
-        let key_incarnations = ExpiredIncarnations::of(&self.stable, u64::MAX)?;
-        Some(JournalRecord {
-            kind: STABLE,
-            payload: postcard::to_stdvec(&key_incarnations).unwrap_or_default(),
-        })
+        let stable =
+            ExpiredIncarnations::of(&std::mem::take(&mut self.stable), u64::MAX).map(|it| {
+                JournalRecord {
+                    kind: STABLE,
+                    payload: postcard::to_stdvec(&it).unwrap_or_default(),
+                }
+            });
+        StateBlock { count: deltas.count(), bytes: deltas.finish(&()), stable }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stable_incarnations_leave_the_memory_with_their_block() {
+        let mut saving = Saving::new(Stamp::NEVER);
+        assert!(saving.push(0, &Name::from_slice(b"key"), &Key::default(), &[Tag::NEVER]));
+        assert_eq!([(); 2].map(|()| saving.take().stable.is_some()), [true, false]);
     }
 }

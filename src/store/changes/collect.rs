@@ -7,10 +7,11 @@
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, NodeTombstones, Shard};
+use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, NodeTombstones, Shard, db_of};
 use headcount_base::{Name, Tag};
 use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 /// A key with some of its expired incarnations.
@@ -168,8 +169,14 @@ impl Keyspace {
     /// Marks expired incarnations as causally stable: all members know that they have expired. They
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
     /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
-    /// boot.
-    pub fn mark_stable(&self, keys: &[ExpiredKey], gc_epoch: GcEpoch, now_ms: u64) {
+    /// boot. Returns the lock numbers of their shards.
+    pub fn mark_stable(
+        &self,
+        keys: &[ExpiredKey],
+        gc_epoch: GcEpoch,
+        now_ms: u64,
+    ) -> BTreeSet<u32> {
+        let mut locks = BTreeSet::new();
         for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
             let mut shard = self.shard(self.lock_of(key)).write();
@@ -177,10 +184,16 @@ impl Keyspace {
                 continue;
             }
             shard.collected = shard.collected.max(gc_epoch);
-            let stable = shard.stable_deadlines_of(key.hash, self.me());
-            shard.stable_deadlines.set(key.hash, &sorted(stable.iter().chain(expired).copied()));
+            shard.stable_deadlines.add(key.hash, expired, gc_epoch);
             shard.retain_stable_deadlines(key, self.me(), now_ms);
+            locks.insert(self.lock_of(key));
         }
+        locks
+    }
+
+    /// The keys that [`Keyspace::mark_stable`] has marked for a GC epoch in one shard.
+    pub fn stable_keys(&self, lock: u32, gc_epoch: GcEpoch) -> Vec<ListedKey> {
+        self.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_epoch)
     }
 
     /// Drops the incarnations that all members have marked as causally stable.

@@ -18,7 +18,7 @@ pub struct ListedKey {
     pub(crate) hash: u64,
     /// An odd number is a hash of the tag of an expired deadline. An even one is 0, or a hash of
     /// the tombstones of an entry that stores no GC epochs.
-    check: u32,
+    pub(super) check: u32,
 }
 
 impl ListedKey {

@@ -146,7 +146,7 @@ impl Shard {
     /// expired at `now_ms`.
     pub(crate) fn retain_stable_deadlines(&mut self, key: KeyRef<'_>, me: Replica, now_ms: u64) {
         if self.stable_deadlines.count(key.hash) > 0 {
-            self.stable_deadlines.set(key.hash, &self.find_stable(key.hash, me, now_ms));
+            self.stable_deadlines.retain(key.hash, &self.find_stable(key.hash, me, now_ms));
         }
     }
 

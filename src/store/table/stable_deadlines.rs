@@ -1,10 +1,13 @@
 //! The deadlines whose expiry is causally stable, which means that all nodes know of it.
 //!
 //! Millions of keys may expire at once. So a shard keeps only hashes of the key and of the
-//! deadline's tag, and finds the tag itself in the entry.
+//! deadline's tag, and finds the tag itself in the entry. The collector finds them here, too, and
+//! needs no list of its own.
 
 use super::ListedKey;
 use headcount_base::Tag;
+use headcount_crdt::GcEpoch;
+use smallvec::SmallVec;
 use std::ops::Range;
 
 /// The stable deadlines of a shard, sorted.
@@ -12,16 +15,11 @@ use std::ops::Range;
 pub(crate) struct StableDeadlines(Vec<StableDeadline>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(C, packed(4))]
 struct StableDeadline {
     key: u64,
     tag: u32,
-}
-
-impl StableDeadline {
-    fn new(key: u64, tag: Tag) -> StableDeadline {
-        StableDeadline { key, tag: ListedKey::check_of(tag) }
-    }
+    /// A deadline is stored once for each GC epoch that has listed it.
+    gc_epoch: GcEpoch,
 }
 
 impl StableDeadlines {
@@ -32,29 +30,43 @@ impl StableDeadlines {
 
     /// The number of stable deadlines of the key with this hash.
     pub(crate) fn count(&self, key: u64) -> usize {
-        self.range(key).len()
+        self.0[self.range(key)].chunk_by(|one, next| one.tag == next.tag).count()
     }
 
     pub(crate) fn contains(&self, key: u64, tag: Tag) -> bool {
-        self.0.binary_search(&StableDeadline::new(key, tag)).is_ok()
+        self.0.binary_search_by_key(&(key, ListedKey::check_of(tag)), |it| (it.key, it.tag)).is_ok()
     }
 
-    /// Replaces the stable deadlines of a key.
-    pub(crate) fn set(&mut self, key: u64, tags: &[Tag]) {
-        let range = self.range(key);
-        let (start, len) = (range.start, self.0.len() - range.len() + tags.len());
-        if len > self.0.capacity() {
-            self.0.reserve_exact(tags.len() + len / 8);
+    pub(crate) fn add(&mut self, key: u64, tags: &[Tag], gc_epoch: GcEpoch) {
+        let Range { start, end } = self.range(key);
+        if self.0.len() + tags.len() > self.0.capacity() {
+            self.0.reserve_exact(tags.len() + self.0.len() / 8);
         }
-        self.0.splice(range, tags.iter().map(|tag| StableDeadline::new(key, *tag)));
-        self.0[start..start + tags.len()].sort_unstable();
-        if len <= self.0.capacity() / 4 {
+        let new = |tag: &Tag| StableDeadline { key, tag: ListedKey::check_of(*tag), gc_epoch };
+        self.0.splice(end..end, tags.iter().map(new));
+        self.0[start..end + tags.len()].sort_unstable();
+    }
+
+    /// Removes the stable deadlines of a key that have none of these tags.
+    pub(crate) fn retain(&mut self, key: u64, tags: &[Tag]) {
+        let mut kept: SmallVec<[u32; 4]> = tags.iter().copied().map(ListedKey::check_of).collect();
+        kept.sort_unstable();
+        self.0
+            .extract_if(self.range(key), |it| kept.binary_search(&it.tag).is_err())
+            .for_each(drop);
+        if self.0.len() <= self.0.capacity() / 4 {
             self.0.shrink_to_fit();
         }
     }
 
+    /// The deadlines that a GC epoch has listed, sorted.
+    pub(crate) fn listed_in(&self, db: u16, gc_epoch: GcEpoch) -> Vec<ListedKey> {
+        let listed = self.0.iter().filter(|it| it.gc_epoch == gc_epoch);
+        listed.map(|it| ListedKey { db, hash: it.key, check: it.tag }).collect()
+    }
+
     fn range(&self, key: u64) -> Range<usize> {
-        let start = self.0.partition_point(|it| { it.key } < key);
-        start..start + self.0[start..].iter().take_while(|it| { it.key } == key).count()
+        let start = self.0.partition_point(|it| it.key < key);
+        start..start + self.0[start..].iter().take_while(|it| it.key == key).count()
     }
 }

@@ -72,9 +72,7 @@ impl Snapshot {
                 self.saving = Some(saving);
                 return Stage::Saving;
             }
-            let states = self.add_states(saving.take());
-            let stable = saving.finish();
-            if !states || !stable.is_none_or(|record| self.add(record.kind, 1, record.payload)) {
+            if !self.add_states(saving.take()) {
                 return Stage::Over;
             }
             self.seen = progress.seen(keyspace);
@@ -111,7 +109,8 @@ impl Snapshot {
     }
 
     fn add_states(&mut self, states: StateBlock) -> bool {
-        states.count == 0 || self.add(STATES_BLOCK, states.count, states.bytes)
+        (states.count == 0 || self.add(STATES_BLOCK, states.count, states.bytes))
+            && states.stable.is_none_or(|record| self.add(record.kind, 1, record.payload))
     }
 
     fn add(&mut self, kind: u8, entries: u32, bytes: Vec<u8>) -> bool {
