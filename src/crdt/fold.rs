@@ -34,7 +34,7 @@ impl RetiredWriters {
         self.all.binary_search(&writer).is_ok()
     }
 
-    fn folds_cells_of(&self, writer: Replica) -> bool {
+    pub(crate) fn folds_cells_of(&self, writer: Replica) -> bool {
         writer.is_for_folds() || self.contains(writer) && !self.spared.contains(&writer)
     }
 }
@@ -54,12 +54,21 @@ pub enum FoldStep {
     Commit,
 }
 
+/// How much the node of one state had received of the writes that another state has of a writer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Received {
+    Nothing,
+    /// The node may have had any of them.
+    Some,
+    All,
+}
+
 /// A change that folding requires of a counter, field or score.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub enum FoldChange<'a> {
     Step(FoldStep, &'a Fold),
     /// Resets the cells that another state has folded. That state was read at this stamp.
-    Supersede(Stamp),
+    Supersede(Stamp, &'a dyn Fn(Replica) -> Received),
     /// The same, unless the cells have more than was folded, and for dots, too. This tells whether
     /// a state has anything new.
     SupersedeIfIncluded,
@@ -77,9 +86,9 @@ impl FoldChange<'_> {
         let change = match self {
             FoldChange::Step(FoldStep::Propose, fold) => fold.proposal(mine),
             FoldChange::Step(FoldStep::Commit, fold) => fold.commit(mine),
-            FoldChange::Supersede(read_at) => superseded(mine, other, read_at),
+            FoldChange::Supersede(read_at, received) => superseded(mine, other, read_at, received),
             FoldChange::SupersedeIfIncluded => {
-                let resets = superseded(mine, other, Stamp(u64::MAX));
+                let resets = superseded(mine, other, Stamp(u64::MAX), &|_| Received::Some);
                 resets.filter(|resets| {
                     weight(resets.iter().filter(|it| !is_proposed(mine, it.0)))
                         <= weight(committed(other))
@@ -98,13 +107,11 @@ impl Fold {
         [self.id & !1 | 2, self.id | 3].map(Replica::for_fold)
     }
 
-    /// The cells to be folded. A cell that cancels or restores increments has the node id and the
-    /// stamp of the cell that it corrects, and is folded with it.
+    /// The cells to be folded, with those that correct them.
     fn parts<'c, C: FoldCell>(&self, cells: &'c ReplicaMap<C>) -> Vec<(Replica, &'c C)> {
         let plain = live(cells).filter(|(by, it)| !it.has_reset() && !is_proposed(cells, *by));
         let (mut parts, mut others): (Vec<_>, Vec<_>) =
             plain.partition(|(by, _)| self.writers.folds_cells_of(*by));
-        let origin = |(by, cell): &(Replica, &C)| (by.node, cell.opened());
         others.retain(|other| parts.iter().any(|part| origin(part) == origin(other)));
         parts.append(&mut others);
         parts
@@ -162,17 +169,32 @@ pub(crate) fn has_commit<C: FoldCell>(cells: &ReplicaMap<C>) -> bool {
 }
 
 /// The cells of `older` that a sum of `newer` includes. A state from before a fold is recognised by
-/// its oldest retired cell, or by a smaller sum of the same stamp.
+/// its oldest retired cell, or by a smaller sum of the same stamp. If it has neither, only the
+/// cells count that the node of `newer` is known to have `received`.
 fn superseded<C: FoldCell>(
     older: &ReplicaMap<C>,
     newer: &ReplicaMap<C>,
     read_at: Stamp,
+    received: &dyn Fn(Replica) -> Received,
 ) -> Option<ReplicaMap<C>> {
-    let gone = || live(older).filter(|(by, it)| !has_live(newer, *by, *it));
-    let (_, sum) = committed(newer).find(|(_, sum)| {
+    let gone = || live(older).filter(|(by, it)| newer.get(*by).map(C::opened) != Some(it.opened()));
+    let recognised = committed(newer).find(|(_, sum)| {
         gone().any(|(_, it)| it.opened() == sum.opened() && it.weight() < sum.weight())
-    })?;
-    Some(resets(gone().filter(|(_, it)| (sum.opened()..=read_at).contains(&it.opened()))))
+    });
+    let (_, sum) =
+        recognised.or_else(|| committed(newer).find(|(by, _)| older.get(*by).is_none()))?;
+    let needed = if recognised.is_some() { Received::Some } else { Received::All };
+    let is_included = |(by, it): &(Replica, &C)| {
+        (sum.opened()..=read_at).contains(&it.opened())
+            && if by.is_for_folds() { recognised.is_some() } else { received(*by) >= needed }
+    };
+    let included: Vec<_> = gone().filter(is_included).map(|it| origin(&it)).collect();
+    Some(resets(gone().filter(|it| included.contains(&origin(it)))))
+}
+
+/// A cell that cancels or restores increments has the origin of the cell that it corrects.
+fn origin<C: FoldCell>((by, cell): &(Replica, &C)) -> (u32, Stamp) {
+    (by.node, cell.opened())
 }
 
 /// The reset of what a removed node has deleted of a sum that it does not know.

@@ -53,7 +53,7 @@ mod types;
 pub mod wire;
 
 pub(crate) use collection::Member;
-pub(crate) use collection::{Ages, Chunked, Packer, Series, Unpacker};
+pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
 pub use collection::{
     CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, FoldSearch, Index,
     MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered,
@@ -69,7 +69,7 @@ pub use delivered::{DeliveredWrites, MissingWrites};
 pub use due::{Due, Postponed};
 pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
-pub use fold::{Fold, FoldChange, FoldStep, RetiredWriters};
+pub use fold::{Fold, FoldChange, FoldStep, Received, RetiredWriters};
 pub use incarnation::Incarnation;
 pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};

@@ -19,9 +19,9 @@ pub use access::{
     SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
 };
 pub use changes::{
-    Baseline, CollectionId, CollectionStep, ConfirmedGarbage, DrainExtent, DrainTarget, Drained,
-    EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable, GarbageMeter, LargeKey, LoadPartition,
-    LoadedState, NameScan, NotMerged, OldNames, Readers, Undrained,
+    BackupState, Baseline, CollectionId, CollectionStep, ConfirmedGarbage, DrainExtent,
+    DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable, GarbageMeter,
+    LargeKey, LoadPartition, LoadedState, NameScan, NotMerged, OldNames, Readers, Undrained,
 };
 pub use forms::AtomicCounter;
 pub use forms::{AccessError, StringEncoding};

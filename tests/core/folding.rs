@@ -5,8 +5,8 @@ use headcount_crdt::{
     DeliveredWrites, Fold, FoldStep, Key, MemberDeadline, MissingWrites, RetiredWriters,
 };
 use headcount_store::{
-    ChangeHistory, DrainExtent, DrainTarget, FoldScan, KeyRef, Keys, Keyspace, Missing, Mode,
-    NotMerged,
+    BackupState, ChangeHistory, DrainExtent, DrainTarget, FoldScan, KeyRef, Keys, Keyspace,
+    Missing, Mode, NotMerged,
 };
 
 const NAME: &[u8] = b"k";
@@ -85,7 +85,9 @@ fn merge(
     backup: &(Key, u64),
     admitted: Result<(), ()>,
 ) -> Result<(), NotMerged<()>> {
-    run(store, NOW_MS, |keys, key| keys.merge(key, backup.clone(), &[], |_| admitted))
+    run(store, NOW_MS, |keys, key| {
+        keys.merge(key, BackupState::new(backup.0.clone(), backup.1), &[], |_| admitted)
+    })
 }
 
 #[test]

@@ -10,8 +10,8 @@ use headcount_replication::{
     JournalRecord, NotAdmitted, Now, ReplicaState, ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{
-    AccessError, ChangeHistory, Digest, End, KeyRef, Keyspace, LoadPartition, MemberDeadline,
-    Missing, Mode, NotMerged, Scope,
+    AccessError, BackupState, ChangeHistory, Digest, End, KeyRef, Keyspace, LoadPartition,
+    MemberDeadline, Missing, Mode, NotMerged, Scope,
 };
 
 const START_MS: u64 = 1_000_000;
@@ -423,7 +423,7 @@ fn what_was_collected_before_a_restart_stays_deleted() {
     let (key, collected) = (KeyRef::new(0, b"a"), again.engine.collected());
     let mut keys = again.keyspace.open(key, Mode::Exclusive, at(7_000).wall_ms);
     let admits = |upto| collected.admit(&kept.origin, upto, at(7_000));
-    let refused = keys.merge(key, (kept.state.clone(), kept.read_ms), &[], admits);
+    let refused = keys.merge(key, BackupState::new(kept.state.clone(), kept.read_ms), &[], admits);
     assert_eq!(refused, Err(NotMerged::NotAdmitted(NotAdmitted::Stale)));
 }
 

@@ -5,9 +5,10 @@ use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Collection, Dropped, Due, Field, GcEpoch, MemberDeadline, Score, Tombstones, Value, Write,
+    Collection, Dropped, Due, EntryId, Field, Fold, FoldStep, GcEpoch, MemberDeadline,
+    RetiredWriters, Score, Tombstones, Value, Write, put_fields,
 };
-use headcount_store::{KeyRef, Keys, Missing, Mode};
+use headcount_store::{FoldScan, KeyRef, Keys, Missing, Mode};
 use headcount_testkit::random::Random;
 use std::collections::VecDeque;
 
@@ -192,4 +193,69 @@ fn the_table_is_collected_at_once_and_so_is_it_by_a_replay() {
     assert!((0..record.len()).all(|len| read(&record[..len]).is_err()));
     replayed.drop_again(&read(&record).expect("a record"));
     assert!(record.len() < 50 && !replayed.has_member_tombstones() && replayed == state);
+}
+
+fn add_entry(mesh: &mut Mesh, node: usize) -> EntryId {
+    mesh.now_ms += 1;
+    on(mesh, node, |keys, key| {
+        let ids = keys.entry_ids();
+        let id = ids.next(EntryId::MIN, mesh.now_ms).expect("an id");
+        let body = put_fields([&b"field"[..], b"value"].into_iter());
+        keys.edit_stream(key, Missing::Create, |it| it.add_entry(id, &body, ids))
+            .expect("a stream");
+        id
+    })
+}
+
+fn entries(mesh: &Mesh, node: usize) -> Vec<EntryId> {
+    on(mesh, node, |keys, key| {
+        let Some(stream) = keys.stream(key).expect("a stream") else { return Vec::new() };
+        let ids: Vec<_> = stream.all().ids().collect();
+        let counted: u64 = mesh.nodes.iter().map(|it| stream.all().length_of(it.me())).sum();
+        assert_eq!([stream.length(), counted as usize], [ids.len(); 2]);
+        assert_eq!(stream.all().digest(), stream.all().digest_from_scratch());
+        ids
+    })
+}
+
+#[test]
+fn a_long_stream_keeps_exactly_the_unseen_entries() {
+    for seed in 0..20 {
+        let (mut mesh, mut random, mut expected) = (Mesh::new(), Random::new(seed, 1), Vec::new());
+        for _ in 0..600 {
+            let node = random.index(NODES);
+            match random.weighted(&[40, 1, 40, 40]) {
+                0 => expected
+                    .extend((0..random.pick(&[1, 5, 100])).map(|_| add_entry(&mut mesh, node))),
+                1 => {
+                    let seen = entries(&mesh, node);
+                    expected.retain(|id| seen.binary_search(id).is_err());
+                    on(&mesh, node, |keys, key| keys.delete(key));
+                }
+                2 => mesh.drain(node),
+                _ => mesh.deliver((node + 1 + random.index(2)) % NODES, node, usize::MAX),
+            }
+        }
+        mesh.spread();
+        (0..NODES).for_each(|node| assert_eq!(entries(&mesh, node), expected, "seed {seed}"));
+    }
+}
+
+#[test]
+fn a_concurrent_fold_does_not_bring_back_a_deleted_stream() {
+    let mut mesh = Mesh::new();
+    let ids = [1, 2].map(|node| add_entry(&mut mesh, node));
+    mesh.spread();
+    on(&mesh, 0, |keys, key| {
+        _ = keys.edit_stream(key, Missing::Skip, |it| it.delete(ids.into_iter(), false))
+    });
+    (0..3).for_each(|_| mesh.collect(&[true; NODES]));
+    let writers = RetiredWriters::new(mesh.nodes[1..].iter().map(|it| it.me()), Vec::new());
+    let (leader, fold) = (&mesh.nodes[0], Fold { writers, id: 0 });
+    let foldable = &FoldScan::default().step(leader, &fold, usize::MAX, mesh.now_ms)[0];
+    leader.fold(foldable, FoldStep::Commit, &fold, mesh.now_ms);
+    assert!(on(&mesh, 1, |keys, key| keys.delete(key)));
+    mesh.spread();
+    (0..NODES)
+        .for_each(|node| assert_eq!(on(&mesh, node, |keys, key| keys.exists(key)), Ok(false)));
 }

@@ -15,6 +15,7 @@ mod folding;
 mod forwarded_writes;
 mod hand_over;
 mod journal;
+mod large_copies;
 mod large_deletions;
 mod laws;
 mod limit_convergence;

@@ -4,8 +4,9 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, run, settings};
-use headcount_replication::{NotAdmitted, Payload, ReplicationSettings};
-use headcount_store::{Deadline, KeyRef, Mode, NotMerged};
+use headcount_crdt::{Fold, FoldStep, RetiredWriters};
+use headcount_replication::{Loss, NotAdmitted, Payload, ReplicationSettings};
+use headcount_store::{BackupState, Deadline, FoldScan, KeyRef, Mode, NotMerged};
 
 const STALE: Result<(), NotMerged<NotAdmitted>> = Err(NotMerged::NotAdmitted(NotAdmitted::Stale));
 const UNKNOWN: Result<(), NotMerged<NotAdmitted>> =
@@ -28,9 +29,7 @@ fn merge(
 ) -> Result<(), NotMerged<NotAdmitted>> {
     let (key, collected) = (KeyRef::new(0, name), node.engine.collected());
     let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-    keys.merge(key, (payload.state.clone(), payload.read_ms), &collected.writers(false), |upto| {
-        collected.admit(&payload.origin, upto, at(ms))
-    })
+    collected.merge(&mut keys, key, payload.clone(), Loss::Unstated, at(ms))
 }
 
 fn count_times(node: &Node, name: &[u8], times: u64, ms: u64) {
@@ -279,7 +278,8 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let key = KeyRef::new(0, b"k");
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
     keys.set_string(key, b"7", Deadline::Clear);
-    let merged = keys.merge(key, (payload.state, payload.read_ms), &[], |_| Ok::<(), ()>(()));
+    let merged = keys
+        .merge(key, BackupState::new(payload.state, payload.read_ms), &[], |_| Ok::<(), ()>(()));
     assert_eq!(merged, Err(NotMerged::NoTombstones));
 }
 
@@ -330,4 +330,44 @@ fn what_a_node_has_brought_back_is_not_taken_from_its_backup_too() {
         assert_eq!(merge(node, b"k", &payload, 14_000), Ok(()), "it changes nothing");
         assert_eq!(node.value(b"k", 14_000), "8");
     }
+}
+
+/// Two nodes count 1 and 100 before they meet. Returns a backup of the second from that time, one
+/// with both counts, and one with their sum.
+fn backups_around_a_fold() -> [Payload; 3] {
+    let mut nodes = [7, 8].map(|node| Node::new(node, node, WINDOW_BYTES));
+    let writers = RetiredWriters::new(nodes.iter().map(|it| it.keyspace.me()), Vec::new());
+    count_times(&nodes[0], b"k", 1, 5);
+    count_times(&nodes[1], b"k", 100, 20);
+    nodes.iter_mut().for_each(|node| node.tick(30));
+    let (apart, mut mesh) = (dump(&mut nodes[1], b"k", 30), Mesh::default());
+    nodes.into_iter().for_each(|node| mesh.join(node, 100));
+    mesh.run(100..3_000);
+    let (met, fold) = (dump(&mut mesh.nodes[0], b"k", 3_000), Fold { writers, id: 0 });
+    let (store, now_ms) = (&mesh.nodes[0].keyspace, at(3_000).wall_ms);
+    let foldable = &FoldScan::default().step(store, &fold, usize::MAX, now_ms)[0];
+    [FoldStep::Propose, FoldStep::Commit]
+        .into_iter()
+        .for_each(|step| store.fold(foldable, step, &fold, now_ms));
+    mesh.run(3_000..9_000);
+    [apart, met, dump(&mut mesh.nodes[0], b"k", 9_000)]
+}
+
+#[test]
+fn a_backup_without_the_oldest_cell_of_a_sum_counts_once() {
+    let [apart, _, folded] = &backups_around_a_fold();
+    for backups in [[apart, folded], [folded, apart]] {
+        let mesh = mesh(2);
+        assert_eq!(backups.map(|it| merge(&mesh.nodes[0], b"k", it, 10_000)), [Ok(()); 2]);
+        assert_eq!(mesh.nodes[0].value(b"k", 10_000), "101");
+    }
+}
+
+#[test]
+fn a_sum_replaces_no_counts_of_another_cluster() {
+    let ([_, met, folded], mesh) = (&backups_around_a_fold(), mesh(2));
+    count_times(&mesh.nodes[0], b"k", 20, 2_000);
+    let backups = [met, folded, &of_a_lost_node(b"k", 5), folded];
+    assert_eq!(backups.map(|it| merge(&mesh.nodes[0], b"k", it, 10_000)), [Ok(()); 4]);
+    assert_eq!(mesh.nodes[0].value(b"k", 10_000), "126");
 }

@@ -45,6 +45,10 @@ fn a_batch_takes_a_small_multiple_of_its_bytes() {
     }
     let batch = many_members();
     assert!(taken(&batch) < most(&batch));
+    // A peer merges a long delta without keeping its members decoded.
+    let before = used_bytes();
+    let _state = Decoder::new(&batch).and_then(|mut it| it.state()).expect("a set");
+    assert!(used_bytes() < before + SLACK_BYTES);
 }
 
 fn many_members() -> Vec<u8> {

@@ -4,6 +4,7 @@
 mod billing;
 mod costs;
 mod counts;
+mod feeds;
 mod voters;
 
 use crate::life::clock::Clock;

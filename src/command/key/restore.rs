@@ -233,26 +233,15 @@ fn merge_payload(
 ) -> Result<(), CommandError> {
     let key = call.key(1);
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
-    let has_lost = engine.collected.has_lost(&payload, loss);
-    let Payload { origin, state, read_ms } = payload;
     let limit_ms = call.node.config().cluster_clocks.max_stamp_ahead_ms;
     let here_ms = call.now_ms().max(call.node.keyspace.last_stamp().ms());
-    let ahead_ms = state.max_stamp().ms().saturating_sub(here_ms);
+    let ahead_ms = payload.state.max_stamp().ms().saturating_sub(here_ms);
     if ahead_ms > limit_ms.into() {
         return Err(CommandError::text(format!(
             "ERR the payload is {ahead_ms} ms ahead of this node's clock, more than cluster-max-stamp-ahead allows"
         )));
     }
-    let now = engine.now();
-    let writers = engine.collected.writers(has_lost);
-    let admits = |upto| {
-        if has_lost {
-            engine.collected.admit_after_loss(&origin, now);
-            return Ok(());
-        }
-        engine.collected.admit(&origin, upto, now)
-    };
-    call.keys.merge(key, (state, read_ms), &writers, admits).map_err(|why| match why {
+    engine.collected.merge(call.keys, key, payload, loss, engine.now()).map_err(|why| match why {
         NotMerged::NoTombstones => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,
         NotMerged::Ahead(Replica { node, .. }) => CommandError::text(format!(

@@ -1,6 +1,7 @@
 //! A decoded delta or state of a collection: a list of members, which is merged without building a
 //! [`Collection`] of them.
 
+use super::encoded_members::EncodedMembers;
 use super::member::Member;
 use super::tracking::{DeltaTracking, DotRange};
 use super::wire::CollectionHead;
@@ -20,6 +21,8 @@ pub struct CollectionDelta<'a, V> {
     pub(super) dot_range: Option<DotRange>,
     /// Live members and tombstones, each name once.
     pub(super) members: Vec<(&'a [u8], Member<V>)>,
+    /// Replaces `members` in a long delta.
+    pub(super) encoded: Option<Box<EncodedMembers<'a>>>,
 }
 
 /// The result of merging a delta in place.
@@ -52,26 +55,35 @@ impl<V: Value> CollectionDelta<'_, V> {
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &[u8]> {
-        self.members.iter().map(|(name, _)| *name)
+        let encoded = self.encoded.iter().flat_map(|it| it.iter::<V>().map(|(name, _)| name));
+        self.members.iter().map(|(name, _)| *name).chain(encoded)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.encoded.as_ref().map_or(self.members.len(), |encoded| encoded.len)
     }
 
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
-        self.members.iter().any(|(_, member)| member.deadline_ms().is_some_and(|at| at <= now_ms))
+        let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
+        self.members.iter().any(|(_, member)| is_past(member.deadline_ms()))
+            || self.encoded.as_ref().is_some_and(|it| is_past(it.first_deadline_ms))
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {
         let members = self.members.iter().map(|(_, member)| member.max_stamp());
         let context = [self.reset_vector.max_stamp(), self.seen.max_stamp()];
-        members.chain(context).fold(self.created, Stamp::max)
+        let encoded = self.encoded.as_ref().map_or(Stamp::NEVER, |it| it.max_stamp);
+        members.chain(context).fold(self.created.max(encoded), Stamp::max)
     }
 
     pub(crate) fn into_collection(self) -> Collection<V> {
-        let CollectionDelta { created, reset_vector, seen, dot_range, members } = self;
+        let CollectionDelta { created, reset_vector, seen, dot_range, members, encoded } = self;
         let mut all = Collection { created, reset_vector, ..Collection::default() };
         let mut context = DeltaTracking::default();
         (context.seen, context.dot_range) = (seen, dot_range);
         all.tracking = Some(Box::new(context));
         members.into_iter().for_each(|(name, member)| all.put(name, member));
+        encoded.inspect(|it| it.iter().for_each(|(name, member)| all.put(name, member)));
         all
     }
 
@@ -81,7 +93,7 @@ impl<V: Value> CollectionDelta<'_, V> {
             reset_vector: Some(&self.reset_vector),
             seen: Some(&self.seen),
             dot_range: self.dot_range,
-            members: self.members.len(),
+            members: self.len(),
         }
     }
 }
@@ -108,7 +120,13 @@ impl<V: Value> Compact<V> {
         let live = |full: &Collection<V>| has_peers.then(|| (full.created, full.digest()));
         let before = live(full);
         let members = || delta.members.iter().map(|(name, it)| (Left(*name), Cow::Borrowed(it)));
-        let is_contiguous = full.merge_parts(&delta.head(), members, tombstones);
+        let is_contiguous = match &delta.encoded {
+            None => full.merge_parts(&delta.head(), members, tombstones),
+            Some(encoded) => {
+                let members = || encoded.iter().map(|(name, it)| (Left(name), Cow::Owned(it)));
+                full.merge_parts(&delta.head(), members, tombstones)
+            }
+        };
         has_changed |= before.is_none() || live(full) != before;
         let needs_forwarding = has_peers && full.needs_forwarding();
         self.shrink();

@@ -5,6 +5,7 @@
 //! members that are not in the delta.
 
 use super::dots::Dot;
+use super::encoded_members::LONG_DELTA;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
 use super::renewal::UnsentResets;
@@ -89,18 +90,29 @@ impl<V: Value> Collection<V> {
         else {
             return self.encode(out);
         };
-        let changed = names.iter().filter_map(|name| self.find_entry(Left(name)));
+        // Most members of a long delta are looked up twice, so that they need not be copied.
+        let (first, rest) = names.split_at(names.len().min(LONG_DELTA));
+        let changed = first.iter().filter_map(|name| self.find_entry(Left(name)));
         let changed: SmallVec<[_; 1]> = changed.collect();
+        let rest = || rest.iter().filter_map(|name| self.find_entry(Left(name)));
         let range = tracking.next_dot_range();
         let dot_range = Some(range);
         let (created, reset_vector) =
             (self.created, self.sends_reset_vector().then_some(&self.reset_vector));
-        CollectionHead { created, reset_vector, seen: None, dot_range, members: changed.len() }
-            .encode(out);
-        for (name, member) in &changed {
+        CollectionHead {
+            created,
+            reset_vector,
+            seen: None,
+            dot_range,
+            members: changed.len() + rest().count(),
+        }
+        .encode(out);
+        let mut encode = |name: &[u8], member: &Member<V>| {
             let renewal = range.renewal_of(member, &tracking.resets);
             encode_member(out, name, renewal.as_ref().unwrap_or(member));
-        }
+        };
+        changed.iter().for_each(|(name, member)| encode(name, member));
+        rest().for_each(|(name, member)| encode(&name, &member));
     }
 
     /// Whether the delta that [`Collection::begin_delta`] has prepared is empty.

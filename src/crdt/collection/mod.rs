@@ -13,6 +13,7 @@ mod deleted_table;
 mod delta;
 mod dots;
 mod emptied;
+mod encoded_members;
 mod expiry;
 mod external;
 mod first_change;
@@ -49,7 +50,7 @@ pub(crate) use recreation::Ages;
 pub use retired::FoldSearch;
 pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 pub use sequence::{Ordered, Sequence};
-pub(crate) use series::Series;
+pub(crate) use series::{PartFold, Series};
 pub use value::{Index, Value};
 
 use super::{GcEpoch, ReplicaMap};

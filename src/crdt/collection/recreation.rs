@@ -275,6 +275,11 @@ impl<V: Value> Compact<V> {
             Compact::Packed(_) => theirs.is_recreated(),
             Compact::Full(full) => full.amendment(name, theirs, u64::MAX).is_some(),
         };
-        V::COUNTS && V::STAMPS_DEADLINES && delta.members.iter().any(may_need)
+        V::COUNTS
+            && V::STAMPS_DEADLINES
+            && match &delta.encoded {
+                None => delta.members.iter().any(may_need),
+                Some(encoded) => encoded.iter().any(|member| may_need(&member)),
+            }
     }
 }

@@ -9,7 +9,7 @@ use super::deleted_table::DeletedTable;
 use super::dots::Dot;
 use super::member::Member;
 use super::packed::MEMBERS_MAX;
-use super::{Collection, Value};
+use super::{Collection, Series, Value};
 use crate::{GcEpoch, ReplicaMap, Tombstones, Write};
 use headcount_base::{Name, Stamp, Tag};
 
@@ -46,6 +46,9 @@ impl<V: Value> Collection<V> {
     /// Removes all dots that the reset vector covers.
     pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
         let vector = self.reset_vector.clone();
+        if self.series.drop_covered(&mut self.index, &vector) {
+            self.tracking.iter_mut().for_each(|tracking| tracking.clear_digest());
+        }
         if V::IS_STREAM || self.members.may_have_covered(&vector) {
             if !V::IS_STREAM && self.len() > MEMBERS_MAX {
                 self.delete_table(&vector, gc_epoch);

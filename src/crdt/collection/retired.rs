@@ -4,7 +4,7 @@
 use super::dots::Dot;
 use super::member::Member;
 use super::packed::REPLICAS_MAX;
-use super::{Collection, Value};
+use super::{Collection, PartFold, Series, Value};
 use crate::{Fold, FoldChange, FoldStep, ReplicaMap, RetiredWriters, Tombstones};
 use headcount_base::{Name, Replica, Stamp};
 use std::collections::BTreeSet;
@@ -68,6 +68,9 @@ impl<V: Value> Collection<V> {
     /// Looks at about `count` members, from a cursor on.
     pub(super) fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
         let can_be_pruned = cursor == 0 && self.pruned_context(&fold.writers).is_some();
+        if V::IS_STREAM {
+            return FoldSearch { can_be_pruned, ..self.search_parts(&fold.writers, cursor, count) };
+        }
         // Resets in live members are collected only once no further ones follow for a while.
         if !V::STAMPS_DEADLINES || self.has_reset_parts() {
             return FoldSearch {
@@ -88,6 +91,37 @@ impl<V: Value> Collection<V> {
         FoldSearch { names, cursor, can_be_pruned, is_postponed: false }
     }
 
+    fn search_parts(&self, retired: &RetiredWriters, cursor: u64, count: usize) -> FoldSearch {
+        let (cursor, mut names) = self.members.scan(cursor, count);
+        names.retain(|name| V::Series::fold_of(self, name, retired).is_some());
+        let mut writers = self.tracking.iter().flat_map(|it| it.seen.tags()).map(|it| it.replica);
+        let is_postponed =
+            writers.any(|it| retired.contains(it) && V::Series::has_writer(self, it));
+        let names = names.into_iter().map(Name::from_slice).collect();
+        FoldSearch { names, cursor, is_postponed, can_be_pruned: false }
+    }
+
+    /// Folds a part of a stream. That adds no dot, so a concurrent deletion leaves nothing.
+    fn fold_part(
+        &mut self,
+        name: &[u8],
+        retired: &RetiredWriters,
+        tombstones: Tombstones,
+    ) -> Option<()> {
+        let PartFold { removed, sum } = V::Series::fold_of(self, name, retired)?;
+        let mut after = self.live_member(name)?.into_owned();
+        after.kill(|dot| removed.contains(&dot.replica));
+        self.merge_member(name, &after, tombstones.gc_epoch());
+        self.note_removed(name);
+        sum.into_iter().for_each(|(name, value)| self.correct(&name, value, tombstones));
+        Some(())
+    }
+
+    /// Whether the removal of a member that `writer` has added may not be confirmed yet.
+    pub(crate) fn awaits_collection(&self, name: &[u8], writer: Replica) -> bool {
+        self.reset_vector.get(writer).is_some() || self.tombstones.get(name).is_some()
+    }
+
     /// Takes a step of a fold in a member, and returns whether that has changed it.
     pub(super) fn fold_member(
         &mut self,
@@ -95,6 +129,10 @@ impl<V: Value> Collection<V> {
         (step, fold): (FoldStep, &Fold),
         tombstones: Tombstones,
     ) -> bool {
+        if V::IS_STREAM {
+            return step == FoldStep::Commit
+                && self.fold_part(name, &fold.writers, tombstones).is_some();
+        }
         let Some(after) = self.live_member(name).and_then(|it| it.folded(step, fold)) else {
             return false;
         };
@@ -125,13 +163,25 @@ impl<V: Value> Collection<V> {
     /// The causal context without the retired writers that it does not need; `None` if it has none.
     /// A deletion sends tombstones for the dots that the context does not cover.
     fn pruned_context(&self, retired: &RetiredWriters) -> Option<ReplicaMap<Stamp>> {
-        let is_small = self.len() + self.tombstones.len() <= PRUNED_MAX;
-        let seen = &self.tracking.as_ref().filter(|_| is_small && !V::IS_STREAM)?.seen;
+        let is_small = self.members.len() + self.tombstones.len() <= PRUNED_MAX;
+        let seen = &self.tracking.as_ref().filter(|_| is_small)?.seen;
         seen.iter().find(|(writer, _)| retired.contains(*writer))?;
         let mut writers = BTreeSet::<Replica>::new();
-        self.live().for_each(|(_, it)| writers.extend(it.dots().iter().map(|dot| dot.replica)));
+        let mut add = |it: &Member<V>| writers.extend(it.dots().iter().map(|dot| dot.replica));
+        self.members.iter().for_each(|it| add(&it.member()));
+        if V::IS_STREAM {
+            // In a stream, any dot beyond the context would count as a causal gap.
+            self.dead().for_each(|(_, it)| add(&it));
+            self.series
+                .partly_reset()
+                .iter()
+                .filter_map(|it| self.series.get(it))
+                .for_each(|it| add(&it));
+        } else if writers.len() > REPLICAS_MAX {
+            writers.clear();
+        }
         let is_kept =
-            |it| !retired.contains(it) || writers.len() <= REPLICAS_MAX && writers.contains(&it);
+            |it| !retired.contains(it) || writers.contains(&it) || V::Series::has_writer(self, it);
         let kept: ReplicaMap<Stamp> =
             seen.iter().filter(|(writer, _)| is_kept(*writer)).map(|(by, at)| (by, *at)).collect();
         (kept.len() < seen.len()).then_some(kept)
@@ -143,7 +193,11 @@ impl<V: Value> Collection<V> {
         else {
             return;
         };
-        (tracking.seen, tracking.latest_dots) = (seen, None);
+        V::Series::drop_writers(&mut self.index, &|it| {
+            retired.contains(it) && seen.get(it).is_none()
+        });
+        tracking.seen = seen;
+        tracking.latest_dots.iter_mut().for_each(|dots| dots.retain(|it, _| !retired.contains(it)));
         // A table lists every writer that it has ever had.
         for (name, member) in self.members.drain() {
             self.members.put(self.members.location_for(&name), &name, member);

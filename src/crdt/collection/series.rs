@@ -8,9 +8,9 @@ use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
 use super::packed::table::{self, MemberRef};
 use super::{Collection, Value};
-use crate::Expiry;
+use crate::{Expiry, ReplicaMap, RetiredWriters};
 use either::Either::{self, Left, Right};
-use headcount_base::{Name, Tag};
+use headcount_base::{Name, Replica, Stamp, Tag};
 use std::borrow::Cow;
 use std::fmt::Debug;
 
@@ -57,9 +57,36 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
         Vec::new()
     }
 
+    /// Drops members that a reset vector covers, as far as that is possible without reading them.
+    /// Returns whether it has dropped any.
+    fn drop_covered(&mut self, _index: &mut V::Index, _vector: &ReplicaMap<Stamp>) -> bool {
+        false
+    }
+
+    /// Whether the series of a collection has members of a writer, or may have on another node.
+    fn has_writer(_of: &Collection<V>, _writer: Replica) -> bool {
+        false
+    }
+
+    /// Drops what is known of these writers, which have no members.
+    fn drop_writers(_index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
+
+    /// Returns what a fold changes for a member of the table that describes the series.
+    fn fold_of(_of: &Collection<V>, _name: &[u8], _: &RetiredWriters) -> Option<PartFold<V>> {
+        None
+    }
+
     fn heap_bytes(&self) -> usize {
         0
     }
+}
+
+/// The result of [`Series::fold_of`].
+pub struct PartFold<V> {
+    /// The writers whose dots are removed from the member.
+    pub(crate) removed: Vec<Replica>,
+    /// The member that takes over their counts, and the value to merge into it.
+    pub(crate) sum: Option<(Name, V)>,
 }
 
 /// The empty series, for types that keep all members in the table.

@@ -187,8 +187,13 @@ impl DeltaTracking {
 
     /// Clears the running sums after all members were removed.
     pub(crate) fn clear_sums(&mut self) {
-        self.digest = OnceLock::new();
+        self.clear_digest();
         self.clear_reset_parts();
+    }
+
+    /// Has the digest computed again when it is next needed.
+    pub(crate) fn clear_digest(&mut self) {
+        self.digest = OnceLock::new();
     }
 
     /// Clears the sums of the dead dots and reset values within live members, after all of these

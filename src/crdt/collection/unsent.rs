@@ -1,5 +1,6 @@
 //! The members of a collection that the next delta has to include.
 
+use super::encoded_members::LONG_DELTA;
 use headcount_base::Name;
 
 /// Members that this node has changed since the last delta.
@@ -7,7 +8,7 @@ use headcount_base::Name;
 pub(super) enum UnsentMembers {
     /// The names of the changed members, possibly with duplicates.
     Names(Vec<Name>),
-    /// There were more changes than members, so the next delta is the whole collection.
+    /// There were as many changes as members, so the next delta is the whole collection.
     All,
     /// The whole collection is being sent in parts. The members of the table from this cursor on
     /// are still unsent, and so are the named ones, which have changed meanwhile.
@@ -40,7 +41,8 @@ impl UnsentMembers {
         if names.last().is_some_and(|last| **last == *name) {
             return;
         }
-        if names.len() > known {
+        // A long list of all members would take as much memory as they do.
+        if names.len() > known || names.len() > LONG_DELTA && names.len() + 1 >= known {
             *self = UnsentMembers::All;
         } else {
             names.push(Name::from_slice(name));

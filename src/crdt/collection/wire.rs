@@ -1,6 +1,7 @@
 //! Binary encoding of collections, for peers and for the disk.
 
 use super::dots::{Dot, DotState, Dots, SEVERAL_DOTS};
+use super::encoded_members::{EncodedMembers, LONG_DELTA};
 use super::member::Member;
 use super::tracking::DotRange;
 use super::{Collection, CollectionDelta, Expiry, Value};
@@ -113,6 +114,11 @@ impl<'a, V: Value> CollectionDelta<'a, V> {
             delta.dot_range = Some(DotRange { replica, since, upto });
         }
         let count = from.reader().count(MEMBER_BYTES_MIN)?;
+        if count > LONG_DELTA
+            && let Some(members) = EncodedMembers::skip::<V>(from, count)?
+        {
+            return Ok(CollectionDelta { encoded: Some(members), ..delta });
+        }
         delta.members.reserve_exact(count.min(RESERVED_MAX));
         for _ in 0..count {
             delta.members.push((from.bytes()?, decode_member(from)?));

@@ -97,6 +97,9 @@ impl<V: Value> Collection<V> {
     pub fn reset(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
         let (members, former) = (self.members.drain(), self.tombstones.take_encoded());
+        if let Some(tracking) = &self.tracking {
+            self.series.drop_covered(&mut self.index, &tracking.seen);
+        }
         let series = std::mem::take(&mut self.series);
         self.expiry_queue.clear();
         self.index = V::Index::default();

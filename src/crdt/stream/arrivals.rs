@@ -66,6 +66,10 @@ impl Arrivals {
         self.notes.is_empty()
     }
 
+    pub(crate) fn has_notes_of(&self, writer: Replica) -> bool {
+        self.numbers.range((writer, EntryId::MIN)..=(writer, EntryId::MAX)).next().is_some()
+    }
+
     /// The highest id after which entries have arrived late.
     pub(crate) fn top(&self) -> EntryId {
         self.notes.back().map_or(EntryId::MIN, |late| late.after)

@@ -39,6 +39,8 @@ pub struct NodeLedger {
     /// Whether the node has seen concurrent additions, or has deleted entries while it lacked
     /// earlier ones.
     pub is_concurrent: bool,
+    /// Whether a fold has removed ledger writes from the stream.
+    pub is_folded: bool,
 }
 
 /// The join of the ledgers of all nodes.
@@ -101,8 +103,9 @@ impl NodeLedger {
         put_id(&mut body, self.ledger.max_deleted);
         put_varint(&mut body, self.ledger.deleted);
         let counts = [self.deleted_counted, self.added, self.total, self.is_concurrent.into()];
-        if counts != [0; 4] {
+        if counts != [0; 4] || self.is_folded {
             counts.into_iter().for_each(|count| put_varint(&mut body, count));
+            body.extend(self.is_folded.then_some(1));
         }
         body
     }
@@ -123,6 +126,7 @@ impl NodeLedger {
             added,
             total,
             is_concurrent: reader.varint()? != 0,
+            is_folded: reader.byte() == Ok(1),
         })
     }
 }
@@ -145,6 +149,17 @@ impl LedgerIndex {
     pub(super) fn remove(&mut self, name: &[u8]) {
         self.writes.retain(|known| *known.part != *name);
         self.joined.take();
+    }
+
+    /// Each write, after the name of its part and its writer.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (&Name, Replica, &NodeLedger)> {
+        self.writes.iter().map(|it| (&it.part, it.writer, &it.of_node))
+    }
+
+    /// The latest write to each part, unless it is this writer's.
+    pub(super) fn latest_besides(&self, writer: Replica) -> impl Iterator<Item = Ledger> {
+        let latest = self.writes.iter().filter(move |it| it.is_latest && it.writer != writer);
+        latest.map(|it| it.of_node.ledger)
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
@@ -207,6 +222,10 @@ impl Stream {
     /// The replicas whose ledgers count the entries which they add.
     pub fn counting_writers(&self) -> impl Iterator<Item = Replica> {
         self.ledgers().added.iter().map(|(writer, _)| writer)
+    }
+
+    pub(super) fn is_counting(&self, writer: Replica) -> bool {
+        self.ledgers().added.get(writer).is_some()
     }
 
     /// The counting writers, and those with a causal gap and without a ledger. Pages of entries

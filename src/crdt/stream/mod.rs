@@ -30,6 +30,7 @@ mod plain;
 mod reading;
 mod references;
 mod repeats;
+mod retired;
 mod token_index;
 mod validate;
 

@@ -19,7 +19,7 @@ pub(crate) struct WriterEntries {
     /// The number of its entries that are still in the stream.
     pub(crate) live: u64,
     /// The highest id of its entries that were deleted on this node.
-    deleted: EntryId,
+    pub(super) deleted: EntryId,
 }
 
 /// The state of a merge that is in progress.
@@ -121,6 +121,20 @@ impl StreamOrder {
             let deleted = |writer| self.writers.get(writer).map_or(EntryId::MIN, |it| it.deleted);
             self.arrivals.note(late, top, deleted, entries);
         }
+    }
+
+    /// Counts the entries of each writer, after some were dropped without being read.
+    pub(super) fn count_again(&mut self, entries: &StreamEntries) {
+        self.writers.values_mut().for_each(|added| added.live = 0);
+        for entry in entries.range(EntryId::MIN..=EntryId::MAX) {
+            self.writers.get_or_insert_with(entry.tag().replica, WriterEntries::default).live += 1;
+        }
+    }
+
+    pub(super) fn drop_writers(&mut self, is_gone: &dyn Fn(Replica) -> bool) {
+        self.writers.retain(|writer, added| {
+            added.live > 0 || !is_gone(writer) || self.arrivals.has_notes_of(writer)
+        });
     }
 
     fn note_change(&mut self, name: &[u8]) {

@@ -39,7 +39,7 @@ impl StreamPart {
     }
 
     /// The last write of each replica with its contents, latest first.
-    pub(super) fn writes(&self) -> impl Iterator<Item = (Tag, &[u8])> {
+    pub(super) fn writes(&self) -> impl DoubleEndedIterator<Item = (Tag, &[u8])> {
         self.writes.iter().map(|written| (written.tag, &*written.body))
     }
 

@@ -8,24 +8,21 @@ pub type PlainPart = (Vec<u8>, Vec<u8>, Option<u64>);
 
 impl Stream {
     /// The parts of the plain form, ordered by name.
-    pub fn plain_parts(&self) -> Vec<PlainPart> {
+    pub fn plain_parts(&self) -> impl Iterator<Item = PlainPart> {
         let ledger = PartName::Ledger { node: 0 };
         let is_kept = |name: &&[u8]| name.first() != Some(&(PartKind::Ledger as u8));
-        let mut parts: Vec<PlainPart> = Vec::with_capacity(self.len() + 1);
-        parts.extend(self.entries_in(EntryId::MIN..=EntryId::MAX).map(|entry| {
+        let entries = self.entries_in(EntryId::MIN..=EntryId::MAX).map(|entry| {
             let name = PartName::Entry(entry.id()).to_name();
             (name.to_vec(), entry.part().body().to_vec(), None)
-        }));
-        let body = self.plain_part(ledger).unwrap_or_default();
-        parts.push((ledger.to_name().to_vec(), body, None));
+        });
+        let ledger = (ledger.to_name().to_vec(), self.plain_part(ledger).unwrap_or_default(), None);
         let others = self.index().with_prefix(&[]).map(|name| &**name).filter(is_kept);
-        parts.extend(others.filter_map(|name| {
+        let others = others.filter_map(|name| {
             let body = self.plain_part(PartName::of(name)?)?;
             Some((name.to_vec(), body, self.deadline_ms(name).flatten()))
-        }));
+        });
         // A part whose writes are all removed has no contents.
-        parts.retain(|(_, body, _)| !body.is_empty());
-        parts
+        entries.chain([ledger]).chain(others).filter(|(_, body, _)| !body.is_empty())
     }
 
     /// The contents of a part in the plain form, or `None` if that form has no such part.

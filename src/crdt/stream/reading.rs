@@ -9,6 +9,7 @@ use super::{
 use crate::rank_tree::RankIter;
 use crate::{GcEpoch, Series};
 use headcount_base::{Name, Replica, Stamp, Tag};
+use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
@@ -106,21 +107,23 @@ impl Stream {
         // Each node writes everything that it knows to be delivered. So one part includes all
         // others, unless nodes have delivered concurrently.
         let mut has_all = true;
-        for (_, part) in self.parts(&PartName::prefix(PartKind::Progress, Some(name))) {
-            let Ok(of_node) = GroupProgress::of_body(part.body()) else { continue };
-            if of_node.since == progress.since {
-                let is_included = progress.delivered.includes(&of_node.delivered);
-                let includes = of_node.delivered.includes(&progress.delivered);
-                has_all = has_all && is_included || includes;
-                progress.delivered.merge(&of_node.delivered);
-                // The part that has read further provides the count, even if its count is unknown.
-                progress.read = match (is_included, includes) {
-                    (true, false) => progress.read,
-                    (false, true) => of_node.read,
-                    _ => of_node.read.max(progress.read),
-                };
-                progress.is_concurrent |= of_node.is_concurrent;
-            }
+        let prefix = PartName::prefix(PartKind::Progress, Some(name));
+        let parts =
+            self.parts(&prefix).filter_map(|(_, it)| GroupProgress::of_body(it.body()).ok());
+        let mut parts: SmallVec<[_; 4]> = parts.filter(|it| it.since == progress.since).collect();
+        self.omit_folded(&mut parts);
+        for of_node in parts {
+            let is_included = progress.delivered.includes(&of_node.delivered);
+            let includes = of_node.delivered.includes(&progress.delivered);
+            has_all = has_all && is_included || includes;
+            progress.delivered.merge(&of_node.delivered);
+            // The part that has read further provides the count, even if its count is unknown.
+            progress.read = match (is_included, includes) {
+                (true, false) => progress.read,
+                (false, true) => of_node.read,
+                _ => of_node.read.max(progress.read),
+            };
+            progress.is_concurrent |= of_node.is_concurrent;
         }
         progress.is_concurrent |= !has_all || self.has_concurrent_additions();
         Some(ConsumerGroup { stream: self, name, progress })

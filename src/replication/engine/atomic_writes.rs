@@ -45,7 +45,10 @@ impl ReplicationEngine {
         self.recent_merges.note(within, keys.collect());
         // Only a third node can see half of a command.
         let nodes = self.count_keepers();
-        if nodes > 2 && self.view.others().nth(1).is_some() {
+        if nodes > 2
+            && self.view.others().nth(1).is_some()
+            && self.outbound.atomic_writes().may_keep(bytes)
+        {
             let may_echo = !self.peers.capabilities().all_read(Capability::HeldBatches);
             let marked =
                 marked.map(|(state, hops)| to_marked(keyspace, state, hops, may_echo)).collect();

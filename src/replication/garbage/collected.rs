@@ -6,13 +6,14 @@
 //! cannot bring back what they deleted. The payload also carries an upper bound of its own
 //! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
 
+use super::merged_backups::MergedBackups;
 use super::survivors::{Loss, Survivors};
 use crate::caller::Now;
 use crate::wire::vector::{covers, join};
 use crate::wire::{Payload, PayloadOrigin, VersionVector, ViewEntry};
 use headcount_base::Replica;
 use headcount_crdt::GcEpoch;
-use headcount_store::MERGING_MS;
+use headcount_store::{BackupState, KeyRef, Keys, MERGING_MS, NotMerged};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -59,6 +60,7 @@ struct Inner {
     merged_ms: Option<u64>,
     /// Whether a payload from before the group lost its data was merged.
     has_restored: bool,
+    backups: MergedBackups,
 }
 
 impl Inner {
@@ -71,6 +73,36 @@ impl Inner {
 }
 
 impl GcRecord {
+    /// Merges a payload into a key that the caller has locked.
+    ///
+    /// # Errors
+    /// The payload was not merged, and nothing has changed.
+    pub fn merge(
+        &self,
+        keys: &mut Keys<'_>,
+        key: KeyRef<'_>,
+        payload: Payload,
+        loss: Loss,
+        now: Now,
+    ) -> Result<(), NotMerged<NotAdmitted>> {
+        let has_lost = self.has_lost(&payload, loss);
+        let Payload { origin, state, read_ms } = payload;
+        let backup = BackupState {
+            state,
+            read_ms,
+            received_there: &|writer| self.0.lock().backups.received_there(&origin, writer),
+            received_here: &|writer| self.0.lock().backups.received_here(&origin, read_ms, writer),
+        };
+        keys.merge(key, backup, &self.writers(has_lost), |upto| {
+            match has_lost {
+                true => self.admit_after_loss(&origin, now),
+                false => self.admit(&origin, upto, now)?,
+            }
+            self.0.lock().backups.note(&origin, read_ms);
+            Ok(())
+        })
+    }
+
     /// Whether this node's group has lost its data since the payload was written.
     pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
         self.0.lock().survivors.have_lost(payload, loss)
@@ -160,7 +192,8 @@ impl GcRecord {
 
     /// Moves the entries of all but the `active` replicas to histories, which `holds` may share.
     pub(crate) fn settle(&self, active: &[Replica], holds: &VersionVector) {
-        let Inner { floor, all, gc_epochs, .. } = &mut *self.0.lock();
+        let Inner { floor, all, gc_epochs, backups, .. } = &mut *self.0.lock();
+        backups.holds.clone_from(holds);
         for vector in [floor, all].into_iter().chain(gc_epochs.back_mut().map(|(_, may)| may)) {
             vector.settle(active);
             vector.share_history_of(holds);

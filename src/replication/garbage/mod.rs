@@ -5,6 +5,7 @@ mod closing;
 mod collected;
 mod collector;
 mod gc_epoch;
+mod merged_backups;
 mod survivors;
 
 pub use collected::{GcRecord, NotAdmitted};

@@ -28,6 +28,8 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 /// Memory limit for remembered atomic writes. Beyond it the oldest are discarded, and a peer may
 /// see only a part of a command.
 const BYTES_MAX: usize = 4 << 20;
+/// In memory, a key takes several times as much as in a frame.
+const EXPANSION: usize = 4;
 
 /// States that were merged atomically.
 #[derive(Debug)]
@@ -63,6 +65,11 @@ pub(crate) struct AtomicWrites {
 }
 
 impl AtomicWrites {
+    /// Whether the deltas of a frame of this many bytes may fit into the memory limit.
+    pub(crate) fn may_keep(&self, bytes: usize) -> bool {
+        bytes < BYTES_MAX / EXPANSION
+    }
+
     /// Records deltas that were merged atomically, from a frame of `bytes`. `within` is their upper
     /// bound, `follows` is what the whole group merges before them, and `nodes` is the number of
     /// nodes that they can have passed.
@@ -83,8 +90,7 @@ impl AtomicWrites {
         for Marked { key, .. } in deltas.iter().filter(|marked| marked.is_new) {
             *self.keys.entry(key.clone()).or_default() += 1;
         }
-        // In memory, a key takes several times as much as in a frame.
-        let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + 4 * bytes;
+        let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + EXPANSION * bytes;
         self.bytes += bytes;
         self.last += 1;
         self.writes.push_back(AtomicWrite { number: self.last, within, follows, deltas, bytes });

@@ -87,7 +87,16 @@ impl Keys<'_> {
     ) {
         self.vacate(key);
         // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_members(key, Missing::Create, fill);
+        self.fill(key, fill);
+    }
+
+    /// Lets `fill` add members to a key. Returns `None` if that has another type.
+    pub(super) fn fill<V: StoredType>(
+        &mut self,
+        key: KeyRef<'_>,
+        fill: impl FnOnce(&mut MembersEdit<'_, V>),
+    ) -> Option<()> {
+        self.edit_members(key, Missing::Create, fill).ok()?
     }
 
     /// Runs `edit` on a key of type `kind`, or on an empty collection that is then stored.

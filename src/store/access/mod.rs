@@ -23,6 +23,7 @@ mod external_names;
 mod flushing;
 mod hash;
 mod key_deadlines;
+mod large_copies;
 mod limit;
 mod list;
 mod list_view;

@@ -136,6 +136,6 @@ impl DataType for StreamPart {
 
     fn to_value(entry: &Entry, _me: Replica, now_ms: u64) -> Option<Value> {
         let stream = entry.members::<StreamPart>(now_ms).ok()??;
-        Some(Value::Stream(stream.all().plain_parts()))
+        Some(Value::Stream(stream.all().plain_parts().collect()))
     }
 }

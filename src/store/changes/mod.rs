@@ -29,4 +29,4 @@ pub use large_collections::{CollectionId, Extent, LargeKey};
 pub use load::{LoadPartition, LoadedState};
 pub use merge::Readers;
 pub use old_names::{NameScan, OldNames};
-pub use restore::NotMerged;
+pub use restore::{BackupState, NotMerged};

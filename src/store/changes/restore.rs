@@ -4,7 +4,26 @@ use crate::forms::State;
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{FoldChange, GcEpoch, Key, Tombstones};
+use headcount_crdt::{FoldChange, GcEpoch, Key, Received, Tombstones};
+
+/// The state of a key in a backup.
+pub struct BackupState<'a> {
+    pub state: Key,
+    /// The Unix time at which the state was read.
+    pub read_ms: u64,
+    /// How much the node of the backup had received of what this node has of a writer.
+    pub received_there: &'a dyn Fn(Replica) -> Received,
+    /// How much this node has received of what the backup has of a writer.
+    pub received_here: &'a dyn Fn(Replica) -> Received,
+}
+
+impl BackupState<'_> {
+    /// A state of whose node nothing is known.
+    pub fn new(state: Key, read_ms: u64) -> Self {
+        let unknown = &|_| Received::Some;
+        BackupState { state, read_ms, received_there: unknown, received_here: unknown }
+    }
+}
 
 /// Why a state was not merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +42,7 @@ impl Keys<'_> {
     /// Merges a state into a key, except for expired incarnations. This node then sends the whole
     /// result to its peers, like a write of its own. `admits` decides whether the state may be
     /// merged into a shard whose tombstones were collected up to the given GC epoch; the rule is in
-    /// docs/design/backup.md. `writers` are the other replicas that are writing at present, and
-    /// `read_ms` is the Unix time at which the state was read.
+    /// docs/design/backup.md. `writers` are the other replicas that are writing at present.
     ///
     /// # Errors
     /// The state was not merged, and nothing has changed. A state that is not admitted is an error
@@ -32,11 +50,12 @@ impl Keys<'_> {
     pub fn merge<E>(
         &mut self,
         key: KeyRef<'_>,
-        (mut theirs, read_ms): (Key, u64),
+        backup: BackupState<'_>,
         writers: &[Replica],
         admits: impl FnOnce(GcEpoch) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
+        let BackupState { state: mut theirs, read_ms, received_there, received_here } = backup;
         if !keyspace.history.keeps_invisible_entries() {
             return Err(NotMerged::NoTombstones);
         }
@@ -53,10 +72,11 @@ impl Keys<'_> {
             (Ok(()), None) => {
                 theirs.supersede_by(
                     &mine,
-                    FoldChange::Supersede(Stamp(u64::MAX)),
+                    FoldChange::Supersede(Stamp(u64::MAX), received_here),
                     Tombstones::KEEP,
                 );
-                self.merge_marked(key, &theirs, Stamp::at_ms(read_ms.min(now_ms)));
+                let read_at = Stamp::at_ms(read_ms.min(now_ms));
+                self.merge_marked(key, &theirs, FoldChange::Supersede(read_at, received_there));
                 Ok(())
             }
             (Ok(()), Some(writer)) => Err(NotMerged::Ahead(writer)),
@@ -68,7 +88,7 @@ impl Keys<'_> {
     }
 
     /// Merges a state that was admitted, and marks the whole key to be sent to peers.
-    fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key, read_at: Stamp) {
+    fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key, supersede: FoldChange<'_>) {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let is_new = self.shard_mut(key).find(key.hash, key.name).is_none();
         if is_new {
@@ -79,9 +99,11 @@ impl Keys<'_> {
         keyspace.history.note_merged_backup(now_ms);
         let stable = self.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
         self.change(key, |entry, write| {
+            let mut mine = entry.take_key(keyspace.me());
+            mine.supersede_by(theirs, supersede, write.tombstones);
+            entry.set_key(mine, keyspace.me(), now_ms);
             keyspace.merge_entry(entry, theirs, &stable, super::Readers::Possible, now_ms);
             let mut whole = entry.take_key(keyspace.me());
-            whole.supersede_by(theirs, FoldChange::Supersede(read_at), write.tombstones);
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
         });

@@ -222,6 +222,9 @@ impl<'k> Keys<'k> {
     /// `from` does not exist. The copy is a new write of this node, because counts of other
     /// replicas must not move between keys.
     pub fn copy(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
+        if self.copy_large(from, to).is_some() {
+            return true;
+        }
         let value_snapshot = self.value_snapshot(from);
         value_snapshot.as_ref().inspect(|value_snapshot| self.put(to, value_snapshot)).is_some()
     }

@@ -3,12 +3,14 @@
 //! All nodes increment. One node bills each count, by reading and deleting it in one step.
 
 use super::counts::{Count, SHAPES, Verb};
-use super::{start, wait, wait_for_all};
+use super::{feeds, start, wait, wait_for_all};
 use crate::life::cluster::{Conditions, SimulatedCluster};
 use crate::seeds::seeds;
 use headcount_base::planted::{self, Bug};
+use headcount_crdt::EntryId;
 use headcount_testkit::life::{Cluster, Fault, NODES};
 use headcount_testkit::random::Random;
+use std::collections::BTreeMap;
 
 const COUNTS: usize = 120;
 
@@ -18,6 +20,8 @@ struct Run {
     unbilled: [i64; COUNTS],
     /// The faults and the requests, each of the latter with the number of its count.
     log: Vec<(Option<usize>, String)>,
+    /// For each stream, how often each of its entries was delivered.
+    deliveries: Vec<BTreeMap<EntryId, u32>>,
 }
 
 fn count(number: usize) -> Count {
@@ -30,7 +34,7 @@ impl Run {
         let most_ms = random.pick(&[5, 100, 300]);
         let delays_ms = std::array::from_fn(|_| std::array::from_fn(|_| random.below(most_ms)));
         let cluster = start(Conditions { seed, delays_ms, ..Conditions::default() });
-        Run { cluster, random, unbilled: [0; COUNTS], log: Vec::new() }
+        Run { cluster, random, unbilled: [0; COUNTS], log: Vec::new(), deliveries: Vec::new() }
     }
 
     fn finish(mut self) -> Result<(), String> {
@@ -40,6 +44,7 @@ impl Run {
             self.serve(10_000)?;
         }
         wait(&mut self.cluster, 60_000);
+        self.check_feeds()?;
         for (number, node) in (0..COUNTS).flat_map(|it| (0..NODES).map(move |node| (it, node))) {
             if self.request(number, node, Verb::Read)? != self.unbilled[number] {
                 return Err(self.explain(number, node));
@@ -107,7 +112,47 @@ impl Run {
             if number < COUNTS {
                 self.request(number, number % NODES, Verb::Delete)?;
             }
+            (0..self.deliveries.len()).for_each(|feed| self.use_feed(feed));
             wait(&mut self.cluster, 200);
+        }
+        Ok(())
+    }
+
+    fn use_feed(&mut self, feed: usize) {
+        match self.random.index(4 * NODES) {
+            node @ ..NODES => {
+                let added = self.cluster.with_key(node, &format!("feed:{feed}"), feeds::add);
+                self.deliveries[feed].extend(added.map(|id| (id, 0)));
+            }
+            NODES => self.consume(feed, feed % NODES),
+            _ => {}
+        }
+    }
+
+    fn consume(&mut self, feed: usize, node: usize) {
+        let read = self.cluster.with_key(node, &format!("feed:{feed}"), |keys, key| {
+            feeds::consume(keys, key, feed * feed)
+        });
+        read.into_iter()
+            .flatten()
+            .for_each(|id| *self.deliveries[feed].entry(id).or_default() += 1);
+    }
+
+    fn check_feeds(&mut self) -> Result<(), String> {
+        for (feed, node) in
+            (0..self.deliveries.len()).flat_map(|it| (0..NODES).map(move |node| (it, node)))
+        {
+            self.consume(feed, node);
+            wait(&mut self.cluster, 10_000);
+            let all = &self.deliveries[feed];
+            let expected = all.keys().last().map(|last| (all.len() as u64, *last));
+            let totals = self.cluster.with_key(node, &format!("feed:{feed}"), feeds::totals);
+            let wrong: Vec<_> = all.iter().filter(|(_, times)| **times != 1).collect();
+            if totals != expected || !wrong.is_empty() {
+                return Err(format!(
+                    "feed {feed} on node {node} has {totals:?} for {expected:?}, and has delivered {wrong:?}"
+                ));
+            }
         }
         Ok(())
     }
@@ -147,12 +192,21 @@ fn wait_while_loading(cluster: &mut SimulatedCluster, node: usize) {
     }
 }
 
-#[test]
-fn each_increment_is_billed_once() {
-    let failure =
-        |seed| Run::new(seed).finish().err().map(|it| format!("HEADCOUNT_SEED={seed}: {it}"));
+fn check_seeds(feeds: usize) {
+    let run = |seed| Run { deliveries: vec![BTreeMap::new(); feeds], ..Run::new(seed) };
+    let failure = |seed| run(seed).finish().err().map(|it| format!("HEADCOUNT_SEED={seed}: {it}"));
     let failures: Vec<String> = seeds(12).filter_map(failure).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn each_increment_is_billed_once() {
+    check_seeds(0);
+}
+
+#[test]
+fn each_entry_of_a_stream_is_counted_and_delivered_once() {
+    check_seeds(6);
 }
 
 /// In this schedule a node is removed twice, and a cell of it is folded in between.

@@ -1,7 +1,7 @@
 //! After a thousand restarts and replacements, memory and bytes are at most twice what they were.
 
 use super::counts::{Count, SHAPES, Shape, Verb};
-use super::{start, wait, wait_for_all};
+use super::{feeds, start, wait, wait_for_all};
 use crate::life::cluster::{Conditions, SimulatedCluster};
 use headcount_store::{End, KeyRef, Keys, MemberDeadline, Missing};
 use headcount_testkit::life::{Cluster, Fault, NODES};
@@ -16,12 +16,13 @@ enum Workload {
     Profiles,
     LastSeen,
     Queues,
+    Feeds,
 }
 
 impl Workload {
     fn all() -> impl Iterator<Item = Workload> {
-        use Workload::{Counts, Heartbeats, LastSeen, Profiles, Queues};
-        SHAPES.into_iter().map(Counts).chain([Heartbeats, Profiles, LastSeen, Queues])
+        use Workload::{Counts, Feeds, Heartbeats, LastSeen, Profiles, Queues};
+        SHAPES.into_iter().map(Counts).chain([Heartbeats, Profiles, LastSeen, Queues, Feeds])
     }
 
     fn key(self, number: usize) -> String {
@@ -56,6 +57,11 @@ impl Workload {
                 keys.edit_hash(key, new, |it| _ = it.set(name, b"value", MemberDeadline::Set(None)))
             }
             Workload::LastSeen => keys.edit_sorted(key, new, |it| it.write(name, now_ms as f64)),
+            Workload::Feeds => {
+                feeds::add(keys, key);
+                feeds::consume(keys, key, 5);
+                return;
+            }
             _ => keys.edit_list(key, new, |it| {
                 it.push(End::Right, b"a task");
                 if it.len() > 5 {

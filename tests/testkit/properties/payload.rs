@@ -3,7 +3,9 @@
 
 use headcount_base::Replica;
 use headcount_replication::{Payload, PayloadError};
-use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode};
+use headcount_store::{
+    BackupState, ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode,
+};
 
 const NOW_MS: u64 = 1_700_000_000_000;
 
@@ -41,7 +43,9 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
     let merge = || {
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
         let merged =
-            keys.merge(key, (payload.state.clone(), payload.read_ms), &[], |_| Ok::<(), ()>(()));
+            keys.merge(key, BackupState::new(payload.state.clone(), payload.read_ms), &[], |_| {
+                Ok::<(), ()>(())
+            });
         drop(keys);
         keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
         (merged.is_ok(), keyspace.root(0))

@@ -17,7 +17,7 @@ impl<V: Value> Packed<V> {
         has_changed: &mut bool,
     ) -> Option<()> {
         // The full form records the causal gaps of a stream, and the order of arrival.
-        if V::IS_STREAM || !delta.reset_vector.is_empty() || delta.members.len() > V::PACKED_MAX {
+        if V::IS_STREAM || !delta.reset_vector.is_empty() || delta.len() > V::PACKED_MAX {
             return None;
         }
         if self.block.is_empty() {

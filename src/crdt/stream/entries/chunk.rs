@@ -25,6 +25,8 @@ pub(crate) struct EntryChunk {
     /// The id and stamp to which the first record is relative.
     before: EntryAnchor,
     last: EntryAnchor,
+    /// No entry has a later stamp.
+    pub(super) latest: Stamp,
     /// The offset after the record that was last inserted before others, and that record's id and
     /// stamp. The late entries of a batch come in order, so the search for the next begins there.
     inserted: Option<(usize, EntryAnchor)>,
@@ -109,6 +111,7 @@ impl EntryChunk {
         body: Option<&[u8]>,
         writers: &[Replica],
     ) {
+        self.latest = self.latest.max(stamp);
         let names = &self.bytes[..self.names];
         let values = body.and_then(|body| body::values(names, body));
         let contents = match (&values, body) {
@@ -149,7 +152,7 @@ impl EntryChunk {
         let first = records.next();
         first.iter().for_each(|first| first.put(&mut right.bytes, right.before, writers));
         right.bytes.extend_from_slice(records.rest);
-        (right.len, right.last) = (self.len - left, self.last);
+        (right.len, right.last, right.latest) = (self.len - left, self.last, self.latest);
         let first = first.map_or(self.last.id, |first| first.id);
         self.bytes.truncate(end);
         self.inserted = None;

@@ -14,13 +14,13 @@ pub use chunk::ChunkSize;
 pub(crate) use range::EntryRange;
 pub use range::StreamEntry;
 
-use super::{EntryId, PartKind, PartName, StreamPart};
-use crate::{Member, Series};
+use super::{EntryId, PartKind, PartName, Stream, StreamOrder, StreamPart};
+use crate::{Member, PartFold, ReplicaMap, RetiredWriters, Series};
 use chunk::EntryChunk;
 use either::{Left, Right};
-use headcount_base::{Name, Replica, Tag};
-use std::collections::BTreeMap;
+use headcount_base::{Name, Replica, Stamp, Tag};
 use std::collections::btree_map::OccupiedEntry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use writers::Writers;
 
@@ -122,6 +122,28 @@ impl StreamEntries {
         self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
     }
 
+    /// The keys of the chunks that have to be read when a reset vector is applied. They include the
+    /// last covered one of each writer, from which the index learns the highest deleted id.
+    fn chunks_to_read(&self, vector: &ReplicaMap<Stamp>) -> BTreeSet<EntryId> {
+        let mut found: BTreeSet<_> =
+            self.out_of_line.keys().map(|id| key_of(&self.chunks, *id)).collect();
+        for writer in self.writers.all() {
+            let own = self.writers.chunks_of(*writer);
+            let bounds =
+                own.map_or(Some((&EntryId::MIN, &EntryId::MAX)), |it| it.first().zip(it.last()));
+            let Some((first, last)) = bounds else { continue };
+            let (upto, mut has_covered) = (vector.get(*writer).copied(), false);
+            for (key, chunk) in self.chunks.range(first..=last).rev() {
+                let is_covered = upto >= Some(chunk.latest);
+                if !(is_covered && has_covered) && own.is_none_or(|own| own.contains(key)) {
+                    has_covered |= is_covered;
+                    found.insert(*key);
+                }
+            }
+        }
+        found
+    }
+
     /// Puts an entry into its chunk. `body` is `None` if the entry is stored out of line.
     fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
         let writer = self.writers.index_of(tag.replica, self.chunks.keys().copied());
@@ -215,6 +237,34 @@ impl Series<StreamPart> for StreamEntries {
 
     fn partly_reset(&self) -> Vec<Name> {
         self.out_of_line.keys().map(|id| PartName::Entry(*id).to_name()).collect()
+    }
+
+    fn drop_covered(&mut self, index: &mut StreamOrder, vector: &ReplicaMap<Stamp>) -> bool {
+        let kept = self.chunks_to_read(vector);
+        if 2 * kept.len() >= self.chunks.len() {
+            return false;
+        }
+        self.chunks = kept.iter().filter_map(|key| self.chunks.remove_entry(key)).collect();
+        self.len = self.chunks.values().map(EntryChunk::len).sum();
+        self.writers.retain_chunks(&kept);
+        index.count_again(self);
+        true
+    }
+
+    fn has_writer(stream: &Stream, writer: Replica) -> bool {
+        stream.has_entries_of(writer)
+    }
+
+    fn drop_writers(index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
+        index.drop_writers(is_gone);
+    }
+
+    fn fold_of(
+        stream: &Stream,
+        name: &[u8],
+        retired: &RetiredWriters,
+    ) -> Option<PartFold<StreamPart>> {
+        stream.fold_of(name, retired)
     }
 
     /// Estimates the size of all chunks from a sample of the first ones.

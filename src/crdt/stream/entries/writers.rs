@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Writers {
-    /// The records refer to their writers by the index in this list.
+    /// The records refer to their writers by the index in this list. A new writer takes the index
+    /// of one that has no chunks left.
     all: Vec<Replica>,
     /// For each writer, the keys of the chunks that may have entries of it. Empty as long as there
     /// is only one writer.
@@ -26,6 +27,10 @@ impl Writers {
         chunks: impl Iterator<Item = EntryId>,
     ) -> usize {
         self.all.iter().rposition(|known| *known == writer).unwrap_or_else(|| {
+            if let Some(free) = self.chunks.iter().position(BTreeSet::is_empty) {
+                self.all[free] = writer;
+                return free;
+            }
             self.all.push(writer);
             match self.all.len() {
                 1 => {}
@@ -61,6 +66,11 @@ impl Writers {
     /// Records that no chunk has this key any more.
     pub(crate) fn note_removal(&mut self, chunk: EntryId) {
         self.chunks.iter_mut().for_each(|chunks| _ = chunks.remove(&chunk));
+    }
+
+    /// Records that only chunks with these keys are left.
+    pub(crate) fn retain_chunks(&mut self, kept: &BTreeSet<EntryId>) {
+        self.chunks.iter_mut().for_each(|chunks| *chunks = &*chunks & kept);
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {

@@ -1,0 +1,55 @@
+//! Compares a backup with those that were merged before. That tells which of their counter cells a
+//! folded sum includes (docs/design/folding.md).
+
+use crate::wire::vector::join;
+use crate::wire::{PayloadOrigin, VersionVector};
+use headcount_base::Replica;
+use headcount_crdt::Received;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub(super) struct MergedBackups {
+    /// What this node held at its last housekeeping, which includes the backups of earlier boots
+    /// and those that other nodes have merged.
+    pub(super) holds: VersionVector,
+    /// The upper bound of the payloads that this boot has merged.
+    may: VersionVector,
+    /// For each writer, when the newest of them with that writer was read (Unix ms), and up to
+    /// which batch it has its writes.
+    newest: BTreeMap<Replica, (u64, u64)>,
+}
+
+impl MergedBackups {
+    pub(super) fn note(&mut self, origin: &PayloadOrigin, read_ms: u64) {
+        join(&mut self.may, &origin.holds);
+        join(&mut self.may, &origin.may);
+        for (writer, held) in origin.holds.iter() {
+            let newest = self.newest.entry(*writer).or_default();
+            *newest = (read_ms, *held).max(*newest);
+        }
+    }
+
+    /// How much the node of a payload had received of what this node has of a writer.
+    pub(super) fn received_there(&self, origin: &PayloadOrigin, writer: Replica) -> Received {
+        let here = self.may.get(&writer).max(self.holds.get(&writer));
+        match origin.holds.get(&writer) {
+            Some(there) if here.is_some_and(|here| there >= here) => Received::All,
+            Some(_) => Received::Some,
+            None => Received::Nothing,
+        }
+    }
+
+    /// How much a newer backup has brought of what a payload has of a writer.
+    pub(super) fn received_here(
+        &self,
+        origin: &PayloadOrigin,
+        read_ms: u64,
+        writer: Replica,
+    ) -> Received {
+        let there = origin.holds.get(&writer).max(origin.may.get(&writer));
+        match there.zip(self.newest.get(&writer)) {
+            Some((there, (at_ms, here))) if *at_ms > read_ms && here >= there => Received::All,
+            _ => Received::Some,
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Copies a large collection straight to another key. A [`Value`](super::value_snapshot::Value) in
+//! between would take several times its memory.
+
+use super::value_snapshot::deadlines;
+use crate::forms::Entry;
+use crate::key::KeyRef;
+use crate::scope::Keys;
+use headcount_crdt::{Field, Kind, MemberDeadline, Score, StreamPart};
+
+/// The number of members beyond which a collection is large.
+const SMALL_MAX: usize = 10_000;
+
+impl Keys<'_> {
+    /// As [`Keys::copy`]. Returns `None` if `from` is no large collection.
+    pub(crate) fn copy_large(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> Option<()> {
+        self.purge_expired(from);
+        let members = self.entry(from).ok()??.state.members().filter(|it| it.len() > SMALL_MAX)?;
+        let fill = match members.kind() {
+            Kind::Set => Self::fill_set,
+            Kind::Hash => Self::fill_hash,
+            Kind::SortedSet => Self::fill_sorted_set,
+            Kind::List => Self::fill_list,
+            Kind::Stream => Self::fill_stream,
+            _ => return None,
+        };
+        let now_ms = self.now_ms;
+        let expires_at_ms = self.entry_touched(from).ok()??.deadline_ms(now_ms);
+        // Both keys may be in one shard, so a placeholder replaces the source while it is read. The
+        // removal comes first, because it may move and read other entries.
+        self.vacate(to);
+        let source = self.replace_entry(from, Entry::empty(from.name))?;
+        let filled = fill(self, to, &source);
+        self.replace_entry(from, source);
+        if expires_at_ms.is_some() {
+            self.set_deadline(to, expires_at_ms);
+        }
+        filled
+    }
+
+    fn replace_entry(&mut self, key: KeyRef<'_>, entry: Entry) -> Option<Entry> {
+        Some(std::mem::replace(self.shard_mut(key).find_mut(key.hash, key.name)?, entry))
+    }
+
+    fn fill_set(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+        let members = source.members::<()>(self.now_ms).ok()??;
+        let deadline = deadlines(&members);
+        self.fill::<()>(to, |set| {
+            members
+                .iter()
+                .for_each(|name| _ = set.insert(name, MemberDeadline::Set(deadline(name))));
+        })
+    }
+
+    fn fill_hash(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+        let members = source.members::<Field>(self.now_ms).ok()??;
+        let deadline = deadlines(&members);
+        self.fill::<Field>(to, |hash| {
+            for (name, value) in members.fields() {
+                hash.set(name, &value, MemberDeadline::Set(deadline(name)));
+            }
+        })
+    }
+
+    fn fill_sorted_set(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+        let members = source.members::<Score>(self.now_ms).ok()??;
+        let deadline = deadlines(&members);
+        self.fill::<Score>(to, |set| {
+            for (name, score) in members.range(0..members.len()) {
+                set.write_until(name, score, MemberDeadline::Set(deadline(name)));
+            }
+        })
+    }
+
+    fn fill_list(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+        source.list(self.now_ms).ok()?.map(|list| self.put_list(to, list.iter()))
+    }
+
+    fn fill_stream(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+        let members = source.members::<StreamPart>(self.now_ms).ok()??;
+        self.fill::<StreamPart>(to, |stream| {
+            for (name, body, at_ms) in members.all().plain_parts() {
+                stream.put_named(&name, &body, at_ms);
+            }
+        })
+    }
+}
