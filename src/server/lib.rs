@@ -29,6 +29,7 @@ mod threads;
 mod timers;
 mod transport;
 mod unix_socket;
+mod unused_memory;
 mod workers;
 
 pub use consensus::make_consensus;

@@ -6,13 +6,14 @@ use super::io_buffers::IoBuffers;
 use super::link::{Executor, Links, ServedChannel};
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
+use super::unused_memory;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
 use headcount_node::{CachedConfig, ClientHandle, Node, Recorder};
-use headcount_store::allocator;
 use rustls::ServerConfig;
 use std::cell::RefCell;
 use std::io;
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,7 +22,7 @@ use std::time::Duration;
 use tokio::runtime::{self, LocalOptions};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::timeout;
 
 /// Number of accepted clients that may wait for a serving thread. Beyond it, the acceptor waits.
 const INBOX_MAX: usize = 256;
@@ -32,13 +33,6 @@ const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
 
 /// Time that a client has for its TLS handshake.
 const TLS_HANDSHAKE: Duration = Duration::from_secs(10);
-
-/// Interval at which a thread checks how much unused memory the allocator retains.
-const SURPLUS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Minimum growth of the unused memory before a thread tries again to return it to the system.
-const SURPLUS_STEP_BYTES: u64 = 16 << 20;
-/// The fall in allocated memory after which a thread takes back what others have freed.
-const FREED_STEP_BYTES: u64 = 2 << 20;
 
 /// An accepted client on its way to the thread that will serve it.
 pub(crate) struct AcceptedClient {
@@ -218,12 +212,10 @@ async fn serve(
 ) {
     let shared = WorkerState::new(node, scripts);
     let mut connections = JoinSet::new();
-    let mut surplus = Surplus::default();
-    let mut ticks = interval(SURPLUS_CHECK_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut returning = pin!(unused_memory::keep_returning());
     loop {
         tokio::select! {
-            _ = ticks.tick() => surplus.return_to_system(),
+            never = &mut returning => match never {},
             next = inbox.recv() => match next {
                 Some((accepted, load)) => {
                     connections.spawn_local(serve_client(shared.clone(), accepted, load));
@@ -241,50 +233,6 @@ async fn serve(
     if drained.await.is_err() {
         tracing::warn!("Closing {} clients that did not finish in time", connections.len());
         connections.shutdown().await;
-    }
-}
-
-/// Unused memory that the allocator has not returned to the system.
-#[derive(Default)]
-struct Surplus {
-    /// Unused memory that remained after the last attempt to return it.
-    left_bytes: u64,
-    /// Whether to try again at the next check, because other threads may have freed memory during
-    /// the last attempt.
-    again: bool,
-    /// The most memory that was allocated at a check since this thread took back freed blocks.
-    most_bytes: u64,
-}
-
-impl Surplus {
-    /// Returns unused memory to the system if there is much more of it than after the last attempt.
-    /// Every thread has to do this itself, also when it is idle, because mimalloc returns only
-    /// memory that the calling thread has allocated.
-    fn return_to_system(&mut self) {
-        let used_bytes = allocator::used_bytes();
-        self.most_bytes = self.most_bytes.max(used_bytes);
-        if self.most_bytes - used_bytes > FREED_STEP_BYTES {
-            allocator::take_back_freed();
-            self.most_bytes = used_bytes;
-        }
-        let surplus_bytes = Surplus::bytes();
-        let is_much = surplus_bytes > used_bytes / 8;
-        let step_bytes = SURPLUS_STEP_BYTES.max(self.left_bytes / 8);
-        let is_news = surplus_bytes > self.left_bytes + step_bytes;
-        if is_much && (is_news || self.again) {
-            allocator::purge();
-            self.left_bytes = Surplus::bytes();
-            self.again = is_news;
-        } else {
-            // Slowly lowers the threshold for another attempt, because memory that could not be
-            // returned at the last one may have become returnable.
-            self.left_bytes -= self.left_bytes / 64;
-            self.left_bytes = self.left_bytes.min(surplus_bytes);
-        }
-    }
-
-    fn bytes() -> u64 {
-        allocator::resident_bytes().saturating_sub(allocator::used_bytes())
     }
 }
 

@@ -54,8 +54,7 @@ pub fn purge() {
     unsafe { libmimalloc_sys::mi_collect(true) }
 }
 
-/// Takes back the blocks that the calling thread has allocated and other threads have freed. That
-/// takes a cache miss for each, so [`purge`] would take long if millions had accumulated.
+/// Takes back the blocks that the calling thread has allocated and other threads have freed.
 pub fn take_back_freed() {
     // SAFETY: as in `purge`.
     unsafe { libmimalloc_sys::mi_collect(false) }

@@ -1,0 +1,98 @@
+//! Returns unused memory of the allocator to the system.
+//!
+//! Every serving thread has to do this itself, also when it is idle, because mimalloc returns only
+//! memory that the calling thread has allocated. That takes a cache miss for each block that was
+//! freed since the last time, so a thread does it often while much data is being deleted.
+
+use headcount_store::allocator;
+use std::convert::Infallible;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+/// The interval of the checks, and that while the allocated memory keeps falling.
+const USUAL_INTERVAL: Duration = Duration::from_secs(1);
+const SHORT_INTERVAL: Duration = Duration::from_millis(100);
+/// The number of short intervals that follow a fall.
+const SHORT_INTERVALS: u32 = 30;
+/// The growth of unused memory after which a thread tries again to return it.
+const SURPLUS_STEP_BYTES: u64 = 16 << 20;
+/// The allocated memory has fallen if it is this much below its recent low.
+const FALL_BYTES: u64 = 1 << 20;
+
+/// Runs on a serving thread, for as long as that does.
+pub(crate) async fn keep_returning() -> Infallible {
+    let mut surplus = Surplus::default();
+    loop {
+        sleep(if surplus.short_intervals > 0 { SHORT_INTERVAL } else { USUAL_INTERVAL }).await;
+        let used_bytes = allocator::used_bytes();
+        if surplus.has_fallen(used_bytes) | surplus.has_grown(used_bytes) {
+            allocator::take_back_freed();
+            // Any thread can return whole segments, for which the system may take long.
+            let _ = spawn_blocking(allocator::purge).await;
+            allocator::purge();
+            surplus.left_bytes = Surplus::bytes();
+        }
+    }
+}
+
+/// Decides when unused memory is returned.
+#[derive(Default)]
+struct Surplus {
+    /// Unused memory that remained after the last attempt to return it.
+    left_bytes: u64,
+    /// Whether to try again at the next check, because other threads may have freed memory during
+    /// the last attempt.
+    again: bool,
+    /// The recent low of the allocated memory.
+    low_bytes: u64,
+    short_intervals: u32,
+}
+
+impl Surplus {
+    fn bytes() -> u64 {
+        allocator::resident_bytes().saturating_sub(allocator::used_bytes())
+    }
+
+    /// Whether the allocated memory has reached a new low. Buffers that come and go rarely do that.
+    fn has_fallen(&mut self, used_bytes: u64) -> bool {
+        let has_fallen = used_bytes + FALL_BYTES < self.low_bytes;
+        if has_fallen {
+            (self.low_bytes, self.short_intervals) = (used_bytes, SHORT_INTERVALS);
+        } else if self.short_intervals > 0 {
+            self.short_intervals -= 1;
+        } else {
+            self.low_bytes += used_bytes.saturating_sub(self.low_bytes) / 2;
+        }
+        has_fallen
+    }
+
+    /// Whether there is much more unused memory than after the last attempt.
+    fn has_grown(&mut self, used_bytes: u64) -> bool {
+        let surplus_bytes = Surplus::bytes();
+        let is_more = surplus_bytes > self.left_bytes + SURPLUS_STEP_BYTES.max(self.left_bytes / 8);
+        let is_due = surplus_bytes > used_bytes / 8 && (is_more || self.again);
+        if is_due {
+            self.again = is_more;
+        } else {
+            // The threshold sinks slowly, because memory that could not be returned at the last
+            // attempt may have become returnable.
+            self.left_bytes = surplus_bytes.min(self.left_bytes - self.left_bytes / 64);
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_deletion_counts_at_each_check_and_buffers_rarely_do() {
+        let mut surplus = Surplus::default();
+        let mut falls =
+            |mb: fn(u64) -> u64| (0..100).filter(|at| surplus.has_fallen(mb(*at) << 20)).count();
+        assert!(falls(|at| 500 + at % 2 * 20) <= 4);
+        assert_eq!(falls(|at| 490 - 2 * at), 100);
+    }
+}
