@@ -11,6 +11,7 @@
 
 mod catch_up;
 mod cost;
+mod deletion;
 mod divided;
 mod fan_out;
 mod forwarding;
@@ -70,7 +71,7 @@ const QUICK: Extent = Extent {
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 14] = [
+const PARTS: [Part<Extent>; 15] = [
     ("life", life::compare),
     ("absence", life::absence::measure),
     ("cost", cost::compare),
@@ -78,6 +79,7 @@ const PARTS: [Part<Extent>; 14] = [
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("catch-up", catch_up::measure),
+    ("deletion", deletion::measure),
     ("fan-out", fan_out::measure),
     ("keys", keys::measure),
     ("memory", memory::measure),

@@ -1,6 +1,6 @@
 //! FLUSHDB and FLUSHALL in steps, for a node whose peers need a tombstone of each key.
 //!
-//! The command only marks the shards. Replication then deletes the keys of a few shards in each
+//! The command only marks the shards. Replication then deletes a few thousand keys in each
 //! tick. A key that is opened or merged before its turn is deleted first, and then left alone.
 //! So commands on keys see all of the flush at once, and no later write is deleted.
 
@@ -8,6 +8,8 @@ use crate::key::KeyRef;
 use crate::locks::WaitPolicy;
 use crate::scope::{Keys, Mode};
 use crate::table::{Keyspace, db_of};
+use headcount_base::Name;
+use headcount_base::hash::hash_name;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
@@ -46,6 +48,19 @@ impl Keys<'_> {
         }
     }
 
+    /// Deletes up to `max` keys in the only shard of the scope, and returns their number.
+    fn flush_part(&mut self, max: usize) -> usize {
+        let Some(lock) = self.guards.locks().next() else { return 0 };
+        let shard = &*self.shard_by_lock(lock);
+        let Some(early) = shard.flushed_early.as_ref().filter(|_| shard.visible() > max) else {
+            return self.finish_flush();
+        };
+        let left = shard.iter_visible().filter(|it| !early.contains(&hash_name(&it.name)));
+        let names: Vec<Name> = left.take(max).map(|entry| entry.name.clone()).collect();
+        names.iter().for_each(|name| self.flush_early(KeyRef::new(db_of(lock), name)));
+        if names.is_empty() { self.finish_flush() } else { names.len() }
+    }
+
     /// Completes a flush in the shards that the scope holds exclusively, and returns the number of
     /// deleted keys.
     pub fn finish_flush(&mut self) -> usize {
@@ -72,7 +87,7 @@ impl Keyspace {
             let first = self.unflushed.lock().first().copied();
             let scope = first
                 .and_then(|it| self.open_shard(it, Mode::Exclusive, WaitPolicy::Beside, now_ms));
-            budget = budget.saturating_sub(scope.map_or(0, |mut it| it.finish_flush()).max(1));
+            budget = budget.saturating_sub(scope.map_or(0, |mut it| it.flush_part(budget)).max(1));
         }
     }
 }
