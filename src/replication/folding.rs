@@ -13,6 +13,9 @@ use headcount_store::{FoldScan, Foldable, Keyspace};
 const DELAY_MS: u64 = 2_000;
 /// The longest time between two scans while something is left to fold.
 const DELAY_MS_MAX: u64 = 3_600_000;
+/// How long after a lost group was restored a newer backup of it may follow. Its counts could not
+/// be told from a sum of restored and new ones.
+const RESTORE_MS: u64 = 7 * 24 * 3_600_000;
 /// Keys take several times their memory during a fold. So a chunk has as many as this many steps
 /// read, or a share of all that the scan has read if that is more.
 const CHUNK_STEPS: usize = 8;
@@ -29,8 +32,8 @@ pub(crate) struct Folding {
     pub(crate) pass: Option<Box<FoldPass>>,
     /// Whether the pass waits for a member, the disk or a restore.
     pub(crate) is_paused: bool,
-    /// Whether a lost group was restored so recently that a newer backup of it may follow.
-    pub(crate) awaits_backups: bool,
+    /// When a lost group was restored (monotonic ms), if that was recently.
+    restored_ms: Option<u64>,
 }
 
 /// A scan of all keys, with the folds that it leads to.
@@ -62,6 +65,16 @@ pub(crate) enum Phase {
 }
 
 impl Folding {
+    /// Records whether a group that has lost its data is merging a backup at present.
+    pub(crate) fn note_restore(&mut self, is_restoring: bool, now: Now) {
+        let recent = self.restored_ms.filter(|at_ms| now.mono_ms < at_ms + RESTORE_MS);
+        self.restored_ms = is_restoring.then_some(now.mono_ms).or(recent);
+    }
+
+    pub(crate) fn awaits_backups(&self) -> bool {
+        self.restored_ms.is_some()
+    }
+
     /// Whether a scan has to begin. `facts` changes whenever other writers may have retired.
     pub(crate) fn is_due(&mut self, facts: u64, now: Now) -> bool {
         if std::mem::replace(&mut self.facts, facts) != facts {
@@ -151,6 +164,24 @@ impl FoldPass {
         }
         if self.proposed.is_empty() {
             self.phase = Phase::Collecting(keyspace.gc_epoch());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_newer_backup_may_follow_for_a_week() {
+        let mut folding = Folding::default();
+        let days = [(0, false, false), (1, true, true), (7, false, true), (8, false, false)];
+        for (day, is_restoring, awaits) in days {
+            folding.note_restore(
+                is_restoring,
+                Now { mono_ms: day * 86_400_000, wall_ms: 0, system_ms: 0 },
+            );
+            assert_eq!(folding.awaits_backups(), awaits, "day {day}");
         }
     }
 }

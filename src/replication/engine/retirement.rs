@@ -57,7 +57,7 @@ impl ReplicationEngine {
     }
 
     fn allows_folds(&self) -> bool {
-        self.settings().folds_writers && !self.folding.awaits_backups
+        self.settings().folds_writers && !self.folding.awaits_backups()
     }
 
     fn folds(&self) -> bool {
@@ -75,10 +75,7 @@ impl ReplicationEngine {
         self.versions.settle(&active);
         self.collector.record().settle(&active, self.versions.holds());
         *keyspace.active_writers.lock() = if self.is_aged() { active } else { Vec::new() };
-        if self.is_any_group_restoring(now) {
-            self.view.departures.note_restore(now.wall_ms);
-        }
-        self.folding.awaits_backups = self.view.departures.awaits_backups(now.wall_ms);
+        self.folding.note_restore(self.is_any_group_restoring(now), now);
         if !self.may_fold() {
             return;
         }

@@ -12,22 +12,6 @@ use std::cmp::Reverse;
 /// At least this many removals are remembered.
 const REMOVALS_MIN: usize = 2;
 
-const HOUR_MS: u64 = 3_600_000;
-/// How long after a lost group was restored a newer backup of it may follow. Its counts could not
-/// be told from a sum of restored and new ones.
-const RESTORE_H: u64 = 7 * 24;
-
-impl Departures {
-    /// Records that a group which has lost its data is merging a backup.
-    pub(crate) fn note_restore(&mut self, now_ms: u64) {
-        self.restored_h = self.restored_h.max(Some(now_ms / HOUR_MS));
-    }
-
-    pub(crate) fn awaits_backups(&self, now_ms: u64) -> bool {
-        self.restored_h.is_some_and(|at_h| at_h.abs_diff(now_ms / HOUR_MS) <= RESTORE_H)
-    }
-}
-
 impl Removal {
     /// Whether the node may return with writes of this replica that nobody else has.
     pub(crate) fn may_bring(&self, writer: Replica) -> bool {
@@ -107,7 +91,6 @@ impl MembershipView {
 
     /// Merges what a peer knows, or what an earlier boot has stored.
     pub(crate) fn merge_departures(&mut self, other: &Departures) {
-        self.departures.restored_h = self.departures.restored_h.max(other.restored_h);
         if other.electorate > self.departures.electorate {
             self.departures.electorate.clone_from(&other.electorate);
         }
@@ -138,21 +121,5 @@ impl MembershipView {
         all.sort_unstable_by(|one, other| other.cmp(one));
         all.truncate(self.others().count().max(REMOVALS_MIN));
         self.departures.removals = all;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_newer_backup_may_follow_for_a_week_also_after_a_restart() {
-        let mut departures = Departures::default();
-        assert!(!departures.awaits_backups(0));
-        departures.note_restore(HOUR_MS);
-        let stored = postcard::to_stdvec(&departures).expect("encoded");
-        let departures: Departures = postcard::from_bytes(&stored).expect("decoded");
-        let awaits = [1, 7, 8].map(|day| departures.awaits_backups(day * 24 * HOUR_MS));
-        assert_eq!(awaits, [true, true, false]);
     }
 }

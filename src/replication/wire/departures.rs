@@ -18,8 +18,6 @@ pub(crate) struct Departures {
     /// The last few removals, the latest first.
     pub(crate) removals: Vec<Removal>,
     pub(crate) electorate: Electorate,
-    /// When a group that had lost its data last merged a backup, in hours of Unix time.
-    pub(crate) restored_h: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
