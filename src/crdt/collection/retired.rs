@@ -193,9 +193,8 @@ impl<V: Value> Collection<V> {
         else {
             return;
         };
-        V::Series::drop_writers(&mut self.index, &|it| {
-            retired.contains(it) && seen.get(it).is_none()
-        });
+        self.series
+            .drop_writers(&mut self.index, &|it| retired.contains(it) && seen.get(it).is_none());
         tracking.seen = seen;
         tracking.latest_dots.iter_mut().for_each(|dots| dots.retain(|it, _| !retired.contains(it)));
         // A table lists every writer that it has ever had.

@@ -69,7 +69,7 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     }
 
     /// Drops what is known of these writers, which have no members.
-    fn drop_writers(_index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
+    fn drop_writers(&mut self, _index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
 
     /// Returns what a fold changes for a member of the table that describes the series.
     fn fold_of(_of: &Collection<V>, _name: &[u8], _: &RetiredWriters) -> Option<PartFold<V>> {

@@ -135,6 +135,8 @@ impl StreamOrder {
         self.writers.retain(|writer, added| {
             added.live > 0 || !is_gone(writer) || self.arrivals.has_notes_of(writer)
         });
+        // Copies have no spare capacity.
+        (self.names, self.ledgers) = (self.names.clone(), self.ledgers.clone());
     }
 
     fn note_change(&mut self, name: &[u8]) {

@@ -8,6 +8,7 @@ use headcount_testkit::life::{Cluster, Fault, NODES};
 
 /// The number of counts of each shape, and of other keys of each kind.
 const KEYS: usize = 6;
+const CRASHES: &[&[Fault]] = &[&[Fault::Kill, Fault::Start], &[Fault::Kill, Fault::Replace]];
 
 #[derive(Clone, Copy, Debug)]
 enum Workload {
@@ -87,7 +88,7 @@ impl Workload {
 }
 
 /// Applies the faults in turns, after each of which the node writes to all keys.
-fn check_after(turns: usize, faults: &[&[Fault]], percent: u64) {
+fn check_after(turns: usize, faults: &[&[Fault]], pause_ms: u64, percent: u64) {
     let cluster = &mut start(Conditions::default());
     let fresh: Vec<_> = Workload::all().map(|it| it.measure(cluster)).collect();
     let allocated = cluster.usage().expect("the nodes run").allocated_bytes;
@@ -96,7 +97,7 @@ fn check_after(turns: usize, faults: &[&[Fault]], percent: u64) {
         faults.iter().for_each(|it| cluster.apply(*it, turn % NODES).expect("the nodes run"));
         wait_for_all(cluster);
         Workload::all().for_each(|it| it.run(cluster, turn % NODES));
-        wait(cluster, 2_000);
+        wait(cluster, pause_ms);
     }
     wait(cluster, 60_000);
     let mut complaints = Vec::new();
@@ -117,10 +118,16 @@ fn check_after(turns: usize, faults: &[&[Fault]], percent: u64) {
 
 #[test]
 fn a_thousand_crashes_and_replacements_at_most_double_the_costs() {
-    check_after(1_000, &[&[Fault::Kill, Fault::Start], &[Fault::Kill, Fault::Replace]], 200);
+    check_after(1_000, CRASHES, 2_000, 200);
+}
+
+/// The writers add up before they are folded, and the keys have to give that memory back.
+#[test]
+fn faults_in_quick_succession_at_most_double_the_costs() {
+    check_after(100, CRASHES, 200, 200);
 }
 
 #[test]
 fn clean_restarts_cost_nothing() {
-    check_after(30, &[&[Fault::Restart]], 120);
+    check_after(30, &[&[Fault::Restart]], 2_000, 120);
 }

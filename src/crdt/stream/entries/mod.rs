@@ -24,6 +24,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use writers::Writers;
 
+/// A longer stream keeps its list of writers, which is small beside its entries.
+const REBUILT_CHUNKS_MAX: usize = 16;
+
 /// The live entries of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct StreamEntries {
@@ -255,8 +258,13 @@ impl Series<StreamPart> for StreamEntries {
         stream.has_entries_of(writer)
     }
 
-    fn drop_writers(index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
+    fn drop_writers(&mut self, index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
         index.drop_writers(is_gone);
+        // Records refer to writers by their index, so the list cannot shrink in place.
+        if self.chunks.len() <= REBUILT_CHUNKS_MAX {
+            let before = std::mem::take(self);
+            before.iter_from(&[]).for_each(|(name, member)| self.put(&name, member));
+        }
     }
 
     fn fold_of(
