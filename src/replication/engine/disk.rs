@@ -203,6 +203,7 @@ impl ReplicationEngine {
             inbound: self.versions.inbound().clone(),
             view: self.view.entries().clone(),
             departures: self.view.departures.clone(),
+            restored_ms: self.folding.restored_ms,
             in_sync_replicas: self.view.in_sync_replicas().clone(),
             slot_map: self.view.slot_map().clone(),
             ends: self.versions.ends().clone(),
@@ -254,6 +255,7 @@ impl ReplicationEngine {
             ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
         engine.admit_all(&replica_state.view, now);
         engine.view.merge_departures(&replica_state.departures);
+        engine.folding.restored_ms = replica_state.restored_ms;
         engine.peers.restore_encodings(replica_state.common_encodings);
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();

@@ -157,3 +157,25 @@ impl ReplicationEngine {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ReplicaState, ReplicationSettings};
+
+    #[test]
+    fn a_newer_backup_may_follow_for_a_week_in_spite_of_restarts() {
+        let settings =
+            || ReplicationSettings { folds_writers: true, ..ReplicationSettings::for_tests(1) };
+        let mut engine = ReplicationEngine::new(settings(), 1, Now::new(1, 0));
+        let days = [(1, false, true), (2, true, false), (8, false, false), (9, false, true)];
+        for (day, is_restoring, folds) in days {
+            let now = Now::new(day * 86_400_000, 0);
+            engine.folding.note_restore(is_restoring, now);
+            let record = engine.replica_state().record();
+            let state = ReplicaState::read(record.kind, &record.payload).expect("a state");
+            engine = ReplicationEngine::restore(settings(), state, 1, now);
+            assert_eq!(engine.departure_report().folds, folds, "day {day}");
+        }
+    }
+}

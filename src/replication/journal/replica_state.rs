@@ -42,7 +42,7 @@ pub struct ReplicaState {
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
     /// The encodings that all members have announced, so that a node which restarts while one is
-    /// away goes on using them. This number and the next two fields end each record, unless they
+    /// away goes on using them. This number and the next three fields end each record, unless they
     /// are empty.
     #[serde(skip)]
     pub(crate) common_encodings: u64,
@@ -50,6 +50,9 @@ pub struct ReplicaState {
     pub(crate) unfetched: Unfetched,
     #[serde(skip)]
     pub(crate) departures: Departures,
+    /// When a lost group was restored (Unix ms), for as long as that keeps nodes from folding.
+    #[serde(skip)]
+    pub(crate) restored_ms: Option<u64>,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
@@ -151,9 +154,10 @@ impl ReplicaState {
     }
 
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
-        if self.departures != Departures::default() {
+        if self.departures != Departures::default() || self.restored_ms.is_some() {
             let rest = (self.common_encodings, &self.unfetched, &self.departures);
             payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
+            payload.extend(self.restored_ms.into_iter().flat_map(u64::to_le_bytes));
         } else if self.unfetched != Unfetched::default() {
             payload.extend(
                 postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
@@ -202,7 +206,9 @@ impl ReplicaState {
         }
         (state.common_encodings, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        Some(ReplicaState { departures: postcard::from_bytes(rest).unwrap_or_default(), ..state })
+        (state.departures, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        state.restored_ms = rest.first_chunk().copied().map(u64::from_le_bytes);
+        Some(state)
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
@@ -219,6 +225,7 @@ impl ReplicaState {
             && self.common_encodings == later.common_encodings
             && self.quorum == later.quorum
             && self.departures == later.departures
+            && self.restored_ms == later.restored_ms
             && self.epochs.are_like(&later.epochs)
     }
 
@@ -245,6 +252,7 @@ impl ReplicaState {
         (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
         (self.common_encodings, self.departures) = (later.common_encodings, later.departures);
+        self.restored_ms = later.restored_ms;
     }
 
     /// Records that states were pulled, whose upper bound is `may`.
