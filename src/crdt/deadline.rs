@@ -52,6 +52,13 @@ impl DeadlineRegister {
         self.is_past(stamp.ms()) && stamp > self.tag.stamp
     }
 
+    /// Whether this is one of the deadlines with these sorted tags. Several incarnations can share
+    /// a tag, and it stays in those whose deadline was reset.
+    #[inline]
+    pub fn is_among(&self, tags: &[Tag]) -> bool {
+        self.at_ms.is_some() && tags.binary_search(&self.tag).is_ok()
+    }
+
     /// Sets the deadline, or removes it.
     pub fn write(&mut self, tag: Tag, at_ms: Option<u64>) {
         self.tag = tag;

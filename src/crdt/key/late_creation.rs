@@ -63,9 +63,7 @@ impl Key {
             let Some(mine) = found.ok().and_then(|at| self.incarnations.get_mut(at)) else {
                 continue;
             };
-            if stable.binary_search(&mine.deadline.tag()).is_err()
-                && mine.is_outlived_by(theirs, write)
-            {
+            if !mine.deadline.is_among(stable) && mine.is_outlived_by(theirs, write) {
                 mine.reset(write.tombstones);
                 mine.deadline.reset();
                 has_changed = true;

@@ -22,9 +22,7 @@ impl Keyspace {
         let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash, self.me()));
         let is_later = |theirs: &Incarnation| {
             let mine = entry.deadline_of(theirs.id(), me);
-            mine.is_some_and(|mine| {
-                theirs.is_created_after(&mine) && stable.binary_search(&mine.tag()).is_err()
-            })
+            mine.is_some_and(|mine| theirs.is_created_after(&mine) && !mine.is_among(&stable))
         };
         if self.has_peers() && theirs.incarnations().iter().any(is_later) {
             self.amend(shard, key, now_ms, |entry, state, write| {

@@ -119,7 +119,9 @@ impl Keyspace {
         let shard = self.shard(self.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name)?;
         let deadline = entry.deadline_of(id.incarnation, self.me())?;
-        shard.stable_deadlines_of(key.hash, self.me()).binary_search(&deadline.tag()).err()?;
+        if deadline.is_among(&shard.stable_deadlines_of(key.hash, self.me())) {
+            return None;
+        }
         let mut all = entry.collections();
         let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
         Some(match members.as_full() {

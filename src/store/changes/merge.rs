@@ -356,7 +356,7 @@ impl Entry {
     /// Whether the entry has a compact form whose deadline is among the causally `stable` ones.
     #[inline]
     pub(super) fn is_stable(&self, stable: &[Tag], me: Replica) -> bool {
-        !stable.is_empty() && stable.binary_search(&self.deadline(me).tag()).is_ok()
+        !stable.is_empty() && self.deadline(me).is_among(stable)
     }
 
     /// Merges new elements into a long list without unpacking it. Returns false if they have a
@@ -387,7 +387,7 @@ impl Entry {
 
 /// Whether the incarnation is causally stable: all members know that it has expired.
 pub(crate) fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
-    stable.binary_search(&incarnation.deadline().tag()).is_ok()
+    incarnation.deadline().is_among(stable)
 }
 
 /// Whether `theirs` has the id of an incarnation that has `expired` here, but another deadline.
