@@ -18,7 +18,8 @@ impl Key {
     /// Returns tombstones for the writes of `node` in the incarnations whose deadlines have these
     /// tags. A node needs none for a deadline that it has set itself.
     pub fn into_expired_for(mut self, node: u32, expired: &[Tag]) -> Vec<Key> {
-        self.incarnations.retain(|it| expired.contains(&it.deadline.tag()));
+        self.incarnations
+            .retain(|it| it.deadline.at_ms().is_some() && expired.contains(&it.deadline.tag()));
         for incarnation in &mut self.incarnations {
             if incarnation.deadline.tag().replica.node != node {
                 incarnation.reset(Tombstones::KEEP);
@@ -55,8 +56,9 @@ impl Key {
             };
             mine.counter.remove_archived(&theirs.counter, theirs.deadline.tag());
             mine.collections.merge(&theirs.collections.part(&mine.collections), Tombstones::KEEP);
+            let arrived = [theirs.deadline.tag(), theirs.counter.base().tag()];
             // Writes that survive the removal still need their deadline.
-            if theirs.deadline.tag() == mine.deadline.tag() && !mine.has_value() {
+            if arrived.contains(&mine.deadline.tag()) && !mine.has_value() {
                 mine.deadline = DeadlineRegister::default();
             }
         }

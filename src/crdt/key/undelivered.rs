@@ -16,6 +16,8 @@ impl Key {
         let mut theirs = theirs.clone();
         theirs.purge_expired(now_ms, Tombstones::KEEP);
         let is_missing = theirs.kind(now_ms).is_none();
+        // The id of an incarnation is the tag of the deadline that has ended the one before.
+        let last_ended = theirs.newest().map_or(Tag::NEVER, Incarnation::id);
         let part = |mine: &Incarnation| {
             let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
             let blank = Incarnation::new(mine.id);
@@ -23,7 +25,10 @@ impl Key {
             if is_missing && delivered.missing == MissingWrites::Deleted {
                 part.deadline = renewed(&part, delivered.writer, now_ms);
             }
-            Some(part)
+            if theirs.is_none() && !part.has_value() && part.deadline.tag() < last_ended {
+                part.deadline = DeadlineRegister::default();
+            }
+            (part != blank).then_some(part)
         };
         Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
     }

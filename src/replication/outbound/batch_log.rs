@@ -230,6 +230,14 @@ impl BatchLog {
         self.confirmed
     }
 
+    /// A stamp up to which the batches up to `seq` have all writes; [`Stamp::NEVER`] if none is
+    /// known.
+    pub(crate) fn stamp_at(&self, seq: u64) -> Stamp {
+        let noted =
+            self.at(seq).map(|kept| kept.upto).or_else(|| self.dropped_baselines.stamp_at(seq));
+        noted.unwrap_or(Stamp::NEVER).max(self.confirmed.upto(seq))
+    }
+
     /// Appends batch number `last() + 1`. Every local write up to the stamp `upto` is in this batch
     /// or an earlier one. The `remote` frames are for nodes of other groups, unless they get the
     /// whole batch.

@@ -100,6 +100,9 @@ pub(crate) struct DroppedBaselines {
     /// The last batch that has lost baselines to the limit; 0 if none has.
     lost_until: u64,
     thinning: Thinning,
+    /// The batches at which a member's copy may end, each with a stamp up to which it completes the
+    /// writes.
+    end_stamps: Vec<(u64, Stamp)>,
 }
 
 impl DroppedBaselines {
@@ -115,6 +118,14 @@ impl DroppedBaselines {
         limits: WindowLimits,
     ) {
         self.last = seq;
+        let is_end = |seq: &u64| possible_ends.iter().any(|ends| ends.contains(seq));
+        if is_end(&seq) {
+            if self.end_stamps.len() == self.end_stamps.capacity() {
+                self.end_stamps.retain(|(seq, _)| is_end(seq));
+                self.end_stamps.reserve(self.end_stamps.len());
+            }
+            self.end_stamps.push((seq, upto));
+        }
         let is_large = self.bytes() as u64 >= limits.thinned_from_bytes;
         let old_upto = self.thinning.note((seq, upto), possible_ends, is_large);
         let ends_after = |noted: u64| {
@@ -151,6 +162,11 @@ impl DroppedBaselines {
 
     pub(crate) fn bytes(&self) -> usize {
         self.count * NOTE_BYTES
+    }
+
+    /// A stamp up to which the batches up to `seq` have all writes, if one is known.
+    pub(crate) fn stamp_at(&self, seq: u64) -> Option<Stamp> {
+        self.end_stamps.iter().rfind(|(end, _)| *end <= seq).map(|(_, upto)| *upto)
     }
 
     pub(crate) fn thinned_after(&self, seq: u64) -> Option<ThinnedBatches> {

@@ -49,7 +49,7 @@ impl OwnBatchLogs<'_> {
             noted.map(|(key, (_, before))| (key, before)).collect();
         if missing_from.is_some() {
             let (all, delivered) = (keys.all_names(), replayed.baselines(me, held));
-            for (key, before) in with_baselines(all, delivered, confirmed.upto(held)) {
+            for (key, before) in with_baselines(all, delivered, batch_log.stamp_at(held)) {
                 baselines.entry(key).or_insert(before);
             }
         }
