@@ -125,7 +125,31 @@ impl World<'_> {
         }
         excuses.brought.retain(|_| self.tolerance.allows(Allowance::BroughtDeadline));
         excuses.brought.extend(self.lasting_deadlines(key_id));
+        excuses.brought.extend(self.kept_deadlines(key_id, &present));
         Excuses { present, ..excuses }
+    }
+
+    /// The deadlines of the `present` writes with which a node has rejoined because no member was
+    /// known to have its keys. They take the place of one that it had missed, and that has passed.
+    fn kept_deadlines(
+        &self,
+        key_id: KeyId,
+        present: &BTreeSet<EventId>,
+    ) -> Vec<(IncarnationId, DeadlineWrite)> {
+        let latest = |of: IncarnationId, was_kept: bool| {
+            let events =
+                self.history.of(key_id).filter(|(id, _)| self.history.was_kept(*id) == was_kept);
+            let set = events.flat_map(|(_, it)| &it.set_deadlines).filter(|it| it.0 == of);
+            set.map(|it| it.1).max_by_key(|it| it.write_id).unwrap_or_default()
+        };
+        let has_expired = |of: &IncarnationId| {
+            latest(*of, false).at_ms.is_some_and(|at_ms| at_ms <= self.wall_ms())
+                && self.tolerance.allows(Allowance::DeletedComesBack)
+        };
+        let kept = present.iter().filter(|id| self.history.was_kept(**id));
+        let kept: BTreeSet<_> =
+            kept.flat_map(|id| self.history.event(*id).incarnations.clone()).collect();
+        kept.into_iter().filter(has_expired).map(|of| (of, latest(of, true))).collect()
     }
 
     /// Whether a limit allows the event to be missing.

@@ -212,6 +212,18 @@ impl World<'_> {
         *window_bytes >= LARGE_WINDOW_BYTES && groups.iter().all(|group| *group == 0)
     }
 
+    /// Whether nodes collect garbage without the members that are away.
+    pub fn has_long_absences(&self) -> bool {
+        self.plan.setting.garbage_budget_bytes < u64::MAX
+    }
+
+    /// Like [`World::delivers_in_order`], for one boot. A long absence empties any window.
+    pub fn has_delivered_in_order(&self, boot: usize) -> bool {
+        let mut origins = (0..self.history.len()).map(|id| self.history.event(id).origin);
+        let has_gap = |it: Origin| it.process == boot && self.survival.has_gap(it.epoch);
+        self.delivers_in_order() && !(self.has_long_absences() && origins.any(has_gap))
+    }
+
     /// What it means for one key that a boot has sent its drains up to one of `cuts`.
     fn cuts_in(&self, key_id: KeyId, boot: usize, cuts: &[u64]) -> Vec<(usize, Doubt)> {
         let events = self.history.of(key_id).filter(|(_, event)| event.origin.process == boot);
@@ -230,7 +242,7 @@ impl World<'_> {
         let has_members = use_of(key_id) == Use::Hash
             || self.history.of(key_id).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
         if has_members
-            && !self.delivers_in_order()
+            && !self.has_delivered_in_order(boot)
             && open.len() <= DROPPED_MAX
             && self.tolerance.allows(Allowance::SkippedBatch)
         {

@@ -33,6 +33,8 @@ pub struct Survival {
     meetings: BTreeMap<(usize, Holder), u64>,
     /// The last batch that each process has received of each epoch.
     batches: BTreeMap<(usize, u32), u64>,
+    /// The epochs of which a process has received a batch without the one before.
+    gaps: BTreeSet<u32>,
     /// The time at which each event was acknowledged, and the last batch of its batch log before
     /// it.
     acknowledged: Vec<(u64, u64)>,
@@ -65,7 +67,13 @@ impl Survival {
     }
 
     pub fn note_batch(&mut self, receiver: usize, epoch: u32, seq: u64) {
-        self.batches.insert((receiver, epoch), seq);
+        if seq > self.batches.insert((receiver, epoch), seq).unwrap_or(0) + 1 {
+            self.gaps.insert(epoch);
+        }
+    }
+
+    pub fn has_gap(&self, epoch: u32) -> bool {
+        self.gaps.contains(&epoch)
     }
 
     pub fn lost(&mut self, node: NodeIndex, now_ms: u64) {
@@ -267,6 +275,7 @@ impl World<'_> {
             };
             let first = match self.is_kept(id) || self.is_confirmed(id) {
                 true => Some(0),
+                false if !self.has_delivered_in_order(origin.process) => None,
                 false => self.witnesses(id).filter_map(meeting).min(),
             };
             if let Some(first) = first {

@@ -267,7 +267,7 @@ impl World<'_> {
         let is_promised = !self.history.is_returned(boot)
             && self.survival.losses() == 1
             && self.survival.emptied() == 1
-            && self.delivers_in_order();
+            && self.has_delivered_in_order(boot);
         // A key that fits no cut even alone has been counted under another allowance.
         views.retain(|view| is_promised || fit(std::slice::from_ref(view)));
         match fit(&views) {
@@ -320,7 +320,9 @@ impl World<'_> {
     /// Whether a key has a value that is right for this choice of unknown outcomes.
     fn fits(&self, key_id: KeyId, view: &View, room: &Room, choice: usize) -> bool {
         let fits = |spent| self.expected(key_id, room, choice, spent) == *view;
-        fits(Spent::Kept) || fits(Spent::Gone)
+        fits(Spent::Kept)
+            || fits(Spent::Gone)
+            || self.has_long_absences() && fits(Spent::GoneOnOneSide)
     }
 
     /// Computes the value that a key must have for this choice of unknown outcomes.

@@ -26,6 +26,8 @@ pub enum Fate {
 pub enum Spent {
     Kept,
     Gone,
+    /// The same on one side of a long absence, so a deleted value does not decide the key's type.
+    GoneOnOneSide,
 }
 
 /// One choice of what is legitimately unknown about the events of a key.
@@ -87,10 +89,11 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
                 _ => {}
             }
         }
-        let is_fully_expired = spent == Spent::Gone && events.has_expired_unheard(event);
+        let is_collected = spent != Spent::Kept && events.has_expired_unheard(event)
+            || spent == Spent::GoneOnOneSide && reset.iter().any(|(_, it)| it == id);
         let inherited = event.inherited.iter().filter(|_| is_present(*id));
         let births = event.births.iter().chain(inherited);
-        for (incarnation, kind, stamp) in births.filter(|_| !is_fully_expired) {
+        for (incarnation, kind, stamp) in births.filter(|_| !is_collected) {
             let incarnation =
                 incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             let created = incarnation.created.entry(*kind).or_default();

@@ -220,14 +220,17 @@ impl Recorder<'_> {
 
     fn event(&self, effect: Effect) -> Event {
         let event = Event::new(self.author.origin, self.key_id, effect);
+        let may_have_expired =
+            self.history.of(self.key_id).any(|(_, it)| !it.set_deadlines.is_empty());
         // An incarnation that only such events have reached may be the next one, too.
-        let is_loose = self.contents.newest().is_some_and(|newest| {
-            let mut events = newest.events().peekable();
-            match events.peek() {
-                Some(_) => events.all(|id| self.history.is_loose(id)),
-                None => self.history.of(self.key_id).any(|(_, earlier)| earlier.is_loose),
-            }
-        });
+        let is_loose = may_have_expired
+            && self.contents.newest().is_some_and(|newest| {
+                let mut events = newest.events().peekable();
+                match events.peek() {
+                    Some(_) => events.all(|id| self.history.is_loose(id)),
+                    None => self.history.of(self.key_id).any(|(_, earlier)| earlier.is_loose),
+                }
+            });
         Event { is_alone: self.author.is_alone, is_loose, ..event }
     }
 

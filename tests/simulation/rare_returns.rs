@@ -1,0 +1,131 @@
+//! Returns of absent and removed nodes that one random schedule in thousands has.
+
+use crate::simulator::plan::Action::{Command as on, Fault as fault};
+use crate::simulator::plan::Command::{
+    Count, CountFloat, Delete, Expire, Insert, Pop, Remove, Set, Swap, Typed,
+};
+use crate::simulator::plan::{Fault, MemberTtl};
+use crate::simulator::profiles::{
+    ABSENCES, AWAY, AWAY_FOR_LONG, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
+};
+use crate::simulator::runner::replay;
+use headcount_crdt::Deadline;
+
+/// Two incarnations of key 10 get one deadline, and a late creation resets it in the second.
+#[test]
+fn a_live_incarnation_is_not_dropped_with_an_expired_one() {
+    let steps = [
+        (231, on(2, CountFloat { key_id: 3, down: true })),
+        (289, on(2, Count { key_id: 13, down: false })),
+        (321, on(1, Insert { key_id: 21, members: 2, ends: MemberTtl::IfNew(1_273) })),
+        (432, on(2, Insert { key_id: 10, members: 16, ends: MemberTtl::Keep })),
+        (485, on(3, Swap)),
+        (545, on(0, Expire { key_id: 10, in_ms: Some(184) })),
+        (583, on(0, Set { key_id: 2, text: "0", ends: Deadline::At(1_107) })),
+        (615, fault(Fault::Loss { permille: 92 })),
+        (701, on(1, Expire { key_id: 2, in_ms: Some(175) })),
+        (850, on(1, Insert { key_id: 10, members: 26, ends: MemberTtl::IfNew(1_255) })),
+        (912, on(0, Expire { key_id: 3, in_ms: None })),
+        (928, on(3, Insert { key_id: 10, members: 1, ends: MemberTtl::Keep })),
+        (931, on(3, Count { key_id: 1, down: false })),
+        (942, on(3, Count { key_id: 24, down: true })),
+        (942, on(1, Expire { key_id: 10, in_ms: Some(458) })),
+        (1_091, fault(Fault::Split { side: 8 })),
+        (1_193, on(1, Typed { key_id: 26, dice: 2_637_426_283_162_092_495, ttl_max_ms: 1_500 })),
+        (2_168, on(0, Insert { key_id: 10, members: 2, ends: MemberTtl::Keep })),
+        (2_394, on(0, Count { key_id: 1, down: false })),
+        (9_057, fault(Fault::Heal)),
+    ];
+    replay(&AWAY, 7_610_968, &steps);
+}
+
+/// The members hold the first batch of node 0, but have not confirmed it before the cut.
+#[test]
+fn a_delivered_write_stays_expired_without_baselines() {
+    let steps = [
+        (453, on(0, Insert { key_id: 19, members: 2, ends: MemberTtl::Keep })),
+        (732, fault(Fault::Split { side: 1 })),
+        (750, on(3, Expire { key_id: 19, in_ms: Some(1_292) })),
+        (3_231, on(0, Set { key_id: 24, text: "-100", ends: Deadline::Keep })),
+        (3_392, fault(Fault::Persist { node: 2 })),
+        (3_397, on(0, Insert { key_id: 7, members: 1, ends: MemberTtl::In(None) })),
+        (3_832, fault(Fault::Persist { node: 1 })),
+        (5_340, fault(Fault::Persist { node: 3 })),
+        (6_151, fault(Fault::Persist { node: 2 })),
+    ];
+    replay(&AWAY_FOR_LONG, 7_610_102, &steps);
+}
+
+/// Three sides create key 9, and the last one deletes it again.
+#[test]
+fn a_deleted_value_does_not_decide_the_type() {
+    let steps = [
+        (1_196, fault(Fault::Split { side: 2 })),
+        (3_775, on(3, Count { key_id: 20, down: false })),
+        (4_312, on(2, Insert { key_id: 9, members: 2, ends: MemberTtl::In(None) })),
+        (4_456, on(1, Count { key_id: 1, down: true })),
+        (4_574, fault(Fault::Split { side: 8 })),
+        (8_276, on(3, Swap)),
+        (10_572, on(1, Insert { key_id: 9, members: 2, ends: MemberTtl::In(None) })),
+        (10_670, on(1, Delete { key_id: 9 })),
+        (14_095, fault(Fault::Heal)),
+    ];
+    replay(&ABSENCES, 7_610_039, &steps);
+}
+
+/// The others have fetched a later write of node 1, but not its first count.
+#[test]
+fn a_disk_is_lost_in_the_catch_up_after_a_long_absence() {
+    let steps = [
+        (1_602, on(3, Insert { key_id: 8, members: 7, ends: MemberTtl::In(Some(1_000_000_000)) })),
+        (4_597, on(1, Remove { key_id: 8, member: 0 })),
+        (5_182, on(1, Insert { key_id: 19, members: 4, ends: MemberTtl::Keep })),
+        (5_293, on(1, Pop { key_id: 8, pick: 2 })),
+        (5_322, fault(Fault::Split { side: 2 })),
+        (5_751, on(2, Count { key_id: 2, down: false })),
+        (6_650, on(1, CountFloat { key_id: 15, down: false })),
+        (6_763, on(2, CountFloat { key_id: 25, down: false })),
+        (6_937, on(2, Count { key_id: 5, down: false })),
+        (7_178, on(2, Pop { key_id: 8, pick: 4 })),
+        (11_493, on(1, Count { key_id: 5, down: false })),
+        (
+            11_903,
+            on(2, Insert { key_id: 8, members: 58, ends: MemberTtl::In(Some(1_000_000_000)) }),
+        ),
+        (12_462, fault(Fault::Heal)),
+        (12_896, on(1, Pop { key_id: 8, pick: 6 })),
+        (13_503, fault(Fault::Split { side: 4 })),
+        (14_069, fault(Fault::Wipe { node: 1 })),
+    ];
+    replay(&ABSENCES, 7_610_233, &steps);
+}
+
+/// The EXPIRE belongs to the first incarnation, and the last count to the second.
+#[test]
+fn a_key_of_a_removed_node_expires_and_is_created_again() {
+    let steps = [
+        (952, fault(Fault::Forget { on: 2, node: 3 })),
+        (1_048, on(3, CountFloat { key_id: 4, down: false })),
+        (2_081, on(0, Expire { key_id: 4, in_ms: Some(991) })),
+        (7_014, on(2, Count { key_id: 4, down: false })),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 7_611_100, &steps);
+}
+
+/// Node 0 loses its data, and node 2 is cut off before it knows that node 0 has the keys again.
+#[test]
+fn the_only_known_copy_of_a_group_may_bring_an_expired_key() {
+    let steps = [
+        (1_353, fault(Fault::Kill { node: 0 })),
+        (1_482, fault(Fault::Reorder { permille: 60 })),
+        (1_729, on(2, Count { key_id: 2, down: false })),
+        (2_026, fault(Fault::Start { node: 0 })),
+        (2_526, fault(Fault::Reorder { permille: 0 })),
+        (2_896, fault(Fault::Assign { on: 0, units: 13_105, to: 1 })),
+        (3_378, on(2, Count { key_id: 1, down: true })),
+        (3_503, fault(Fault::Split { side: 4 })),
+        (5_185, on(1, Expire { key_id: 1, in_ms: Some(1_304) })),
+        (11_416, fault(Fault::Heal)),
+    ];
+    replay(&MOVES_AND_AWAY, 7_572_102, &steps);
+}
