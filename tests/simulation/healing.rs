@@ -70,10 +70,13 @@ fn all_have_the_same_soon_after_a_partition() {
     // the second a node hears of a deadline after it has compared itself with one that removed it.
     // With the third an expired key is deleted, and then revived. With the fourth an empty set with
     // a deadline gets members from a third node while a node catches up. With the fifth an empty
-    // incarnation shares its deadline with a live one.
+    // incarnation shares its deadline with a live one. With the sixth the answers of a round
+    // follow a batch that needs a skipped one.
     explore_by(
         "healing",
-        seeds(20).chain([800_000_187, 1_002_667, 10_602_144, 103_595_816, 103_596_897]).map(plan),
+        seeds(20)
+            .chain([800_000_187, 1_002_667, 10_602_144, 103_595_816, 103_596_897, 7_610_467])
+            .map(plan),
         heals_in_time,
     );
 }

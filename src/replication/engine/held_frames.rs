@@ -101,8 +101,11 @@ impl ReplicationEngine {
         let is_absent = |batch_log: &Replica| {
             !self.peers.arrives(*batch_log) && !self.peers.may_arrive_soon(*batch_log, peer, now)
         };
+        // Only a round brings skipped batches, and none begins before that with the sender ends.
+        let has_gap = |it: &Replica| self.peers.get(&it.node).is_some_and(|it| it.sync.has_gap());
+        let blocks_round = peer.sync.is_pulling() && lacked.iter().any(has_gap);
         let is_due = is_stuck
-            || is_late && !peer.is_new_link(now)
+            || is_late && (blocks_round || !peer.is_new_link(now))
             || lacked.iter().any(is_absent)
             || self.waits_for_itself(node);
         let asks = is_due && !held.is_asked && peer.is_up();
