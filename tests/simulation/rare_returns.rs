@@ -2,11 +2,11 @@
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
 use crate::simulator::plan::Command::{
-    Count, CountFloat, Delete, Expire, Insert, Pop, Remove, Set, Swap, Typed,
+    Count, CountFloat, Delete, Delivery, Expire, Insert, Pop, Remove, Set, Swap, Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profiles::{
-    ABSENCES, AWAY, AWAY_FOR_LONG, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
+    ABSENCES, AWAY, AWAY_FOR_LONG, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -128,4 +128,34 @@ fn the_only_known_copy_of_a_group_may_bring_an_expired_key() {
         (11_416, fault(Fault::Heal)),
     ];
     replay(&MOVES_AND_AWAY, 7_572_102, &steps);
+}
+
+/// Node 0 loses its data while node 2 fetches the stream page by page. Then a client retries.
+#[test]
+fn an_entry_survives_only_with_its_token() {
+    let steps = [
+        (220, on(3, Delivery { dice: 8_249_065_021_852_816_617 })),
+        (222, fault(Fault::Assign { on: 2, units: 12_423, to: 1 })),
+        (255, on(2, Delivery { dice: 18_168_972_869_321_910_888 })),
+        (280, fault(Fault::Loss { permille: 183 })),
+        (375, on(0, Delivery { dice: 18_122_820_104_347_219_511 })),
+        (424, on(3, Delivery { dice: 12_260_727_511_911_544_394 })),
+        (551, on(2, Delivery { dice: 14_961_848_675_467_135_929 })),
+        (583, on(2, Delivery { dice: 6_669_913_632_090_431_048 })),
+        (650, on(0, Delivery { dice: 16_733_639_126_304_811_457 })),
+        (1_141, on(0, Delivery { dice: 16_091_435_312_213_935_609 })),
+        (1_179, on(3, Delivery { dice: 7_456_570_168_984_892_820 })),
+        (1_262, on(1, Delivery { dice: 4_457_903_198_438_485_352 })),
+        (1_269, fault(Fault::Kill { node: 3 })),
+        (1_298, on(1, Delivery { dice: 12_674_045_576_476_044_886 })),
+        (1_506, on(1, Delivery { dice: 2_674_347_045_824_919_808 })),
+        (1_543, fault(Fault::Loss { permille: 0 })),
+        (1_743, on(0, Delivery { dice: 8_959_713_332_874_930_909 })),
+        (1_905, on(1, Delivery { dice: 816_006_554_979_108_567 })),
+        (1_908, on(2, Delivery { dice: 5_175_720_032_074_650_096 })),
+        (1_911, fault(Fault::Assign { on: 1, units: 13_481, to: 0 })),
+        (2_485, fault(Fault::Kill { node: 0 })),
+        (3_518, on(2, Delivery { dice: 11_049_913_923_949_771_430 })),
+    ];
+    replay(&DELIVERY_AND_MOVES, 7_611_110, &steps);
 }

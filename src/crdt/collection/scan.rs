@@ -102,6 +102,11 @@ impl<V: Value> Collection<V> {
                 MemberCursor::End => break,
             };
         }
+        for name in part.series.companions(&self.index) {
+            if let Some(member) = self.live_member(&name).filter(|_| part.find(&name).is_none()) {
+                part.put(&name, member.into_owned());
+            }
+        }
         part
     }
 

@@ -68,6 +68,11 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
         false
     }
 
+    /// The names of the members of the table that have to arrive with this part of a series.
+    fn companions(&self, _index: &V::Index) -> Vec<Name> {
+        Vec::new()
+    }
+
     /// Drops what is known of these writers, which have no members.
     fn drop_writers(&mut self, _index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
 

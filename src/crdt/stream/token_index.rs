@@ -1,6 +1,6 @@
 //! The idempotency tokens of each producer, from the oldest on.
 
-use super::EntryId;
+use super::{EntryId, PartName};
 use crate::rank_tree::RankTree;
 use headcount_base::Name;
 
@@ -36,6 +36,12 @@ impl TokenIndex {
         let first = self.tokens.partition_point(|(known, ..)| **known < *producer);
         let end = self.tokens.partition_point(|(known, ..)| **known <= *producer);
         self.tokens.range(first..end).map(|(.., token)| token)
+    }
+
+    /// The names of the parts with the tokens of some entries.
+    pub(super) fn parts_for(&self, is_wanted: impl Fn(EntryId) -> bool) -> Vec<Name> {
+        let wanted = self.tokens.range(0..self.tokens.len()).filter(|(_, id, _)| is_wanted(*id));
+        wanted.map(|(producer, _, token)| PartName::Token { producer, token }.to_name()).collect()
     }
 
     /// The number of producers that have tokens.

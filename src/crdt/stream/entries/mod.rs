@@ -258,6 +258,14 @@ impl Series<StreamPart> for StreamEntries {
         stream.has_entries_of(writer)
     }
 
+    /// An entry that survives its node without its token would be added again by a retry.
+    fn companions(&self, index: &StreamOrder) -> Vec<Name> {
+        let Some((first, last)) = self.chunks.keys().next().zip(self.top()) else {
+            return Vec::new();
+        };
+        index.tokens().parts_for(|id| (*first..=last).contains(&id) && self.find(id).is_some())
+    }
+
     fn drop_writers(&mut self, index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
         index.drop_writers(is_gone);
         // Records refer to writers by their index, so the list cannot shrink in place.
