@@ -210,9 +210,9 @@ async fn serve(
     scripts: ScriptRunner,
     mut inbox: mpsc::Receiver<(AcceptedClient, LoadGuard)>,
 ) {
-    let shared = WorkerState::new(node, scripts);
+    let shared = WorkerState::new(Arc::clone(&node), scripts);
     let mut connections = JoinSet::new();
-    let mut returning = pin!(unused_memory::keep_returning());
+    let mut returning = pin!(unused_memory::keep_returning(&node.keyspace));
     loop {
         tokio::select! {
             never = &mut returning => match never {},
