@@ -10,13 +10,13 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-/// The interval of the checks, and the shortest one while much is being deleted.
+/// The interval of the checks, and that while the allocated memory keeps falling.
 const USUAL_INTERVAL: Duration = Duration::from_secs(1);
-const SHORT_INTERVAL: Duration = Duration::from_millis(25);
-/// Taking blocks back visits all pages, so the short interval is 1 ms for each so many bytes.
-const BYTES_PER_MS: u64 = 64 << 20;
+const SHORT_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval during a flush, which frees values long before the allocated memory falls.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(25);
 /// The number of short intervals that follow a fall.
-const SHORT_INTERVALS: u32 = 120;
+const SHORT_INTERVALS: u32 = 30;
 /// The growth of unused memory after which a thread tries again to return it.
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 /// The allocated memory has fallen if it is this much below its recent low.
@@ -26,10 +26,8 @@ const FALL_BYTES: u64 = 1 << 20;
 pub(crate) async fn keep_returning(keyspace: &Keyspace) -> Infallible {
     let mut surplus = Surplus::default();
     loop {
-        // A flush frees values long before the allocated memory falls.
-        let is_deleting = surplus.short_intervals > 0 || keyspace.is_flushing();
-        let short = SHORT_INTERVAL.max(Duration::from_millis(surplus.low_bytes / BYTES_PER_MS));
-        sleep(if is_deleting { short.min(USUAL_INTERVAL) } else { USUAL_INTERVAL }).await;
+        let interval = if surplus.short_intervals > 0 { SHORT_INTERVAL } else { USUAL_INTERVAL };
+        sleep(if keyspace.is_flushing() { FLUSH_INTERVAL } else { interval }).await;
         let used_bytes = allocator::used_bytes();
         if surplus.has_fallen(used_bytes) | surplus.has_grown(used_bytes) {
             allocator::take_back_freed();
@@ -37,7 +35,7 @@ pub(crate) async fn keep_returning(keyspace: &Keyspace) -> Infallible {
             let _ = spawn_blocking(allocator::purge).await;
             allocator::purge();
             surplus.left_bytes = Surplus::bytes();
-        } else if is_deleting {
+        } else if keyspace.is_flushing() {
             allocator::take_back_freed();
         }
     }
