@@ -49,7 +49,8 @@ impl OwnBatchLogs<'_> {
             noted.map(|(key, (_, before))| (key, before)).collect();
         if missing_from.is_some() {
             let (all, delivered) = (keys.all_names(), replayed.baselines(me, held));
-            for (key, before) in with_baselines(all, delivered, batch_log.stamp_at(held)) {
+            let since = if reach_back { batch_log.stamp_at(held) } else { confirmed.upto(held) };
+            for (key, before) in with_baselines(all, delivered, since) {
                 baselines.entry(key).or_insert(before);
             }
         }
