@@ -161,7 +161,8 @@ impl ReplicationEngine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ReplicaState, ReplicationSettings};
+    use crate::journal::ReplicaState;
+    use crate::settings::ReplicationSettings;
 
     #[test]
     fn a_newer_backup_may_follow_for_a_week_in_spite_of_restarts() {
