@@ -33,7 +33,12 @@ fn at_the_limit_joins_wait_and_leaves_do_not() {
 #[test]
 fn a_worker_that_never_reads_is_reported() {
     let mut node = Recorded::start(&["--events-max-entries", "2"]);
-    node.run(&["XGROUP CREATE hc:events:{k} mail 0 MKSTREAM", "SADD k a b c d"]);
+    node.run(&["XGROUP CREATE hc:events:{k} mail 0 MKSTREAM"]);
+    // Members that are recorded together have no order.
+    for member in ["a", "b", "c", "d"] {
+        node.run(&[&format!("SADD k {member}")]);
+        node.await_reply(&format!("HGET hc:seen:{{k}} {member}"), "join");
+    }
     node.await_reply("INFO health", "events-unread");
     assert_eq!(node.events("hc:events:{k}"), ["k c join", "k d join"]);
 }
