@@ -60,6 +60,25 @@ fn a_tick_reclaims_no_more_than_its_budget() {
 }
 
 #[test]
+fn a_large_key_does_not_delay_the_expiry_of_other_shards() {
+    let keyspace = Keyspace::new(2, Replica::default(), ChangeHistory::None, 1_000);
+    let (large, small) = (KeyRef::new(0, ONLINE), KeyRef::new(1, ONLINE));
+    for (key, members) in [(large, MEMBERS), (small, 1)] {
+        let mut keys = keyspace.open(key, Mode::Exclusive, 1_000);
+        keys.edit_set(key, Missing::Create, |set| {
+            for number in 0..members {
+                set.insert(&number.to_be_bytes(), MemberDeadline::Set(Some(EXPIRY_MS)));
+            }
+        })
+        .expect("a set");
+    }
+    keyspace.expire(EXPIRY_MS, 500);
+    keyspace.expire(EXPIRY_MS, 500);
+    assert!(keyspace.has_expired_members(large, EXPIRY_MS));
+    assert!(!keyspace.has_expired_members(small, EXPIRY_MS));
+}
+
+#[test]
 fn a_reader_sees_none_of_many_expired_members() {
     let keyspace = keyspace();
     keyspace.expire(EXPIRY_MS, 100);

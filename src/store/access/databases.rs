@@ -41,7 +41,8 @@ impl Keys<'_> {
     /// Number of keys in a database. As in Redis, it includes expired keys that are not reclaimed
     /// yet.
     pub fn len(&self, db: u16) -> usize {
-        self.keyspace.locks_of(db).map(|lock| self.with_shard(lock, Shard::visible)).sum()
+        // `Keyspace::shards_to_count` gives the reason for the order.
+        self.keyspace.locks_of(db).rev().map(|lock| self.with_shard(lock, Shard::visible)).sum()
     }
 
     /// Whether a database holds no keys.

@@ -157,7 +157,8 @@ impl Keyspace {
 
     /// Number of keys that hold tombstones.
     pub fn tombstones_waiting(&self) -> usize {
-        self.locks_in_use().map(|lock| self.shard(lock).read().key_tombstones()).sum()
+        let shards = self.all_databases().flat_map(|(db, _)| self.shards_to_count(db));
+        shards.map(|shard| shard.key_tombstones()).sum()
     }
 }
 

@@ -39,7 +39,7 @@ impl Keyspace {
 
     /// Number of keys in a database, including hidden ones.
     pub fn entries(&self, db: u16) -> u64 {
-        self.shards_in_use(db).iter().map(|shard| shard.read().len() as u64).sum()
+        self.shards_to_count(db).map(|shard| shard.len() as u64).sum()
     }
 
     /// Reserves capacity for this number of keys in a database.

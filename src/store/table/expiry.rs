@@ -24,8 +24,8 @@ use std::time::Duration;
 /// The progress of expiry, and whether it is paused.
 #[derive(Debug, Default)]
 pub struct ExpirySweep {
-    /// The shard at which the last sweep ran out of budget. The next one starts there, so that all
-    /// shards get their turn.
+    /// The shard after that in which the last sweep ran out of budget. The next one starts there,
+    /// so that all shards get their turn, and none is locked for long.
     next: AtomicU32,
     paused_until_ms: AtomicU64,
     /// The time before which nothing expires in any shard, and the bit [`RECOMPUTING`].
@@ -130,7 +130,7 @@ impl Keyspace {
             }
             earliest_ms = earliest_ms.min(next_ms);
             if done >= budget {
-                self.sweep.next.store(at as u32, Ordering::Relaxed);
+                self.sweep.next.store(at as u32 + 1, Ordering::Relaxed);
                 // Only the previous time covers the shards that were not visited.
                 earliest_ms = earliest_ms.min(previous_ms.unwrap_or(0));
                 break;

@@ -22,7 +22,7 @@ use super::write_signal::WriteSignal;
 use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;
-use crate::locks::sync::{self, RwLock};
+use crate::locks::sync::{self, RwLock, RwLockReadGuard};
 use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
@@ -250,7 +250,7 @@ impl Keyspace {
 
     /// Number of keys that users see in a database. Visits every shard, but no key.
     pub fn visible_keys(&self, db: u16) -> u64 {
-        self.shards_in_use(db).iter().map(|shard| shard.read().visible() as u64).sum()
+        self.shards_to_count(db).map(|shard| shard.visible() as u64).sum()
     }
 
     /// Number of keys that were evicted. Takes no locks.
@@ -276,7 +276,7 @@ impl Keyspace {
     /// Number of idempotency tokens that ONCE has stored, counted by their shared records. The
     /// tokens' hashes have no deadline, and are left out. Visits every shard.
     pub fn tokens(&self) -> u64 {
-        self.shards_in_use(TOKENS).iter().map(|shard| shard.read().with_deadline() as u64).sum()
+        self.shards_to_count(TOKENS).map(|shard| shard.with_deadline() as u64).sum()
     }
 
     /// Resets the counters (CONFIG RESETSTAT).
@@ -289,13 +289,12 @@ impl Keyspace {
         const SAMPLE: usize = 1_000;
         let mut stats = DatabaseStats { db, ..DatabaseStats::default() };
         let (mut sampled, mut ttl_sum_ms) = (0u64, 0u64);
-        for shard in self.shards_in_use(db) {
-            let shard = shard.read();
+        for shard in self.shards_to_count(db) {
             stats.keys += shard.visible();
             stats.with_deadline += shard.with_deadline();
             if sampled < SAMPLE as u64 && shard.with_deadline() > 0 {
                 let has_deadline = |entry: &Entry| {
-                    entry.expires_at_ms() != NEVER_EXPIRES && entry.flags.has(VISIBLE)
+                    entry.flags.has(VISIBLE) && entry.expires_at_ms() != NEVER_EXPIRES
                 };
                 for entry in shard.iter().filter(|entry| has_deadline(entry)).take(8) {
                     sampled += 1;
@@ -354,8 +353,17 @@ impl Keyspace {
         self.database(usize::from(db)).map_or(&[], |database| &database.shards)
     }
 
+    /// Locks the shards of a database one at a time, in descending order. Expiry, flushes and
+    /// collections go upwards. A count that followed one of them would wait at each shard again.
+    pub(crate) fn shards_to_count(
+        &self,
+        db: u16,
+    ) -> impl Iterator<Item = RwLockReadGuard<'_, Shard>> {
+        self.shards_in_use(db).iter().rev().map(|shard| shard.read())
+    }
+
     /// The lock numbers of a database, in ascending order; none if it was never written to.
-    pub(crate) fn locks_of(&self, db: u16) -> impl Iterator<Item = u32> + use<> {
+    pub(crate) fn locks_of(&self, db: u16) -> impl DoubleEndedIterator<Item = u32> + use<> {
         let shards = self.shards_in_use(db).len() as u32;
         (0..shards).map(move |shard| lock_number(db, shard))
     }
