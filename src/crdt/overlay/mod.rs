@@ -184,10 +184,8 @@ impl<C: OverlayCells> Overlay<C> {
 
     pub(crate) fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
         let gc_epoch = tombstones.gc_epoch();
-        let mut must_rebuild =
-            is_stable_reset(&self.stable, &self.reset_vector, &other.reset_vector);
-        let must_join = !other.stable.is_empty()
-            && !is_stable_reset(&other.stable, &other.reset_vector, &self.reset_vector);
+        let mut must_rebuild = self.is_stable_reset_by(other);
+        let must_join = !other.stable.is_empty() && !other.is_stable_reset_by(self);
         let later = Later::of(&self.seen, &other.seen);
         self.reset_vector.join(&other.reset_vector);
         self.stable_reset.join(&other.stable_reset);
@@ -301,6 +299,22 @@ impl<C: OverlayCells> Overlay<C> {
         self.unstable.get(&key).and_then(|unstable| unstable.value)
     }
 
+    /// Whether the resets of `other` remove the stable cells of this state. They remove all or
+    /// none: a reset that is new here has observed them all, and a known one has taken effect.
+    fn is_stable_reset_by(&self, other: &Overlay<C>) -> bool {
+        // After a causal gap, two resets can have the same vector and differ in their cells.
+        let is_new = |tag: Tag| other.has_reset(tag) && !self.has_reset(tag);
+        !self.stable.is_empty()
+            && other.reset_vector.covers(&self.stable)
+            && (!self.reset_vector.covers(&other.reset_vector) || self.stable.tags().any(is_new))
+    }
+
+    /// Whether a reset has observed the cell with this tag.
+    fn has_reset(&self, tag: Tag) -> bool {
+        self.stable_reset.includes(tag)
+            || self.unstable.values().any(|it| it.tag == tag && it.value.is_none())
+    }
+
     /// Resets the unstable cells that another node has reset as stable ones. Returns those that
     /// were live.
     fn apply_stable_reset(&mut self, gc_epoch: GcEpoch) -> Vec<C::Key> {
@@ -406,17 +420,6 @@ impl<C: OverlayCells> Eq for Overlay<C> {}
 fn keys_of<C: OverlayCells>(position: u32) -> RangeInclusive<C::Key> {
     const LAST: Replica = Replica { node: u32::MAX, epoch: u32::MAX };
     C::key(position, Replica::NOBODY)..=C::key(position, LAST)
-}
-
-/// Whether the incoming reset vector `theirs` removes the `stable` cells of a state whose own
-/// vector is `reset_vector`. It removes all of them or none: a reset that is new to the state has
-/// observed them all, and a known one has already taken effect.
-fn is_stable_reset(
-    stable: &ReplicaMap<Stamp>,
-    reset_vector: &ReplicaMap<Stamp>,
-    theirs: &ReplicaMap<Stamp>,
-) -> bool {
-    !stable.is_empty() && theirs.covers(stable) && !reset_vector.covers(theirs)
 }
 
 /// The finalizer of splitmix64, by which cells are hashed.

@@ -93,6 +93,26 @@ fn a_repeated_deletion_removes_no_later_cell() {
     assert_eq!(a.fingerprint(b"k", NOW_MS), before);
 }
 
+/// Both deletions have the same reset vector, although only the second has seen the earlier cell.
+#[test]
+fn a_second_deletion_removes_the_stable_cell_that_the_first_has_missed() {
+    let writer = Replica { node: 2, epoch: 1 };
+    let mut written = Key::default();
+    written.put_bits(&write(5, 2), [(0, true)]);
+    let earlier = written.take_delta(writer);
+    written.put_bits(&write(10, 2), [(1, true)]);
+    let mut first = merged(&[&written.take_delta(writer)]);
+    first.delete(&write(11, 1));
+    let unstable = merged(&[&first, &earlier]);
+    let mut stable = unstable.clone();
+    stable.collect(NOW_MS, GcEpoch(0), |_| false, &[]);
+    for mut second in [unstable, stable.clone(), written] {
+        second.delete(&write(12, 3));
+        assert_eq!(string(&merged(&[&stable, &second])), None);
+        assert_eq!(string(&merged(&[&second, &stable])), None);
+    }
+}
+
 /// After a causal gap, a node has a writer's later cell without an earlier one. Its DEL therefore
 /// leaves the earlier cell on other nodes. The next DEL by a node that has seen this cell removes
 /// it everywhere.
