@@ -137,8 +137,12 @@ proptest! {
         let part = undelivered(&pair.lost, Some(&own), since, &pair.other);
         let once = merged(&pair.other, &part);
         let twice = merged(&once, &undelivered(&pair.lost, Some(&own), since, &once));
+        // An empty incarnation that the members lack may lose its deadline, if nobody can tell.
+        let matters = |it: &&Incarnation| {
+            it.is_deletable() || pair.other.incarnations().iter().any(|known| known.id() == it.id())
+        };
         let deadlines = |key: &Key| -> Vec<_> {
-            key.incarnations().iter().map(|it| it.deadline().at_ms()).collect()
+            key.incarnations().iter().filter(matters).map(|it| it.deadline().at_ms()).collect()
         };
         let is_brought = |it: &Incarnation| it.deadline().tag().replica.epoch == u32::MAX;
         prop_assert!(deadlines(&once) == deadlines(&all) || part.incarnations().iter().any(is_brought));
