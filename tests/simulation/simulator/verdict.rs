@@ -322,7 +322,9 @@ impl World<'_> {
         let fits = |spent| self.expected(key_id, room, choice, spent) == *view;
         fits(Spent::Kept)
             || fits(Spent::Gone)
-            || self.has_long_absences() && fits(Spent::GoneOnOneSide)
+            || self.has_long_absences()
+                && fits(Spent::GoneOnOneSide)
+                && self.tolerance.allows(Allowance::EndedOnOneSide)
     }
 
     /// Computes the value that a key must have for this choice of unknown outcomes.

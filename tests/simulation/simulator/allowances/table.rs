@@ -13,6 +13,8 @@ pub enum Cause {
     Joining,
     /// A node that has missed batches compares its keys one by one.
     CatchUp,
+    /// Nodes collect garbage without an absent member.
+    Absence,
     /// A node was removed and rejoins.
     Removal,
     Bits,
@@ -114,6 +116,8 @@ allowances! {
     PartialBatch: CatchUp, SEVERAL_KEYS, [0, 1, 15];
     /// ONCE counts twice or never, because only its count or its record has survived.
     CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];
+    /// A value that was written and deleted on one side hides no earlier one of the other side.
+    EndedOnOneSide: Absence, "semantics/merging.md#after-a-long-absence", [0, 2, 5];
     /// XREAD repeats or misses an entry after a restart, rejoin or move (for each reader).
     LostOrder: Streams, "semantics/streams.md#reading", [0, 4, 220];
     /// XREAD repeats or misses an entry after a trimmed one has come back (for each reader).

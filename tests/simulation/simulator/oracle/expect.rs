@@ -26,7 +26,8 @@ pub enum Fate {
 pub enum Spent {
     Kept,
     Gone,
-    /// The same on one side of a long absence, so a deleted value does not decide the key's type.
+    /// The same on one side of a long absence, so a deleted value neither decides the key's type
+    /// nor hides an earlier string.
     GoneOnOneSide,
 }
 
@@ -59,6 +60,7 @@ struct Events<'h> {
     /// The incarnations that have writes which did not arrive late. Only these can have expired
     /// before a late write.
     begun: BTreeSet<WriteId>,
+    spent: Spent,
     now_ms: u64,
 }
 
@@ -69,7 +71,7 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
     let timely = events.iter().filter(|(_, fate, _)| *fate != Fate::Recreated);
     let begun = timely.flat_map(|(.., event)| &event.incarnations).map(|it| it.write_id).collect();
     events.retain(|(_, fate, _)| *fate != Fate::Missing);
-    let events = Events { events, begun, now_ms };
+    let events = Events { events, begun, spent, now_ms };
     let reset = events.reset();
     let mut incarnations = BTreeMap::<IncarnationId, IncarnationContents>::new();
     for (id, fate, event) in &events.events {
@@ -165,7 +167,8 @@ impl Events<'_> {
                     .iter()
                     .map(|incarnation| self.incarnation(*incarnation, *other));
                 let is_collected = fate == Fate::Recreated
-                    && (is_deleted(id) || *other == Fate::Counts && has_lost(written));
+                    && (is_deleted(id) || *other == Fate::Counts && has_lost(written))
+                    || self.spent == Spent::GoneOnOneSide && is_deleted(id);
                 incarnations.any(|incarnation| incarnation == about) && !is_collected
             }
             _ => false,
