@@ -2,11 +2,12 @@
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
 use crate::simulator::plan::Command::{
-    Count, CountFloat, Delete, Delivery, Expire, Insert, Pop, Remove, Set, Swap, Typed,
+    Count, CountFloat, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap, Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profiles::{
-    ABSENCES, AWAY, AWAY_FOR_LONG, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
+    ABSENCES, ABSENCES_AND_REMOVALS, AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG, DELIVERY_AND_AWAY,
+    DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -158,4 +159,53 @@ fn an_entry_survives_only_with_its_token() {
         (3_518, on(2, Delivery { dice: 11_049_913_923_949_771_430 })),
     ];
     replay(&DELIVERY_AND_MOVES, 7_611_110, &steps);
+}
+
+/// The deadline gets the stamp of the members' PERSIST, which is later than the count.
+#[test]
+fn an_expired_deadline_that_comes_back_spares_a_later_count() {
+    let steps = [
+        (2_337, fault(Fault::Split { side: 8 })),
+        (3_839, on(3, Set { key_id: 4, text: "1_000", ends: Deadline::At(711) })),
+        (5_853, on(0, CountFloat { key_id: 4, down: false })),
+        (7_920, on(3, Count { key_id: 4, down: false })),
+        (8_447, on(1, Expire { key_id: 4, in_ms: None })),
+        (8_598, on(1, Swap)),
+    ];
+    replay(&AWAY_AND_RESTARTED, 7_642_060, &steps);
+}
+
+/// The node takes longer than `cluster-node-timeout` to store that it rejoins.
+#[test]
+fn a_consumer_group_keeps_its_position_over_a_rejoin() {
+    let steps = [
+        (1_045, on(2, Delivery { dice: 15_394_573_678_235_435_946 })),
+        (1_074, on(0, Delivery { dice: 5_310_386_645_998_551_398 })),
+        (1_081, on(1, Delivery { dice: 2_501_359_828_435_697_271 })),
+        (1_234, on(0, Delivery { dice: 7_175_751_436_843_058_171 })),
+        (1_294, on(0, Delivery { dice: 14_726_449_724_920_183_071 })),
+        (1_384, on(0, Delivery { dice: 18_128_733_296_129_838_881 })),
+        (1_385, fault(Fault::Forget { on: 2, node: 0 })),
+        (1_427, on(0, Delivery { dice: 16_436_974_214_157_500_761 })),
+        (1_518, on(0, Delivery { dice: 3_645_705_921_292_349_871 })),
+        (3_080, on(0, Delivery { dice: 768_346_358_059_370_414 })),
+    ];
+    replay(&DELIVERY_AND_AWAY, 7_642_240, &steps);
+}
+
+/// SWAPDB writes the string on both sides.
+#[test]
+fn a_string_that_has_ended_on_one_side_hides_no_earlier_one() {
+    let steps = [
+        (3_391, on(1, Count { key_id: 4, down: false })),
+        (3_521, on(1, Insert { key_id: 21, members: 16, ends: MemberTtl::In(None) })),
+        (4_131, fault(Fault::Split { side: 2 })),
+        (5_198, on(1, Flush { db: 1 })),
+        (10_232, on(0, Swap)),
+        (12_166, on(1, Swap)),
+        (13_228, on(1, Delete { key_id: 15 })),
+        (17_042, fault(Fault::Persist { node: 1 })),
+        (18_123, fault(Fault::Persist { node: 1 })),
+    ];
+    replay(&ABSENCES_AND_REMOVALS, 7_642_326, &steps);
 }

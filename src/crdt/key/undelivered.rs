@@ -6,7 +6,7 @@ use headcount_base::{Replica, Stamp, Tag};
 
 /// The epoch in the tag of a deadline that a rejoining node writes again. It wins over every other
 /// epoch at the same stamp.
-const REJOIN_EPOCH: u32 = u32::MAX;
+pub(super) const REJOIN_EPOCH: u32 = u32::MAX;
 
 impl Key {
     /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the state that

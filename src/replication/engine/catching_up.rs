@@ -95,6 +95,11 @@ impl ReplicationEngine {
         } else if let Some(progress_ms) = progress_ms {
             self.gate.note_progress(progress_ms);
         }
+        // A rejoining node has no data, and cannot ask for any while it waits for its own disk.
+        if self.journal.as_ref().is_some_and(|it| it.awaits_rejoin_as(self.settings().incarnation))
+        {
+            self.gate.note_progress(now.mono_ms);
+        }
         self.gate.open_if_overdue(why, self.settings().node_timeout_ms, now);
     }
 

@@ -312,6 +312,11 @@ impl Journal {
         self.announced.me == Some((me, incarnation))
     }
 
+    /// Whether the durable records still name another node incarnation than this one.
+    pub(crate) fn awaits_rejoin_as(&self, incarnation: u64) -> bool {
+        self.announced.me.is_some_and(|(_, stored)| stored != incarnation)
+    }
+
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all
     /// recorded members how much they have of its batch log.
     pub(crate) fn is_known(&self, node: u32) -> bool {
