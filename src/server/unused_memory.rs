@@ -13,10 +13,12 @@ use tokio::time::sleep;
 /// The interval of the checks, and that while the allocated memory keeps falling.
 const USUAL_INTERVAL: Duration = Duration::from_secs(1);
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval during a flush, which frees values long before the allocated memory falls.
-const FLUSH_INTERVAL: Duration = Duration::from_millis(25);
-/// The number of short intervals that follow a fall.
-const SHORT_INTERVALS: u32 = 30;
+/// The interval right after a fall, and during a flush, which frees values long before the
+/// allocated memory falls.
+const DELETION_INTERVAL: Duration = Duration::from_millis(25);
+/// The number of short intervals that follow a fall, and how many of them count as a deletion.
+const SHORT_INTERVALS: u32 = 36;
+const DELETION_INTERVALS: u32 = 8;
 /// The growth of unused memory after which a thread tries again to return it.
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 /// The allocated memory has fallen if it is this much below its recent low.
@@ -26,8 +28,7 @@ const FALL_BYTES: u64 = 1 << 20;
 pub(crate) async fn keep_returning(keyspace: &Keyspace) -> Infallible {
     let mut surplus = Surplus::default();
     loop {
-        let interval = if surplus.short_intervals > 0 { SHORT_INTERVAL } else { USUAL_INTERVAL };
-        sleep(if keyspace.is_flushing() { FLUSH_INTERVAL } else { interval }).await;
+        sleep(surplus.interval(keyspace.is_flushing())).await;
         let used_bytes = allocator::used_bytes();
         if surplus.has_fallen(used_bytes) | surplus.has_grown(used_bytes) {
             allocator::take_back_freed();
@@ -57,6 +58,17 @@ struct Surplus {
 impl Surplus {
     fn bytes() -> u64 {
         allocator::resident_bytes().saturating_sub(allocator::used_bytes())
+    }
+
+    /// The time until the next check.
+    fn interval(&self, is_flushing: bool) -> Duration {
+        if is_flushing || self.short_intervals > SHORT_INTERVALS - DELETION_INTERVALS {
+            DELETION_INTERVAL
+        } else if self.short_intervals > 0 {
+            SHORT_INTERVAL
+        } else {
+            USUAL_INTERVAL
+        }
     }
 
     /// Whether the allocated memory has reached a new low. Buffers that come and go rarely do that.
@@ -99,5 +111,18 @@ mod tests {
             |mb: fn(u64) -> u64| (0..100).filter(|at| surplus.has_fallen(mb(*at) << 20)).count();
         assert!(falls(|at| 500 + at % 2 * 20) <= 4);
         assert_eq!(falls(|at| 490 - 2 * at), 100);
+    }
+
+    #[test]
+    fn checks_are_frequent_only_while_data_is_being_deleted() {
+        let mut surplus = Surplus { low_bytes: 500 << 20, ..Surplus::default() };
+        assert_eq!(surplus.interval(true), DELETION_INTERVAL);
+        let check = |_| {
+            surplus.has_fallen(400 << 20);
+            surplus.interval(false)
+        };
+        let mut intervals: Vec<Duration> = (0..50).map(check).collect();
+        intervals.dedup();
+        assert_eq!(intervals, [DELETION_INTERVAL, SHORT_INTERVAL, USUAL_INTERVAL]);
     }
 }
