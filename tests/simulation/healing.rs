@@ -71,11 +71,20 @@ fn all_have_the_same_soon_after_a_partition() {
     // With the third an expired key is deleted, and then revived. With the fourth an empty set with
     // a deadline gets members from a third node while a node catches up. With the fifth an empty
     // incarnation shares its deadline with a live one. With the sixth the answers of a round
-    // follow a batch that needs a skipped one.
+    // follow a batch that needs a skipped one. With the seventh a hash adopts a deadline that had
+    // passed before its last HSET.
     explore_by(
         "healing",
         seeds(20)
-            .chain([800_000_187, 1_002_667, 10_602_144, 103_595_816, 103_596_897, 7_610_467])
+            .chain([
+                800_000_187,
+                1_002_667,
+                10_602_144,
+                103_595_816,
+                103_596_897,
+                7_610_467,
+                7_640_123,
+            ])
             .map(plan),
         heals_in_time,
     );

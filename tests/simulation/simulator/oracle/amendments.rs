@@ -4,6 +4,7 @@
 use super::super::keys::{KEY_IDS, key_of, show};
 use super::contents::{IncarnationContents, KeyContents, deadline_of};
 use super::history::{DeadlineWrite, Effect, Event, History, Origin};
+use headcount_crdt::{Field, Incarnation};
 use headcount_store::Amendment;
 
 /// Records an amendment. The keys of the other types have no deadlines in the history.
@@ -34,7 +35,7 @@ pub fn record_amendment(
                 let mut older = amendment.after.incarnations().iter();
                 older.any(|it| {
                     Some(it.id().stamp) == found && it.deadline().at_ms() == deadline.at_ms
-                }) || commands.any(|command| covers(command, deadline, known))
+                }) || commands.any(|command| covers(command, deadline, known, was))
             }
             (Some(at_ms), None) => {
                 event.resets.extend(known.events().map(|id| (known.id, id)));
@@ -81,8 +82,15 @@ fn record_collection(
 
 /// Whether a command has set this time after any SET or PERSIST of an incarnation, and the
 /// incarnation existed before that command or that time.
-fn covers(command: &Event, adopted: DeadlineWrite, incarnation: &IncarnationContents) -> bool {
-    let created = incarnation.created.values().copied().filter(|stamp| *stamp > 0).min();
+fn covers(
+    command: &Event,
+    adopted: DeadlineWrite,
+    incarnation: &IncarnationContents,
+    state: &Incarnation,
+) -> bool {
+    // The contents of a hash are those of one field, which each HSET creates again.
+    let of_hash = state.members::<Field>().map(|hash| hash.created().0);
+    let created = incarnation.created.values().copied().chain(of_hash).filter(|it| *it > 0).min();
     command.set_deadlines.iter().any(|(_, set)| {
         let is_in_time = |stamp: u64| stamp < set.write_id.stamp || Some(stamp >> 16) < set.at_ms;
         set.at_ms == adopted.at_ms
