@@ -1,6 +1,7 @@
 //! Deleted and expired data does not fill the memory of real nodes.
 
 use crate::clients::{ask, tell, try_ask};
+use crate::groups;
 use crate::nodes::Cluster;
 use crate::overview::await_overview;
 use crate::proxy::Way;
@@ -108,4 +109,21 @@ fn a_large_flush_is_answered_when_all_keys_are_deleted() {
         cluster.restart(0);
         assert_eq!(ask::<u64>(&mut cluster.connect(0), "DBSIZE"), 0);
     }
+}
+
+#[test]
+fn a_move_during_a_large_flush_keeps_later_writes() {
+    let cluster = groups::start(&["main", "b"]);
+    groups::give(&cluster, (100, 100), 1);
+    let (mut flusher, mut client) = (cluster.connect(0), cluster.connect(0));
+    let pairs: Vec<String> = (0..100_000).map(|at| format!("{{a}}{at} 1")).collect();
+    tell(&mut client, &[&format!("MSET {}", pairs.join(" "))]);
+    std::thread::scope(|scope| {
+        scope.spawn(|| tell(&mut flusher, &["FLUSHDB"]));
+        eventually("the flush has begun", || !ask::<bool>(&mut client, "EXISTS {a}1"));
+        tell(&mut client, &["INCR {a}new"]);
+        groups::give(&cluster, (15_000, 16_000), 1);
+    });
+    assert_eq!(ask::<Option<u64>>(&mut client, "GET {a}new"), Some(1));
+    assert_eq!(groups::keys(&cluster, 1), 1);
 }

@@ -1,7 +1,8 @@
 //! Returns the clients to the old groups if a hand-over is interrupted after the new groups have
 //! answered. Commands wait until the old groups have those writes.
 
-use super::moves::{MoveEffect, MoveFacts, SETTLING_TIMEOUTS};
+use super::move_facts::MoveFacts;
+use super::moves::{MoveEffect, SETTLING_TIMEOUTS};
 use crate::caller::Now;
 
 /// The wait for the writes that the new groups have made.

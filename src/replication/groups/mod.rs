@@ -3,6 +3,7 @@
 
 mod division;
 mod hand_back;
+mod move_facts;
 mod moves;
 mod owners;
 mod slot_table;
@@ -11,6 +12,7 @@ mod step;
 pub(crate) use crate::slot_map::GroupNodes;
 pub use crate::slot_map::{HandingOver, SlotAssignment, SlotMap, SlotPhase};
 pub(crate) use division::Division;
-pub(crate) use moves::{MoveEffect, MoveFacts, Moves};
+pub(crate) use move_facts::MoveFacts;
+pub(crate) use moves::{MoveEffect, Moves};
 pub use owners::{Owner, Owners, Sender};
 pub use slot_table::SlotTable;

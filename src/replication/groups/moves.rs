@@ -15,10 +15,10 @@
 
 use super::division::Division;
 use super::hand_back::HandBack;
+use super::move_facts::MoveFacts;
 use super::slot_table::SlotTable;
 use super::step::{MoveStep, SlotExchange};
 use crate::caller::Now;
-use crate::settings::ReplicationSettings;
 use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
@@ -29,45 +29,6 @@ use std::sync::Arc;
 
 /// Commands on slots that change hands wait for at most this many times `cluster-node-timeout`.
 pub(super) const SETTLING_TIMEOUTS: u64 = 6;
-
-/// What the move protocol has to know about this node and the other members.
-pub(crate) trait MoveFacts {
-    fn settings(&self) -> &ReplicationSettings;
-    fn slot_map(&self) -> &SlotMap;
-    /// The node ids of the other members.
-    fn others(&self) -> impl Iterator<Item = u32>;
-    /// The hash of the membership view, including the slot map.
-    fn view_hash(&self) -> u64;
-    /// The hash of the membership view without the slot map.
-    fn members_hash(&self) -> u64;
-    /// Whether all members agree on the view and are connected with each other.
-    fn is_view_agreed(&self) -> bool;
-    /// Whether both connections with a member are open.
-    fn is_up(&self, node: u32) -> bool;
-    /// Whether a member has this node's batches up to `seq`, at least in memory.
-    fn has_batch(&self, node: u32, seq: u64) -> bool;
-    /// Whether this node has all batches that a member had drained until after this time
-    /// (monotonic ms).
-    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool;
-    /// Whether a member has reported that it [is copying](Moves::is_copying).
-    fn is_copying(&self, node: u32) -> bool;
-    /// Whether this node has finished an anti-entropy round with a member that began after
-    /// `since_ms` (monotonic).
-    fn has_compared(&self, node: u32, since_ms: u64) -> bool;
-    /// Whether a member has reported at least this progress under this node's view.
-    fn has_reached(&self, node: u32, progress: MoveProgress) -> bool;
-    /// Whether all other members have reported at least this progress under this node's view.
-    fn have_reached(&self, progress: MoveProgress) -> bool;
-    /// Whether this node is rejoining, and has yet to merge writes from before its removal.
-    fn has_undelivered_writes(&self) -> bool;
-    /// The record group that will contain everything in the journal so far; 0 without a journal.
-    fn next_record_group(&self) -> u64;
-    /// Whether the record groups up to this one are durable; true without a journal.
-    fn is_durable(&self, record_group: u64) -> bool;
-    /// Whether the record groups up to this one are durable here, and this node's batches up to
-    /// `seq` on all members; true if this node keeps no full log.
-    fn is_exchange_durable(&self, record_group: u64, seq: u64) -> bool;
-}
 
 /// What the engine has to do for the move protocol.
 #[derive(Debug)]
@@ -121,6 +82,8 @@ pub(crate) struct Moves {
     undelivered: Option<SlotSet>,
     /// The groups from which both kinds of slots come.
     old_groups: BTreeSet<String>,
+    /// The time until which this node lets no hand-over begin (monotonic ms).
+    postponed_until_ms: u64,
 }
 
 impl Moves {
@@ -194,6 +157,10 @@ impl Moves {
         if self.division.is_none() {
             return effects;
         }
+        if keyspace.is_flushing() {
+            // The reply of the flush has to reach the client's node, too.
+            self.postponed_until_ms = now.mono_ms + facts.settings().node_timeout_ms;
+        }
         let is_copying = |node| self.handed_over.is_some() && facts.is_copying(node);
         if !facts.is_view_agreed() || self.is_copying(facts) || facts.others().any(is_copying) {
             return self.await_members(facts, now);
@@ -203,6 +170,9 @@ impl Moves {
         }
         self.deliver(facts, &mut effects);
         self.settle(facts, now);
+        if self.postpones_hand_over(facts, now, &mut effects) {
+            return effects;
+        }
         self.exchange(facts, &mut effects);
         self.finish_step(facts, keyspace, &mut effects);
         effects
@@ -299,6 +269,24 @@ impl Moves {
             self.hand_back = self.handed_over.is_some().then(HandBack::default);
             self.set_step(MoveStep::Settled(exchange), facts);
         }
+    }
+
+    /// Keeps slots in the phase of copying during a large flush. After a hand-over the flush would
+    /// run again, and delete what clients have written meanwhile.
+    fn postpones_hand_over(
+        &mut self,
+        facts: &impl MoveFacts,
+        now: Now,
+        effects: &mut Vec<MoveEffect>,
+    ) -> bool {
+        let postpones = now.mono_ms < self.postponed_until_ms
+            && self.handed_over.is_none()
+            && facts.slot_map().is_moving();
+        if postpones && let Some(exchange) = self.step.exchange_at(MoveProgress::Exchanged) {
+            exchange.progress = MoveProgress::Delivered;
+            effects.push(MoveEffect::Report);
+        }
+        postpones
     }
 
     fn exchange(&mut self, facts: &impl MoveFacts, effects: &mut Vec<MoveEffect>) {

@@ -30,6 +30,8 @@ pub struct Owners {
     pub groups: Vec<String>,
     /// A number that rises with each step of a move, and whenever an owner changes.
     pub version: u64,
+    /// A number that rises whenever slots may change hands, but not while they are only copied.
+    pub hand_overs: u64,
     ranges: Vec<OwnedRange>,
 }
 
@@ -81,7 +83,7 @@ impl Owners {
             let (for_clients, for_peers) = (owner(Sender::Client), owner(Sender::Peer));
             ranges.push(OwnedRange { last: range.last, for_clients, for_peers });
         }
-        Owners { groups, version, ranges }
+        Owners { groups, version, hand_overs: 0, ranges }
     }
 
     /// Returns where a request for a slot is executed if it comes from `sender`.

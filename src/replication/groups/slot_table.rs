@@ -3,7 +3,7 @@
 
 use super::owners::{Owners, Sender};
 use super::step::MoveStep;
-use crate::slot_map::SlotMap;
+use crate::slot_map::{SlotMap, SlotPhase};
 use headcount_base::KEY_SLOTS;
 use headcount_store::SlotSet;
 use parking_lot::RwLock;
@@ -95,6 +95,8 @@ impl SlotTable {
         // are.
         let mut published = self.published.write();
         let mut owners = Owners::new(slot_map, step, group, published.owners.version);
+        owners.hand_overs =
+            published.owners.hand_overs + u64::from(change_hands(&published.slot_map, slot_map));
         // The steps that follow a change of members move no keys.
         let has_moved = slot_map.is_moving() || slot_map.ranges().ne(published.slot_map.ranges());
         owners.version += u64::from(has_moved || owners != *published.owners);
@@ -105,11 +107,23 @@ impl SlotTable {
     }
 }
 
+/// Whether another group may serve a slot under the second map than under the first.
+fn change_hands(before: &SlotMap, after: &SlotMap) -> bool {
+    fn owners(slot_map: &SlotMap) -> Vec<(u16, &str)> {
+        let mut all: Vec<_> =
+            slot_map.ranges().map(|it| (it.first, it.assignment.owner())).collect();
+        all.dedup_by_key(|(_, owner)| *owner);
+        all
+    }
+    let mut ranges = before.ranges().chain(after.ranges());
+    ranges.any(|it| it.assignment.phase() == SlotPhase::HandingOver)
+        || owners(before) != owners(after)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A flush runs again if the version has changed meanwhile.
     #[test]
     fn the_version_changes_only_with_the_owners() {
         let table = SlotTable::default();

@@ -226,7 +226,7 @@ impl Connection<'_> {
             // A key can reach its new group after that was flushed and before the old one is.
             let mut owners = flight.owners.clone();
             for _ in 0..FLUSH_REPEATS_MAX {
-                let is_same = cluster.slot_table.owners().version == owners.version;
+                let is_same = cluster.slot_table.owners().hand_overs == owners.hand_overs;
                 if is_same && !owners.is_any_settling() || replies.iter().any(|it| is_error(it)) {
                     break;
                 }
