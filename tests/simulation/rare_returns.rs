@@ -209,3 +209,33 @@ fn a_string_that_has_ended_on_one_side_hides_no_earlier_one() {
     ];
     replay(&ABSENCES_AND_REMOVALS, 7_642_326, &steps);
 }
+
+/// Only the writes from before the rejoin can arrive late.
+#[test]
+fn a_write_after_a_rejoin_expires_with_its_key() {
+    let steps = [
+        (1_129, on(2, Insert { key_id: 7, members: 62, ends: MemberTtl::Keep })),
+        (1_416, fault(Fault::Kill { node: 0 })),
+        (1_493, fault(Fault::Start { node: 0 })),
+        (2_132, fault(Fault::Forget { on: 0, node: 2 })),
+        (2_171, on(3, Insert { key_id: 7, members: 35, ends: MemberTtl::IfNew(92) })),
+        (2_945, on(0, Expire { key_id: 7, in_ms: Some(1_257) })),
+        (3_588, on(2, Insert { key_id: 7, members: 2, ends: MemberTtl::Keep })),
+    ];
+    replay(&MOVES_AND_AWAY, 7_652_228, &steps);
+}
+
+/// Nothing can have expired when the last EXPIRE runs, so it belongs to the first incarnation.
+#[test]
+fn a_key_expires_by_its_second_deadline_and_is_created_again() {
+    let steps = [
+        (637, on(2, Count { key_id: 2, down: false })),
+        (648, on(2, Expire { key_id: 2, in_ms: Some(1_000_000_000) })),
+        (841, on(2, Count { key_id: 13, down: false })),
+        (990, fault(Fault::Forget { on: 1, node: 0 })),
+        (991, on(0, Expire { key_id: 13, in_ms: Some(522) })),
+        (2_333, on(3, Expire { key_id: 2, in_ms: Some(563) })),
+        (5_425, on(3, Count { key_id: 2, down: false })),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 7_652_215, &steps);
+}

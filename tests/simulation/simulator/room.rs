@@ -154,7 +154,7 @@ impl Doubt {
                     false => Fate::Counts,
                 }
             }
-            Doubt::Late(cuts) if event.origin.drain > cuts[at] => Fate::Recreated,
+            Doubt::Late(cuts) if at > 0 && event.origin.drain > cuts[at] => Fate::Recreated,
             Doubt::Began if at == 1 && event.is_loose => Fate::Recreated,
             Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
             Doubt::Alone if at == 2 && event.is_alone => Fate::Recreated,

@@ -3,6 +3,7 @@
 //! agree with them.
 
 use super::super::keys::{KeyId, Use, counter_of, show, use_of};
+use super::super::profile::Profile;
 use super::contents::{IncarnationContents, KeyContents, View};
 use super::history::{
     DeadlineWrite, Effect, Event, EventId, History, IncarnationId, Origin, WriteId,
@@ -220,8 +221,9 @@ impl Recorder<'_> {
 
     fn event(&self, effect: Effect) -> Event {
         let event = Event::new(self.author.origin, self.key_id, effect);
-        let may_have_expired =
-            self.history.of(self.key_id).any(|(_, it)| !it.set_deadlines.is_empty());
+        let mut deadlines = self.history.of(self.key_id).flat_map(|(_, it)| &it.set_deadlines);
+        let latest_ms = self.author.now_ms + 2 * Profile::ALL.skew_max_ms;
+        let may_have_expired = deadlines.any(|(_, it)| it.at_ms.is_some_and(|at| at <= latest_ms));
         // An incarnation that only such events have reached may be the next one, too.
         let is_loose = may_have_expired
             && self.contents.newest().is_some_and(|newest| {
