@@ -7,7 +7,7 @@ use crate::simulator::plan::Command::{
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profiles::{
     ABSENCES, ABSENCES_AND_REMOVALS, AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG, DELIVERY_AND_AWAY,
-    DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
+    DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY, RESTARTS,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -238,4 +238,22 @@ fn a_key_expires_by_its_second_deadline_and_is_created_again() {
         (5_425, on(3, Count { key_id: 2, down: false })),
     ];
     replay(&MOVES_OF_THREE_AND_AWAY, 7_652_215, &steps);
+}
+
+/// Node 1 knows no member when it restarts, so it drops the epoch in which it has counted.
+#[test]
+fn a_node_that_was_never_met_keeps_the_counts_of_dropped_epochs() {
+    let steps = [
+        (265, fault(Fault::Split { side: 2 })),
+        (613, fault(Fault::CopyDisk { node: 0 })),
+        (1_810, fault(Fault::RestoreDisk { node: 0 })),
+        (1_924, fault(Fault::Start { node: 0 })),
+        (2_110, fault(Fault::Heal)),
+        (4_355, fault(Fault::Save { node: 2 })),
+        (4_370, on(1, Count { key_id: 6, down: true })),
+        (6_538, fault(Fault::Kill { node: 2 })),
+        (7_268, fault(Fault::Save { node: 1 })),
+        (7_420, fault(Fault::Kill { node: 1 })),
+    ];
+    replay(&RESTARTS, 7_651_177, &steps);
 }

@@ -97,7 +97,7 @@ impl ReplicationEngine {
             let held = reports.certain().get(&batch_log).copied().unwrap_or(0);
             let has_all = reports.has_all_of(batch_log);
             let all_have = reports.all_hold(&VersionVector::from([(batch_log, held)]));
-            self.identity.review_epoch(batch_log.epoch, has_all, all_have);
+            self.identity.review_epoch(batch_log.epoch, held, has_all, all_have);
         }
     }
 

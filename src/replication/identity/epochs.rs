@@ -22,6 +22,10 @@ pub(crate) struct Epochs {
     known: Vec<Epoch>,
     /// How often this incarnation of the node was started.
     pub(crate) starts: u64,
+    /// Whether the node has written in an epoch that is no longer listed. A rejoin cannot single
+    /// out those writes. This flag ends the record of the replica state.
+    #[serde(skip)]
+    pub(crate) has_unlisted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +49,7 @@ impl Epoch {
 impl Epochs {
     /// Creates the epochs of a new node incarnation, which begins by writing in `epoch`.
     pub(crate) fn begin(epoch: u32, is_open: bool, starts: u64) -> Epochs {
-        Epochs { known: vec![Epoch::new(epoch, is_open)], starts }
+        Epochs { known: vec![Epoch::new(epoch, is_open)], starts, has_unlisted: false }
     }
 
     /// Whether `other` has the same epochs in the same states, ignoring their confirmed prefixes.
@@ -99,11 +103,12 @@ impl Epochs {
 
     /// Closes an epoch of an earlier boot if this node durably has all that any member has of it
     /// (`has_all`). Drops an abandoned epoch once all members have as much of it as this node
-    /// (`all_have`).
-    pub(crate) fn review(&mut self, epoch: u32, has_all: bool, all_have: bool) {
+    /// (`all_have`). `last` is the epoch's last batch.
+    pub(crate) fn review(&mut self, epoch: u32, last: u64, has_all: bool, all_have: bool) {
         // A closed epoch is opened again if a member has received more of it from a backup.
         self.set_open(epoch, !has_all);
         self.known.retain(|known| known.epoch != epoch || !known.is_abandoned || !all_have);
+        self.has_unlisted |= last > 0 && self.known.iter().all(|known| known.epoch != epoch);
     }
 
     /// Planted defect: the node ignores that peers may have more of an epoch.

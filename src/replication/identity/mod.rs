@@ -257,8 +257,8 @@ impl ReplicaIdentity {
     }
 
     /// Reviews an epoch of an earlier boot; see [`Epochs::review`].
-    pub(crate) fn review_epoch(&mut self, epoch: u32, has_all: bool, all_have: bool) {
-        self.epochs.review(epoch, has_all, all_have);
+    pub(crate) fn review_epoch(&mut self, epoch: u32, last: u64, has_all: bool, all_have: bool) {
+        self.epochs.review(epoch, last, has_all, all_have);
     }
 
     /// Opens or closes the current epoch: while it is open, others may have more of it than this

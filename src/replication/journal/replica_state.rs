@@ -154,10 +154,12 @@ impl ReplicaState {
     }
 
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
-        if self.departures != Departures::default() || self.restored_ms.is_some() {
+        let has_unlisted = self.epochs.has_unlisted;
+        if self.departures != Departures::default() || self.restored_ms.is_some() || has_unlisted {
             let rest = (self.common_encodings, &self.unfetched, &self.departures);
             payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
             payload.extend(self.restored_ms.into_iter().flat_map(u64::to_le_bytes));
+            payload.extend(has_unlisted.then_some(1));
         } else if self.unfetched != Unfetched::default() {
             payload.extend(
                 postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
@@ -207,7 +209,10 @@ impl ReplicaState {
         (state.common_encodings, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.departures, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        state.restored_ms = rest.first_chunk().copied().map(u64::from_le_bytes);
+        if let Some((restored_ms, after)) = rest.split_first_chunk() {
+            (state.restored_ms, rest) = (Some(u64::from_le_bytes(*restored_ms)), after);
+        }
+        state.epochs.has_unlisted = rest.first() == Some(&1);
         Some(state)
     }
 
@@ -298,4 +303,21 @@ pub(crate) fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
     }
     let has_gone_back = wall_ms.saturating_add(RESERVED_MS) < reserved.ms();
     if has_gone_back { reserved } else { Stamp::NEVER }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_two_fields_are_read_in_any_combination() {
+        for restored_ms in [None, Some(1)] {
+            for has_unlisted in [false, true] {
+                let mut state = ReplicaState { restored_ms, ..ReplicaState::default() };
+                state.epochs.has_unlisted = has_unlisted;
+                let JournalRecord { kind, payload } = state.record();
+                assert_eq!(ReplicaState::read(kind, &payload), Some(state));
+            }
+        }
+    }
 }

@@ -16,8 +16,8 @@ pub(crate) enum RejoinMode {
     /// The node fetches the members' data, and merges its undelivered writes.
     FromScratch,
     /// The node keeps its data, because no member is known to have it. Its group may have no other
-    /// node, its data may come from nodes that the members have never met, or the members may run
-    /// on old copies.
+    /// node, its data may come from nodes or epochs that the members have never met, or the members
+    /// may run on old copies.
     WithData,
 }
 
@@ -52,7 +52,10 @@ impl Rejoining {
             return None;
         }
         (self.awaited, self.refused_since_ms) = (Vec::new(), None);
-        match is_divided && in_sync_replicas.is_empty() || has_gone_back(view, refusal) {
+        let has_only_copy = is_divided && in_sync_replicas.is_empty()
+            || has_gone_back(view, refusal)
+            || identity.epochs().has_unlisted && has_received_nothing(view, refusal);
+        match has_only_copy {
             true => Some(RejoinMode::WithData),
             false => how,
         }
@@ -140,13 +143,23 @@ fn has_gone_back(view: &MembershipView, refusal: &RemovalNotice) -> bool {
         view.quorum().contains(&entry.node)
             && view.get(entry.node).is_some_and(|known| known.incarnation == entry.incarnation)
     };
+    !has_met(view, refusal) && refusal.members.iter().any(|it| it.is_member() && has_agreed(it))
+}
+
+/// Whether the refusing side has none of this incarnation's writes.
+fn has_received_nothing(view: &MembershipView, refusal: &RemovalNotice) -> bool {
+    !has_met(view, refusal) && refusal.batch_logs.iter().all(|known| known.upto == 0)
+}
+
+/// Whether the refusing side has been connected with this node.
+fn has_met(view: &MembershipView, refusal: &RemovalNotice) -> bool {
     let mine = refusal.members.iter().find(|entry| entry.node == view.me());
     // If the members know a later incarnation, it is this node that runs on an old copy.
     let is_met = |entry: &ViewEntry| {
         entry.incarnation > refusal.incarnation
             || entry.incarnation == refusal.incarnation && entry.was_connected()
     };
-    !mine.is_some_and(is_met) && refusal.members.iter().any(|it| it.is_member() && has_agreed(it))
+    mine.is_some_and(is_met)
 }
 
 /// Orders the sides of a cluster by their members. The greater side keeps its data.
