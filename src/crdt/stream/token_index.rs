@@ -3,6 +3,10 @@
 use super::{EntryId, PartName};
 use crate::rank_tree::RankTree;
 use headcount_base::Name;
+use std::ops::{Range, RangeInclusive};
+
+/// Searching one producer's tokens takes about as long as reading this many.
+const TOKENS_PER_SEARCH: usize = 64;
 
 /// The key of the token index: the producer, the id of the token's entry, and the token.
 type IndexedToken = (Name, EntryId, Name);
@@ -38,9 +42,29 @@ impl TokenIndex {
         self.tokens.range(first..end).map(|(.., token)| token)
     }
 
-    /// The names of the parts with the tokens of some entries.
-    pub(super) fn parts_for(&self, is_wanted: impl Fn(EntryId) -> bool) -> Vec<Name> {
-        let wanted = self.tokens.range(0..self.tokens.len()).filter(|(_, id, _)| is_wanted(*id));
+    /// Ranges of ranks that include all tokens of the entries in `ids`.
+    fn ranks_around(&self, ids: &RangeInclusive<EntryId>) -> Vec<Range<usize>> {
+        let (mut ranges, mut rest) = (Vec::new(), 0..self.tokens.len());
+        if rest.len() < self.producers * TOKENS_PER_SEARCH {
+            return vec![rest];
+        }
+        while let Some((producer, ..)) = self.tokens.range(rest.clone()).next() {
+            let first = self.tokens.partition_point(|it| (&it.0, &it.1) < (producer, ids.start()));
+            let end = self.tokens.partition_point(|it| (&it.0, &it.1) <= (producer, ids.end()));
+            ranges.push(first..end);
+            rest.start = self.tokens.partition_point(|(known, ..)| known <= producer);
+        }
+        ranges
+    }
+
+    /// The names of the parts with the tokens of the wanted entries among `ids`.
+    pub(super) fn parts_for(
+        &self,
+        ids: RangeInclusive<EntryId>,
+        is_wanted: impl Fn(EntryId) -> bool,
+    ) -> Vec<Name> {
+        let tokens = self.ranks_around(&ids).into_iter().flat_map(|ranks| self.tokens.range(ranks));
+        let wanted = tokens.filter(|(_, id, _)| ids.contains(id) && is_wanted(*id));
         wanted.map(|(producer, _, token)| PartName::Token { producer, token }.to_name()).collect()
     }
 
@@ -56,5 +80,21 @@ impl TokenIndex {
 
     pub(super) fn heap_bytes(&self) -> usize {
         self.tokens.heap_bytes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_reads_only_the_tokens_of_its_entries() {
+        let (mut index, id) = (TokenIndex::default(), |ms| EntryId { ms, seq: 0 });
+        (0..3_000).for_each(|ms: u64| index.add(&[(ms % 3) as u8], &ms.to_be_bytes(), id(ms)));
+        assert_eq!(index.ranks_around(&(id(30)..=id(33))).into_iter().flatten().count(), 4);
+        let expected = [(0, 30_u64), (0, 33), (2, 32)].map(|(producer, ms)| {
+            PartName::Token { producer: &[producer], token: &ms.to_be_bytes() }.to_name()
+        });
+        assert_eq!(index.parts_for(id(30)..=id(33), |it| it != id(31)), expected);
     }
 }

@@ -263,7 +263,7 @@ impl Series<StreamPart> for StreamEntries {
         let Some((first, last)) = self.chunks.keys().next().zip(self.top()) else {
             return Vec::new();
         };
-        index.tokens().parts_for(|id| (*first..=last).contains(&id) && self.find(id).is_some())
+        index.tokens().parts_for(*first..=last, |id| self.find(id).is_some())
     }
 
     fn drop_writers(&mut self, index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
