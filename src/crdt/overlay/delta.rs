@@ -244,6 +244,23 @@ mod tests {
     }
 
     #[test]
+    fn a_reset_cell_that_arrives_again_is_not_sent_as_live() {
+        let mut overlay = BitOverlay::default();
+        set_bit(&mut overlay, DELETER.node);
+        let (mut overlay, part) = delete(&overlay);
+        set_bit(&mut overlay, 2);
+        let mut peer = overlay.clone();
+        peer.collect(GcEpoch(5), true);
+        overlay.collect(GcEpoch(5), false);
+        overlay.merge(&part, Tombstones::Keep(GcEpoch(6)));
+        overlay.collect(GcEpoch(5), true);
+        peer.merge(&overlay, Tombstones::KEEP);
+        peer.collect(GcEpoch(6), true);
+        overlay.collect(GcEpoch(6), true);
+        assert_eq!(peer, overlay);
+    }
+
+    #[test]
     fn a_deletion_that_is_forwarded_after_it_was_collected_changes_no_digest() {
         let mut overlay = BitOverlay::default();
         set_bit(&mut overlay, DELETER.node);

@@ -227,7 +227,10 @@ impl<C: OverlayCells> Overlay<C> {
             }
             stays
         });
-        if whole {
+        // A reset cell that has arrived again would look live to peers without the vector.
+        let needs_vector =
+            |it: &UnstableCell| it.value.is_none() && self.reset_vector.includes(it.tag);
+        if whole && !self.unstable.values().any(needs_vector) {
             let reset_vector = std::mem::take(&mut self.reset_vector);
             self.stable_reset = ReplicaMap::default();
             self.seen.retain(|replica, stamp| reset_vector.get(replica).is_none_or(|f| f < stamp));
