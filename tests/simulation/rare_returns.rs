@@ -257,3 +257,19 @@ fn a_node_that_was_never_met_keeps_the_counts_of_dropped_epochs() {
     ];
     replay(&RESTARTS, 7_651_177, &steps);
 }
+
+/// The key ends as on one server. The oracle must not expect the first count back.
+#[test]
+fn a_count_stays_replaced_if_a_later_string_has_expired_undelivered() {
+    let steps = [
+        (2_736, on(1, Count { key_id: 10, down: false })),
+        (2_844, on(2, Set { key_id: 10, text: "text", ends: Deadline::Clear })),
+        (2_863, on(3, Insert { key_id: 9, members: 8, ends: MemberTtl::Keep })),
+        (4_427, on(3, Set { key_id: 10, text: "-3", ends: Deadline::At(1_023) })),
+        (5_830, on(0, Delete { key_id: 10 })),
+        (5_847, on(2, Count { key_id: 10, down: false })),
+        (6_027, fault(Fault::Split { side: 8 })),
+        (13_981, fault(Fault::Heal)),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 7_670_856, &steps);
+}

@@ -85,8 +85,7 @@ impl World<'_> {
                 excuses.others.push(id);
             } else if !present.contains(&id) {
                 // The write may have been dropped after it had replaced earlier ones.
-                let replaced = event.resets.iter().map(|(_, replaced)| *replaced);
-                excuses.absent.extend(replaced.filter(|it| !present.contains(it)).chain([id]));
+                excuses.absent.extend(self.with_replaced(id, &present));
             }
         }
         let may_empty = |(_, event): (EventId, &Event)| {
@@ -127,6 +126,16 @@ impl World<'_> {
         excuses.brought.extend(self.lasting_deadlines(key_id));
         excuses.brought.extend(self.kept_deadlines(key_id, &present));
         Excuses { present, ..excuses }
+    }
+
+    /// A write, those that it has replaced, and so on, except for the `present` ones.
+    fn with_replaced(&self, id: EventId, present: &BTreeSet<EventId>) -> BTreeSet<EventId> {
+        let (mut all, mut open) = (BTreeSet::from([id]), vec![id]);
+        while let Some(id) = open.pop() {
+            let replaced = self.history.event(id).resets.iter().map(|(_, replaced)| *replaced);
+            open.extend(replaced.filter(|it| !present.contains(it) && all.insert(*it)));
+        }
+        all
     }
 
     /// The deadlines of the `present` writes with which a node has rejoined because no member was

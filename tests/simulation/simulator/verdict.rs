@@ -194,7 +194,8 @@ impl World<'_> {
         for db in 0..super::keys::DATABASES {
             let roots: Vec<_> = running.iter().map(|index| root(index, db)).collect();
             if roots.windows(2).any(|pair| pair[0] != pair[1]) {
-                return Err(format!("digests of slots differ in database {db}: {roots:?}"));
+                let keys = self.differences(running);
+                return Err(format!("digests of slots differ in database {db}: {roots:?}{keys}"));
             }
         }
         Ok(())
