@@ -6,8 +6,8 @@ use crate::simulator::plan::Command::{
 };
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profiles::{
-    ABSENCES, ABSENCES_AND_REMOVALS, AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG, DELIVERY_AND_AWAY,
-    DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY, RESTARTS,
+    ABSENCES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES, AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG,
+    DELIVERY_AND_AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY, RESTARTS,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -272,4 +272,25 @@ fn a_count_stays_replaced_if_a_later_string_has_expired_undelivered() {
         (13_981, fault(Fault::Heal)),
     ];
     replay(&MOVES_OF_THREE_AND_AWAY, 7_670_856, &steps);
+}
+
+/// The HSET of node 0 loses to one that is deleted. The others collect the field and set it again.
+#[test]
+fn the_dot_of_an_overwritten_and_deleted_field_is_reset_everywhere() {
+    let steps = [
+        (1_976, fault(Fault::Split { side: 1 })),
+        (3_967, on(0, Typed { key_id: 30, dice: 7_458_252_235_095_211_862, ttl_max_ms: 0 })),
+        (4_767, on(2, Typed { key_id: 30, dice: 17_497_831_462_920_184_486, ttl_max_ms: 0 })),
+        (5_561, on(2, Typed { key_id: 30, dice: 11_860_750_108_346_765_837, ttl_max_ms: 0 })),
+        (6_027, on(3, Typed { key_id: 30, dice: 6_511_213_144_460_770_571, ttl_max_ms: 0 })),
+        (6_069, fault(Fault::Split { side: 9 })),
+        (7_213, fault(Fault::Heal)),
+        (7_623, fault(Fault::Persist { node: 1 })),
+        (7_714, fault(Fault::Persist { node: 0 })),
+        (7_953, fault(Fault::Split { side: 1 })),
+        (8_454, on(3, Typed { key_id: 30, dice: 16_974_880_640_844_356_426, ttl_max_ms: 0 })),
+        (9_873, on(2, Typed { key_id: 30, dice: 4_081_389_001_564_740_208, ttl_max_ms: 0 })),
+        (10_635, on(2, Typed { key_id: 30, dice: 5_670_323_138_713_742_481, ttl_max_ms: 0 })),
+    ];
+    replay(&ABSENCES_OF_TYPES, 7_680_628, &steps);
 }

@@ -12,6 +12,8 @@ impl<V: Value> Collection<V> {
     ///
     /// An expired member keeps its value until this call. If a node dropped the value and then
     /// wrote to the member again, it could not tell its peers which part of the old value to reset.
+    /// A field keeps a live dot if its value has lost to a concurrent one that was then removed.
+    /// The next write would revive that dot only on the nodes that still have it.
     ///
     /// Members of sets have no value, but need the call in two cases. If a member was removed while
     /// another node changed its deadline, the dot of that change is live, and some peers would keep
@@ -22,7 +24,7 @@ impl<V: Value> Collection<V> {
     /// the GC epoch `now` as it is, and so does an offer that a new member may still take.
     pub(crate) fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
-            true => member.is_live() || member.expiry().is_stamped(),
+            true => member.latest().is_some() || member.expiry().is_stamped(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
         };
         let waits = |it: &Member<V>| it.expires_after(passed_ms) || it.has_offer_for(passed_ms);
