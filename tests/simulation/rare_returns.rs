@@ -2,12 +2,14 @@
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
 use crate::simulator::plan::Command::{
-    Count, CountFloat, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap, Typed,
+    Count, CountFloat, CountPair, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap,
+    Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profiles::{
-    ABSENCES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES, AWAY, AWAY_AND_RESTARTED, AWAY_FOR_LONG,
-    DELIVERY_AND_AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY, RESTARTS,
+    ABSENCES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES, AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED,
+    AWAY_FOR_LONG, DELIVERY_AND_AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
+    RESTARTS,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -293,4 +295,46 @@ fn the_dot_of_an_overwritten_and_deleted_field_is_reset_everywhere() {
         (10_635, on(2, Typed { key_id: 30, dice: 5_670_323_138_713_742_481, ttl_max_ms: 0 })),
     ];
     replay(&ABSENCES_OF_TYPES, 7_680_628, &steps);
+}
+
+/// Nodes 0 and 3 rejoin together, and node 0 ends a round with node 3 before a member answers.
+#[test]
+fn a_rejoining_node_does_not_take_another_one_for_the_members() {
+    let steps = [
+        (1_290, on(1, Typed { key_id: 28, dice: 18_361_969_769_315_839_396, ttl_max_ms: 1_500 })),
+        (2_056, on(2, Typed { key_id: 35, dice: 12_275_662_426_041_893_347, ttl_max_ms: 1_500 })),
+        (2_128, fault(Fault::Save { node: 0 })),
+        (2_596, on(1, Set { key_id: 5, text: "text", ends: Deadline::Clear })),
+        (2_848, fault(Fault::Persist { node: 0 })),
+        (3_195, fault(Fault::Persist { node: 0 })),
+        (3_520, on(1, Insert { key_id: 10, members: 51, ends: MemberTtl::In(Some(958)) })),
+        (3_666, fault(Fault::Save { node: 1 })),
+        (3_734, on(1, Set { key_id: 1, text: "-100", ends: Deadline::Keep })),
+        (3_771, fault(Fault::Persist { node: 2 })),
+        (4_023, fault(Fault::Split { side: 9 })),
+        (4_526, on(1, Typed { key_id: 35, dice: 13_157_973_176_964_600_796, ttl_max_ms: 1_500 })),
+        (4_684, fault(Fault::Start { node: 3 })),
+        (5_306, on(1, Insert { key_id: 10, members: 16, ends: MemberTtl::Keep })),
+        (5_368, fault(Fault::Persist { node: 1 })),
+        (5_660, on(1, Insert { key_id: 10, members: 27, ends: MemberTtl::In(Some(1_454)) })),
+        (5_886, fault(Fault::Save { node: 2 })),
+        (5_923, on(0, CountPair)),
+        (6_077, fault(Fault::Persist { node: 3 })),
+        (6_211, on(1, Expire { key_id: 10, in_ms: Some(1_241) })),
+        (6_277, on(3, Expire { key_id: 1, in_ms: Some(698) })),
+        (6_400, fault(Fault::Persist { node: 0 })),
+        (7_368, on(3, Count { key_id: 15, down: false })),
+        (7_645, on(1, Set { key_id: 1, text: "7", ends: Deadline::Clear })),
+        (7_998, on(1, Typed { key_id: 35, dice: 1_966_458_396_653_281_111, ttl_max_ms: 1_500 })),
+        (8_077, on(0, Set { key_id: 1, text: "1_000", ends: Deadline::At(1_320) })),
+        (8_179, fault(Fault::Persist { node: 2 })),
+        (8_285, fault(Fault::Persist { node: 1 })),
+        (8_635, on(1, Set { key_id: 1, text: "-100", ends: Deadline::Clear })),
+        (8_885, on(0, Expire { key_id: 1, in_ms: Some(1_000_000_000) })),
+        (9_442, fault(Fault::Persist { node: 2 })),
+        (9_522, on(1, Insert { key_id: 10, members: 8, ends: MemberTtl::Keep })),
+        (10_028, on(1, Set { key_id: 4, text: "7", ends: Deadline::Clear })),
+        (10_671, fault(Fault::Heal)),
+    ];
+    replay(&AWAY_AND_EMPTIED, 7_692_343, &steps);
 }

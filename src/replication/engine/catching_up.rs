@@ -30,6 +30,16 @@ impl ReplicationEngine {
         serving.any(|peer| !self.has_data_of(peer))
     }
 
+    /// Whether this node has finished the anti-entropy rounds with its group that it needs after a
+    /// rejoin. A round with a peer that is loading, too, is enough only if no other is left.
+    pub(super) fn has_fetched(&self) -> bool {
+        let is_compared = |peer: &PeerState| peer.sync.compared_ms().is_some();
+        let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
+        (self.group_peers().any(|peer| has_data(peer) && is_compared(peer))
+            || group.all(|entry| self.peers.get(&entry.node).is_some_and(is_compared)))
+            && !self.awaits_comparison()
+    }
+
     fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
         group.map(|(_, peer)| peer)

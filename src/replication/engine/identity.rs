@@ -251,14 +251,4 @@ impl ReplicationEngine {
             self.restart_move_step();
         }
     }
-
-    /// Whether this node has finished the anti-entropy rounds with its group that it needs after a
-    /// rejoin. A node that is alone in its group needs none.
-    fn has_fetched(&self) -> bool {
-        let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
-        let compared_ms = |node| self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
-        let Some(first) = group.next() else { return true };
-        group.chain([first]).any(|entry| compared_ms(entry.node).is_some())
-            && !self.awaits_comparison()
-    }
 }
