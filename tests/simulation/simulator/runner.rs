@@ -65,8 +65,11 @@ pub fn replay(profile: &Profile, seed: u64, steps: &[(u64, Action)]) {
 
 /// The same with any setting.
 pub fn replay_in(setting: Setting, seed: u64, steps: &[(u64, Action)]) {
-    let outcome = run(&Plan::fixed(setting, seed, steps)).unwrap_or_else(|error| panic!("{error}"));
-    census::record(census::FIXED, seed, &outcome.usage);
+    let (plan, test) = (Plan::fixed(setting, seed, steps), std::thread::current());
+    match run(&plan) {
+        Ok(outcome) => census::record(census::FIXED, seed, &outcome.usage),
+        Err(error) => shrink_and_fail(test.name().unwrap_or_default(), &plan, FINISH, error),
+    }
 }
 
 /// Runs the plans of many seeds (`crate::seeds`). If `HEADCOUNT_SIMULATION_LIST` is set in the
