@@ -38,8 +38,7 @@ fn who_comes_back_may_lose_its_data() {
 /// close before it is cut off.
 #[test]
 fn who_was_removed_during_a_catch_up_comes_back() {
-    for seed in seeds(12).chain([10, 489, 495, 550, 1_576, 7_610_112]) {
-        println!("seed {seed}");
+    for seed in seeds(12).chain([10, 489, 495, 550, 1_576, 7_610_112, 7_692_138]) {
         let random = [&AWAY, &TYPES_AWAY, &DELIVERY_AND_AWAY][seed as usize % 3].plan(seed);
         let mut steps = [&gap()[..], &removal()].concat();
         for Step { at_ms, action } in random.steps {

@@ -106,9 +106,13 @@ impl World<'_> {
             let brought = brought.or(set);
             let may_lack = |id| may_empty || self.had_expired(id) || self.is_key_unheard(id);
             let may_bring = |id| self.history.has_returned(id) && may_lack(id);
-            // A removed node also brings a deadline that another node had set after its write.
+            // A removed node also brings a deadline that it has received after its write.
             let is_to_come = brought.is_some_and(|(_, it)| it.at_ms > Some(self.wall_ms()));
-            let mut earlier = self.history.of(key_id).take_while(|(other, _)| *other < id);
+            let has_missed = |write: &Event| {
+                let set = write.set_deadlines.last().map(|(_, it)| *it);
+                set.or(write.under).map(|it| it.write_id) < brought.map(|(_, it)| it.write_id)
+            };
+            let mut earlier = self.history.of(key_id).filter(|it| it.0 < id || has_missed(it.1));
             let may_bring = may_bring(id) || is_to_come && earlier.any(|(it, _)| may_bring(it));
             let is_new = |it: &_| may_bring && !excuses.brought.contains(it);
             let brought = brought.filter(is_new);
