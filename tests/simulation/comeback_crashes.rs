@@ -6,12 +6,18 @@ use crate::simulator::plan::{Action, Command, Fault, Setting, Step};
 use crate::simulator::profiles::{AWAY, DELIVERY_AND_AWAY, TYPES_AWAY};
 use crate::simulator::runner::replay_in;
 
+/// Node 2 crashes while it writes its log, and in another run after that, when it may lose nothing.
+fn replay_with_crash(seed: u64, steps: Vec<(u64, Action)>) {
+    replay_with_crash_at(3_250, seed, steps.clone());
+    replay_with_crash_at(3_350, seed, steps);
+}
+
 /// Node 2 is cut off at 3 s and crashes soon after. With an odd seed, node 1 is away meanwhile.
-fn replay_with_crash(seed: u64, mut steps: Vec<(u64, Action)>) {
+fn replay_with_crash_at(crash_ms: u64, seed: u64, mut steps: Vec<(u64, Action)>) {
     let node = 2;
     let mut faults = vec![
         (3_200, Fault::Persist { node }),
-        (3_250, Fault::Kill { node }),
+        (crash_ms, Fault::Kill { node }),
         (19_000, Fault::Start { node }),
     ];
     faults.extend(
@@ -27,7 +33,6 @@ fn replay_with_crash(seed: u64, mut steps: Vec<(u64, Action)>) {
     steps.sort_by_key(|(at_ms, _)| *at_ms);
     let setting =
         Setting { durable: true, snapshots_only: false, syncs_before_sending: false, ..plain() };
-    println!("seed {seed}");
     replay_in(setting, seed, &steps);
 }
 
@@ -44,7 +49,7 @@ fn a_count_of_the_last_second_stays_deleted() {
 
 #[test]
 fn no_write_of_the_last_seconds_comes_back() {
-    for seed in seeds(12) {
+    for seed in seeds(12).chain([7_690_632]) {
         let random = [&AWAY, &TYPES_AWAY, &DELIVERY_AND_AWAY][seed as usize % 3].plan(seed);
         let moved = |Step { at_ms, action }| {
             let Action::Command(node, command) = action else { return None };

@@ -128,7 +128,7 @@ allowances! {
     /// A removed node's write counts in spite of a later one that was deleted or has expired.
     LateWrite: Removal, COMES_BACK, [0, 5, 30];
     /// The same happens to a write of which all copies might have been lost.
-    LateUnsureWrite: Removal, COMES_BACK, [0, 3, 10];
+    LateUnsureWrite: Removal, COMES_BACK, [0, 5, 10];
     /// A removed node brings back a bit, a reservation, or an element of a key with deadlines.
     LateElement: Removal, COMES_BACK, [0, 3, 50];
     /// A deleted write comes back, because its node cannot tell that the members had it.
