@@ -338,3 +338,30 @@ fn a_rejoining_node_does_not_take_another_one_for_the_members() {
     ];
     replay(&AWAY_AND_EMPTIED, 7_692_343, &steps);
 }
+
+/// Node 0 has received the deadline of a bitmap, and not yet its bit.
+#[test]
+fn a_set_that_follows_an_expire_removes_the_bits_before_that() {
+    let steps = [
+        (691, fault(Fault::Split { side: 1 })),
+        (5_504, on(1, Typed { key_id: 33, dice: 9_288_550_612_451_255_644, ttl_max_ms: 0 })),
+        (6_460, on(1, Typed { key_id: 33, dice: 12_000_137_722_141_139_559, ttl_max_ms: 0 })),
+        (7_654, fault(Fault::Heal)),
+        (8_240, on(0, Typed { key_id: 33, dice: 17_821_422_731_773_916_101, ttl_max_ms: 0 })),
+    ];
+    replay(&ABSENCES_OF_TYPES, 7_701_759, &steps);
+}
+
+/// Node 0 is cut off before it knows that node 3 has the keys of their group.
+#[test]
+fn an_expired_string_stays_gone_when_the_count_before_it_comes_back() {
+    let steps = [
+        (1_324, fault(Fault::Cut { from: 0, to: 2 })),
+        (1_448, on(2, Count { key_id: 4, down: true })),
+        (3_699, fault(Fault::Split { side: 1 })),
+        (4_232, on(1, Set { key_id: 4, text: "-100", ends: Deadline::Keep })),
+        (4_302, on(2, Expire { key_id: 4, in_ms: Some(566) })),
+        (11_394, fault(Fault::Heal)),
+    ];
+    replay(&MOVES_OF_THREE_AND_AWAY, 7_700_791, &steps);
+}

@@ -128,7 +128,10 @@ impl World<'_> {
         }
         excuses.brought.retain(|_| self.tolerance.allows(Allowance::BroughtDeadline));
         excuses.brought.extend(self.lasting_deadlines(key_id));
-        excuses.brought.extend(self.kept_deadlines(key_id, &present));
+        for (of, deadline) in self.kept_deadlines(key_id, &present) {
+            excuses.brought.push((of, deadline));
+            excuses.absent.extend(self.missed_writes(key_id, of).difference(&present));
+        }
         Excuses { present, ..excuses }
     }
 
@@ -163,6 +166,12 @@ impl World<'_> {
         let kept: BTreeSet<_> =
             kept.flat_map(|id| self.history.event(*id).incarnations.clone()).collect();
         kept.into_iter().filter(has_expired).map(|of| (of, latest(of, true))).collect()
+    }
+
+    /// The writes to an incarnation that no node had which has rejoined with its data.
+    fn missed_writes(&self, key_id: KeyId, of: IncarnationId) -> BTreeSet<EventId> {
+        let writes = self.history.of(key_id).filter(|(_, it)| it.incarnations.contains(&of));
+        writes.map(|(id, _)| id).filter(|id| !self.history.was_kept(*id)).collect()
     }
 
     /// Whether a limit allows the event to be missing.

@@ -38,6 +38,8 @@ pub struct Survival {
     /// The time at which each event was acknowledged, and the last batch of its batch log before
     /// it.
     acknowledged: Vec<(u64, u64)>,
+    /// The last batch of each epoch that the node of each event had received by then.
+    received: Vec<BTreeMap<u32, u64>>,
     /// The nodes that have lost any data that they had confirmed.
     emptied: BTreeSet<NodeIndex>,
     /// Whether all nodes of a group have.
@@ -70,6 +72,12 @@ impl Survival {
         if seq > self.batches.insert((receiver, epoch), seq).unwrap_or(0) + 1 {
             self.gaps.insert(epoch);
         }
+    }
+
+    /// Whether the node of the event `by` had received the batch of an event of this epoch, or a
+    /// later one.
+    pub fn had_received(&self, by: EventId, id: EventId, epoch: u32) -> bool {
+        self.received[by].get(&epoch) > Some(&self.acknowledged[id].1)
     }
 
     pub fn has_gap(&self, epoch: u32) -> bool {
@@ -130,6 +138,9 @@ impl World<'_> {
         let Some(process) = &self.nodes[node].process else { return };
         let last_batch = process.engine.status_without_keys(self.now(node)).stream_batches;
         self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
+        let batches = self.survival.batches.range((process.number, 0)..(process.number + 1, 0));
+        let received = batches.map(|((_, epoch), last)| (*epoch, *last)).collect();
+        self.survival.received.resize(self.history.len(), received);
     }
 
     /// Records the writes that the nodes have made by themselves, as if clients had.

@@ -12,7 +12,7 @@ use crate::simulator::allowances::{Allowance, Tolerance};
 use crate::simulator::keys::{KeyId, Use, has_ends, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::room::LARGE_WINDOW_BYTES;
-use crate::simulator::survival::SureDrains;
+use crate::simulator::survival::{SureDrains, Survival};
 use crate::simulator::world::World;
 use headcount_store::Mode;
 use std::cell::LazyCell;
@@ -44,6 +44,7 @@ struct Story<'w> {
     /// The commands that may have come with a removed node, whether or not they have to be there.
     late: BTreeSet<EventId>,
     tolerance: &'w Tolerance,
+    survival: &'w Survival,
 }
 
 impl World<'_> {
@@ -85,7 +86,8 @@ impl World<'_> {
         let setting = &self.plan.setting;
         let messages = if setting.window_bytes < LARGE_WINDOW_BYTES { ROUND_MESSAGES } else { 0 };
         let race_ms = RACE_MS + messages * setting.delay_ms.1;
-        Story { key_id, now_ms: self.wall_ms(), race_ms, done, late, tolerance: &self.tolerance }
+        let (tolerance, survival) = (&self.tolerance, &self.survival);
+        Story { key_id, now_ms: self.wall_ms(), race_ms, done, late, tolerance, survival }
     }
 
     /// Checks that all nodes have the same record under each token.
@@ -328,10 +330,16 @@ impl Story<'_> {
             .done
             .iter()
             .filter(|(other, _, by, _)| *other > id && by.origin.process == event.origin.process);
-        let later: BTreeSet<Atom> = later.flat_map(|(.., it)| &it.change.adds).copied().collect();
-        let has_seen = |done: &Done| replaces(done) && !done.before.atoms.is_disjoint(&later);
+        let has_seen = |by: EventId, done: &Done| {
+            later.clone().any(|(other, _, event, write)| {
+                // A deadline that has arrived without the value does not show in the key.
+                !done.before.atoms.is_disjoint(&write.change.adds)
+                    || write.change.ends.is_some()
+                        && self.survival.had_received(by, *other, event.origin.epoch)
+            })
+        };
         matches!(use_of(self.key_id), Use::Registers | Use::Bits)
-            && self.done.iter().any(|(.., done)| has_seen(done))
+            && self.done.iter().any(|(by, .., done)| replaces(done) && has_seen(*by, done))
             && self.tolerance.allows(Allowance::ImpliedRemoval)
     }
 
