@@ -230,11 +230,16 @@ impl Rejoining {
         keyspace.read_archive(&wanted, now.wall_ms)
     }
 
-    /// Drops the batches of earlier boots once a member holds them, or no member is left.
+    /// Drops the batches of earlier boots once a member holds them, or no member is left. They stay
+    /// while a majority lacks them, because that can remove this node along with the holders.
     pub(crate) fn drop_replayed(&mut self, reports: VersionReports<'_>) {
+        let others = || reports.view.others().map(|entry| entry.node);
+        let quorum = reports.view.quorum();
         self.replayed.discard_held(|batch_log, last| {
-            reports.members().next().is_none()
-                || reports.arrived().any(|it| it.holds.get(&batch_log) >= Some(&last))
+            let holds =
+                |node| reports.of(node).is_some_and(|it| it.holds.get(&batch_log) >= Some(&last));
+            let lacking = others().filter(|node| quorum.contains(node) && !holds(*node)).count();
+            others().next().is_none() || others().any(holds) && 2 * lacking <= quorum.len()
         });
     }
 
