@@ -2,14 +2,15 @@
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
 use crate::simulator::plan::Command::{
-    Count, CountFloat, CountPair, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap,
-    Typed,
+    Count, CountFloat, CountPair, Delete, Delivery, Expire, Flush, FlushAll, Insert, Pop, Remove,
+    Set, Swap, Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
+use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
     ABSENCES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES, AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED,
-    AWAY_FOR_LONG, DELIVERY_AND_AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY, MOVES_OF_THREE_AND_AWAY,
-    RESTARTS,
+    AWAY_FOR_LONG, DELIVERY_AND_AWAY, DELIVERY_AND_MOVES, LIMITS, MOVES_AND_AWAY,
+    MOVES_OF_THREE_AND_AWAY, RESTARTS, TYPES_AWAY,
 };
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
@@ -364,4 +365,91 @@ fn an_expired_string_stays_gone_when_the_count_before_it_comes_back() {
         (11_394, fault(Fault::Heal)),
     ];
     replay(&MOVES_OF_THREE_AND_AWAY, 7_700_791, &steps);
+}
+
+/// Node 3 has all batches of node 0, and is removed with it.
+#[test]
+fn a_restarted_node_keeps_its_batches_although_its_own_side_has_them() {
+    let steps = [
+        (4_569, on(0, Count { key_id: 9, down: false })),
+        (4_666, fault(Fault::Split { side: 9 })),
+        (5_107, fault(Fault::Start { node: 3 })),
+        (5_914, on(1, Expire { key_id: 9, in_ms: Some(744) })),
+        (5_924, on(0, Count { key_id: 25, down: false })),
+        (5_946, fault(Fault::Kill { node: 0 })),
+        (8_335, fault(Fault::Persist { node: 3 })),
+        (8_838, fault(Fault::Start { node: 0 })),
+        (9_623, fault(Fault::Persist { node: 2 })),
+        (9_792, fault(Fault::Persist { node: 1 })),
+        (10_766, fault(Fault::Save { node: 4 })),
+    ];
+    replay(&AWAY_AND_RESTARTED, 7_710_474, &steps);
+}
+
+/// Of the writes of node 2, node 0 has received only the last one.
+#[test]
+fn a_flush_that_follows_a_cleared_bit_removes_the_bits_before_that() {
+    let steps = [
+        (167, fault(Fault::Split { side: 1 })),
+        (7_081, on(2, Typed { key_id: 33, dice: 3_593_002_039_632_860_786, ttl_max_ms: 0 })),
+        (8_877, on(2, Typed { key_id: 33, dice: 15_692_024_087_585_662_715, ttl_max_ms: 0 })),
+        (10_547, on(1, Typed { key_id: 33, dice: 7_649_588_451_612_213_143, ttl_max_ms: 0 })),
+        (10_715, fault(Fault::Heal)),
+        (11_981, on(2, Typed { key_id: 33, dice: 5_237_761_881_130_521_847, ttl_max_ms: 0 })),
+        (12_266, fault(Fault::Cut { from: 2, to: 0 })),
+        (12_670, fault(Fault::Split { side: 5 })),
+        (19_442, on(0, FlushAll)),
+    ];
+    replay(&ABSENCES_OF_TYPES, 7_711_177, &steps);
+}
+
+/// Node 0 writes more keys than it keeps baselines for.
+#[test]
+fn the_only_count_of_an_expired_key_may_come_back_without_baselines() {
+    let steps = [
+        (672, on(0, Count { key_id: 16, down: true })),
+        (895, on(1, Expire { key_id: 16, in_ms: Some(1_417) })),
+        (911, fault(Fault::Split { side: 1 })),
+        (1_158, on(0, CountPair)),
+        (7_472, fault(Fault::Heal)),
+    ];
+    replay(&AWAY_FOR_LONG, 7_711_787, &steps);
+}
+
+/// All other nodes restart, so the operator has to empty the copy of node 2 both times.
+#[test]
+fn a_run_that_has_met_nobody_does_not_reveal_an_old_copy() {
+    let steps = [
+        (5_573, on(0, Count { key_id: 24, down: false })),
+        (6_591, on(2, Set { key_id: 10, text: "-3", ends: Deadline::At(914) })),
+        (6_755, fault(Fault::CopyDisk { node: 2 })),
+        (7_888, on(1, Set { key_id: 24, text: "7", ends: Deadline::Keep })),
+        (10_726, fault(Fault::Save { node: 2 })),
+        (10_944, on(0, Count { key_id: 13, down: false })),
+        (11_541, fault(Fault::Persist { node: 0 })),
+        (12_618, fault(Fault::RestoreDisk { node: 2 })),
+        (12_672, fault(Fault::Kill { node: 1 })),
+        (12_684, fault(Fault::Kill { node: 0 })),
+        (12_938, fault(Fault::Start { node: 2 })),
+        (13_297, fault(Fault::RestoreDisk { node: 2 })),
+        (13_331, fault(Fault::Start { node: 2 })),
+    ];
+    replay(&RESTARTS, 7_711_114, &steps);
+}
+
+/// The writer of the later reservations has lost its data, so the oracle is unsure of the last one.
+#[test]
+fn a_reservation_counts_although_later_ones_were_deleted() {
+    let steps = [
+        (1_943, fault(Fault::Split { side: 10 })),
+        (2_043, on(1, Typed { key_id: 41, dice: 8_401_939_870_121_738_597, ttl_max_ms: 1_500 })),
+        (2_183, on(0, Typed { key_id: 41, dice: 11_765_591_663_440_280_399, ttl_max_ms: 1_500 })),
+        (3_542, on(0, Typed { key_id: 42, dice: 4_082_822_225_938_243_904, ttl_max_ms: 1_500 })),
+        (3_698, on(0, Typed { key_id: 41, dice: 15_741_559_705_576_018_193, ttl_max_ms: 1_500 })),
+        (3_903, on(2, Typed { key_id: 41, dice: 5_118_257_787_785_181_407, ttl_max_ms: 1_500 })),
+        (3_935, fault(Fault::Kill { node: 0 })),
+        (4_913, fault(Fault::Start { node: 0 })),
+        (8_429, fault(Fault::Heal)),
+    ];
+    replay(&Profile { trouble: TYPES_AWAY.trouble, ..LIMITS }, 7_711_404, &steps);
 }

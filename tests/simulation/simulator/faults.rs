@@ -218,7 +218,10 @@ impl World<'_> {
         self.survival.lost(index, self.now_ms);
         let node = &mut self.nodes[index];
         let boot = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
-        node.went_back_at = (boot(&node.disk) == boot(&node.copy)).then_some(node.copied_at);
+        // The others know only the runs that have met one of them.
+        let mut later = self.boots.iter().skip(node.copied_at).filter(|it| it.node == index);
+        let is_last_run = boot(&node.disk) == boot(&node.copy) || later.all(|it| it.met.is_empty());
+        node.went_back_at = is_last_run.then_some(node.copied_at);
         node.disk = node.copy.as_ref().map(Disk::copy);
         let copied_from = boot(&node.copy).map(|process| self.boots[process].memory);
         self.memories.push(MemoryFate { is_lost: false, copied_from });

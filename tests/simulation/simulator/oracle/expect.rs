@@ -68,7 +68,10 @@ struct Events<'h> {
 pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>) -> KeyContents {
     let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
     let mut events: Vec<_> = history.of(key_id).map(|(id, event)| (id, fate(id), event)).collect();
-    let timely = events.iter().filter(|(_, fate, _)| *fate != Fate::Recreated);
+    // A write that comes back has arrived in time, too.
+    let timely = events
+        .iter()
+        .filter(|(id, fate, _)| *fate != Fate::Recreated || is_present(*id) && may_come_back(*id));
     let begun = timely.flat_map(|(.., event)| &event.incarnations).map(|it| it.write_id).collect();
     events.retain(|(_, fate, _)| *fate != Fate::Missing);
     let events = Events { events, begun, spent, now_ms };

@@ -269,7 +269,10 @@ impl Story<'_> {
                     && !self.is_settled_apart() =>
             {
                 right.insert(*last);
-                right.extend(is_cleared.then_some(0));
+                // A deletion that was collected hides nothing that a removed node brings.
+                let late = self.done.iter().filter(|(id, ..)| self.late.contains(id));
+                let late = late.filter_map(|(.., done)| done.change.writes.get(&slot).copied());
+                right.extend(late.chain([0]).filter(|_| is_cleared));
             }
             _ => {
                 right.extend(writes.iter().map(|(.., value)| *value).chain([0]));
@@ -332,10 +335,9 @@ impl Story<'_> {
             .filter(|(other, _, by, _)| *other > id && by.origin.process == event.origin.process);
         let has_seen = |by: EventId, done: &Done| {
             later.clone().any(|(other, _, event, write)| {
-                // A deadline that has arrived without the value does not show in the key.
+                // A write need not show in the key: it may have set a deadline, or cleared a bit.
                 !done.before.atoms.is_disjoint(&write.change.adds)
-                    || write.change.ends.is_some()
-                        && self.survival.had_received(by, *other, event.origin.epoch)
+                    || self.survival.had_received(by, *other, event.origin.epoch)
             })
         };
         matches!(use_of(self.key_id), Use::Registers | Use::Bits)
