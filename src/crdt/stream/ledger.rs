@@ -237,6 +237,14 @@ impl Stream {
         self.counting_writers().chain(awaited)
     }
 
+    /// Whether more entries are gone than the nodes have counted as deleted. The pages of a trim
+    /// arrive in any order, and before its ledger.
+    pub(super) fn has_uncounted_deletions(&self) -> bool {
+        let latest = self.index().ledgers().writes.iter().filter(|it| it.is_latest);
+        let counted = latest.map(|it| it.of_node.ledger.deleted).fold(0, u64::wrapping_add);
+        self.ledger().deleted > counted
+    }
+
     /// Whether a node has added an entry without knowing all earlier ones, or this node lacks some.
     pub fn has_concurrent_additions(&self) -> bool {
         let Ledgers { added, total, is_concurrent, .. } = self.ledgers();

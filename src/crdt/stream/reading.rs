@@ -257,6 +257,11 @@ impl<'s> ConsumerGroup<'s> {
             }
             self.progress.delivered.raise(writer, id);
         }
+        // A trim that has arrived in part leaves holes, which the count has not taken into account.
+        if !self.progress.is_concurrent && self.stream.has_uncounted_deletions() {
+            self.progress.is_concurrent =
+                self.lag().is_some_and(|it| it != self.count_undelivered());
+        }
     }
 
     /// The entries that wait for acknowledgement, within a range of ids.
