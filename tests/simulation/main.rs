@@ -28,6 +28,7 @@ mod members;
 mod moves;
 mod oracle_itself;
 mod rare_limits;
+mod rare_races;
 mod rare_returns;
 mod recording;
 mod repeated_starts;

@@ -78,7 +78,7 @@ impl World<'_> {
         let present = self.holders().next().map(|node| self.events_at(node.index, key_id));
         let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
         for (id, event) in self.history.of(key_id) {
-            if !self.may_be_missing(id) {
+            if !self.may_be_missing(id) && !self.is_fetched_in_part(id, &present) {
                 continue;
             }
             if event.effect == Effect::Other {
@@ -185,6 +185,19 @@ impl World<'_> {
             self.was_replaced(id) && self.tolerance.allows(Allowance::LostWithReplacement),
         ];
         limits.contains(&true)
+    }
+
+    /// Whether the event has added a member that its node has lost, after another node had fetched
+    /// a page with one of the `present` members of the same drain.
+    fn is_fetched_in_part(&self, id: EventId, present: &BTreeSet<EventId>) -> bool {
+        let event = self.history.event(id);
+        matches!(event.effect, Effect::Insert(..))
+            && self.plan.setting.has_tiny_pages
+            && !self.delivers_in_order()
+            && !present.contains(&id)
+            && present.iter().any(|other| self.history.event(*other).origin == event.origin)
+            && !self.is_certain(id)
+            && self.tolerance.allows(Allowance::PartialBatch)
     }
 
     /// Whether no node has received the event, or an earlier one on its key.

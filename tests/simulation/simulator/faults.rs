@@ -111,6 +111,8 @@ impl World<'_> {
             has_touched_pair: false,
             is_refused: false,
             fetched_ms: 0,
+            retried_ms: 0,
+            retried_max_ms: 0,
         });
         self.note(|| format!("node {index} starts as process {number}"));
         self.at(self.now_ms, Event::Wake(index));
@@ -252,7 +254,11 @@ impl World<'_> {
 
     pub fn written(&mut self, process: usize) {
         let index = self.boots[process].node;
-        if self.runs_as(index, process) && !self.nodes[index].commit() {
+        let has_failed = self.runs_as(index, process) && !self.nodes[index].commit();
+        let boot = &mut self.boots[process];
+        boot.retried_ms = if has_failed { boot.retried_ms + RETRY_MS } else { 0 };
+        boot.retried_max_ms = boot.retried_max_ms.max(boot.retried_ms);
+        if has_failed {
             self.go_on_writing(index, RETRY_MS);
         }
     }

@@ -83,6 +83,10 @@ pub struct Boot {
     pub is_refused: bool,
     /// When the node had fetched the data of all members again, if it has rejoined since this boot.
     pub fetched_ms: u64,
+    /// For how long the current write to the disk has been repeated.
+    pub retried_ms: u64,
+    /// The longest such time of any write.
+    pub retried_max_ms: u64,
 }
 
 /// What became of a node's data set, which begins with an empty start.

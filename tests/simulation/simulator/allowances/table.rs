@@ -112,7 +112,7 @@ allowances! {
     MissedDeadline: Deadlines, DEADLINES, [0, 3, 60];
     /// A write is lost or late although a later one of its node has arrived.
     SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 16, 10];
-    /// A node's last writes have survived in some keys and not in others (once in a run).
+    /// A node's last writes have survived only in some keys (once in a run) or members.
     PartialBatch: CatchUp, SEVERAL_KEYS, [0, 1, 15];
     /// ONCE counts twice or never, because only its count or its record has survived.
     CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];

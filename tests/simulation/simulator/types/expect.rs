@@ -85,7 +85,9 @@ impl World<'_> {
         let late = late.map(|(id, ..)| *id).collect();
         let setting = &self.plan.setting;
         let messages = if setting.window_bytes < LARGE_WINDOW_BYTES { ROUND_MESSAGES } else { 0 };
-        let race_ms = RACE_MS + messages * setting.delay_ms.1;
+        let retried_ms = self.boots.iter().map(|boot| boot.retried_max_ms).max();
+        let unsent_ms = retried_ms.filter(|_| setting.syncs_before_sending).unwrap_or(0);
+        let race_ms = RACE_MS + unsent_ms + messages * setting.delay_ms.1;
         let (tolerance, survival) = (&self.tolerance, &self.survival);
         Story { key_id, now_ms: self.wall_ms(), race_ms, done, late, tolerance, survival }
     }
@@ -390,7 +392,14 @@ impl Story<'_> {
                 && other.write_id.node != done.write_id.node
                 && (!has_run || Some(other.now_ms) < due_ms)
         };
-        self.should_have_ended(done) && !since_set.any(creates)
+        // With a clock that is ahead, the stamps can put a creation and the command after the end.
+        let is_after_end = self.done.iter().any(|(.., it)| {
+            !it.before.is_there
+                && it.after.is_there
+                && it.write_id < done.write_id
+                && Some(it.write_id.stamp >> 16) >= done.after.expires_at_ms
+        });
+        self.should_have_ended(done) && !since_set.any(creates) && !is_after_end
     }
 
     /// Checks that each deadline was set by a command.
