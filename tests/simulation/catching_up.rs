@@ -52,7 +52,7 @@ fn strike(run: &mut Run) {
 #[test]
 fn traffic_and_lag_return_to_normal_while_the_writes_go_on() {
     // A seed takes as long as hundreds of the other simulators' schedules.
-    for seed in seeds(10).take(200) {
+    for seed in seeds(10).take(200).chain([7_710_040]) {
         println!("HEADCOUNT_SEED={seed}");
         let mut random = Random::new(seed, 1);
         let conditions = Conditions {

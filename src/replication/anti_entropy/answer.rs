@@ -17,6 +17,8 @@ const UNPAGED_BYTES: usize = 1 << 20;
 /// Approximate maximum size of the states that are added to an answer because they were merged
 /// atomically with requested ones.
 const ATOMIC_KEYS_BYTES: usize = 1 << 20;
+/// Maximum number of states that a round sends in pages without marks. They fill one usual page.
+const UNMARKED_MAX: u32 = 512;
 /// Reading the state of a key takes as long as scanning this many.
 const LOOKUP_COST: usize = 4;
 
@@ -139,7 +141,9 @@ pub(super) struct AnswerDraft<'a> {
     /// The collections that were left out, because their members have to be compared.
     pub(super) large: Vec<LargeCollection>,
     deltas: Deltas,
-    marks: Option<Marks>,
+    marks: Marks,
+    /// Whether the marks are sent. Without them the whole answer counts as one command.
+    is_marked: bool,
     lacked: Lacked<'a>,
     /// The keys of `lacked` that are in the answer.
     atomic_keys: HashSet<DbKey>,
@@ -154,7 +158,8 @@ impl<'a> AnswerDraft<'a> {
             known,
             large: Vec::new(),
             deltas: Deltas::new(Stamp::at_ms(known.now_ms)),
-            marks: lacked.is_complete.then(Marks::default),
+            marks: Marks::default(),
+            is_marked: lacked.is_complete,
             lacked,
             atomic_keys: HashSet::new(),
             splits_commands: false,
@@ -182,9 +187,7 @@ impl<'a> AnswerDraft<'a> {
         if self.lacked.contains((db, name)) {
             self.splits_commands |= is_large;
             self.atomic_keys.insert((db, Name::from_slice(name)));
-            if let Some(marks) = &mut self.marks {
-                (first..self.deltas.count()).for_each(|position| marks.add(position, 0));
-            }
+            (first..self.deltas.count()).for_each(|position| self.marks.add(position, 0));
         }
     }
 
@@ -203,7 +206,7 @@ impl<'a> AnswerDraft<'a> {
     /// Adds a part of a large collection.
     pub(super) fn add_members(&mut self, id: &CollectionId, part: Option<Key>) {
         part.iter().for_each(|part| self.known.push(&mut self.deltas, id.db, &id.name, part));
-        self.marks.get_or_insert_default();
+        self.is_marked = true;
         self.splits_commands = true;
     }
 
@@ -240,8 +243,18 @@ impl<'a> AnswerDraft<'a> {
         Some(self.lacked.upto)
     }
 
+    /// Adds this page to the number of `unmarked` states of its round, or marks it if these are too
+    /// many. So many pages split the unlisted commands anyway, and the receiver would forward all
+    /// of them in one frame.
+    pub(super) fn limit_unmarked(&mut self, unmarked: &mut u32) {
+        if !self.is_marked {
+            *unmarked = unmarked.saturating_add(self.deltas.count());
+            self.is_marked = *unmarked > UNMARKED_MAX;
+        }
+    }
+
     pub(super) fn finish(self, of: AnswerKind) -> FoundStates {
-        let AnswerDraft { deltas, marks, splits_commands, .. } = self;
-        FoundStates { deltas, marks, of, splits_commands }
+        let AnswerDraft { deltas, marks, is_marked, splits_commands, .. } = self;
+        FoundStates { deltas, marks: is_marked.then_some(marks), of, splits_commands }
     }
 }
