@@ -41,6 +41,9 @@ const MEMBER_BYTES: usize = 512;
 /// The number of entries of each shard from which the size of a database is estimated.
 const SAMPLE: usize = 2;
 
+/// Turns a part of a collection into a state of its key.
+type PageOf<'a> = &'a dyn Fn(Collections) -> Key;
+
 impl Keyspace {
     /// Splits a key into its collections of more than `small_max` members and the rest. Returns
     /// `None` if it has no such collection.
@@ -82,7 +85,7 @@ impl Keyspace {
 
     /// Returns how much a collection holds, and which dots it has seen.
     pub fn describe_collection(&self, id: &CollectionId) -> (Extent, CausalContext) {
-        let describe = |members: &dyn FullMembers, _| {
+        let describe = |members: &dyn FullMembers, _: PageOf<'_>| {
             let (items, bytes) = (members.known_len() as u64, members.heap_bytes() as u64);
             (Extent { items, bytes }, members.causal_context())
         };
@@ -91,8 +94,8 @@ impl Keyspace {
 
     /// Takes a step of a scan, and returns the members that it has picked, if any.
     pub fn scan_collection(&self, id: &CollectionId, mut scan: MemberScan<'_>) -> Option<Key> {
-        let step = |members: &dyn FullMembers, deadline| {
-            members.scan_known(&mut scan).map(|part| id.key_of(deadline, part))
+        let step = |members: &dyn FullMembers, page_of: PageOf<'_>| {
+            members.scan_known(&mut scan).map(page_of)
         };
         self.read_collection(id, step).unwrap_or_else(|| {
             *scan.cursor = MemberCursor::End;
@@ -104,16 +107,14 @@ impl Keyspace {
     /// before the scan. If it came first, a DEL on the receiver would remove members that nobody
     /// had seen there.
     pub fn end_of_collection(&self, id: &CollectionId, context: &CausalContext) -> Option<Key> {
-        self.read_collection(id, |members, deadline| {
-            id.key_of(deadline, members.head_with(context))
-        })
+        self.read_collection(id, |members, page_of| page_of(members.head_with(context)))
     }
 
     /// Reads a collection in its full form, unless its incarnation is causally stable.
     pub(super) fn read_collection<R>(
         &self,
         id: &CollectionId,
-        read: impl FnOnce(&dyn FullMembers, DeadlineRegister) -> R,
+        read: impl FnOnce(&dyn FullMembers, PageOf<'_>) -> R,
     ) -> Option<R> {
         let key = self.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
         let shard = self.shard(self.lock_of(key)).read();
@@ -124,9 +125,10 @@ impl Keyspace {
         }
         let mut all = entry.collections();
         let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
+        let page_of = |part| id.page_of(entry, deadline, part);
         Some(match members.as_full() {
-            Some(full) => read(full, deadline),
-            None => read(members.to_collections().each().next()?.1, deadline),
+            Some(full) => read(full, &page_of),
+            None => read(members.to_collections().each().next()?.1, &page_of),
         })
     }
 }
@@ -141,7 +143,14 @@ impl CollectionId {
         })
     }
 
-    fn key_of(&self, deadline: DeadlineRegister, part: Collections) -> Key {
-        Key::single(self.incarnation, deadline, Counter::default(), part)
+    /// The deadline of a SET goes with its string, because an archive takes the one as proof that
+    /// the other has arrived.
+    fn page_of(&self, entry: &Entry, deadline: DeadlineRegister, part: Collections) -> Key {
+        let mut incarnations = entry.key().into_iter().flat_map(Key::incarnations);
+        let counter = incarnations.find(|it| it.id() == self.incarnation).map(|it| it.counter());
+        let is_of_set =
+            |it: &&Counter| it.base().get().is_some_and(|(tag, _)| tag == deadline.tag());
+        let counter = counter.filter(is_of_set).cloned().unwrap_or_default();
+        Key::single(self.incarnation, deadline, counter, part)
     }
 }
