@@ -241,7 +241,14 @@ impl ReplicationEngine {
         if self.keeps_out(peer) {
             return Err(PeerRefusal::OnProbation);
         }
-        rejoin::check(self.reports(), peer).map_err(|refusal| match refusal {
+        let Err(refusal) = rejoin::check(self.reports(), peer) else { return Ok(()) };
+        let batch_logs = match &refusal {
+            PeerRefusal::Removed(notice) => &notice.batch_logs,
+            PeerRefusal::Awaiting(awaiting) => &awaiting.refusal.batch_logs,
+            _ => return Err(refusal),
+        };
+        self.versions.note_refused(peer.node, batch_logs);
+        Err(match refusal {
             // This node is still fetching its data, so it may just not have reached the members
             // that seem to be away.
             PeerRefusal::Awaiting(awaiting) if !self.gate.is_open() || self.is_archiving => {

@@ -9,9 +9,9 @@ pub(crate) use ended_logs::EndedBatchLogs;
 pub(crate) use inbound::Inbound;
 pub(crate) use reports::VersionReports;
 
-use super::wire::{VersionVector, vector};
+use super::wire::{KnownBatchLog, VersionVector, vector};
 use headcount_base::{Replica, is_planted};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Lower and upper bounds of what this node has of each batch log.
 #[derive(Debug, Default)]
@@ -26,6 +26,9 @@ pub(crate) struct Versions {
     /// For each batch log of a former member, the batch up to which this node held it when it
     /// learned that the log had ended.
     ends: VersionVector,
+    /// The removed nodes whose refusal has named fewer batches as held than had arrived. They bring
+    /// the others again, even if these have become durable since.
+    resending: BTreeSet<u32>,
     /// The batches whose multi-key commands other nodes have forwarded to this one.
     forwarded: VersionVector,
 }
@@ -210,5 +213,13 @@ impl Versions {
     /// another incarnation, so nobody will ask for them.
     pub(crate) fn discard_ends(&mut self, node: u32) {
         self.ends.retain(|batch_log, _| batch_log.node != node);
+        self.resending.remove(&node);
+    }
+
+    /// Records what a refusal has told a removed node of its batch logs.
+    pub(crate) fn note_refused(&mut self, node: u32, batch_logs: &[KnownBatchLog]) {
+        if batch_logs.iter().any(|known| known.held < known.upto) {
+            self.resending.insert(node);
+        }
     }
 }

@@ -250,7 +250,8 @@ impl Confirmations for VersionReports<'_> {
         // A node whose group has no members rejoins with all its data.
         let is_meant = |it: &&Replica| {
             view.get(it.node).is_some_and(|entry| entry.state == MemberState::Removed)
-                && self.held_at_end(**it).is_some_and(|held| held < self.furthest(**it))
+                && (self.held_at_end(**it).is_some_and(|held| held < self.furthest(**it))
+                    || self.versions.resending.contains(&it.node))
                 && view.members().any(|member| view.are_in_one_group(member.node, it.node))
         };
         let mut nodes: Vec<u32> =
