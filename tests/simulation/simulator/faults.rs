@@ -343,7 +343,10 @@ impl World<'_> {
     }
 
     pub fn left(&mut self, index: NodeIndex) -> Result<(), String> {
-        self.end(index, false)
+        self.end(index, false)?;
+        // A node that has crashed while it was leaving is not started again either.
+        self.lose_disk(index);
+        Ok(())
     }
 
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
