@@ -11,6 +11,8 @@ pub struct Clock {
     limit_ms: AtomicU64,
     /// The limit minus the monotonic time at which it was set.
     limit_origin_ms: AtomicU64,
+    /// The limit is never raised beyond this time.
+    cap_ms: AtomicU64,
 }
 
 impl Default for Clock {
@@ -19,6 +21,7 @@ impl Default for Clock {
             last: AtomicU64::new(0),
             limit_ms: AtomicU64::new(u64::MAX),
             limit_origin_ms: AtomicU64::new(0),
+            cap_ms: AtomicU64::new(u64::MAX),
         }
     }
 }
@@ -38,7 +41,13 @@ impl Clock {
     /// Follows the wall clock only up to `until_ms` from the monotonic time `mono_ms` on.
     pub fn limit(&self, until_ms: u64, mono_ms: u64) {
         self.limit_origin_ms.store(until_ms.saturating_sub(mono_ms), Ordering::Relaxed);
-        self.limit_ms.store(until_ms, Ordering::Release);
+        self.limit_ms.store(until_ms.min(self.cap_ms.load(Ordering::Relaxed)), Ordering::Release);
+    }
+
+    /// Keeps the limit at or below `cap_ms`, however much time passes.
+    pub fn cap(&self, cap_ms: u64) {
+        self.cap_ms.store(cap_ms, Ordering::Relaxed);
+        self.limit_ms.fetch_min(cap_ms, Ordering::Release);
     }
 
     /// If the wall clock `now_ms` is beyond the limit, raises the limit by the monotonic time since
@@ -48,7 +57,8 @@ impl Clock {
     pub fn extend_limit(&self, now_ms: u64, mono_ms: impl FnOnce() -> u64) {
         if now_ms > self.limit_ms.load(Ordering::Acquire) {
             let until_ms = self.limit_origin_ms.load(Ordering::Relaxed).saturating_add(mono_ms());
-            self.limit_ms.fetch_max(until_ms, Ordering::Relaxed);
+            self.limit_ms
+                .fetch_max(until_ms.min(self.cap_ms.load(Ordering::Relaxed)), Ordering::Relaxed);
         }
     }
 

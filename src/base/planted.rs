@@ -142,6 +142,22 @@ pub enum Bug {
     SumsInNextBatch,
     /// All recorders write their peaks into one field (H2).
     PeaksShareField,
+    /// A node replaces a primary that one of its peers still follows.
+    PeersChoiceIgnored,
+    /// A primary is replaced as soon as its connections are closed for silence.
+    ShortSilenceCounts,
+    /// A new primary does not fetch what its voters have (Q2).
+    PrimaryFetchesNothing,
+    /// A vote that arrives during a tenure counts at once (Q2).
+    LateVoteCounts,
+    /// A reply shows writes of a former primary that no majority has (Q3).
+    ForeignWritesUnconfirmed,
+    /// With `appendfsync always`, a follower confirms writes that are not on its disk (Q3).
+    ConfirmedBeforeDurable,
+    /// The stamps of a new primary need not exceed the ceiling of the old one (Q4).
+    StampsNotFenced,
+    /// A majority of the members that a node knows is enough for a primary (Q5).
+    MembersAreVoters,
 }
 
 thread_local! {

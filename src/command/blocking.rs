@@ -163,9 +163,10 @@ fn try_to_serve(
         write_error(node, error, waiter.requester.protocol, &mut reply);
     }
     keys.stop_waiting(key, waiter);
+    let as_primary = node.quorum_ticket(named.iter().map(|key| key.name));
     drop(keys);
     let wrote = node.progress().map_or(0, |progress| progress.ticket());
-    *stage = WaitState::Served(Served { reply, wrote });
+    *stage = WaitState::Served(Served { reply, wrote, as_primary });
     drop(stage);
     waker.into_iter().for_each(|waker| waker.wake());
     Ok(Try::Done)

@@ -10,6 +10,7 @@ use headcount_node::{Access, Account, ClientHandle, Remember};
 use headcount_replication::{Sender, SlotTable};
 use headcount_resp::Protocol;
 use headcount_store::{Keyspace, Served, Waiter, WatchedKey};
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -78,13 +79,23 @@ pub(super) struct Transaction {
 }
 
 /// The numbers of the drains on which the replies of a session depend; 0 if there is none.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub struct Drains {
     /// The drain that sends the session's last write to peers and to the log.
     pub wrote: u64,
     /// The drain that must be on disk before replies are sent, whatever `appendfsync` says. DUMP
     /// sets it, because a payload may outlive what this node would remember after a crash.
     pub dumped: u64,
+    /// A ticket from before the first command that the session has executed as the primary and not
+    /// answered yet, under `primary-quorum`.
+    pub as_primary: Cell<Option<u64>>,
+}
+
+impl Drains {
+    /// Records a ticket for `as_primary`, unless there is an earlier one.
+    pub fn note_as_primary(&self, ticket: Option<u64>) {
+        self.as_primary.set(self.as_primary.get().or(ticket));
+    }
 }
 
 impl Session {
@@ -132,7 +143,7 @@ impl Session {
         let execution = Execution { hands_over: self.execution.hands_over, ..Execution::default() };
         let forwarding = std::mem::take(&mut self.forwarding);
         let new = Session::new(self.client.clone(), access);
-        *self = Session { drains: self.drains, execution, forwarding, ..new };
+        *self = Session { drains: self.drains.clone(), execution, forwarding, ..new };
         self.client.set_flag(flag::NO_EVICT | flag::NO_TOUCH | flag::MONITOR, false);
         self.client.edit_names(|names| {
             names.name.clear();

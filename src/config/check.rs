@@ -51,7 +51,7 @@ impl Config {
                 "cluster-enabled needs a cluster-port, at which the other nodes reach this one";
             return Err(RefusedLine { directive: "cluster-enabled", reason: reason.to_owned() });
         }
-        Ok(())
+        self.check_primary()
     }
 
     /// Returns log messages about directives that have no effect.

@@ -52,6 +52,8 @@ pub use line::{Line, lines, quote, split_words};
 pub use mistakes::LineSource;
 pub use number::parse_memory;
 pub use plain_text::plain_text;
+pub use prefixes::Prefixes;
+pub use primary::PrimaryRules;
 pub use recording::RecordingRules;
 pub use renaming::RenamedCommand;
 pub use rewrite::{RewriteScope, rewrite};

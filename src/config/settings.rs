@@ -2,6 +2,7 @@
 //! same names.
 
 use super::prefixes::Prefixes;
+use super::primary::PrimaryRules;
 use super::recording::RecordingRules;
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +75,7 @@ pub struct Config {
     pub recording: RecordingRules,
     pub linearizable: Linearizable,
     pub one_address: OneAddress,
+    pub primary: PrimaryRules,
 
     pub background: BackgroundSettings,
 
@@ -361,6 +363,7 @@ impl Default for Config {
             recording: RecordingRules::default(),
             linearizable: Linearizable::default(),
             one_address: OneAddress::default(),
+            primary: PrimaryRules::default(),
             background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),

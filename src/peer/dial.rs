@@ -236,6 +236,9 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
         };
         shared.cluster.meetings.end(address, &result);
     }
+    if errors.iter().all(LinkError::is_vacant) {
+        shared.engine(|engine, now| engine.note_vacant(address, now));
+    }
     if errors.iter().all(|error| matches!(error, LinkError::RefusedPeer(_))) {
         // The engine of this node has refused the peer, so it knows already.
         return;

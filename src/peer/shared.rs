@@ -202,7 +202,7 @@ impl PeerContext {
             let waiting = engine.links_with_frames().filter_map(|link| links.get(&link));
             waiting.for_each(|signals| signals.wake.notify_one());
         });
-        self.cluster.confirmed.notify_waiters();
+        self.cluster.notify_confirmed();
         self.write_if_awaited();
     }
 
@@ -214,7 +214,7 @@ impl PeerContext {
         if let Some(signals) = link.and_then(|link| self.links.borrow().get(&link).cloned()) {
             signals.wake.notify_one();
         }
-        self.cluster.confirmed.notify_waiters();
+        self.cluster.notify_confirmed();
         if is_full && let Some(disk) = self.node.disk() {
             disk.request_write();
         }

@@ -9,6 +9,7 @@ use super::shared::{PeerContext, SECRET_CHANGED};
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::Dial;
+use headcount_replication::PrimarySettings;
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -78,6 +79,10 @@ impl Ticker {
         self.shared.node.keyspace.written.lower();
         self.follow_configuration();
         let shared = &self.shared;
+        if let Some(disk) = shared.node.disk() {
+            let is_failing = disk.refuses_writes(&self.applied);
+            shared.engine(|engine, _| engine.set_disk_failing(is_failing));
+        }
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
             self.directory_due_ms = shared.cluster.directory.update_if_stale(engine, now);
@@ -111,7 +116,8 @@ impl Ticker {
     }
 
     fn follow_needed_roles(&self) {
-        self.shared.engine(|engine, _| engine.want_primary(self.applied.needs_primary()));
+        self.shared
+            .engine(|engine, _| engine.configure_primary(PrimarySettings::of(&self.applied)));
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node

@@ -59,6 +59,20 @@ impl LinkError {
         matches!(self.refusal(), Some(PeerRefusal::Myself | PeerRefusal::Superseded))
     }
 
+    /// Whether a dial has found that nothing listens. A proxy shows that by closing the connection.
+    pub(crate) fn is_vacant(&self) -> bool {
+        use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
+        match self {
+            LinkError::Io(error) | LinkError::Tls(error) => {
+                matches!(
+                    error.kind(),
+                    BrokenPipe | ConnectionRefused | ConnectionReset | UnexpectedEof
+                )
+            }
+            other => matches!(other, LinkError::ClosedByPeer),
+        }
+    }
+
     /// Whether two running nodes have the same id.
     pub(crate) fn is_duplicate_id(&self) -> bool {
         matches!(self.refusal(), Some(PeerRefusal::SameId))

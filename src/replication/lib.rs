@@ -24,8 +24,10 @@ mod merging;
 mod outbound;
 mod peers;
 mod progress;
+mod quorum;
 mod recorder;
 mod rejoin;
+mod roster;
 mod service;
 mod settings;
 mod slot_map;
@@ -47,8 +49,12 @@ pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
 pub use peers::{ClockOffset, MemberCapabilities};
 pub use progress::DrainProgress;
 pub use recorder::EventRecorder;
-pub use service::{BUSY_TIMEOUTS, KEEPALIVE_MS, PrimaryRole, Readiness, Stalls};
-pub use settings::{PageSize, ReplicationSettings};
+pub use roster::{NoSuccessor, Roster, RosterEntry};
+pub use service::{
+    BUSY_TIMEOUTS, Confirmations, KEEPALIVE_MS, PrimaryRole, PrimaryRoute, QuorumOutcome,
+    Readiness, Stalls,
+};
+pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Status};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
@@ -56,5 +62,7 @@ pub use wire::{
     PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Post, Remedy, RemovalNotice, Resume,
     Service, WorstProblem,
 };
-pub use wire::{Packet, ViewMessage, ViewPacket, batch, handshake, message, transfer};
+pub use wire::{
+    Contact, Packet, QuorumMessage, ViewMessage, ViewPacket, batch, handshake, message, transfer,
+};
 pub use wire::{SharedSettings, UserDigest, UserDigests};

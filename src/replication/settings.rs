@@ -1,5 +1,6 @@
 //! The settings of the replication engine.
 
+use headcount_config::{Config, Prefixes};
 use headcount_crdt::ScanBudget;
 
 /// Bounds of the interval of heartbeats. Every release closes a connection after 1.5 s of silence
@@ -24,6 +25,31 @@ impl PageSize {
     /// The number of members and tombstones up to which a collection is sent whole.
     pub(crate) fn small_max(self) -> usize {
         self.0 / 64
+    }
+}
+
+/// The directives that concern the primary.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PrimarySettings {
+    /// Whether any commands have to run on the primary.
+    pub(crate) is_wanted: bool,
+    pub(crate) needs_quorum: bool,
+    pub(crate) prefixes: Prefixes,
+    pub(crate) priority: u32,
+    /// The lag up to which a follower counts for `min-replicas-to-write`.
+    pub(crate) lag_max_ms: u64,
+}
+
+impl PrimarySettings {
+    pub fn of(config: &Config) -> PrimarySettings {
+        PrimarySettings {
+            is_wanted: config.needs_primary(),
+            needs_quorum: config.primary.quorum,
+            prefixes: config.one_address.primary_prefixes.clone(),
+            priority: config.primary.priority,
+            // Redis compares whole seconds.
+            lag_max_ms: u64::from(config.primary.min_replicas_max_lag_s) * 1_000 + 999,
+        }
     }
 }
 

@@ -10,6 +10,7 @@ mod each;
 mod exchange;
 mod forwarding;
 mod linearizable;
+mod majority;
 mod messages;
 mod sending;
 mod view;
@@ -173,7 +174,9 @@ impl Connection<'_> {
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
-                if self.shared.node.disk().is_some() && !self.was_busy(overrun.take()) {
+                if self.shared.node.disk().is_some() && !self.was_busy(overrun.take())
+                    || self.session.drains.as_primary.get().is_some()
+                {
                     self.await_disk().await?;
                 }
                 match stop {

@@ -96,7 +96,7 @@ fn write_member(call: &mut Call<'_, '_>, member: &ClusterMember<'_>, role: &[u8]
     call.reply.integer(0);
     call.reply.bulk(b"health");
     call.reply.bulk(match member.state {
-        MemberState::Online(_) => b"online",
+        MemberState::Online => b"online",
         MemberState::Loading => b"loading",
         MemberState::Failed => b"fail",
     });

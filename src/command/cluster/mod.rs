@@ -2,6 +2,7 @@
 
 mod counter_info;
 mod each;
+mod failover;
 mod identity;
 mod info;
 mod links;
@@ -37,6 +38,7 @@ const CLUSTER: Command = Command {
         links::COUNT_FAILURE_REPORTS,
         slots::COUNTKEYSINSLOT,
         each::EACH,
+        failover::FAILOVER,
         membership::FORGET,
         slots::GETKEYSINSLOT,
         moves::GETSLOTMIGRATIONS,

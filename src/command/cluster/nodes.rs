@@ -104,7 +104,7 @@ fn handshake(node: u32, place: &str, heard_ms: u64, link: &str) -> NodeLine {
 fn failure(peer: &PeerStatus) -> Option<&'static str> {
     match of_peer(peer).state {
         _ if peer.last_contact_ms.is_none() => None,
-        MemberState::Online(_) => Some(""),
+        MemberState::Online => Some(""),
         MemberState::Loading => None,
         MemberState::Failed if peer.health == Health::Down => Some(",fail"),
         MemberState::Failed if peer.service == Service::Ending => Some(",fail"),
@@ -126,7 +126,7 @@ fn place(clients: &ClientAddress, address: &str, uses_tls: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shared::cluster_members::tests::peer;
+    use crate::shared::cluster_members::tests::{peer, with_roster};
 
     #[test]
     fn a_line_has_the_fields_of_redis() {
@@ -143,6 +143,7 @@ mod tests {
             peers: vec![met, gone, peer(4), loading],
             ..Status::default()
         };
+        let status = with_roster(status);
         let shown = lines(&status, false, 1_000_100);
         let expected = "\
             00000000000000000000000000000000000000ab ::1:6379@7001 myself,slave 0000000000000000000000000000000000000004 0 0 0 connected\n\

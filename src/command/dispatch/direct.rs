@@ -11,7 +11,7 @@ use crate::dispatch::stopwatch::is_precise;
 use crate::shared::direct::{DirectCall, DirectEffect, RunDirectly};
 use headcount_base::key_slot;
 use headcount_node::Consensus;
-use headcount_replication::SlotTable;
+use headcount_replication::{PrimaryRoute, SlotTable};
 use headcount_store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -184,7 +184,7 @@ impl Batch<'_, '_> {
             .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
         let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
         // All keys of the group are locked before its first request runs.
-        let mut serves = None;
+        let mut route = None;
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
             let name = key.name();
@@ -196,7 +196,9 @@ impl Batch<'_, '_> {
                         || slot_table.is_some_and(is_elsewhere)
                         || has_primary
                             && self.config.last().is_some_and(|it| it.is_on_primary(name))
-                            && !*serves.get_or_insert_with(|| self.serves_as_primary(session)))
+                            && *route
+                                .get_or_insert_with(|| self.primary_route(will_write, session))
+                                != PrimaryRoute::Here)
             {
                 return false;
             }

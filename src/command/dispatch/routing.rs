@@ -150,7 +150,7 @@ impl<'b> Batch<'b, '_> {
         };
         match among_groups {
             Destination::Here if placement.needs_primary => {
-                self.locate_in_group(placement, session)
+                self.locate_in_group(placement, entry.command.flags, session)
             }
             // This node's piece must not overtake what the round has for the primary.
             Destination::Split(..)

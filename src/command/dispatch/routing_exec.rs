@@ -50,13 +50,15 @@ impl Batch<'_, '_> {
             return ExecDestination::Later;
         }
         let destination = match slot.zip(table).map(|(slot, table)| locate(slot, table, session)) {
-            None | Some(Destination::Here) => {
-                self.locate_in_group(self.placement_of_exec(queue, session), session)
-            }
+            None | Some(Destination::Here) => self.locate_in_group(
+                self.placement_of_exec(queue, session),
+                queue.flags_of(exec),
+                session,
+            ),
             Some(elsewhere) => elsewhere,
         };
         match (table.and(refusal), destination) {
-            (Some(text), _) => ExecDestination::Refused(text),
+            (Some(text), _) | (_, Destination::Refused(text)) => ExecDestination::Refused(text),
             (_, Destination::Here) if is_remote_watch => ExecDestination::WatchLost,
             (_, Destination::Here) => ExecDestination::Here,
             (_, Destination::Group(group)) if self.loses_watch(group, session) => {

@@ -6,7 +6,11 @@ use crate::request::placement::Placement;
 use crate::request::queue::Queue;
 use crate::table::Route;
 use headcount_config::Config;
-use headcount_replication::Owners;
+use headcount_replication::{Owners, PrimaryRoute};
+
+pub(super) const NO_REPLICAS: &str = "NOREPLICAS Not enough good replicas to write.";
+const NO_QUORUM: &str =
+    "NOQUORUM no majority of the group that has the keys can be reached; nothing was done";
 
 impl Batch<'_, '_> {
     /// The configuration, if some of the session's requests have to run on the primary.
@@ -32,15 +36,38 @@ impl Batch<'_, '_> {
         placement
     }
 
-    /// Whether this node may execute a request of the session as the primary now, without
-    /// overtaking one in the session's round.
-    pub(super) fn serves_as_primary(&self, session: &Session) -> bool {
-        let Some(cluster) = &self.node.cluster else { return true };
-        if session.execution.in_exec {
-            return cluster.primary.is_held();
+    /// Decides what becomes of a request for the primary, which must not overtake one in the
+    /// session's round. If it runs here, the session's replies may have to wait for a majority.
+    pub(super) fn primary_route(&self, writes: bool, session: &Session) -> PrimaryRoute {
+        let Some(cluster) = &self.node.cluster else { return PrimaryRoute::Here };
+        let rules = self.config.last().map(|config| config.primary).unwrap_or_default();
+        let followers_min = if writes { rules.followers_min() } else { 0 };
+        let route = match session.execution.in_exec {
+            // A script or transaction that has begun may outlast the lease.
+            true => cluster.primary.route(followers_min, 0),
+            false => cluster.primary_route(followers_min),
+        };
+        let round = session.forwarding.round.as_ref().filter(|_| !session.execution.in_exec);
+        match route {
+            PrimaryRoute::Here if round.is_some_and(|it| it.has_part_in_own_group()) => {
+                PrimaryRoute::Wait
+            }
+            PrimaryRoute::Forward(_)
+                if round.is_some_and(|it| it.has_part_for(Owners::OWN_GROUP)) =>
+            {
+                PrimaryRoute::Wait
+            }
+            PrimaryRoute::Here if rules.quorum => {
+                session.drains.note_as_primary(Some(cluster.progress.ticket()));
+                route
+            }
+            _ => route,
         }
-        let round = session.forwarding.round.as_ref();
-        cluster.is_primary() && round.is_none_or(|round| !round.has_part_in_own_group())
+    }
+
+    /// Whether this node is still the primary for a request whose keys it has locked.
+    pub(super) fn serves_as_primary(&self, session: &Session) -> bool {
+        self.primary_route(false, session) == PrimaryRoute::Here
     }
 
     /// Whether a request, or the transaction of EXEC, is forwarded because this node follows a
@@ -87,18 +114,25 @@ impl Batch<'_, '_> {
     pub(super) fn locate_in_group(
         &self,
         placement: Placement,
+        flags: Flags,
         session: &mut Session,
     ) -> Destination {
-        let Some(cluster) = &self.node.cluster else { return Destination::Here };
-        if !placement.needs_primary || self.serves_as_primary(session) {
+        let Some(cluster) = self.node.cluster.as_ref().filter(|_| placement.needs_primary) else {
             return Destination::Here;
+        };
+        match self.primary_route(flags.has(Flags::WRITE), session) {
+            PrimaryRoute::Here => Destination::Here,
+            PrimaryRoute::NoQuorum => Destination::Refused(NO_QUORUM.to_owned()),
+            PrimaryRoute::NoReplicas => Destination::Refused(NO_REPLICAS.to_owned()),
+            PrimaryRoute::Forward(_) => {
+                session.forwarding.round(&cluster.slot_table);
+                Destination::Group(Owners::OWN_PRIMARY)
+            }
+            PrimaryRoute::Wait => {
+                session.forwarding.round(&cluster.slot_table).awaits_move = true;
+                Destination::Later
+            }
         }
-        let round = session.forwarding.round(&cluster.slot_table);
-        if cluster.primary.followed().is_some() && !round.has_part_for(Owners::OWN_GROUP) {
-            return Destination::Group(Owners::OWN_PRIMARY);
-        }
-        round.awaits_move = true;
-        Destination::Later
     }
 }
 

@@ -1,6 +1,7 @@
 //! Execution of scripts, and of the commands that they call.
 
 use super::routing::refusal_with_groups;
+use super::routing_primary::NO_REPLICAS;
 use super::*;
 use crate::call::MANY;
 use crate::shared::lua::{ThreadState, is_brief, log, with_state};
@@ -12,6 +13,7 @@ use headcount_base::key_slot;
 use headcount_node::Receipts;
 use headcount_node::Scripts;
 use headcount_node::scripts::Started;
+use headcount_replication::PrimaryRoute;
 use headcount_resp::{Protocol, Span};
 use headcount_script::{Code, Host, ScriptFlags};
 use headcount_store::Scope;
@@ -72,7 +74,13 @@ impl<'b> Batch<'b, '_> {
         let closes = matches!(session.after, After::Close);
         let moved = (matches!(session.after, After::Repeat)).then(|| args.to_words());
         self.node.tracking.broadcast();
-        ScriptDone { reply, drains: session.drains, closes, moved, receipts: Receipts::take() }
+        ScriptDone {
+            reply,
+            drains: session.drains.clone(),
+            closes,
+            moved,
+            receipts: Receipts::take(),
+        }
     }
 }
 
@@ -134,6 +142,7 @@ fn run_in(
     let ran = engine.run(code, (keys, arguments), &mut host, call.reply.protocol(), &mut reply);
     drop(run);
     let wrote = host.session.drains.wrote;
+    call.session.drains.note_as_primary(host.session.drains.as_primary.get());
     // A request that declares keys of several slots has been counted already.
     if host.has_left_slot && keys.iter().all(|key| Some(key_slot(key)) == host.slot) {
         registry::named(call.args).into_iter().for_each(|entry| batch.count_cross_slot(entry));
@@ -239,10 +248,15 @@ impl Calls<'_, '_, '_> {
 
     /// The error for a command that needs keys of another node.
     fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
-        if self.batch.placement(request, &self.session).needs_primary
-            && !self.batch.serves_as_primary(&self.session)
-        {
-            return Some(refusals::NOT_ON_PRIMARY.to_owned());
+        if self.batch.placement(request, &self.session).needs_primary {
+            // As in Redis, a script that has written may finish without followers.
+            let writes = request.entry.command.flags.has(Flags::WRITE)
+                && !self.scripts.running.has_written();
+            match self.batch.primary_route(writes, &self.session) {
+                PrimaryRoute::Here => {}
+                PrimaryRoute::NoReplicas => return Some(NO_REPLICAS.to_owned()),
+                _ => return Some(refusals::NOT_ON_PRIMARY.to_owned()),
+            }
         }
         if let Some(reason) = request.entry.command.route.refusal_when_nested() {
             self.batch.count_cross_slot(request.entry);

@@ -57,10 +57,7 @@ pub fn write_refusal(node: &Node) -> Option<String> {
 
 /// Returns the MISCONF error if disk failures currently forbid writes.
 pub(crate) fn misconf(disk: &Disk, config: &Config) -> Option<String> {
-    if config.stop_writes_on_bgsave_error
-        && !config.save_points().is_empty()
-        && disk.snapshots.has_failed()
-    {
+    if disk.lacks_snapshot(config) {
         return Some(SNAPSHOT_FAILED.to_owned());
     }
     let failure = disk.refusal()?;

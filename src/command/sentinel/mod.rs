@@ -8,6 +8,7 @@ mod instances;
 pub use events::announce_primary;
 
 use super::shared::cluster_members::has_tls_ports;
+use super::shared::failover::fail_over;
 use super::table::{Command, CommandGroup, Flags, Reach, Route};
 use super::{Call, CommandError};
 use instances::Instances;
@@ -19,7 +20,16 @@ pub(crate) const ROWS: &[Command] = &[Command {
     summary: "Commands by which Sentinel clients find the primary.",
     complexity: "See each subcommand",
     syntax: "",
-    subcommands: &[GET_MASTER_ADDR_BY_NAME, HELP, MASTER, MASTERS, REPLICAS, SENTINELS, SLAVES],
+    subcommands: &[
+        FAILOVER,
+        GET_MASTER_ADDR_BY_NAME,
+        HELP,
+        MASTER,
+        MASTERS,
+        REPLICAS,
+        SENTINELS,
+        SLAVES,
+    ],
     ..BASE
 }];
 
@@ -37,6 +47,13 @@ const BASE: Command = Command {
     complexity: "O(N) for N nodes",
     syntax: "master-name",
     ..Command::routed(Route::Local)
+};
+
+const FAILOVER: Command = Command {
+    name: "failover",
+    summary: "Makes the primary hand over to another node, whatever the name.",
+    run: failover,
+    ..BASE
 };
 
 const GET_MASTER_ADDR_BY_NAME: Command = Command {
@@ -81,6 +98,15 @@ const SENTINELS: Command = Command {
 };
 
 const SLAVES: Command = Command { name: "slaves", since: "2.8.0", ..REPLICAS };
+
+fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    const UNFIT: CommandError = CommandError::fixed("NOGOODSLAVE No suitable replica to promote");
+    named_instances(call);
+    let status = call.node.cluster.as_ref().ok_or(UNFIT)?.status_without_keys();
+    let mut groups = status.groups().into_iter().map(|group| group.name);
+    let group = groups.find(|group| status.roster.primary_of(group).is_some()).ok_or(UNFIT)?;
+    fail_over(call, group, None, UNFIT)
+}
 
 fn master_address(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let primary = named_instances(call).primary;

@@ -4,6 +4,7 @@ pub(crate) mod acl;
 pub mod command;
 mod config;
 mod debug;
+mod failover;
 mod hotkeys;
 pub mod info;
 mod latency;
@@ -29,6 +30,7 @@ pub(crate) const ROWS: &[Command] = &[
     command::COMMAND,
     config::CONFIG,
     debug::DEBUG,
+    failover::FAILOVER,
     hotkeys::HOTKEYS,
     info::INFO,
     save::LASTSAVE,

@@ -5,14 +5,14 @@
 //! FUNCTION LOAD to succeed on each. With several primaries for a slot they would count every key
 //! several times, so one node of each group is shown as the primary and the others as its replicas.
 //!
-//! The primary is the node that has served clients for longest. All nodes choose the same one, so a
+//! The primary is the one that the roster names. All nodes choose the same one, so a
 //! library that refreshes its topology from another node keeps writing to the same primary, and a
 //! node that returns after a failure does not take over again.
 
 use crate::Session;
 use headcount_node::Node;
 use headcount_node::clients::flag;
-use headcount_replication::{ClientAddress, PeerStatus, Service, Status};
+use headcount_replication::{ClientAddress, PeerStatus, RosterEntry, Service, Status};
 
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,15 +25,14 @@ pub(crate) struct ClusterMember<'s> {
 /// Whether clients are sent to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MemberState {
-    /// The node has served clients since this time, as in [`Service::Since`].
-    Online(u64),
+    Online,
     Loading,
     Failed,
 }
 
 impl ClusterMember<'_> {
     pub(crate) fn is_online(&self) -> bool {
-        matches!(self.state, MemberState::Online(_))
+        self.state == MemberState::Online
     }
 }
 
@@ -74,11 +73,16 @@ pub(crate) fn members<'s>(
     let known = status.peers.iter().filter(is_shown).map(of_peer);
     let myself = (status.group == group).then_some(myself);
     let mut members: Vec<ClusterMember<'_>> = known.chain(myself).collect();
-    let oldest = members.iter().filter_map(|member| match member.state {
-        MemberState::Online(since_ms) => Some((since_ms, member.node)),
-        MemberState::Loading | MemberState::Failed => None,
-    });
-    let primary = oldest.min().map_or(status.node, |(_, node)| node);
+    let is_listed = |entry: &RosterEntry| {
+        matches!(entry.service, Service::Since(_)) && members.iter().any(|it| it.node == entry.node)
+    };
+    let primary = status.roster.first_of(group, is_listed);
+    // Clients stay with a primary that is silent, or that only this node has lost.
+    members
+        .iter_mut()
+        .filter(|it| Some(it.node) == primary)
+        .for_each(|it| it.state = MemberState::Online);
+    let primary = primary.unwrap_or(status.node);
     members.sort_unstable_by_key(|member| (member.node != primary, member.node));
     members
 }
@@ -111,12 +115,8 @@ pub(crate) fn address_of(status: &Status, group: &str) -> Option<String> {
     if group == status.group {
         return Some(status.address.clone());
     }
-    let peers = status.peers.iter().filter(|peer| peer.group == group);
-    let online = peers.filter_map(|peer| match of_peer(peer).state {
-        MemberState::Online(since_ms) => Some((since_ms, peer.node, &peer.address)),
-        MemberState::Loading | MemberState::Failed => None,
-    });
-    online.min().map(|(.., address)| address.clone())
+    let node = status.roster.first_of(group, RosterEntry::is_online)?;
+    status.peers.iter().find(|peer| peer.node == node).map(|peer| peer.address.clone())
 }
 
 pub(crate) fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
@@ -130,7 +130,7 @@ pub(crate) fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
 fn state(service: Service) -> MemberState {
     match service {
         Service::Loading => MemberState::Loading,
-        Service::Since(since_ms) => MemberState::Online(since_ms),
+        Service::Since(_) => MemberState::Online,
         Service::Ending => MemberState::Failed,
     }
 }
@@ -138,7 +138,19 @@ fn state(service: Service) -> MemberState {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use headcount_replication::Health;
+    use headcount_replication::{Health, Roster};
+
+    pub(crate) fn with_roster(status: Status) -> Status {
+        let peers = status
+            .peers
+            .iter()
+            .filter(|it| it.is_reached())
+            .map(|it| (it.node, &*it.group, it.service));
+        let roster = Roster::by_seniority(
+            [(status.node, &*status.group, status.service)].into_iter().chain(peers),
+        );
+        Status { roster, ..status }
+    }
 
     pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
@@ -166,7 +178,14 @@ pub(crate) mod tests {
 
     fn status(node: u32, service: Service, peers: Vec<PeerStatus>) -> Status {
         let clients = ClientAddress { host: "10.0.0.9".to_owned(), port: 6379, tls_port: 0 };
-        Status { node, group: "main".to_owned(), clients, service, peers, ..Status::default() }
+        with_roster(Status {
+            node,
+            group: "main".to_owned(),
+            clients,
+            service,
+            peers,
+            ..Status::default()
+        })
     }
 
     /// Returns the ids of all members, with a question mark after those that are offline.

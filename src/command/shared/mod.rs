@@ -5,6 +5,7 @@ pub(crate) mod client_line;
 pub(crate) mod cluster_members;
 pub(crate) mod direct;
 pub(crate) mod encoding;
+pub(crate) mod failover;
 pub(crate) mod hll_registers;
 pub(crate) mod key_cursor;
 pub(crate) mod key_deadline;

@@ -74,8 +74,7 @@ pub(crate) fn before(
         return Ok(());
     }
     if let Some(disk) = node.disk() {
-        let has_failed = disk.snapshots.has_failed() && !config.save_points().is_empty();
-        if config.stop_writes_on_bgsave_error && has_failed {
+        if disk.lacks_snapshot(config) {
             return Err(CommandError::fixed(SNAPSHOT_FAILED));
         }
         if let Some(failure) = disk.refusal() {

@@ -44,17 +44,8 @@ const MAX_NEW_NAME_BYTES: usize = 512;
 
 /// Commands of Redis and Valkey that do not exist here. `rename-command` accepts and ignores them,
 /// because clients cannot call them anyway.
-const ABSENT: &[&str] = &[
-    "clusterscan",
-    "commandlog",
-    "failover",
-    "migrate",
-    "psync",
-    "replconf",
-    "sflush",
-    "stralgo",
-    "sync",
-];
+const ABSENT: &[&str] =
+    &["clusterscan", "commandlog", "migrate", "psync", "replconf", "sflush", "stralgo", "sync"];
 
 fn registry() -> &'static Registry {
     REGISTRY.get_or_init(Registry::build)

@@ -136,10 +136,6 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         inert("max-new-tls-connections-per-cycle", "1"),
         inert("maxmemory-eviction-tenacity", "10"),
         hidden("min-io-threads-avoid-copy-reply", "7"),
-        inert("min-replicas-max-lag", "10").aliases(&["min-slaves-max-lag"]),
-        inert("min-replicas-to-write", "0").aliases(&["min-slaves-to-write"]).only_default(
-            "every node takes writes at all times: a client that needs a write on several nodes asks for it by WAIT",
-        ),
         hidden("min-string-size-avoid-copy-reply", "16384"),
         hidden("min-string-size-avoid-copy-reply-threaded", "65536"),
         hidden("mptcp", "no"),
@@ -179,7 +175,6 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         inert("replica-ignore-disk-write-errors", "no"),
         inert("replica-ignore-maxmemory", "yes").aliases(&["slave-ignore-maxmemory"]),
         inert("replica-lazy-flush", "no").aliases(&["slave-lazy-flush"]),
-        inert("replica-priority", "100").aliases(&["slave-priority"]),
         inert("replica-read-only", "yes").aliases(&["slave-read-only"]),
         inert("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]),
         Directive::new("replicaof", AtStart, ValueKind::Words(REPLICA_OF), "")

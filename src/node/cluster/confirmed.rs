@@ -30,6 +30,13 @@ impl Confirmation {
 }
 
 impl Node {
+    /// The number of the next drain, if `primary-quorum` covers any of these keys.
+    pub fn quorum_ticket<'k>(&self, mut names: impl Iterator<Item = &'k [u8]>) -> Option<u64> {
+        let (cluster, config) = (self.cluster.as_ref()?, self.config());
+        (config.primary.quorum && names.any(|name| config.is_on_primary(name)))
+            .then(|| cluster.progress.ticket())
+    }
+
     /// Number of peers that have all writes up to `drain`; 0 for a node alone.
     pub fn confirmed_by(&self, drain: u64) -> usize {
         self.cluster.as_ref().map_or(0, |cluster| cluster.progress.confirmed_by(drain))

@@ -1,13 +1,15 @@
-//! Which nodes requests can be forwarded to. The peers' thread derives this from the failure
-//! detector, and serving threads read it, or wait for its changes, without the engine's lock.
+//! Which nodes requests can be forwarded to. The peers' thread derives this from the roster, and
+//! serving threads read it, or wait for its changes, without the engine's lock.
 
-use headcount_replication::{Capability, Health, Now, PeerStatus, ReplicationEngine, Service};
+use headcount_replication::{Capability, Contact, Now, ReplicationEngine, RosterEntry, Service};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::sync::watch;
 
 /// Shortest time between two regular updates.
 const UPDATE_MS: u64 = 20;
+/// How long a node that is lost counts as offline, because it may just be reconnecting.
+const RECOVERY_MS: u64 = 1_000;
 
 /// The other members of the cluster, listed only while requests may be forwarded to them.
 #[derive(Default)]
@@ -26,6 +28,8 @@ pub struct Listings {
     pub(crate) owners_version: u64,
     /// The primary of this node's group if it is another node, listed for the same reason.
     followed: Option<u32>,
+    /// Whether this node refuses the keys of its primary, listed for the same reason.
+    lacks_quorum: bool,
 }
 
 /// Another member of the cluster.
@@ -38,18 +42,20 @@ pub struct Listing {
     pub presence: Presence,
     /// Whether the member executes forwarded requests.
     pub(crate) knows_forwarding: bool,
+    /// Whether the member is the primary of its group, or the best one that is online.
+    is_target: bool,
 }
 
 /// Whether requests are forwarded to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// The node has served clients since this time on its own clock, as in [`Service::Since`].
-    Online { since_ms: u64 },
+    /// The node serves clients. Each boot of a node has another mark.
+    Online { boot_mark: u64 },
     /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
     /// no new requests, and may still answer those that it has.
     Offline { since_ms: u64 },
-    /// The node is marked down, has been offline for `cluster-node-timeout`, or is silent and could
-    /// have been replaced as the primary. Its replies are no longer awaited.
+    /// The node is lost, or has been offline for `cluster-node-timeout`. Its replies are no longer
+    /// awaited.
     Down,
 }
 
@@ -68,20 +74,14 @@ impl Listings {
         self.members.iter().filter(move |member| member.group == group)
     }
 
-    /// The node that executes what is forwarded to a group: the one that has served clients for
-    /// longest, which cluster clients know as the primary.
+    /// The node that executes what is forwarded to a group: its primary, if that is online.
     ///
     /// A request that has come from a node of that group, its `origin`, returns there. The slot has
     /// just moved then, and the client's next request, which the origin executes, must see it.
     pub fn target(&self, group: &str, origin: Option<u32>) -> Option<&Listing> {
-        let online = self.of_group(group).filter_map(|member| match member.presence {
-            Presence::Online { since_ms } if member.knows_forwarding => Some((since_ms, member)),
-            _ => None,
-        });
-        let rank = |(since_ms, member): &(u64, &Listing)| {
-            (Some(member.node) != origin, *since_ms, member.node)
-        };
-        online.min_by_key(rank).map(|(_, member)| member)
+        let origin = origin.and_then(|node| self.online(node));
+        let origin = origin.filter(|member| member.group == group && member.knows_forwarding);
+        origin.or_else(|| self.of_group(group).find(|member| member.is_target))
     }
 }
 
@@ -132,41 +132,42 @@ impl PeerDirectory {
             return;
         }
         self.note_used();
-        let (status, followed) =
-            (engine.status_without_keys(now), engine.primary_role().followed());
-        let owners_version = engine.slot_table().owners().version;
+        let (roster, followed) = (engine.roster(), engine.primary_role().followed());
+        let (owners_version, lacks_quorum) =
+            (engine.slot_table().owners().version, roster.lacks_quorum);
+        let forwards = |it: &RosterEntry| engine.peer_knows(it.node, Capability::Forwarding);
+        let target_of = |group| roster.first_of(group, |it| it.is_online() && forwards(it));
         self.listings.send_if_modified(|listings| {
-            let listing = |peer: PeerStatus| Listing {
-                presence: presence(&peer, listings.presence_of(peer.node), now.mono_ms, engine),
-                knows_forwarding: engine.peer_knows(peer.node, Capability::Forwarding),
+            let members = roster.others().map(|peer| Listing {
+                presence: presence(peer, listings.presence_of(peer.node), now.mono_ms, engine),
+                knows_forwarding: forwards(peer),
+                is_target: target_of(&peer.group) == Some(peer.node),
                 node: peer.node,
-                group: peer.group,
-                address: peer.address,
-            };
-            let members = status.peers.into_iter().map(listing).collect();
-            let updated = Listings { members, owners_version, followed };
+                group: peer.group.clone(),
+                address: peer.address.clone(),
+            });
+            let updated =
+                Listings { members: members.collect(), owners_version, followed, lacks_quorum };
             std::mem::replace(listings, updated) != *listings
         });
     }
 }
 
 fn presence(
-    peer: &PeerStatus,
+    peer: &RosterEntry,
     before: Option<Presence>,
     now_ms: u64,
     engine: &ReplicationEngine,
 ) -> Presence {
-    let timeout_ms = engine.settings().node_timeout_ms;
-    // Another node is the primary by then, so clients must not go on waiting for this one.
-    let is_replaced = engine.wants_primary() && peer.last_contact_ms > Some(engine.silent_ms());
-    match (peer.service, before) {
-        (Service::Since(since_ms), _) if peer.is_reached() => Presence::Online { since_ms },
-        _ if peer.health == Health::Down || is_replaced => Presence::Down,
-        (_, Some(Presence::Offline { since_ms })) if now_ms >= since_ms + timeout_ms => {
-            Presence::Down
-        }
-        (_, Some(Presence::Offline { since_ms })) => Presence::Offline { since_ms },
-        (_, Some(Presence::Down)) => Presence::Down,
-        (_, Some(Presence::Online { .. }) | None) => Presence::Offline { since_ms: now_ms },
+    let timeout_ms = match peer.contact {
+        // A node that stops still answers what it has read.
+        Contact::Lost if peer.service != Service::Ending => RECOVERY_MS,
+        _ => engine.settings().node_timeout_ms,
+    };
+    match before {
+        _ if peer.is_online() => Presence::Online { boot_mark: peer.boot_mark },
+        Some(Presence::Offline { since_ms }) if now_ms >= since_ms + timeout_ms => Presence::Down,
+        Some(unchanged @ (Presence::Offline { .. } | Presence::Down)) => unchanged,
+        Some(Presence::Online { .. }) | None => Presence::Offline { since_ms: now_ms },
     }
 }

@@ -13,7 +13,7 @@ use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
-    Readiness, ReplicationEngine, SlotTable, Stalls, Status,
+    PrimaryRoute, QuorumOutcome, Readiness, ReplicationEngine, SlotTable, Stalls, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -22,6 +22,7 @@ use posts::Posts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
@@ -63,6 +64,8 @@ pub struct Cluster {
     pub collected: Arc<GcRecord>,
     /// Notified (all waiters) after peers have confirmed writes.
     pub confirmed: Notify,
+    /// Notified when more drains have an outcome under `primary-quorum`, and the last of these.
+    decided: (Notify, AtomicU64),
     /// Notified when another thread has given the engine something to do, so that a tick is due.
     pub wake: Notify,
     /// Published messages on their way to subscribers on other nodes.
@@ -97,6 +100,7 @@ impl Cluster {
             functions_drain: AtomicU64::new(0),
             cross_slot: CrossSlotCommands::default(),
             confirmed: Notify::new(),
+            decided: Default::default(),
             wake: Notify::new(),
             posts: Posts::default(),
             meetings: Meetings::default(),
@@ -266,6 +270,36 @@ impl Cluster {
     /// Whether this node may begin a command as the primary of its group.
     pub fn is_primary(&self) -> bool {
         self.primary.serves(self.mono_ms())
+    }
+
+    /// See [`PrimaryRole::route`].
+    pub fn primary_route(&self, followers_min: usize) -> PrimaryRoute {
+        self.primary.route(followers_min, self.mono_ms())
+    }
+
+    /// Wakes the clients that wait for peers. The peers' thread calls this.
+    pub fn notify_confirmed(&self) {
+        self.confirmed.notify_waiters();
+        let decided = self.primary.confirmations.decided();
+        if self.decided.1.swap(decided, Relaxed) != decided {
+            self.decided.0.notify_waiters();
+        }
+    }
+
+    /// Waits for the outcome of what a client has executed as the primary since the ticket `first`.
+    /// The engine bounds the wait, by ending a tenure that no majority confirms.
+    pub async fn outcome_since(&self, first: u64) -> QuorumOutcome {
+        let tickets = first..=self.progress.ticket();
+        if self.primary.confirmations.request() {
+            self.wake.notify_one();
+        }
+        loop {
+            let decided = self.decided.0.notified();
+            match self.primary.confirmations.outcome(&tickets) {
+                Some(outcome) => return outcome,
+                None => decided.await,
+            }
+        }
     }
 
     fn mono_ms(&self) -> u64 {

@@ -9,6 +9,7 @@ pub(crate) mod snapshots;
 
 use crate::Cluster;
 use growth::GrowthLimit;
+use headcount_config::Config;
 use headcount_store::Keyspace;
 use headcount_store::allocator::recently_used_bytes;
 use parking_lot::{Condvar, Mutex};
@@ -186,6 +187,18 @@ impl Disk {
             }
         }
         true
+    }
+
+    /// Whether writes are refused because the last snapshot has failed.
+    pub fn lacks_snapshot(&self, config: &Config) -> bool {
+        config.stop_writes_on_bgsave_error
+            && !config.save_points().is_empty()
+            && self.snapshots.has_failed()
+    }
+
+    /// Whether writes get MISCONF.
+    pub fn refuses_writes(&self, config: &Config) -> bool {
+        self.lacks_snapshot(config) || self.refusal().is_some()
     }
 
     /// Why writes are refused, if so. A node without a log accepts writes while the disk fails.

@@ -16,6 +16,7 @@ mod subscribers;
 pub use receipts::Receipts;
 
 use client_ids::ClientIds;
+use headcount_replication::Roster;
 use headcount_replication::{SlotMap, SlotTable, ViewMessage};
 use member::Member;
 use parking_lot::Mutex;
@@ -53,6 +54,7 @@ struct State {
     members: BTreeMap<u32, Member>,
     /// The place of this node, as its peers were told.
     own: Placement,
+    roster: Roster,
     /// The value of `primary-prefix`.
     primary_prefixes: Vec<Vec<u8>>,
     /// Whether another node is the primary of this node's group.

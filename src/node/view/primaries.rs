@@ -1,12 +1,11 @@
 //! Chooses one node to report what all nodes of a group see: expiry, and changes for BCAST.
 //!
-//! That is the group's primary: the node of the view that has served clients for longest.
+//! That is the group's primary or, if that is not paired with this node, the next in the roster.
 
 use super::{State, View};
 use crate::Node;
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_replication::{Sender, Service, SlotMap, ViewMessage};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The facts about a node that decide whether it is a primary.
@@ -22,15 +21,13 @@ impl State {
     /// Finds the primaries, and tells them which keys this node's clients read from them. Returns
     /// whether that has changed.
     pub(super) fn choose_primaries(&mut self) -> bool {
-        let mut oldest = BTreeMap::new();
         let others = self.members.values().map(|member| &member.pairing.placement);
-        for Placement { node, group, since_ms } in others.chain([&self.own]) {
-            if let Some(rank) = since_ms.map(|since_ms| (since_ms, *node)) {
-                let known = oldest.entry(group.clone()).or_insert(rank);
-                *known = rank.min(*known);
-            }
-        }
-        let primary_of = |group: &String| oldest.get(group).map(|(_, node)| *node);
+        let serving: Vec<_> = others
+            .chain([&self.own])
+            .filter(|it| it.since_ms.is_some())
+            .map(|it| it.node)
+            .collect();
+        let primary_of = |group: &str| self.roster.first_of(group, |it| serving.contains(&it.node));
         self.is_follower = primary_of(&self.own.group).is_some_and(|node| node != self.own.node);
         let mut has_changed = false;
         for member in self.members.values_mut() {
@@ -95,19 +92,26 @@ impl Node {
     /// calls this after each tick while the view is on.
     pub fn tick_view(&self) {
         let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
-        let own = {
+        let (own, roster) = {
             let engine = cluster.engine.lock();
             let since_ms = match engine.own_service() {
                 Service::Since(since_ms) => Some(since_ms),
                 Service::Loading | Service::Ending => None,
             };
             let node = engine.settings().node;
-            Placement { node, group: engine.settings().group.clone(), since_ms }
+            (
+                Placement { node, group: engine.settings().group.clone(), since_ms },
+                engine.roster().clone(),
+            )
         };
         let _changing = view.changing.lock();
         if view.state.lock().own != own {
             view.send_to_all(&view.identity(&own));
             view.state.lock().own = own;
+            self.follow_primaries();
+        }
+        if view.state.lock().roster != roster {
+            view.state.lock().roster = roster;
             self.follow_primaries();
         }
         if view.note_slot_map(&cluster.slot_table.slot_map()) {

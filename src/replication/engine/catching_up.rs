@@ -40,7 +40,7 @@ impl ReplicationEngine {
             && !self.awaits_comparison()
     }
 
-    fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
+    pub(super) fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
         group.map(|(_, peer)| peer)
     }

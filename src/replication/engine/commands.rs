@@ -188,6 +188,7 @@ impl ReplicationEngine {
             clients: notice.clients.clone(),
             service: notice.service,
             peers: peers.collect(),
+            roster: self.roster.clone(),
             data_age_ms: self.data_age_ms(now),
             is_partial: self.is_partial(),
             is_only_source: self.is_only_source(),

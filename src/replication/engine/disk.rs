@@ -115,6 +115,7 @@ impl ReplicationEngine {
     /// Whether peers are waiting for records of this node to become durable.
     pub fn wants_sync(&self) -> bool {
         self.identity.is_open() && !self.is_announced()
+            || self.awaits_disk()
             || self.peers.links_out().any(|(node, _)| !self.may_send_to(node))
     }
 }
@@ -203,6 +204,7 @@ impl ReplicationEngine {
             inbound: self.versions.inbound().clone(),
             view: self.view.entries().clone(),
             departures: self.view.departures.clone(),
+            voters: self.quorum.voters.clone(),
             restored_ms: self.folding.restored_ms,
             in_sync_replicas: self.view.in_sync_replicas().clone(),
             slot_map: self.view.slot_map().clone(),
@@ -255,6 +257,7 @@ impl ReplicationEngine {
             ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
         engine.admit_all(&replica_state.view, now);
         engine.view.merge_departures(&replica_state.departures);
+        engine.restore_voters(replica_state.voters, now);
         engine.folding.restored_ms = replica_state.restored_ms;
         engine.peers.restore_encodings(replica_state.common_encodings);
         engine.view.merge_slot_map(&replica_state.slot_map);
@@ -333,6 +336,7 @@ impl ReplicationEngine {
         );
         self.identity.continue_count(&before.identity);
         (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
+        self.configure_primary(before.primary);
         before.stalls.set_addresses(self.stalls.addresses());
         self.stalls = before.stalls;
         self.peers.publish_capabilities_to(before.peers.capabilities());

@@ -8,6 +8,7 @@ use crate::identity::Decision;
 use crate::journal::FreshState;
 use crate::members::{FailureDetector, MembershipView};
 use crate::outbound::{BatchContext, ConfirmedPrefix};
+use crate::quorum::Quorum;
 use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode};
 use crate::service::LocalData;
 use crate::versions::{VersionReports, Versions};
@@ -196,6 +197,11 @@ impl ReplicationEngine {
         now: Now,
     ) {
         self.end_side();
+        self.abandon_tenure(keyspace);
+        self.quorum.withdraw_vote();
+        if matches!(cause, Cause::Reset) {
+            self.quorum = Quorum::default();
+        }
         let mut new = Replica { node, ..self.me() };
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();

@@ -184,6 +184,7 @@ impl ReplicationEngine {
             self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
             self.merge(keyspace, &deltas, now)
         };
+        self.note_foreign_writes(|| [(sender, head.seq)].into());
         self.peers.note_accepted(sender.node);
         if let Some(journal) = &mut self.journal {
             journal.batch(sender.node, 0, payload);
@@ -269,6 +270,7 @@ impl ReplicationEngine {
         if self.merge(keyspace, &states, now).has_ended {
             self.second_round = SecondRound::AfterFirstRounds;
         }
+        self.note_foreign_writes(|| head.may.clone());
         if !matches!(head.of, AnswerKind::Tombstones { .. })
             && let Some(peer) = self.peers.get_mut(&node)
         {
@@ -301,6 +303,7 @@ impl ReplicationEngine {
         if !states.iter().all(|received| keyspace.has_database(received.db)) {
             return Err(InputFault::Malformed("a database that this node does not have"));
         }
+        self.keep_below_ceiling(keyspace, latest);
         keyspace.observe(latest);
         Ok(())
     }

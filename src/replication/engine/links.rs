@@ -16,6 +16,8 @@ use headcount_store::Keyspace;
 /// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
 /// of `cluster-node-timeout` is longer, that applies.
 const SILENT_MS_MIN: u64 = 1_500;
+/// After a connection that has lasted this long, the next dial needs no pause.
+const STEADY_MS: u64 = 1_000;
 
 /// Connections.
 impl ReplicationEngine {
@@ -82,7 +84,7 @@ impl ReplicationEngine {
         let slot_map =
             self.moves.division().map(|_| Packet::SlotMap(self.slot_map().clone()).to_frame());
         let first = [
-            Packet::Notice(self.notices.latest().clone()).to_frame(),
+            self.notices.to_frame(now),
             ControlMessage::View(self.view.entries().to_vec()).to_frame(),
         ];
         let first = first.into_iter().chain(slot_map);
@@ -165,7 +167,13 @@ impl ReplicationEngine {
     pub fn closed(&mut self, link: LinkId, now: Now) {
         // With the planted defect, batches that were acknowledged but not merged are lost here.
         self.merger.take_delayed();
+        let was_steady = |(_, peer): &(u32, &PeerState)| peer.has_used(link, STEADY_MS, now);
+        let steady = self.peers.of_link(link).filter(was_steady).map(|(node, _)| node);
         self.peers.closed(link, now, &mut self.rng);
+        // The dial shows whether a primary was killed.
+        if let Some(node) = steady.filter(|_| self.wants_primary()) {
+            self.peers.dial_now(node, now);
+        }
         self.ticks.wake_soon();
     }
 

@@ -28,13 +28,16 @@ mod links;
 mod moves;
 mod packets;
 mod primary;
+mod quorum;
 mod recording;
 mod reports;
 mod retirement;
+mod roster;
 mod rounds;
 mod rules;
 mod survivors;
 mod ticks;
+mod votes;
 
 use super::absence::{Absence, Side, window_bytes};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
@@ -50,10 +53,12 @@ use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
 use super::peers::{MemberCapabilities, PeerTable};
 use super::progress::DrainProgress;
+use super::quorum::Quorum;
 use super::recorder::EventRecorder;
 use super::rejoin::Rejoining;
+use super::roster::{Election, Roster};
 use super::service::{Gate, Readiness, ServiceNotices, Stalls, Succession};
-use super::settings::ReplicationSettings;
+use super::settings::{PrimarySettings, ReplicationSettings};
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{EncodedFrame, Service};
@@ -63,6 +68,7 @@ use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use reports::Reported;
+use roster::Review;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
@@ -118,7 +124,12 @@ pub struct ReplicationEngine {
     /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
     deleted_ms: u64,
     notices: ServiceNotices,
+    primary: PrimarySettings,
+    roster: Roster,
+    review: Review,
+    election: Election,
     succession: Succession,
+    quorum: Quorum,
     recorder: EventRecorder,
     stalls: Arc<Stalls>,
     reported: Reported,
@@ -179,7 +190,12 @@ impl ReplicationEngine {
             is_archiving: false,
             deleted_ms: 0,
             notices: ServiceNotices::default(),
+            primary: PrimarySettings::default(),
+            roster: Roster::default(),
+            review: Review::default(),
+            election: Election::default(),
             succession: Succession::default(),
+            quorum: Quorum::default(),
             recorder: EventRecorder::default(),
             stalls: Arc::default(),
             reported: Reported::default(),
@@ -270,8 +286,9 @@ impl ReplicationEngine {
         self.review_gate(now);
         self.advance_moves(keyspace, now);
         self.review_empty_start(now);
+        self.review_service(now);
+        self.advance_roles(keyspace, now);
         self.send_notice(now);
-        self.advance_succession(keyspace, now);
         self.advance_recorder(keyspace, now);
         self.send_acks(now);
         self.report_progress();
@@ -300,7 +317,9 @@ impl ReplicationEngine {
         self.follow_detector(now);
         self.close_silent_links(now);
         self.flush_beside_script(keyspace, now);
+        self.review_service(now);
         self.send_notice(now);
+        self.review.script_ms = now.mono_ms;
         self.succession.renew(now.mono_ms, self.lease_ms());
         self.send_acks(now);
         self.report_progress();
@@ -326,6 +345,7 @@ impl ReplicationEngine {
             || self.identity.is_asking()
             || self.departure.is_some()
             || self.succession.is_bidding()
+            || self.quorum.is_busy()
             || self.has_rounds()
             || self.is_archiving
             || self.folding.is_busy()
@@ -340,8 +360,8 @@ impl ReplicationEngine {
             || keyspace.is_flushing()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
-        let recorder_ms = self.recorder.due_ms().unwrap_or(u64::MAX);
-        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()).min(recorder_ms) }
+        let roles_ms = self.recorder.due_ms().unwrap_or(u64::MAX).min(self.review.deadline_ms());
+        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()).min(roles_ms) }
     }
 
     /// Drains local writes immediately, unless the journal is full.
@@ -379,7 +399,8 @@ impl ReplicationEngine {
         let stalled_ms = self.ticks.since_last_ms(now);
         if stalled_ms >= self.lease_ms() {
             let unannounced_ms = now.mono_ms.saturating_sub(self.stalls.last_keepalive_ms());
-            self.succession.note_stall(stalled_ms.min(unannounced_ms) > self.silent_ms());
+            self.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
+            self.succession.note_stall();
         }
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);

@@ -26,9 +26,18 @@ impl ReplicationEngine {
                         peer.note_loaded(now);
                     }
                 }
+                let yields =
+                    self.view.is_in_my_group(node) && self.notices.is_falsely_senior(&notice, now);
                 self.peers.noticed(node, notice);
-                self.ticks.wake_soon();
+                if yields {
+                    self.notices.rank_last(self.last_seniority(now), now);
+                }
+                self.review_soon(now);
             }
+            Packet::Quorum(message) => {
+                return self.receive_for_quorum(keyspace, node, message, now);
+            }
+            Packet::Appointment(()) => self.accept_appointment(now),
             Packet::Marks(marks) => {
                 let needs = marks.needs.clone();
                 peer.marked(marks);

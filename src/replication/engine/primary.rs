@@ -2,7 +2,6 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::peers::PeerState;
 use crate::service::{GroupFacts, PeerFacts, PrimaryRole, Stalls};
 use crate::wire::{Standing, VersionVector, vector};
@@ -27,30 +26,30 @@ impl ReplicationEngine {
         }
     }
 
-    /// Says whether any commands have to run on the primary.
-    pub fn want_primary(&mut self, is_wanted: bool) {
-        (self.succession.is_wanted, self.gate.is_patient) = (is_wanted, is_wanted);
-    }
-
     /// Whether any commands have to run on the primary.
     pub fn wants_primary(&self) -> bool {
         self.succession.is_wanted
     }
 
-    /// Updates this node's role, and tells the peers what has changed for them. No script may run.
-    pub(super) fn advance_succession(&mut self, keyspace: &Keyspace, now: Now) {
+    /// Updates this node's role. `route` is that of [`GroupFacts`]. Returns the facts, unless no
+    /// node needs a standing. No script may run.
+    pub(super) fn advance_succession(
+        &mut self,
+        route: Option<(u32, u32)>,
+        now: Now,
+    ) -> Option<GroupFacts> {
         if self.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
-            return;
+            return None;
         }
-        let mut facts = self.group_facts(now);
-        if self.succession.loses_rank(&facts) && !facts.peers.is_empty() {
-            self.notices.restart_service(facts.last_rank_ms(now.wall_ms));
-            self.send_notice(now);
-            facts.service = self.notices.latest().service;
-        }
+        let facts = self.group_facts(route, now);
         self.succession.advance(&facts);
+        Some(facts)
+    }
+
+    /// Tells the peers what has changed for them.
+    pub(super) fn send_standings(&mut self, keyspace: &Keyspace, facts: &GroupFacts, now: Now) {
         for told in &facts.peers {
-            let standing = self.succession.standing_for(told, &facts);
+            let standing = self.succession.standing_for(told, facts);
             if !self.peers.get(&told.node).is_some_and(|peer| peer.lacks_standing(&standing)) {
                 continue;
             }
@@ -80,20 +79,19 @@ impl ReplicationEngine {
         if is_ahead {
             self.peers.compare_after(node, now);
         }
-        self.ticks.wake_now(now);
+        self.review_soon(now);
     }
 
-    /// How long after a tick no peer can have found this node silent.
+    /// How long after a tick no peer can have replaced this node.
     pub(super) fn lease_ms(&self) -> u64 {
-        self.silent_ms() - self.settings().heartbeat_ms()
+        self.failover_ms() - self.settings().heartbeat_ms()
     }
 
-    fn group_facts(&self, now: Now) -> GroupFacts {
+    fn group_facts(&self, route: Option<(u32, u32)>, now: Now) -> GroupFacts {
         let facts_of = |(node, peer): (u32, &PeerState)| PeerFacts {
             node,
             service: peer.service(),
             is_connected: peer.is_connected(),
-            is_reached: peer.is_up() && peer.knows(Capability::Forwarding),
             is_busy: peer.has_sent_keepalive(self.silent_ms(), now),
             never_consents: peer.never_consents(),
             was_heard: peer.heard_ms().is_some(),
@@ -109,7 +107,9 @@ impl ReplicationEngine {
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
         GroupFacts {
             node: self.settings().node,
-            service: self.notices.latest().service,
+            route,
+            has_tenure: self.quorum.tenure.is_some(),
+            failover_ms: self.failover_ms(),
             peers: members.map(facts_of).collect(),
             now_ms: now.mono_ms,
             silent_ms: self.silent_ms(),

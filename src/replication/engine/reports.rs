@@ -38,9 +38,16 @@ struct Standing {
 }
 
 impl ReplicationEngine {
+    /// Updates whether this node's notice says that it serves clients.
+    pub(super) fn review_service(&mut self, now: Now) {
+        if self.notices.set_open(self.gate.is_open()) {
+            self.notices.rank_last(self.last_seniority(now), now);
+        }
+    }
+
     /// Sends this node's service notice to the peers if it has changed.
     pub(super) fn send_notice(&mut self, now: Now) {
-        if let Some(frame) = self.notices.take_changed(self.gate.is_open(), now) {
+        if let Some(frame) = self.notices.take_changed(now) {
             self.peers.send_to_all(&frame);
         }
     }

@@ -10,7 +10,7 @@ use crate::members::InSyncReplicas;
 use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
-use crate::wire::{Departures, VersionVector, ViewEntry, vector};
+use crate::wire::{Departures, VersionVector, ViewEntry, VoterRecord, vector};
 use headcount_base::{Replica, Stamp, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -53,6 +53,9 @@ pub struct ReplicaState {
     /// When a lost group was restored (Unix ms), for as long as that keeps nodes from folding.
     #[serde(skip)]
     pub(crate) restored_ms: Option<u64>,
+    /// The voters of `primary-quorum`. If there are any, the fields before them are never omitted.
+    #[serde(skip)]
+    pub(crate) voters: VoterRecord,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
@@ -155,11 +158,16 @@ impl ReplicaState {
 
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
         let has_unlisted = self.epochs.has_unlisted;
-        if self.departures != Departures::default() || self.restored_ms.is_some() || has_unlisted {
+        let has_voters = self.voters != VoterRecord::default();
+        let restored_ms = self.restored_ms.or(has_voters.then_some(0));
+        if self.departures != Departures::default() || restored_ms.is_some() || has_unlisted {
             let rest = (self.common_encodings, &self.unfetched, &self.departures);
             payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
-            payload.extend(self.restored_ms.into_iter().flat_map(u64::to_le_bytes));
-            payload.extend(has_unlisted.then_some(1));
+            payload.extend(restored_ms.into_iter().flat_map(u64::to_le_bytes));
+            payload.extend((has_unlisted || has_voters).then_some(u8::from(has_unlisted)));
+            if has_voters {
+                payload.extend(postcard::to_stdvec(&self.voters).unwrap_or_default());
+            }
         } else if self.unfetched != Unfetched::default() {
             payload.extend(
                 postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
@@ -210,9 +218,15 @@ impl ReplicaState {
         (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.departures, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         if let Some((restored_ms, after)) = rest.split_first_chunk() {
-            (state.restored_ms, rest) = (Some(u64::from_le_bytes(*restored_ms)), after);
+            (state.restored_ms, rest) =
+                (Some(u64::from_le_bytes(*restored_ms)).filter(|ms| *ms != 0), after);
         }
         state.epochs.has_unlisted = rest.first() == Some(&1);
+        if let [_, voters @ ..] = rest
+            && !voters.is_empty()
+        {
+            state.voters = postcard::from_bytes(voters).ok()?;
+        }
         Some(state)
     }
 
@@ -231,6 +245,7 @@ impl ReplicaState {
             && self.quorum == later.quorum
             && self.departures == later.departures
             && self.restored_ms == later.restored_ms
+            && self.voters == later.voters
             && self.epochs.are_like(&later.epochs)
     }
 
@@ -257,7 +272,7 @@ impl ReplicaState {
         (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
         (self.common_encodings, self.departures) = (later.common_encodings, later.departures);
-        self.restored_ms = later.restored_ms;
+        (self.restored_ms, self.voters) = (later.restored_ms, later.voters);
     }
 
     /// Records that states were pulled, whose upper bound is `may`.
@@ -310,11 +325,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_two_fields_are_read_in_any_combination() {
+    fn the_last_three_fields_are_read_in_any_combination() {
         for restored_ms in [None, Some(1)] {
-            for has_unlisted in [false, true] {
+            for (has_unlisted, has_voters) in
+                [(false, false), (false, true), (true, false), (true, true)]
+            {
                 let mut state = ReplicaState { restored_ms, ..ReplicaState::default() };
                 state.epochs.has_unlisted = has_unlisted;
+                if has_voters {
+                    state.voters.force(vec![1, 2]);
+                }
                 let JournalRecord { kind, payload } = state.record();
                 assert_eq!(ReplicaState::read(kind, &payload), Some(state));
             }

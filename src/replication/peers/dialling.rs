@@ -37,6 +37,22 @@ impl PeerTable {
         self.dials.nodes().all(|(address, node)| address == own || node.is_some_and(is_up))
     }
 
+    /// Whether this node and those that it knows outnumber the addresses at which it has met none.
+    pub(crate) fn has_met_most(&self, own: &str) -> bool {
+        let unmet = self.dials.nodes().filter(|(address, node)| node.is_none() && *address != own);
+        unmet.count() <= self.of_nodes.len()
+    }
+
+    /// Records that nothing listens at an address. Returns whether a peer is lost by that.
+    pub(crate) fn note_vacant(&mut self, address: &str) -> bool {
+        self.values_mut().filter(|peer| peer.address() == address).any(PeerState::note_vacant)
+    }
+
+    /// Ends the pause before the next dial of a node.
+    pub(crate) fn dial_now(&mut self, node: u32, now: Now) {
+        self.dials.retry_now(node, now.mono_ms);
+    }
+
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection
     /// to it is open.
     pub(crate) fn take_dials(&mut self, now: Now) -> Vec<Dial> {

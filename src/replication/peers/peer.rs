@@ -1,6 +1,7 @@
 //! What this node knows about one other node, and the connections to and from it.
 
 mod catching_up;
+mod contact;
 mod sending;
 mod standings;
 mod status;
@@ -16,8 +17,8 @@ use crate::capabilities::Capabilities;
 use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    BootId, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice, PeerRefusal,
-    Service, VersionVector, ViewEntry, vector,
+    BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
+    PeerRefusal, Service, VersionVector, ViewEntry, vector,
 };
 use headcount_base::Replica;
 use headcount_store::Keyspace;
@@ -35,6 +36,9 @@ pub(crate) struct PeerState {
     clients: ClientAddress,
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
+    candidacy: Option<Candidacy>,
+    /// When the peer was last heard with both connections open, unless it is lost (monotonic ms).
+    reached_ms: Option<u64>,
     pub(super) capabilities: Capabilities,
     pub(crate) owed: OwedReports,
     standings: Standings,
@@ -222,7 +226,7 @@ impl PeerState {
         self.connection = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
         self.capabilities = self.capabilities.intersection(Capabilities::LASTING);
-        self.standings = Standings::default();
+        (self.standings, self.candidacy) = (Standings::default(), None);
         self.position.note_restart();
         let links = self.hang_up();
         self.sync.note_restart();
@@ -404,7 +408,7 @@ impl PeerState {
 
     pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
-        self.capabilities = notice.capabilities;
+        (self.capabilities, self.candidacy) = (notice.capabilities, notice.candidacy);
     }
 
     pub(crate) fn set_health_report(&mut self, health_report: HealthReport, now: Now) {

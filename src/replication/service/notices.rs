@@ -1,13 +1,18 @@
 //! Keeps the peers informed of whether this node serves clients, and where clients reach it.
 
 use crate::caller::Now;
-use crate::wire::{ClientAddress, EncodedFrame, Notice, Packet, Service};
+use crate::wire::{Candidacy, ClientAddress, EncodedFrame, Notice, Packet, Service};
+
+/// Nodes whose times of service differ by less than this, plus 1 % for drift, are equally old.
+const SAME_AGE_MS: u64 = 1_000;
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceNotices {
     notice: Notice,
     is_due: bool,
+    /// When this node took its seniority (monotonic ms).
+    senior_since_ms: u64,
 }
 
 impl ServiceNotices {
@@ -34,24 +39,46 @@ impl ServiceNotices {
         self.is_due = true;
     }
 
-    /// Lets a node that serves clients count as having begun at this Unix time in milliseconds.
-    pub(crate) fn restart_service(&mut self, at_ms: u64) {
-        if let Service::Since(since_ms) = &mut self.notice.service {
-            (*since_ms, self.is_due) = (at_ms, true);
+    pub(crate) fn set_candidacy(&mut self, candidacy: Candidacy) {
+        self.is_due |= self.notice.candidacy.replace(candidacy) != Some(candidacy);
+    }
+
+    /// Lets a node that serves clients count as having just begun, with this seniority.
+    pub(crate) fn rank_last(&mut self, seniority: u64, now: Now) {
+        if let Service::Since(own) = &mut self.notice.service {
+            (*own, self.senior_since_ms, self.is_due) = (seniority, now.mono_ms, true);
         }
     }
 
-    /// Updates the notice, and returns it if it has changed since the last call. `is_open`
-    /// indicates whether clients are served.
-    pub(crate) fn take_changed(&mut self, is_open: bool, now: Now) -> Option<EncodedFrame> {
-        let service = match (self.notice.service, is_open) {
-            (Service::Ending, _) => Service::Ending,
-            (_, false) => Service::Loading,
-            (Service::Loading, true) => Service::Since(now.wall_ms),
-            (since, true) => since,
+    /// Whether this node ranks before a peer that has served for longer. That happens if they
+    /// began apart, and a wall clock was wrong.
+    pub(crate) fn is_falsely_senior(&self, peer: &Notice, now: Now) -> bool {
+        let own_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let both = (self.notice.service, peer.service);
+        matches!(both, (Service::Since(own), Service::Since(its)) if own <= its)
+            && peer.candidacy.is_some_and(|it| it.served_ms > own_ms + own_ms / 100 + SAME_AGE_MS)
+    }
+
+    /// Records whether clients are served. Returns true if that has just begun, so that the node
+    /// needs a seniority.
+    pub(crate) fn set_open(&mut self, is_open: bool) -> bool {
+        self.notice.service = match (self.notice.service, is_open) {
+            (Service::Since(_), false) => Service::Loading,
+            (Service::Loading, true) => Service::Since(u64::MAX),
+            _ => return false,
         };
-        self.is_due |= self.notice.service != service;
-        self.notice.service = service;
-        std::mem::take(&mut self.is_due).then(|| Packet::Notice(self.notice.clone()).to_frame())
+        self.is_due = true;
+        is_open
+    }
+
+    pub(crate) fn to_frame(&self, now: Now) -> EncodedFrame {
+        let served_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let candidacy = Some(Candidacy { served_ms, ..self.notice.candidacy.unwrap_or_default() });
+        Packet::Notice(Notice { candidacy, ..self.notice.clone() }).to_frame()
+    }
+
+    /// Returns the notice if it has changed since the last call.
+    pub(crate) fn take_changed(&mut self, now: Now) -> Option<EncodedFrame> {
+        std::mem::take(&mut self.is_due).then(|| self.to_frame(now))
     }
 }

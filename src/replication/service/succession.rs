@@ -1,9 +1,9 @@
 //! Decides when this node executes commands as the primary of its group, as a state machine without
 //! I/O. docs/design/primary.md explains the rules.
 //!
-//! A node *follows* the reachable node that has served clients for longest. If that is the node
-//! itself, it *bids* for the role. Its peers *consent* once they have stopped acting as the
-//! primary, and say what data they have. The node *serves* when it has all consents and that data.
+//! A node *follows* the one that it has chosen from the roster. If that is the node itself, it
+//! *bids* for the role. Its peers *consent* once they have stopped acting as the primary, and say
+//! what data they have. The node *serves* when it has all consents and that data.
 
 use super::primary_role::PrimaryRole;
 use super::stalls::BUSY_TIMEOUTS;
@@ -14,13 +14,18 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct GroupFacts {
     pub(crate) node: u32,
-    pub(crate) service: Service,
+    /// The node that this one has chosen, and the node to which it sends requests for that one.
+    pub(crate) route: Option<(u32, u32)>,
+    /// Whether this node asks for votes instead of consents (`primary-quorum`).
+    pub(crate) has_tenure: bool,
     pub(crate) peers: Vec<PeerFacts>,
     /// The monotonic time.
     pub(crate) now_ms: u64,
     /// The time of silence after which nodes close their connections.
     pub(crate) silent_ms: u64,
-    /// How long after a tick no peer can have found this node silent.
+    /// The time of silence after which a primary is replaced.
+    pub(crate) failover_ms: u64,
+    /// How long after a tick no peer can have replaced this node.
     pub(crate) lease_ms: u64,
     pub(crate) node_timeout_ms: u64,
 }
@@ -32,8 +37,6 @@ pub(crate) struct PeerFacts {
     pub(crate) service: Service,
     /// Whether any connection with the peer is open.
     pub(crate) is_connected: bool,
-    /// Whether requests can be forwarded to the peer.
-    pub(crate) is_reached: bool,
     /// Whether the peer sends keepalives, or has just done so.
     pub(crate) is_busy: bool,
     /// Whether the peer is known to lack `Capability::Consent`.
@@ -62,6 +65,8 @@ enum Role {
         since_ms: u64,
     },
     Serves,
+    /// The lease is that of a tenure.
+    HasTenure,
 }
 
 /// This node's side of the change of primaries.
@@ -77,10 +82,8 @@ pub(crate) struct Succession {
     last_served: u64,
     /// Whether another node may have become the primary without this one's consent.
     has_rival: bool,
-    is_in_minority: bool,
-    /// Whether this node has just been stalled for so long that its peers have closed their
-    /// connections.
-    was_silent: bool,
+    /// Whether a node of the group runs a release without candidacies.
+    pub(crate) has_earlier_release: bool,
     published: Arc<PrimaryRole>,
 }
 
@@ -107,7 +110,7 @@ impl Succession {
     /// Extends a lease that has not ended. Unlike a change of the role, this is safe beside a
     /// script.
     pub(crate) fn renew(&self, now_ms: u64, lease_ms: u64) {
-        if self.published.serves(now_ms) {
+        if self.role == Role::Serves && self.published.serves(now_ms) {
             self.published.publish(now_ms + lease_ms, None);
         }
     }
@@ -116,9 +119,10 @@ impl Succession {
     pub(crate) fn advance(&mut self, facts: &GroupFacts) {
         let (before, now_ms) = (self.role, facts.now_ms);
         let is_in_doubt = std::mem::take(&mut self.has_rival) || !self.published.serves(now_ms);
-        self.role = match (facts.oldest().filter(|_| self.is_wanted), before) {
+        self.role = match (facts.route.filter(|_| self.is_wanted), before) {
+            _ if facts.has_tenure => Role::HasTenure,
             (None, _) => Role::None,
-            (Some(oldest), _) if oldest != facts.node => Role::Follows(oldest),
+            (Some((chosen, _)), _) if chosen != facts.node => Role::Follows(chosen),
             (_, Role::Bids { .. }) => before,
             (_, Role::Serves) if !is_in_doubt => before,
             _ => {
@@ -137,35 +141,23 @@ impl Succession {
         }
         match self.role {
             Role::Serves => self.published.publish(now_ms + facts.lease_ms, None),
-            Role::Follows(_) if self.role == before => {}
             Role::Follows(node) => {
-                tracing::info!("Node {node:08x} is the primary of this node's group");
-                self.published.publish(0, Some(node));
+                if self.role != before {
+                    tracing::info!("Node {node:08x} is the primary of this node's group");
+                }
+                self.published.publish(0, facts.route.map(|(_, next_hop)| next_hop));
             }
-            Role::None | Role::Bids { .. } => self.published.publish(0, None),
+            Role::HasTenure if self.role == before => {}
+            Role::None | Role::Bids { .. } | Role::HasTenure => self.published.publish(0, None),
         }
     }
 
     /// Records that this node was stalled for longer than a lease, so that the consents so far may
-    /// be outdated. `was_silent` means that its peers have closed their connections meanwhile.
-    pub(crate) fn note_stall(&mut self, was_silent: bool) {
-        self.was_silent |= was_silent && self.is_wanted;
+    /// be outdated.
+    pub(crate) fn note_stall(&mut self) {
         if self.is_bidding() {
             self.role = Role::None;
         }
-    }
-
-    /// Whether this node has just lost most of its group, and so has to rank after all others.
-    /// Connections come back one by one. If it kept its rank, some peers would then follow it while
-    /// the others still follow its successor.
-    pub(crate) fn loses_rank(&mut self, facts: &GroupFacts) -> bool {
-        let running = facts.peers.iter().filter(|peer| peer.service != Service::Ending);
-        let reached = running.clone().filter(|peer| peer.is_reached).count();
-        let is_in_minority = self.is_wanted && 2 * (reached + 1) < running.count() + 1;
-        let was_in_minority = std::mem::replace(&mut self.is_in_minority, is_in_minority);
-        let loses = std::mem::take(&mut self.was_silent) || is_in_minority && !was_in_minority;
-        self.has_rival |= loses;
-        loses
     }
 
     /// What a peer has to be told. Before the caller sends a consent, it has to let the commands
@@ -199,6 +191,14 @@ impl Succession {
     fn may_serve(&self, facts: &GroupFacts, age_ms: u64) -> bool {
         let consents = || facts.peers.iter().filter_map(|peer| self.consent_in(&peer.standing));
         let has_majority = 2 * (consents().count() + 1) > facts.peers.len() + 1;
+        // A node that loses several peers at once is more likely to be cut off than to be the last.
+        let is_just_lost = |peer: &&PeerFacts| {
+            peer.was_heard
+                && !peer.is_connected
+                && peer.service != Service::Ending
+                && peer.silence_ms < facts.failover_ms
+        };
+        let has_lost_several = facts.peers.iter().filter(is_just_lost).count() > 1;
         let is_awaited = |peer: &&PeerFacts| match self.consent_in(&peer.standing) {
             Some(_) => !peer.is_caught_up_with,
             None if peer.is_connected && peer.never_consents => peer.service == Service::Ending,
@@ -209,6 +209,7 @@ impl Succession {
             }
             // After a start, the peer's connection or keepalives may still be on their way.
             None if has_majority && peer.was_heard || peer.service == Service::Ending => false,
+            None if has_lost_several => peer.silence_ms < facts.failover_ms,
             None => peer.silence_ms < facts.silent_ms,
         };
         let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };
@@ -223,31 +224,6 @@ impl Succession {
             );
         }
         is_overdue
-    }
-}
-
-impl GroupFacts {
-    /// A time since which a node would have served clients for less long than all peers, whatever
-    /// their clocks say.
-    pub(crate) fn last_rank_ms(&self, wall_ms: u64) -> u64 {
-        let after = |peer: &PeerFacts| match peer.service {
-            Service::Since(since_ms) => since_ms.saturating_add(1),
-            Service::Loading | Service::Ending => 0,
-        };
-        self.peers.iter().map(after).fold(wall_ms, u64::max)
-    }
-
-    /// The reachable node that has served clients for longest. A node that shuts down chooses
-    /// itself only if there is no other.
-    fn oldest(&self) -> Option<u32> {
-        let reached = self.peers.iter().filter(|peer| peer.is_reached);
-        let all = reached.map(|peer| (peer.service, peer.node)).chain([(self.service, self.node)]);
-        let ranked = all.filter_map(|(service, node)| match service {
-            Service::Since(since_ms) => Some((since_ms, node)),
-            Service::Ending if node == self.node => Some((u64::MAX, node)),
-            Service::Ending | Service::Loading => None,
-        });
-        ranked.min().map(|(_, node)| node)
     }
 }
 

@@ -6,6 +6,7 @@ mod groups;
 pub use groups::GroupStatus;
 
 use super::groups::SlotMap;
+use super::roster::Roster;
 use super::wire::{ClientAddress, Service};
 use headcount_base::decimal::Decimal;
 use std::collections::BTreeMap;
@@ -113,6 +114,7 @@ pub struct Status {
     pub service: Service,
     /// The other members, by node id.
     pub peers: Vec<PeerStatus>,
+    pub roster: Roster,
     /// Age of the oldest write that this node may lack, of the nodes of its group that may be up.
     pub data_age_ms: u64,
     /// Whether this node has fetched only a part of what it lacked at its start.

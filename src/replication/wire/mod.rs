@@ -2,6 +2,7 @@
 //! packets. docs/design/messages.md lists them.
 
 pub mod batch;
+mod candidacy;
 mod departures;
 mod frame;
 mod greeting;
@@ -16,6 +17,7 @@ mod packet;
 mod packet_body;
 mod payload;
 mod post;
+mod quorum_message;
 mod recorder_message;
 mod shared_settings;
 mod short_frames;
@@ -24,6 +26,8 @@ pub mod transfer;
 pub(crate) mod vector;
 mod view_packet;
 
+pub use candidacy::Contact;
+pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
 pub(crate) use departures::{DepartureReport, Departures, Electorate, Removal, Voters};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
@@ -41,6 +45,8 @@ pub use notice::Service;
 pub use packet::Packet;
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
+pub use quorum_message::QuorumMessage;
+pub(crate) use quorum_message::{Probe, Vote, VoterRecord};
 pub(crate) use recorder_message::{FeedEntries, Fitness, Parcel, RecorderMessage, RoundAnswer};
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use short_frames::FrameWriter;

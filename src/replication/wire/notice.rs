@@ -4,6 +4,7 @@
 //! A node sends its peers a notice whenever either fact changes, and as the first frame on each new
 //! connection. The notice also has the capabilities of the node.
 
+use super::candidacy::Candidacy;
 use super::greeting::ClientAddress;
 use super::packet_body::{Fields, PacketBody, append};
 use crate::capabilities::{Capabilities, Capability};
@@ -11,13 +12,17 @@ use crate::compat;
 use headcount_crdt::Kind;
 use serde::{Deserialize, Serialize};
 
+/// The byte between the flags and the candidacy. No flag has this value.
+const END_OF_FLAGS: u8 = 2;
+
 /// Whether a node serves clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Service {
     /// The node is loading its data.
     #[default]
     Loading,
-    /// The node has served clients since this Unix time in milliseconds, by its own clock.
+    /// The node serves clients. The number is its seniority: the Unix time in milliseconds at
+    /// which it began, or more if a more senior node has that much.
     Since(u64),
     /// The node is shutting down.
     Ending,
@@ -29,13 +34,19 @@ pub struct Notice {
     pub(crate) service: Service,
     pub(crate) clients: ClientAddress,
     pub(crate) capabilities: Capabilities,
+    pub(crate) candidacy: Option<Candidacy>,
 }
 
 impl Default for Notice {
     /// Returns the notice with which this node starts.
     fn default() -> Notice {
         let capabilities = announced(Kind::ALL.len() as u8, || true);
-        Notice { service: Service::Loading, clients: ClientAddress::default(), capabilities }
+        Notice {
+            service: Service::Loading,
+            clients: ClientAddress::default(),
+            capabilities,
+            candidacy: None,
+        }
     }
 }
 
@@ -47,18 +58,20 @@ fn announced(types: u8, mut next_flag: impl FnMut() -> bool) -> Capabilities {
 
 impl PacketBody<'_> for Notice {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
-        let Notice { service, clients, capabilities } = self;
+        let Notice { service, clients, capabilities, candidacy } = self;
         let mut packet =
             append(packet, &(service, clients, clients.tls_port, capabilities.types()));
         packet.extend(Capability::FLAGS.iter().map(|flag| u8::from(capabilities.contains(*flag))));
-        packet
+        candidacy.iter().fold(packet, |packet, it| append(packet, &(END_OF_FLAGS, it)))
     }
 
     fn read_from(mut fields: Fields<'_>) -> Option<Notice> {
         let (service, clients) = fields.take()?;
         let clients = ClientAddress { tls_port: fields.take().unwrap_or(0), ..clients };
         let types = fields.take().unwrap_or(compat::UNANNOUNCED_TYPES);
+        let rest = fields.0.splitn(2, |byte| *byte == END_OF_FLAGS).nth(1);
+        let candidacy = rest.and_then(|rest| Fields(rest).take());
         let capabilities = announced(types, || fields.take().unwrap_or(false));
-        Some(Notice { service, clients, capabilities })
+        Some(Notice { service, clients, capabilities, candidacy })
     }
 }

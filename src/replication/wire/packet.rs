@@ -15,7 +15,10 @@ mod tests;
 use super::frame::{EncodedFrame, PeerFrame};
 use super::message::{ControlMessage, KIND_CONTROL};
 use super::packet_body::{Fields, PacketBody};
-use super::{HealthReport, Marks, Notice, RecorderMessage, Standing, VersionVector, ViewPacket};
+use super::{
+    HealthReport, Marks, Notice, QuorumMessage, RecorderMessage, Standing, VersionVector,
+    ViewPacket,
+};
 use crate::slot_map::SlotMap;
 
 /// The first byte of an encoded [`ControlMessage::Gossip`].
@@ -76,6 +79,10 @@ packets! { 'p;
     HealthReport(Box<HealthReport>) = [0xff, 0xff, 0xff, 0xff, 0xfe],
     /// The fingerprints of the sender's claims, by which the receiver notices conflicts.
     Claims(Vec<u64>) = [0xff, 0xff, 0xff, 0xff, 0xc1],
+    /// A vote, probe or confirmation of `primary-quorum`.
+    Quorum(QuorumMessage) = [0xf8; 5],
+    /// Asks the receiver to become the primary of its group (FAILOVER).
+    Appointment(()) = [0xf7; 5],
 }
 
 impl<'p> Packet<'p> {
@@ -103,15 +110,20 @@ impl<'p> Packet<'p> {
     pub(crate) fn follows_batches(&self) -> bool {
         matches!(
             self,
-            Packet::Marks(_) | Packet::AckRequest(()) | Packet::Standing(_) | Packet::Recorder(_)
+            Packet::Marks(_)
+                | Packet::AckRequest(())
+                | Packet::Standing(_)
+                | Packet::Recorder(_)
+                | Packet::Quorum(_)
         )
     }
 
     /// Whether the packet concerns keys, and so has to wait for a running script.
     pub(crate) fn needs_keys(&self) -> bool {
         match self {
-            Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) => true,
-            Packet::Notice(_)
+            Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) | Packet::Quorum(_) => true,
+            Packet::Appointment(())
+            | Packet::Notice(_)
             | Packet::AckRequest(())
             | Packet::Standing(_)
             | Packet::View(_)

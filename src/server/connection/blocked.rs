@@ -5,6 +5,7 @@ use super::{Connection, End};
 use headcount_command::{After, Args, ReplyMode, blocking};
 use headcount_node::clients::flag;
 use headcount_node::{ClientHandle, Node, Unblock, clock};
+use headcount_replication::PrimaryRoute;
 use headcount_resp::{Protocol, ReplyWriter, Words};
 use headcount_store::Waiter;
 use std::convert::Infallible;
@@ -63,6 +64,7 @@ impl Connection<'_> {
         }
         if let Some(served) = &served {
             self.session.drains.wrote = served.wrote.max(self.session.drains.wrote);
+            self.session.drains.note_as_primary(served.as_primary);
             self.await_origin().await?;
         }
         if !silent {
@@ -106,8 +108,7 @@ impl Connection<'_> {
         let shared = self.shared;
         let is_bidding = || {
             shared.with_config(|config| config.needs_primary())
-                && cluster.primary.followed().is_none()
-                && !cluster.is_primary()
+                && cluster.primary_route(0) == PrimaryRoute::Wait
                 && !shared.node.is_loading()
         };
         let settled = async {

@@ -140,6 +140,7 @@ impl Connection<'_> {
         let ran = self.shared.scripts.run(*request, &self.shared.node);
         let done = self.finish(flag::BLOCKED, ran).await?;
         if let Some(request) = &done.moved {
+            self.session.drains.as_primary.take();
             self.repeat(encode(request), silent);
             return Ok(());
         }
@@ -150,6 +151,7 @@ impl Connection<'_> {
         }
         self.session.drains.wrote = self.session.drains.wrote.max(done.drains.wrote);
         self.session.drains.dumped = self.session.drains.dumped.max(done.drains.dumped);
+        self.session.drains.note_as_primary(done.drains.as_primary.get());
         self.await_origin().await?;
         if !silent {
             self.shared.io_buffers.borrow_mut().replies.bytes.extend_from_slice(&done.reply);
@@ -204,6 +206,7 @@ impl Connection<'_> {
         self.session.drains.wrote = cluster.progress.ticket();
         self.await_origin().await?;
         if let Some(disk) = node.disk().filter(|_| saves) {
+            self.await_disk().await?;
             let number = disk.snapshots.request_another();
             disk.request_write();
             return self.await_snapshot(number, true, silent).await;
@@ -249,19 +252,23 @@ impl Connection<'_> {
         overrun.is_some() && overrun == self.shared.node.keyspace.locks.held_up_by()
     }
 
-    /// Holds the replies back until the writes that they reveal are on disk.
+    /// Holds the replies back until the writes that they reveal are on disk and, under
+    /// `primary-quorum`, on a majority.
     ///
     /// With `appendfsync always` these are all writes that the client made or can have seen; all
     /// that wait share one fsync. While the disk fails, only clients that have written wait, so
     /// reads go on. With `everysec`, only clients that have written wait, and only if the disk lags
     /// by seconds. What DUMP returns must be on disk in any case.
     pub(super) async fn await_disk(&mut self) -> Result<(), End> {
+        if self.session.drains.as_primary.get().is_some() {
+            Box::pin(self.await_majority()).await?;
+        }
         let Some(disk) = self.shared.node.disk() else { return Ok(()) };
         disk.sync_if_grown();
         if self.shared.io_buffers.borrow().replies.bytes.is_empty() {
             return Ok(());
         }
-        let Drains { wrote, dumped } = self.session.drains;
+        let Drains { wrote, dumped, .. } = self.session.drains;
         let awaited = match self.shared.with_config(|config| config.appendfsync) {
             _ if disk.cluster.progress.logged() < dumped => {
                 DiskCondition::Logged(dumped.max(wrote))

@@ -196,6 +196,11 @@ impl Keyspace {
         self.clock.limit(until_ms, mono_ms);
     }
 
+    /// Keeps that limit at or below a Unix time in milliseconds.
+    pub fn cap_stamps(&self, cap_ms: u64) {
+        self.clock.cap(cap_ms);
+    }
+
     /// Raises a limit of stamps that was not renewed in time; see [`Clock::extend_limit`].
     #[inline]
     pub fn extend_stamp_limit(&self, now_ms: u64, mono_ms: impl FnOnce() -> u64) {

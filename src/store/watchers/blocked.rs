@@ -69,6 +69,8 @@ pub struct Served {
     pub reply: Vec<u8>,
     /// Number of the drain that covers the operation's writes; 0 if no drain reports them.
     pub wrote: u64,
+    /// The next drain while the keys were locked, if the reply has to wait for a majority.
+    pub as_primary: Option<u64>,
 }
 
 /// What is needed of a blocked client to run its operation and write its reply.

@@ -3,7 +3,8 @@
 use super::PeerState;
 use crate::caller::{LinkId, Now};
 use crate::capabilities::Capability;
-use crate::wire::{Packet, Standing, VersionVector, vector};
+use crate::quorum::Barrier;
+use crate::wire::{Packet, Standing, VersionVector};
 
 /// The last standing in each direction. One counts only while its connection is open.
 #[derive(Debug, Default)]
@@ -12,10 +13,8 @@ pub(super) struct Standings {
     sent_on: Option<LinkId>,
     received: Standing,
     received_on: Option<LinkId>,
-    /// When the peer's standing arrived (monotonic ms).
-    received_ms: u64,
-    /// The upper bound of the peer's state when it sent its standing.
-    may: VersionVector,
+    /// What the peer had when it sent its standing.
+    data: Barrier,
 }
 
 impl PeerState {
@@ -37,22 +36,15 @@ impl PeerState {
     /// Whether this node, which `holds` these batches, has all that the peer had when it sent its
     /// standing.
     pub(crate) fn is_caught_up_with(&self, holds: &VersionVector) -> bool {
-        self.sync.compared_ms() > Some(self.standings.received_ms)
-            || vector::covers(holds, &self.standings.may)
+        self.standings.data.is_passed(holds, self.sync.compared_ms())
     }
 
     /// Records the peer's standing. Returns true if it has become the primary since its last one.
-    pub(crate) fn note_standing(
-        &mut self,
-        new: Standing,
-        mut may: VersionVector,
-        now: Now,
-    ) -> bool {
-        may.settle(&[]);
+    pub(crate) fn note_standing(&mut self, new: Standing, may: VersionVector, now: Now) -> bool {
         let (link, known) = (self.link_in(), &mut self.standings);
         let has_served = new.last_served > known.received.last_served;
-        (known.received, known.may) = (new, may);
-        (known.received_on, known.received_ms) = (link, now.mono_ms);
+        (known.received, known.received_on) = (new, link);
+        known.data = Barrier::new(may, now.mono_ms);
         has_served
     }
 

@@ -1,6 +1,7 @@
 //! Three connected nodes change their ranks at random, and their messages take any time.
 
 use super::*;
+use crate::roster::Roster;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::VecDeque;
@@ -21,12 +22,25 @@ struct TestNode {
 
 fn facts(node: usize, service: Service, peers: Vec<PeerFacts>, now_ms: u64) -> GroupFacts {
     let (node, silent_ms, lease_ms, node_timeout_ms) = (node as u32 + 1, 1500, 1000, 5000);
-    GroupFacts { node, service, peers, now_ms, silent_ms, lease_ms, node_timeout_ms }
+    let all = peers.iter().filter(|it| it.is_connected).map(|it| (it.node, "main", it.service));
+    let chosen = Roster::by_seniority(all.chain([(node, "main", service)])).primary_of("main");
+    let (route, has_tenure, failover_ms) = (chosen.zip(chosen), false, node_timeout_ms);
+    GroupFacts {
+        node,
+        route,
+        has_tenure,
+        failover_ms,
+        peers,
+        now_ms,
+        silent_ms,
+        lease_ms,
+        node_timeout_ms,
+    }
 }
 
 fn connected(node: usize, service: Service) -> PeerFacts {
     let node = node as u32 + 1;
-    PeerFacts { node, service, is_connected: true, is_reached: true, ..PeerFacts::default() }
+    PeerFacts { node, service, is_connected: true, ..PeerFacts::default() }
 }
 
 /// Time stands still, so that no wait ends by a timeout.
@@ -42,7 +56,7 @@ fn tick(nodes: &mut [TestNode; NODES], me: usize) {
     succession.advance(&facts);
     for peer in &facts.peers {
         let standing = nodes[me].succession.standing_for(peer, &facts);
-        let message = (facts.service, standing, nodes[me].writes);
+        let message = (nodes[me].service, standing, nodes[me].writes);
         nodes[peer.node as usize - 1].inboxes[me].push_back(message);
     }
 }
@@ -86,7 +100,7 @@ fn serves_after_ms(peer: &PeerFacts) -> Option<u64> {
 #[test]
 fn every_wait_for_a_peer_ends() {
     let mute = connected(1, Service::Since(2));
-    let lost = PeerFacts { is_connected: false, is_reached: false, ..mute.clone() };
+    let lost = PeerFacts { is_connected: false, ..mute.clone() };
     assert_eq!(serves_after_ms(&mute), Some(5000));
     assert_eq!(serves_after_ms(&PeerFacts { is_busy: true, ..mute.clone() }), Some(30_000));
     assert_eq!(serves_after_ms(&lost), Some(1500));

@@ -1,0 +1,24 @@
+//! Hands the role of the primary over, for FAILOVER, CLUSTER FAILOVER and SENTINEL FAILOVER.
+
+use crate::{Call, CommandError};
+use headcount_replication::NoSuccessor;
+
+/// Asks the primary of a group to hand over to the node `to`, or to the best other one. As in
+/// Redis, the reply does not wait for that. `unfit` is the error if there is no such node.
+pub(crate) fn fail_over(
+    call: &mut Call<'_, '_>,
+    group: &str,
+    to: Option<u32>,
+    unfit: CommandError,
+) -> Result<(), CommandError> {
+    let Some(cluster) = &call.node.cluster else { return Err(unfit) };
+    let asked = cluster.change(&call.node.keyspace, |engine, now| engine.fail_over(group, to, now));
+    asked.map_err(|reason| match reason {
+        NoSuccessor::Unfit => unfit,
+        NoSuccessor::EarlierRelease(node) => CommandError::text(format!(
+            "ERR node {node:08x} runs a release without FAILOVER. Upgrade it, or restart the primary"
+        )),
+    })?;
+    call.reply.ok();
+    Ok(())
+}

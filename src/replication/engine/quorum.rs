@@ -1,0 +1,261 @@
+//! Connects the primary's side of `primary-quorum` with the other parts of the engine.
+
+use super::ReplicationEngine;
+use super::votes::has_fetched;
+use crate::caller::Now;
+use crate::quorum::{Majorities, ProbeFacts, Tenure};
+use crate::roster::RosterEntry;
+use crate::service::BUSY_TIMEOUTS;
+use crate::wire::{Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote};
+use headcount_base::{Stamp, is_planted};
+use headcount_store::Keyspace;
+use rand::RngExt;
+
+/// Stamps follow the clock only up to this much below the ceiling, and then count.
+const COUNTING_MS: u64 = 100;
+
+impl ReplicationEngine {
+    /// Makes the connected nodes of this group its only voters, and this node their primary.
+    pub fn take_over(&mut self, keyspace: &Keyspace, now: Now) {
+        let group = self.roster.of_group(&self.identity.settings().group);
+        let mut voters: Vec<u32> = group.filter(|it| it.is_online()).map(|it| it.node).collect();
+        voters.sort_unstable();
+        self.abandon_tenure(keyspace);
+        self.quorum.voters.force(voters);
+        self.accept_appointment(now);
+    }
+
+    pub(super) fn needs_quorum(&self) -> bool {
+        self.primary.is_wanted && self.primary.needs_quorum
+    }
+
+    /// The majorities that a primary of this group needs.
+    pub(super) fn majorities(&self) -> Majorities {
+        let mut sets = self.quorum.voters.sets.clone();
+        let has_left =
+            |node: &u32| self.view.get(*node).is_some_and(|it| it.state == MemberState::Left);
+        sets.iter_mut().for_each(|set| set.retain(|node| !has_left(node)));
+        sets.retain(|set| !set.is_empty());
+        if is_planted!(MembersAreVoters) {
+            sets.clear();
+        }
+        // A node that has not found its cluster yet must not found another one.
+        if sets.is_empty() && self.peers.has_met_most(&self.settings().address) {
+            let members = self.view.members().map(|entry| entry.node);
+            sets.push(members.filter(|node| self.view.is_in_my_group(*node)).collect());
+        }
+        Majorities(sets)
+    }
+
+    /// Begins, keeps or ends this node's tenure. Returns whether it has one, which it does for a
+    /// moment after it `is_chosen` no more.
+    pub(super) fn review_tenure(
+        &mut self,
+        keyspace: &Keyspace,
+        is_chosen: bool,
+        peers: &[&RosterEntry],
+        now: Now,
+    ) -> bool {
+        let (me, is_wanted) = (self.settings().node, is_chosen && self.needs_quorum());
+        if !is_wanted && self.quorum.tenure.is_none() {
+            return false;
+        }
+        self.change_voters(peers);
+        let (majorities, timeout_ms) = (self.majorities(), self.failover_ms());
+        let is_overdue = self.is_tenure_overdue(now);
+        if let Some(tenure) = &mut self.quorum.tenure {
+            tenure.majorities = majorities.clone();
+            let follows = |node| peers.iter().any(|it| it.node == node && it.supports(me));
+            let is_lost = tenure.is_established() && (is_overdue || !tenure.is_supported(follows))
+                || tenure.released_ms.is_some_and(|at_ms| now.mono_ms >= at_ms + timeout_ms);
+            if is_lost || !is_wanted && tenure.confirmed() == 0 {
+                self.abandon_tenure(keyspace);
+            } else if !is_wanted && tenure.released_ms.is_none() {
+                tenure.released_ms = Some(now.mono_ms);
+                tenure.probe_now();
+                self.stop_commands(keyspace);
+            }
+        }
+        if is_wanted && self.quorum.tenure.is_none() {
+            self.quorum.withdraw_vote();
+            self.stop_commands(keyspace);
+            let heartbeat_ms = self.settings().heartbeat_ms();
+            let tenure = Tenure::new(self.rng.random(), me, heartbeat_ms, now.mono_ms);
+            self.quorum.tenure.insert(tenure).majorities = majorities;
+        }
+        self.quorum.tenure.is_some()
+    }
+
+    /// Whether no majority has answered for as long as nodes may be busy.
+    pub(super) fn is_tenure_overdue(&self, now: Now) -> bool {
+        let since_ms = self.quorum.tenure.as_ref().map_or(now.mono_ms, Tenure::confirmed_ms);
+        now.mono_ms >= since_ms.max(self.review.script_ms) + BUSY_TIMEOUTS * self.failover_ms()
+    }
+
+    /// Makes voters of the nodes that follow, and drops those that are no members any more.
+    fn change_voters(&mut self, peers: &[&RosterEntry]) {
+        let me = self.settings().node;
+        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let is_wanted = |peer: &&&RosterEntry| {
+            tenure.majorities.0.last().is_some_and(|voters| voters.contains(&peer.node))
+                || peer.is_online() && peer.supports(me) && tenure.has_vote_of(peer.node)
+        };
+        let mut wanted: Vec<u32> = peers.iter().filter(is_wanted).map(|it| it.node).collect();
+        wanted.push(me);
+        wanted.sort_unstable();
+        // A change that the new voters cannot confirm would leave the group without a primary.
+        let is_here = |node| {
+            node == me || peers.iter().any(|it| it.node == node && it.contact == Contact::Connected)
+        };
+        if Majorities(vec![wanted.clone()]).are_met_by(|it| is_here(it) && tenure.has_vote_of(it)) {
+            tenure.change_voters(&mut self.quorum.voters, wanted, self.progress.ticket());
+        }
+    }
+
+    /// Waits for the commands that this node executes as the primary, and lets no more begin.
+    fn stop_commands(&self, keyspace: &Keyspace) {
+        if self.primary_role().is_held() {
+            self.primary_role().set_lease(0);
+            keyspace.await_commands();
+        }
+        keyspace.cap_stamps(u64::MAX);
+    }
+
+    /// Ends a tenure without an answer to the commands that no majority has confirmed.
+    pub(super) fn abandon_tenure(&mut self, keyspace: &Keyspace) {
+        let Some(tenure) = self.quorum.tenure.take() else { return };
+        self.stop_commands(keyspace);
+        if tenure.confirmed() > 0 {
+            tracing::warn!("This node is no longer the primary: no majority of its group follows");
+            self.primary_role().confirmations.abandon(self.progress.ticket());
+        }
+        self.primary_role().confirmations.confirm(self.progress.ticket());
+        self.primary_role().confirmations.set_probing(false);
+        self.review.is_due = true;
+    }
+
+    /// Has to precede the merge of a stamp, which all later stamps of this node exceed (Q4).
+    pub(super) fn keep_below_ceiling(&mut self, keyspace: &Keyspace, stamp: Stamp) {
+        if let Some(tenure) = &mut self.quorum.tenure
+            && stamp.ms() + COUNTING_MS > tenure.ceiling_ms()
+            && self.succession.published().is_held()
+        {
+            tenure.probe_now();
+            self.stop_commands(keyspace);
+            self.ticks.wake_soon();
+        }
+    }
+
+    /// Has to follow the merge of a frame. `may` returns the upper bound of its states (Q3).
+    pub(super) fn note_foreign_writes(&mut self, may: impl FnOnce() -> VersionVector) {
+        if std::mem::take(&mut self.merger.has_changed_watched)
+            && let Some(tenure) = &mut self.quorum.tenure
+            && !is_planted!(ForeignWritesUnconfirmed)
+        {
+            tenure.note_merged(&may(), self.identity.settings().syncs_before_sending);
+        }
+    }
+
+    pub(super) fn receive_vote(&mut self, keyspace: &Keyspace, node: u32, vote: Vote, now: Now) {
+        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.id == vote.tenure) else {
+            return;
+        };
+        let has_later_voters = self.quorum.voters.merge(&vote.voters);
+        tenure.receive_vote(node, vote, self.progress.ticket(), now.mono_ms);
+        if has_later_voters && tenure.is_established() {
+            self.abandon_tenure(keyspace);
+        }
+        self.review_soon(now);
+    }
+
+    /// Fetches, probes, and publishes what is confirmed. Returns whether probes were sent.
+    pub(super) fn advance_tenure(&mut self, keyspace: &Keyspace, now: Now) -> bool {
+        if self.quorum.tenure.as_ref().is_some_and(|it| !it.is_established()) {
+            self.establish_tenure(keyspace, now);
+        }
+        self.count_confirmations(keyspace, now);
+        let confirmations = &self.primary_role().confirmations;
+        let is_awaited = confirmations.is_awaited();
+        let Some(tenure) = self.quorum.tenure.as_ref().filter(|it| it.is_established()) else {
+            if is_awaited {
+                // No command is in doubt. A ticket may just be later than the end of its tenure.
+                confirmations.take_requests();
+                confirmations.confirm(self.progress.ticket());
+            }
+            return false;
+        };
+        let is_due = tenure.is_probe_due(is_awaited, self.settings().tick_ms, now.mono_ms)
+            && !self.is_under_back_pressure();
+        if is_due {
+            self.send_probes(keyspace, now);
+            self.count_confirmations(keyspace, now);
+        }
+        is_due
+    }
+
+    fn establish_tenure(&mut self, keyspace: &Keyspace, now: Now) {
+        let ReplicationEngine { quorum, peers, versions, review, .. } = self;
+        // A vote may have named other voters since the last review.
+        let Some(tenure) = quorum.tenure.as_mut().filter(|_| !review.is_due) else { return };
+        let fetched = |node, data: &mut _| {
+            is_planted!(PrimaryFetchesNothing) || has_fetched(peers, versions, node, data, now)
+        };
+        if let Some(fence_ms) = tenure.establish(fetched, versions.may())
+            && !is_planted!(StampsNotFenced)
+        {
+            keyspace.observe(Stamp::at_ms(fence_ms.max(quorum.fence_ms).saturating_add(1)));
+        }
+    }
+
+    fn send_probes(&mut self, keyspace: &Keyspace, now: Now) {
+        self.primary_role().confirmations.set_probing(true);
+        self.primary_role().confirmations.take_requests();
+        self.drain(keyspace, now);
+        keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
+        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let facts = ProbeFacts {
+            drain: self.progress.begun(),
+            seq: self.outbound.batch_log().last(),
+            clock_ms: keyspace.stamp_ms(now.wall_ms),
+            stamp_ms: keyspace.last_stamp().ms(),
+            voters: &self.quorum.voters,
+            now_ms: now.mono_ms,
+        };
+        for (node, probe) in tenure.probe(&facts, |node| self.peers.get(&node)?.link_out()) {
+            if let Some(peer) = self.peers.get_mut(&node) {
+                let packet = Packet::Quorum(QuorumMessage::Probe(Box::new(probe)));
+                peer.send_after(facts.seq, packet.to_frame());
+            }
+        }
+        self.quorum.stored_by = tenure.stored_by();
+        self.ticks.wake_soon();
+    }
+
+    fn count_confirmations(&mut self, keyspace: &Keyspace, now: Now) {
+        let (stored, role) = (self.stored_drain(), self.succession.published());
+        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let was_confirmed = tenure.confirmed() > 0;
+        let is_step_done = tenure.count(stored, now.mono_ms);
+        if !was_confirmed && tenure.confirmed() > 0 {
+            tracing::info!("This node is the primary of its group");
+        }
+        role.confirmations.confirm(tenure.confirmed());
+        role.confirmations.set_probing(tenure.is_probing() && !tenure.is_handed_over());
+        let (end_ms, cap_ms) =
+            (tenure.lease_end_ms(), tenure.ceiling_ms().saturating_sub(COUNTING_MS));
+        let is_over = tenure.is_handed_over();
+        if now.mono_ms < end_ms && keyspace.last_stamp().ms() <= cap_ms {
+            keyspace.cap_stamps(cap_ms);
+            role.set_lease(end_ms);
+        } else {
+            self.stop_commands(keyspace);
+        }
+        if is_over {
+            role.confirmations.confirm(self.progress.ticket());
+            self.quorum.tenure = None;
+        }
+        if is_over || is_step_done {
+            self.review_soon(now);
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Keeps the roster up to date, and has this node take the role that follows from it.
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::peers::PeerState;
+use crate::roster::{Election, NoSuccessor, Roster, RosterEntry};
+use crate::settings::PrimarySettings;
+use crate::wire::{Candidacy, Choice, Condition, Contact, Packet, Service};
+use headcount_base::is_planted;
+use headcount_store::Keyspace;
+
+/// Interval of reviews while a peer is silent, and their shortest interval while nothing changes.
+const SILENT_REVIEW_MS: u64 = 50;
+const REVIEW_MS: u64 = 150;
+
+/// Decides when the roster is reviewed, which is too much work for each tick.
+#[derive(Debug, Default)]
+pub(super) struct Review {
+    pub(super) is_due: bool,
+    /// Whether this node was stalled for so long that another may have replaced it.
+    pub(super) was_frozen: bool,
+    /// When a script last kept the engine from the keys (monotonic ms).
+    pub(super) script_ms: u64,
+    last_ms: u64,
+    has_silent_peer: bool,
+    /// The sum of the ids of the connections, the hashes of view and slot map, and the service.
+    inputs: ([u64; 3], Service),
+    is_disk_failing: bool,
+}
+
+impl Review {
+    pub(super) fn deadline_ms(&self) -> u64 {
+        match self.has_silent_peer {
+            _ if self.is_due => 0,
+            true => self.last_ms + SILENT_REVIEW_MS,
+            false => u64::MAX,
+        }
+    }
+}
+
+impl ReplicationEngine {
+    /// Which members are alive, and which are the primaries.
+    pub fn roster(&self) -> &Roster {
+        &self.roster
+    }
+
+    /// Applies the directives that concern the primary.
+    pub fn configure_primary(&mut self, settings: PrimarySettings) {
+        if settings.priority != self.primary.priority {
+            self.election.end_appointment();
+        }
+        (self.succession.is_wanted, self.gate.is_patient) =
+            (settings.is_wanted, settings.is_wanted);
+        self.merger.watched = settings.needs_quorum.then(|| settings.prefixes.clone());
+        (self.primary, self.review.is_due) = (settings, true);
+    }
+
+    /// Says whether this node refuses writes because of its disk.
+    pub fn set_disk_failing(&mut self, is_failing: bool) {
+        self.review.is_due |= self.review.is_disk_failing != is_failing;
+        self.review.is_disk_failing = is_failing;
+    }
+
+    /// Records that a dial was refused, or closed without an answer: the node's process has ended.
+    pub fn note_vacant(&mut self, address: &str, now: Now) {
+        if self.peers.note_vacant(address) {
+            self.review_soon(now);
+        }
+    }
+
+    /// Asks the primary of a group to hand over to the node `to`, or to the best other one.
+    ///
+    /// # Errors
+    /// No such node can take the role.
+    pub fn fail_over(&mut self, group: &str, to: Option<u32>, now: Now) -> Result<(), NoSuccessor> {
+        match self.peers.get_mut(&self.roster.successor(group, to)?) {
+            Some(peer) => peer.send(Packet::Appointment(()).to_frame()),
+            None => self.accept_appointment(now),
+        }
+        Ok(())
+    }
+
+    pub(super) fn accept_appointment(&mut self, now: Now) {
+        let group = self.roster.of_group(&self.identity.settings().group);
+        self.election.appoint(group, now.mono_ms + 2 * self.failover_ms());
+        self.review_soon(now);
+    }
+
+    pub(super) fn review_soon(&mut self, now: Now) {
+        self.review.is_due = true;
+        self.ticks.wake_now(now);
+    }
+
+    /// The silence after which a primary is replaced. Earlier releases wait only until they close
+    /// their connections.
+    pub(super) fn failover_ms(&self) -> u64 {
+        match self.succession.has_earlier_release || is_planted!(ShortSilenceCounts) {
+            true => self.silent_ms(),
+            false => self.silent_ms().max(self.settings().node_timeout_ms),
+        }
+    }
+
+    /// Does what is due for the role of the primary. No script may run.
+    pub(super) fn advance_roles(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.settings().is_alone() {
+            return self.review.is_due = false;
+        }
+        let links = self.peers.values().filter(|peer| peer.is_up()).filter_map(PeerState::link_out);
+        let digests = [links.fold(0, u64::wrapping_add), self.view.hash(), self.slot_map().hash()];
+        let inputs = (digests, self.notices.latest().service);
+        let due_ms = self.review.deadline_ms().min(self.review.last_ms + REVIEW_MS);
+        if inputs != self.review.inputs || now.mono_ms >= due_ms || self.succession.is_bidding() {
+            let review = &mut self.review;
+            (review.inputs, review.last_ms, review.is_due) = (inputs, now.mono_ms, false);
+            self.review_roster(keyspace, now);
+        }
+        self.succession.renew(now.mono_ms, self.lease_ms());
+        self.advance_tenure(keyspace, now);
+        self.confirm_probes(now);
+    }
+
+    fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
+        let (me, others) = (self.settings().node, self.list_other_members(now));
+        let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
+        self.succession.has_earlier_release = peers.iter().any(|it| it.is_of_earlier_release());
+        let was_frozen = std::mem::take(&mut self.review.was_frozen);
+        if (self.election.is_newly_cut_off(&peers) || was_frozen) && !peers.is_empty() {
+            self.election.resign();
+            self.succession.note_rival();
+            self.notices.rank_last(self.last_seniority(now), now);
+        }
+        let merit = self.election.merit(self.condition(now), self.primary.priority);
+        let facts = (me, self.notices.latest().service, merit);
+        let own = self.election.own(facts, &peers);
+        let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
+        let mut choice = Election::choose(me, own, &peers);
+        if self.review_tenure(keyspace, is_me(choice), &peers, now) {
+            choice = own;
+        }
+        let followers = self.count_followers(&peers, now);
+        self.primary_role().set_followers(followers);
+        let route = choice.map(|it| (it.node, Election::next_hop(it, &peers)));
+        let group = self.advance_succession(route, now);
+        let serves = !self.primary.is_wanted || self.primary_role().is_held();
+        self.election.note(me, choice, serves, now.mono_ms);
+        if is_me(choice) {
+            choice = self.election.own(facts, &peers);
+        }
+        let tenure = self.quorum.tenure.as_ref().map(|tenure| tenure.id);
+        let candidacy = Candidacy { merit, choice, tenure, served_ms: 0 };
+        self.notices.set_candidacy(candidacy);
+        self.send_notice(now);
+        group.iter().for_each(|group| self.send_standings(keyspace, group, now));
+        self.review_vote(keyspace, choice.map(|it| it.node), now);
+        self.publish_roster(others, followers, now);
+    }
+
+    fn list_other_members(&mut self, now: Now) -> Vec<RosterEntry> {
+        let (failover_ms, slot_map) = (self.failover_ms(), self.view.slot_map());
+        let is_overdue = |away_ms| self.ticks.silence_ms(away_ms, now) >= failover_ms;
+        let entry = |(node, peer): (&u32, &mut PeerState)| {
+            let (group, contact) = (slot_map.group_of(*node), peer.review_contact(is_overdue, now));
+            let entry = RosterEntry::new((*node, group), contact, peer.service(), peer.candidacy());
+            RosterEntry {
+                address: peer.address().to_owned(),
+                boot_mark: peer.boot_id().mark,
+                ..entry
+            }
+        };
+        self.peers.iter_mut().filter(|(node, _)| self.view.is_member(**node)).map(entry).collect()
+    }
+
+    fn publish_roster(&mut self, others: Vec<RosterEntry>, followers: usize, now: Now) {
+        self.review.has_silent_peer = others.iter().any(|it| it.contact == Contact::Silent);
+        let (settings, notice) = (self.settings(), self.notices.latest());
+        let name = (settings.node, &*settings.group);
+        let own = RosterEntry::new(name, Contact::Connected, notice.service, notice.candidacy);
+        let mut majorities = self.needs_quorum().then(|| self.majorities());
+        let is_alive =
+            |node| node == own.node || others.iter().any(|it| it.node == node && it.is_alive());
+        let choice = notice.candidacy.and_then(|it| it.choice).filter(|it| it.node != own.node);
+        let is_served = choice.is_some_and(|it| it.merit.condition != Condition::CutOff);
+        let lacks_quorum = self.is_tenure_overdue(now)
+            || majorities.as_ref().is_some_and(|it| !it.are_met_by(is_alive))
+                && !is_served
+                && self.gate.is_open();
+        self.primary_role().set_lacks_quorum(lacks_quorum);
+        self.roster = Roster {
+            entries: [own].into_iter().chain(others).collect(),
+            failovers: self.election.failovers(),
+            followers,
+            voters: majorities.as_mut().and_then(|it| it.0.pop()).unwrap_or_default(),
+            lacks_quorum,
+        };
+    }
+
+    fn condition(&self, now: Now) -> Condition {
+        // A primary lacks no write that it has to order, however late its peers' own writes are.
+        let is_old = self.old_since_ms.is_some() && !self.election.is_incumbent();
+        if self.notices.latest().service == Service::Ending {
+            Condition::Stopping
+        } else if self.review.is_disk_failing {
+            Condition::DiskFails
+        } else if is_old || self.is_partial() {
+            Condition::Stale
+        } else if now.wall_ms.abs_diff(now.system_ms) > self.settings().clock_slack_ms() {
+            Condition::WrongClock
+        } else {
+            Condition::Healthy
+        }
+    }
+
+    /// Counts the nodes that follow this one and keep up with it, for `min-replicas-to-write`.
+    fn count_followers(&self, peers: &[&RosterEntry], now: Now) -> usize {
+        let keeps_up = |node: u32, peer: &PeerState| {
+            let lacked = self.outbound.batch_log().unconfirmed(self.lacks_none_upto(node, peer));
+            let lag_ms = lacked.since_ms.map_or(0, |since_ms| now.mono_ms.saturating_sub(since_ms));
+            self.ticks.silence_ms(lag_ms.max(peer.away_ms(now)), now) <= self.primary.lag_max_ms
+        };
+        let counts = |it: &&&RosterEntry| {
+            it.supports(self.settings().node)
+                && self.peers.get(&it.node).is_some_and(|peer| keeps_up(it.node, peer))
+        };
+        peers.iter().filter(counts).count()
+    }
+
+    /// A seniority after that of all peers, whatever their clocks say. Earlier releases take the
+    /// wall clock, so it is not before that either.
+    pub(super) fn last_seniority(&self, now: Now) -> u64 {
+        let after = |peer: &PeerState| match peer.service() {
+            Service::Since(seniority) if peer.has_sent_notice() => seniority.saturating_add(1),
+            _ => 0,
+        };
+        self.group_peers().map(after).fold(now.wall_ms, u64::max)
+    }
+}

@@ -1,0 +1,38 @@
+//! Whether a peer counts as alive in the roster.
+
+use super::PeerState;
+use crate::caller::{LinkId, Now};
+use crate::wire::{Candidacy, Contact, Service};
+
+impl PeerState {
+    /// The peer's candidacy, without the time that changes in each notice.
+    pub(crate) fn candidacy(&self) -> Option<Candidacy> {
+        self.candidacy.map(|it| Candidacy { served_ms: 0, ..it })
+    }
+
+    /// Returns the contact with the peer. `is_overdue` judges the length of a silence. A peer that
+    /// is lost stays so until both connections are back.
+    pub(crate) fn review_contact(&mut self, is_overdue: impl Fn(u64) -> bool, now: Now) -> Contact {
+        if self.is_up() {
+            self.reached_ms = Some(self.last_sign_ms());
+            return Contact::Connected;
+        }
+        let busy_ms = self.keepalive_ms.unwrap_or(0);
+        let is_awaited = |at_ms: &u64| !is_overdue(now.mono_ms.saturating_sub(busy_ms.max(*at_ms)));
+        self.reached_ms =
+            self.reached_ms.filter(is_awaited).filter(|_| self.service() != Service::Ending);
+        if self.reached_ms.is_some() { Contact::Silent } else { Contact::Lost }
+    }
+
+    /// Records that nothing listens at the peer's address. Returns whether it counted as alive.
+    pub(crate) fn note_vacant(&mut self) -> bool {
+        self.out.is_none() && self.reached_ms.take().is_some()
+    }
+
+    /// Whether this node's connection to the peer is `link`, and has been open for some time.
+    pub(crate) fn has_used(&self, link: LinkId, for_ms: u64, now: Now) -> bool {
+        self.out
+            .as_ref()
+            .is_some_and(|it| it.link() == link && it.since_ms() + for_ms <= now.mono_ms)
+    }
+}

@@ -1,0 +1,44 @@
+//! Tells when this node has all that a peer had at some moment.
+
+use crate::wire::{VersionVector, vector};
+
+/// The time that batches have to bring what is missing, before a round is asked for.
+const FIRST_ROUND_MS: u64 = 10;
+/// The time after which a round is asked for again, because it may have been interrupted.
+const NEXT_ROUND_MS: u64 = 500;
+
+/// Data that a peer has named.
+#[derive(Debug, Default)]
+pub(crate) struct Barrier {
+    may: VersionVector,
+    /// When the peer's message arrived, and when a round is due (monotonic ms).
+    since_ms: u64,
+    round_ms: u64,
+}
+
+impl Barrier {
+    pub(crate) fn new(mut may: VersionVector, now_ms: u64) -> Barrier {
+        may.settle(&[]);
+        Barrier { may, since_ms: now_ms, round_ms: now_ms + FIRST_ROUND_MS }
+    }
+
+    pub(crate) fn add(&mut self, may: &VersionVector, now_ms: u64) {
+        vector::join(&mut self.may, may);
+        self.since_ms = now_ms;
+    }
+
+    /// Whether a node that `holds` these batches has the data. Its last complete round with the
+    /// peer began at `compared_ms`. Only a round shows that if a batch log has a gap.
+    pub(crate) fn is_passed(&self, holds: &VersionVector, compared_ms: Option<u64>) -> bool {
+        compared_ms > Some(self.since_ms) || vector::covers(holds, &self.may)
+    }
+
+    /// Whether to ask for a round now.
+    pub(crate) fn take_round(&mut self, now_ms: u64) -> bool {
+        let is_due = now_ms >= self.round_ms;
+        if is_due {
+            self.round_ms = now_ms + NEXT_ROUND_MS;
+        }
+        is_due
+    }
+}

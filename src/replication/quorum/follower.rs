@@ -1,0 +1,83 @@
+//! A node's vote for a primary, and the probes that it has yet to confirm (Q1, Q3).
+
+use super::Barrier;
+use crate::caller::LinkId;
+use crate::wire::Probe;
+use std::collections::VecDeque;
+
+/// Further probes are joined with the last one that waits.
+const WAITING_MAX: usize = 8;
+
+/// A vote. It outlasts connections, and ends when its node follows another or stops.
+#[derive(Debug, Default)]
+pub(crate) struct Follower {
+    pub(crate) primary: u32,
+    pub(crate) tenure: u64,
+    pub(crate) vote: u64,
+    /// The connection on which the vote was sent.
+    pub(crate) sent_on: Option<LinkId>,
+    /// The ceiling and the batch of the latest probe.
+    pub(super) ceiling_ms: u64,
+    seq: u64,
+    waiting: VecDeque<WaitingProbe>,
+}
+
+#[derive(Debug)]
+struct WaitingProbe {
+    drain: u64,
+    seq: u64,
+    needs: Barrier,
+    needs_disk: bool,
+    /// Once all has arrived: the drain of this node that has to be on disk.
+    stored_by: Option<u64>,
+}
+
+impl Follower {
+    pub(crate) fn new(primary: u32, tenure: u64, vote: u64) -> Follower {
+        Follower { primary, tenure, vote, ..Follower::default() }
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Queues a probe. `syncs_data` is set under `appendfsync always`.
+    pub(crate) fn receive(&mut self, probe: Probe, syncs_data: bool, now_ms: u64) {
+        let Probe { drain, seq, ceiling_ms, needs, voters, .. } = probe;
+        let has_data = std::mem::replace(&mut self.seq, seq) != seq || !needs.is_empty();
+        let needs_disk = voters.is_some() || syncs_data && has_data;
+        self.ceiling_ms = ceiling_ms;
+        if let Some(last) = self.waiting.get_mut(WAITING_MAX - 1) {
+            (last.drain, last.seq, last.stored_by) = (drain, seq, None);
+            last.needs_disk |= needs_disk;
+            return last.needs.add(&needs, now_ms);
+        }
+        let needs = Barrier::new(needs, now_ms);
+        self.waiting.push_back(WaitingProbe { drain, seq, needs, needs_disk, stored_by: None });
+    }
+
+    /// Finds the probes whose data this node `has`: the primary's batches up to a number, and a
+    /// barrier. Returns whether one of them now waits until the drain `ticket` is on disk.
+    pub(crate) fn note_arrivals(
+        &mut self,
+        mut has: impl FnMut(u64, &mut Barrier) -> bool,
+        ticket: u64,
+    ) -> bool {
+        let mut needs_disk = false;
+        for probe in self.waiting.iter_mut().filter(|probe| probe.stored_by.is_none()) {
+            if !has(probe.seq, &mut probe.needs) {
+                break;
+            }
+            probe.stored_by = Some(if probe.needs_disk { ticket } else { 0 });
+            needs_disk |= probe.needs_disk;
+        }
+        needs_disk
+    }
+
+    /// Returns the drain to confirm, now that this node's drains up to `stored` are on disk.
+    pub(crate) fn take_confirmed(&mut self, stored: u64) -> Option<u64> {
+        let is_done = |probe: &&WaitingProbe| probe.stored_by.is_some_and(|it| it <= stored);
+        let done = self.waiting.iter().take_while(is_done).count();
+        self.waiting.drain(..done).next_back().map(|probe| probe.drain)
+    }
+}

@@ -1,0 +1,40 @@
+//! `primary-quorum`: a primary replies only once a majority has confirmed that it still follows,
+//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q5.
+
+mod barrier;
+mod follower;
+mod tenure;
+mod voters;
+
+pub(crate) use barrier::Barrier;
+pub(crate) use follower::Follower;
+pub(crate) use tenure::{LEASE_HEARTBEATS, ProbeFacts, Tenure};
+pub(crate) use voters::Majorities;
+
+use crate::wire::VoterRecord;
+
+/// One node's part. It never has a tenure and follows another node at the same time.
+#[derive(Debug, Default)]
+pub(crate) struct Quorum {
+    pub(crate) voters: VoterRecord,
+    pub(crate) tenure: Option<Tenure>,
+    pub(crate) follower: Option<Follower>,
+    /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
+    pub(crate) fence_ms: u64,
+    /// The last drain that has to be on disk before something is confirmed.
+    pub(crate) stored_by: u64,
+}
+
+impl Quorum {
+    pub(crate) fn withdraw_vote(&mut self) {
+        if let Some(follower) = self.follower.take() {
+            self.fence_ms = self.fence_ms.max(follower.ceiling_ms);
+        }
+    }
+
+    /// Whether a step is awaited for which no message may arrive.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.tenure.as_ref().is_some_and(Tenure::is_busy)
+            || self.follower.as_ref().is_some_and(Follower::is_busy)
+    }
+}

@@ -1,0 +1,285 @@
+//! A *tenure*: a period in which a majority follows this node without interruption.
+
+use super::{Barrier, Majorities};
+use crate::caller::LinkId;
+use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
+use headcount_base::is_planted;
+use std::collections::{BTreeMap, VecDeque};
+
+/// A follower that lags by this many drains gets only the regular probes.
+const LAG_MAX: u64 = 1_024;
+/// A confirmation lets the primary execute commands for this many intervals of heartbeats.
+pub(crate) const LEASE_HEARTBEATS: u64 = 3;
+
+#[derive(Debug, Default)]
+pub(crate) struct Tenure {
+    pub(crate) id: u64,
+    me: u32,
+    heartbeat_ms: u64,
+    pub(crate) majorities: Majorities,
+    supporters: BTreeMap<u32, Supporter>,
+    /// What replies may show of the writes of other replicas; `None` until this node has fetched
+    /// from a majority.
+    base: Option<VersionVector>,
+    unconfirmed: VecDeque<SentProbe>,
+    confirmed: SentProbe,
+    round_trip_ms: u64,
+    /// When the tenure began, or a probe was last confirmed (monotonic ms).
+    confirmed_ms: u64,
+    /// When the next probe for all supporters is due (monotonic ms).
+    regular_ms: u64,
+    /// Whether the next probe names something that this node has to store, too.
+    needs_disk: bool,
+    ballot: Option<u64>,
+    /// The drain whose confirmation allows the next step of a change of the voters.
+    step_drain: u64,
+    /// When this node stopped executing commands, to hand over (monotonic ms).
+    pub(crate) released_ms: Option<u64>,
+}
+
+/// A node that has voted for this tenure.
+#[derive(Debug)]
+struct Supporter {
+    vote: u64,
+    data: Barrier,
+    fence_ms: u64,
+    /// The vote counts once a majority without it has confirmed this drain (Q2).
+    counts_from: u64,
+    confirmed: u64,
+    /// The connection of the last probe, and what the next one on it has to name.
+    link: Option<LinkId>,
+    needs: VersionVector,
+    lacks_voters: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct SentProbe {
+    drain: u64,
+    sent_ms: u64,
+    ceiling_ms: u64,
+    /// The drain that has to be on this node's disk.
+    stored_by: u64,
+    /// Whether the primary executes no more commands.
+    is_last: bool,
+}
+
+/// The state of the primary after a drain.
+pub(crate) struct ProbeFacts<'f> {
+    pub(crate) drain: u64,
+    pub(crate) seq: u64,
+    /// The time that new stamps follow, and that of the last stamp (Unix ms).
+    pub(crate) clock_ms: u64,
+    pub(crate) stamp_ms: u64,
+    pub(crate) voters: &'f VoterRecord,
+    pub(crate) now_ms: u64,
+}
+
+impl Tenure {
+    pub(crate) fn new(id: u64, me: u32, heartbeat_ms: u64, now_ms: u64) -> Tenure {
+        Tenure { id, me, heartbeat_ms, confirmed_ms: now_ms, ..Tenure::default() }
+    }
+
+    /// Whether this node has fetched from a majority.
+    pub(crate) fn is_established(&self) -> bool {
+        self.base.is_some()
+    }
+
+    pub(crate) fn is_probing(&self) -> bool {
+        !self.unconfirmed.is_empty()
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        let has_votes = || self.is_majority(|_, _| true);
+        if self.is_established() { self.is_probing() || self.regular_ms == 0 } else { has_votes() }
+    }
+
+    /// The last drain that a majority has confirmed; 0 if none.
+    pub(crate) fn confirmed(&self) -> u64 {
+        self.confirmed.drain
+    }
+
+    pub(crate) fn confirmed_ms(&self) -> u64 {
+        self.confirmed_ms
+    }
+
+    /// The time up to which a majority has allowed this node's stamps (Unix ms).
+    pub(crate) fn ceiling_ms(&self) -> u64 {
+        self.confirmed.ceiling_ms
+    }
+
+    /// Until when commands may begin (monotonic ms). Safety does not depend on that. It keeps a
+    /// primary that is cut off from executing many commands that it cannot answer.
+    pub(crate) fn lease_end_ms(&self) -> u64 {
+        if self.confirmed.drain == 0 || self.released_ms.is_some() {
+            return 0;
+        }
+        let end_ms = match self.unconfirmed.front() {
+            Some(oldest) => oldest.sent_ms + self.heartbeat_ms,
+            None => self.confirmed_ms + LEASE_HEARTBEATS * self.heartbeat_ms,
+        };
+        end_ms + 2 * self.round_trip_ms
+    }
+
+    fn is_majority(&self, agrees: impl Fn(u32, &Supporter) -> bool) -> bool {
+        let of_peer = |node| self.supporters.get(&node).is_some_and(|it| agrees(node, it));
+        self.majorities.are_met_by(|node| node == self.me || of_peer(node))
+    }
+
+    fn counts(&self, supporter: &Supporter) -> bool {
+        supporter.counts_from <= self.confirmed.drain || is_planted!(LateVoteCounts)
+    }
+
+    /// Whether this node's vote counts already.
+    pub(crate) fn has_vote_of(&self, node: u32) -> bool {
+        node == self.me || self.supporters.get(&node).is_some_and(|it| self.counts(it))
+    }
+
+    /// Whether the votes that count, of the nodes that still `follow`, are a majority.
+    pub(crate) fn is_supported(&self, follows: impl Fn(u32) -> bool) -> bool {
+        self.is_majority(|node, it| self.counts(it) && follows(node))
+    }
+
+    /// Records a vote. `ticket` is the number of the next drain.
+    pub(crate) fn receive_vote(&mut self, node: u32, vote: Vote, ticket: u64, now_ms: u64) {
+        self.regular_ms = 0;
+        if self.supporters.get(&node).is_none_or(|known| known.vote != vote.id) {
+            let supporter = Supporter {
+                vote: vote.id,
+                data: Barrier::new(vote.may, now_ms),
+                fence_ms: vote.fence_ms,
+                counts_from: ticket,
+                confirmed: 0,
+                link: None,
+                needs: VersionVector::new(),
+                lacks_voters: true,
+            };
+            self.supporters.insert(node, supporter);
+        }
+    }
+
+    /// Establishes the tenure if this node `has_fetched` from a majority (Q2). `may` is the upper
+    /// bound of its state. Returns the time that its stamps have to exceed (Q4).
+    pub(crate) fn establish(
+        &mut self,
+        mut has_fetched: impl FnMut(u32, &mut Barrier) -> bool,
+        may: &VersionVector,
+    ) -> Option<u64> {
+        let fetched = self.supporters.iter_mut();
+        let fetched =
+            fetched.filter_map(|(node, it)| has_fetched(*node, &mut it.data).then_some(*node));
+        let fetched: Vec<u32> = fetched.collect();
+        if !self.is_majority(|node, _| fetched.contains(&node)) {
+            return None;
+        }
+        let counted = self.supporters.iter_mut().filter(|(node, _)| fetched.contains(node));
+        counted.for_each(|(_, supporter)| supporter.counts_from = 0);
+        (self.base, self.needs_disk) = (Some(may.clone()), true);
+        Some(self.supporters.values().map(|it| it.fence_ms).fold(0, u64::max))
+    }
+
+    /// Records that replies may now show these writes of other replicas (Q3).
+    pub(crate) fn note_merged(&mut self, may: &VersionVector, needs_disk: bool) {
+        let Some(base) = &mut self.base else { return };
+        vector::join(base, may);
+        self.supporters.values_mut().for_each(|it| vector::join(&mut it.needs, may));
+        self.needs_disk |= needs_disk;
+    }
+
+    /// Takes a step towards the `wanted` voters, if one is due (Q5). `ticket` is the number of the
+    /// next drain.
+    pub(crate) fn change_voters(
+        &mut self,
+        voters: &mut VoterRecord,
+        wanted: Vec<u32>,
+        ticket: u64,
+    ) {
+        let is_done = matches!(&voters.sets[..], [only] if *only == wanted);
+        if is_done || self.confirmed.drain < self.step_drain.max(1) || self.released_ms.is_some() {
+            return;
+        }
+        voters.advance(&mut self.ballot, &self.majorities, wanted);
+        self.supporters.values_mut().for_each(|supporter| supporter.lacks_voters = true);
+        (self.step_drain, self.needs_disk, self.regular_ms) = (ticket, true, 0);
+    }
+
+    /// Whether a majority has confirmed a probe from after the last command.
+    pub(crate) fn is_handed_over(&self) -> bool {
+        self.confirmed.is_last
+    }
+
+    /// Makes a probe due at once.
+    pub(crate) fn probe_now(&mut self) {
+        self.regular_ms = 0;
+    }
+
+    /// Whether to drain and probe. Clients that wait share a probe: they get the next one when the
+    /// last one is confirmed, or after `pause_ms`.
+    pub(crate) fn is_probe_due(&self, is_awaited: bool, pause_ms: u64, now_ms: u64) -> bool {
+        let is_rested = self.unconfirmed.back().is_none_or(|it| now_ms >= it.sent_ms + pause_ms);
+        self.is_established() && (now_ms >= self.regular_ms || is_awaited && is_rested)
+    }
+
+    /// Returns the probes to send, by node. `link_to` returns the connection to a node.
+    pub(crate) fn probe(
+        &mut self,
+        facts: &ProbeFacts<'_>,
+        link_to: impl Fn(u32) -> Option<LinkId>,
+    ) -> Vec<(u32, Probe)> {
+        let ProbeFacts { drain, seq, now_ms, .. } = *facts;
+        let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
+        let ahead_ms = LEASE_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
+        let ceiling_ms = match self.released_ms {
+            Some(_) => facts.stamp_ms,
+            None => (facts.clock_ms + ahead_ms)
+                .max(facts.stamp_ms + self.heartbeat_ms + self.round_trip_ms)
+                .max(last.ceiling_ms),
+        };
+        let stored_by = if std::mem::take(&mut self.needs_disk) { drain } else { last.stored_by };
+        let (sent_ms, is_last) = (now_ms, self.released_ms.is_some());
+        self.unconfirmed.push_back(SentProbe { drain, sent_ms, ceiling_ms, stored_by, is_last });
+        let is_regular = now_ms >= self.regular_ms;
+        if is_regular {
+            // The tick of the next heartbeat may come a little early.
+            self.regular_ms = now_ms + self.heartbeat_ms / 2;
+        }
+        let probe = |(node, it): (&u32, &mut Supporter)| {
+            let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
+            let link = link_to(*node).filter(|_| is_regular || keeps_up)?;
+            if it.link.replace(link) != Some(link) {
+                (it.needs, it.lacks_voters) = (self.base.clone()?, true);
+            }
+            let voters = std::mem::take(&mut it.lacks_voters).then(|| facts.voters.clone());
+            let needs = std::mem::take(&mut it.needs);
+            Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters }))
+        };
+        self.supporters.iter_mut().filter_map(probe).collect()
+    }
+
+    /// The drain that has to be on this node's disk before the last probe counts as confirmed.
+    pub(crate) fn stored_by(&self) -> u64 {
+        self.unconfirmed.back().map_or(0, |probe| probe.stored_by)
+    }
+
+    pub(crate) fn receive_confirm(&mut self, node: u32, vote: u64, drain: u64) {
+        if let Some(supporter) = self.supporters.get_mut(&node).filter(|it| it.vote == vote) {
+            supporter.confirmed = supporter.confirmed.max(drain);
+        }
+    }
+
+    /// Finds the probes that a majority has confirmed. This node's drains up to `stored` are on
+    /// disk. Returns whether the voters may have to change now.
+    pub(crate) fn count(&mut self, stored: u64, now_ms: u64) -> bool {
+        let before = self.confirmed.drain;
+        while let Some(probe) = self.unconfirmed.front().copied()
+            && probe.stored_by <= stored
+            && self.is_majority(|_, it| self.counts(it) && it.confirmed >= probe.drain)
+        {
+            self.unconfirmed.pop_front();
+            (self.confirmed, self.confirmed_ms) = (probe, now_ms);
+            self.round_trip_ms = (now_ms - probe.sent_ms).min(LEASE_HEARTBEATS * self.heartbeat_ms);
+        }
+        let mut steps =
+            self.supporters.values().map(|it| it.counts_from).chain([1, self.step_drain]);
+        steps.any(|drain| before < drain && drain <= self.confirmed.drain)
+    }
+}

@@ -1,0 +1,64 @@
+//! Whose majority a primary needs, and how that changes (Q5).
+//!
+//! A change is a joint consensus, as in Raft, on a record that is written as in Paxos. The votes
+//! already exclude concurrent writers. Ballots order the records that failed primaries have left.
+
+use crate::wire::VoterRecord;
+
+/// A forced record outranks those of this many changes that its node has missed.
+const FORCED_BALLOTS: u64 = 1 << 20;
+
+/// Sets of nodes, of each of which a majority is needed. Without any set there is no majority.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Majorities(pub(crate) Vec<Vec<u32>>);
+
+impl Majorities {
+    pub(crate) fn are_met_by(&self, agrees: impl Fn(u32) -> bool) -> bool {
+        let is_met = |set: &Vec<u32>| 2 * set.iter().filter(|it| agrees(**it)).count() > set.len();
+        !self.0.is_empty() && self.0.iter().all(is_met)
+    }
+}
+
+impl VoterRecord {
+    /// Merges another node's record. Returns whether that is the later one.
+    pub(crate) fn merge(&mut self, other: &VoterRecord) -> bool {
+        let promised = self.promised.max(other.promised);
+        // Only clusters that were founded apart have different sets under one number.
+        let is_later =
+            (other.ballot, other.step, &other.sets) > (self.ballot, self.step, &self.sets);
+        if is_later {
+            self.clone_from(other);
+        }
+        self.promised = promised;
+        is_later
+    }
+
+    /// Takes one step from the `current` voters to the `wanted` ones. A majority must have stored
+    /// the last step. `ballot` is the one that this tenure has reserved.
+    pub(super) fn advance(
+        &mut self,
+        ballot: &mut Option<u64>,
+        current: &Majorities,
+        wanted: Vec<u32>,
+    ) {
+        let Some(ballot) = *ballot else {
+            self.promised = self.promised.saturating_add(1);
+            return *ballot = Some(self.promised);
+        };
+        if self.ballot != ballot {
+            // The record that this node has found may never have reached a majority.
+            self.sets.clone_from(&current.0);
+        } else if self.sets.len() > 1 {
+            self.sets.drain(..self.sets.len() - 1);
+        } else {
+            self.sets.push(wanted);
+        }
+        (self.ballot, self.step) = (ballot, self.step.saturating_add(1));
+    }
+
+    /// Replaces the voters without asking them.
+    pub(crate) fn force(&mut self, voters: Vec<u32>) {
+        let ballot = self.promised.saturating_add(FORCED_BALLOTS);
+        *self = VoterRecord { promised: ballot, ballot, step: 0, sets: vec![voters] };
+    }
+}

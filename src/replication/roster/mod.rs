@@ -1,0 +1,180 @@
+//! The roster: which members are alive, how they rank, and which is the primary of each group.
+//! Whatever names a primary reads it. docs/design/primary.md explains the rules.
+
+mod election;
+
+pub(crate) use election::Election;
+
+use crate::wire::{Candidacy, Choice, Claim, Condition, Contact, Merit, Service};
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// What one node knows of all members.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Roster {
+    /// This node, then the others.
+    pub(crate) entries: Arc<[RosterEntry]>,
+    /// How often this node has seen the primary of its group change.
+    pub failovers: u64,
+    /// The number of nodes that follow this one, within `min-replicas-max-lag`.
+    pub followers: usize,
+    /// The nodes of this group whose majority the primary needs; none without `primary-quorum`.
+    pub voters: Vec<u32>,
+    /// Whether keys of `primary-prefix` are refused here, for lack of that majority.
+    pub lacks_quorum: bool,
+}
+
+/// One member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RosterEntry {
+    pub node: u32,
+    pub group: String,
+    /// The address of the member's `cluster-port`, and the random mark of its boot. This node's
+    /// own entry has neither.
+    pub address: String,
+    pub boot_mark: u64,
+    pub contact: Contact,
+    pub service: Service,
+    /// `replica-priority`.
+    pub priority: u32,
+    /// The node that this member takes for the primary, which may be itself.
+    pub follows: Option<u32>,
+    /// `None` for an earlier release.
+    pub(crate) candidacy: Option<Candidacy>,
+}
+
+/// Why FAILOVER has no successor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoSuccessor {
+    /// This node runs an earlier release, and would go on following the most senior one.
+    EarlierRelease(u32),
+    /// No such node is connected, serves clients, and is as healthy as the primary.
+    Unfit,
+}
+
+/// The default of `replica-priority`.
+pub(crate) const USUAL_PRIORITY: u32 = 100;
+
+impl Merit {
+    /// The best node has the lowest key. As in Sentinel, priority 0 is the worst.
+    fn key(self) -> (Condition, Reverse<u64>, u32) {
+        (self.condition, Reverse(self.appointment), self.priority.wrapping_sub(1))
+    }
+}
+
+impl RosterEntry {
+    pub(crate) fn new(
+        (node, group): (u32, &str),
+        contact: Contact,
+        service: Service,
+        candidacy: Option<Candidacy>,
+    ) -> RosterEntry {
+        let priority = candidacy.map_or(USUAL_PRIORITY, |it| it.merit.priority);
+        let follows = candidacy.and_then(|it| it.choice).map(|choice| choice.node);
+        RosterEntry {
+            node,
+            group: group.to_owned(),
+            address: String::new(),
+            boot_mark: 0,
+            contact,
+            service,
+            priority,
+            follows,
+            candidacy,
+        }
+    }
+
+    /// Whether the member is connected and serves clients.
+    pub fn is_online(&self) -> bool {
+        self.contact == Contact::Connected && matches!(self.service, Service::Since(_))
+    }
+
+    pub(crate) fn is_alive(&self) -> bool {
+        self.contact != Contact::Lost
+    }
+
+    /// Whether the member has its data and follows a node, as far as is known.
+    pub(crate) fn supports(&self, node: u32) -> bool {
+        self.is_alive() && self.follows == Some(node) && self.service != Service::Loading
+    }
+
+    /// Whether the member ranks nodes by their seniority alone.
+    pub(crate) fn is_of_earlier_release(&self) -> bool {
+        self.is_alive() && self.candidacy.is_none() && self.service != Service::Loading
+    }
+
+    /// The member as a candidate; `None` if it cannot be the primary.
+    fn candidate(&self) -> Option<Choice> {
+        let Candidacy { merit, choice, .. } = self.candidacy.unwrap_or_default();
+        let claim = choice.filter(|it| it.node == self.node).map_or(Claim::None, |it| it.claim);
+        let seniority = match self.service {
+            Service::Since(seniority) => seniority,
+            Service::Ending if claim != Claim::None => u64::MAX,
+            Service::Ending | Service::Loading => return None,
+        };
+        let RosterEntry { node, contact, .. } = *self;
+        self.is_alive().then_some(Choice { node, claim, merit, seniority, contact })
+    }
+}
+
+/// Returns the best of some candidates of one group. This is the only ranking of nodes.
+fn best(candidates: impl Iterator<Item = Choice>, by_seniority: bool) -> Option<Choice> {
+    let rank = |it: &Choice| (!by_seniority).then(|| (it.claim, it.merit.key()));
+    candidates
+        .filter(|it| !by_seniority || it.contact == Contact::Connected)
+        .min_by_key(|it| (rank(it), it.seniority, it.node, it.contact))
+}
+
+impl Roster {
+    /// Builds a roster of connected nodes that rank by seniority, each given with its group.
+    pub fn by_seniority<'g>(nodes: impl Iterator<Item = (u32, &'g str, Service)>) -> Roster {
+        let entry = |(node, group, service)| {
+            RosterEntry::new((node, group), Contact::Connected, service, None)
+        };
+        Roster { entries: nodes.map(entry).collect(), ..Roster::default() }
+    }
+
+    pub fn member(&self, node: u32) -> Option<&RosterEntry> {
+        self.entries.iter().find(|entry| entry.node == node)
+    }
+
+    /// All members but this node.
+    pub fn others(&self) -> impl Iterator<Item = &RosterEntry> {
+        self.entries.iter().skip(1)
+    }
+
+    pub fn of_group(&self, group: &str) -> impl Iterator<Item = &RosterEntry> {
+        self.entries.iter().filter(move |entry| entry.group == group)
+    }
+
+    /// The primary of a group, or the node that is about to become it.
+    pub fn primary_of(&self, group: &str) -> Option<u32> {
+        self.first_of(group, |_| true)
+    }
+
+    /// The primary of a group if `is_usable` accepts it, and otherwise the best node that it does.
+    pub fn first_of(&self, group: &str, is_usable: impl Fn(&RosterEntry) -> bool) -> Option<u32> {
+        let own = self.entries.first().filter(|me| me.group == group).and_then(|me| me.follows);
+        own.filter(|node| self.member(*node).is_some_and(&is_usable)).or_else(|| {
+            let usable = self.of_group(group).filter(|entry| is_usable(entry));
+            let by_seniority = self.of_group(group).any(RosterEntry::is_of_earlier_release);
+            Some(best(usable.filter_map(RosterEntry::candidate), by_seniority)?.node)
+        })
+    }
+
+    /// The node to which the primary of a group can hand over: `wanted`, or the best one.
+    pub(crate) fn successor(&self, group: &str, wanted: Option<u32>) -> Result<u32, NoSuccessor> {
+        if let Some(old) = self.of_group(group).find(|entry| entry.is_of_earlier_release()) {
+            return Err(NoSuccessor::EarlierRelease(old.node));
+        }
+        let condition = |entry: &RosterEntry| entry.candidacy.map(|it| it.merit.condition);
+        let primary = self.primary_of(group).and_then(|node| self.member(node));
+        let is_fit = |entry: &RosterEntry| {
+            entry.is_online()
+                && wanted.map_or(entry.priority != 0, |node| node == entry.node)
+                && primary
+                    .is_none_or(|it| it.node != entry.node && condition(entry) <= condition(it))
+        };
+        self.first_of(group, is_fit).ok_or(NoSuccessor::Unfit)
+    }
+}

@@ -1,0 +1,99 @@
+//! Tells connections, without the engine's lock, whether a majority has what their replies show.
+
+use parking_lot::Mutex;
+use std::ops::RangeInclusive;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+/// What became of commands that this node has executed as the primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuorumOutcome {
+    /// The replies may be sent.
+    Confirmed,
+    /// The replies must never be sent. The commands may or may not take effect.
+    Unknown,
+}
+
+/// The outcomes of this node's drains under `primary-quorum`.
+#[derive(Debug, Default)]
+pub struct Confirmations {
+    /// All drains up to this one have an outcome.
+    decided: AtomicU64,
+    /// The last drain that no majority has confirmed.
+    last_unknown: AtomicU64,
+    /// The last run of confirmed drains before that one. Earlier ones count as unknown.
+    earlier: Mutex<Option<RangeInclusive<u64>>>,
+    /// Whether a connection has begun to wait since the last probe.
+    is_awaited: AtomicBool,
+    /// Whether the engine is about to look at `is_awaited` by itself.
+    is_probing: AtomicBool,
+}
+
+impl Confirmations {
+    /// Asks for the outcome of all commands so far. Returns whether the engine needs a tick.
+    pub fn request(&self) -> bool {
+        !self.is_awaited.swap(true, SeqCst) && !self.is_probing.load(SeqCst)
+    }
+
+    /// Returns the outcome of some commands, if they have one. `tickets` begins with a ticket from
+    /// before the first of them released its keys, and ends with one from after the last.
+    pub fn outcome(&self, tickets: &RangeInclusive<u64>) -> Option<QuorumOutcome> {
+        let is_decided = *tickets.end() <= self.decided.load(SeqCst);
+        if *tickets.start() > self.last_unknown.load(SeqCst) {
+            return is_decided.then_some(QuorumOutcome::Confirmed);
+        }
+        match &*self.earlier.lock() {
+            Some(run) if run.contains(tickets.start()) && run.contains(tickets.end()) => {
+                Some(QuorumOutcome::Confirmed)
+            }
+            _ => Some(QuorumOutcome::Unknown),
+        }
+    }
+
+    /// The last drain that has an outcome.
+    pub fn decided(&self) -> u64 {
+        self.decided.load(SeqCst)
+    }
+
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.is_awaited.load(SeqCst)
+    }
+
+    /// Has to precede the drain that answers the requests so far.
+    pub(crate) fn take_requests(&self) {
+        self.is_awaited.store(false, SeqCst);
+    }
+
+    pub(crate) fn set_probing(&self, is_probing: bool) {
+        self.is_probing.store(is_probing, SeqCst);
+    }
+
+    pub(crate) fn confirm(&self, drain: u64) {
+        self.decided.fetch_max(drain, SeqCst);
+    }
+
+    /// Gives up on the drains up to this one that have no outcome yet.
+    pub(crate) fn abandon(&self, drain: u64) {
+        *self.earlier.lock() = Some(self.last_unknown.load(SeqCst) + 1..=self.decided.load(SeqCst));
+        self.last_unknown.store(drain, SeqCst);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::QuorumOutcome::{Confirmed, Unknown};
+    use super::*;
+
+    #[test]
+    fn a_later_tenure_does_not_confirm_the_commands_of_a_lost_one() {
+        let drains = Confirmations::default();
+        drains.confirm(3);
+        drains.abandon(5);
+        drains.confirm(8);
+        let outcomes = [2..=3, 3..=4, 5..=7, 6..=8, 8..=9].map(|it| drains.outcome(&it));
+        assert_eq!(
+            outcomes,
+            [Some(Confirmed), Some(Unknown), Some(Unknown), Some(Confirmed), None]
+        );
+    }
+}

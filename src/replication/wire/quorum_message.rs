@@ -1,0 +1,59 @@
+//! What a primary and its followers send each other. docs/design/quorum.md explains the protocol.
+
+use super::packet_body::PlainBody;
+use super::vector::VersionVector;
+use serde::{Deserialize, Serialize};
+
+/// A message of `primary-quorum`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuorumMessage {
+    Vote(Box<Vote>),
+    Probe(Box<Probe>),
+    /// The vote with this id still holds, and its node has all that the probe of this drain names.
+    Confirm {
+        vote: u64,
+        drain: u64,
+    },
+}
+
+/// Says that the sender follows the receiver, and no other node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Vote {
+    pub(crate) tenure: u64,
+    /// A random number. A node that has restarted, or has followed another, draws a new one.
+    pub(crate) id: u64,
+    /// The upper bound of the sender's state.
+    pub(crate) may: VersionVector,
+    /// No primary that the sender has followed may have written with a later stamp (Unix ms).
+    pub(crate) fence_ms: u64,
+    pub(crate) voters: VoterRecord,
+}
+
+/// Asks a follower to confirm its vote, once it has all that the primary's replies show.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Probe {
+    pub(crate) vote: u64,
+    pub(crate) drain: u64,
+    /// The primary's last batch.
+    pub(crate) seq: u64,
+    /// The primary asks to write with stamps up to this Unix time in milliseconds.
+    pub(crate) ceiling_ms: u64,
+    /// The writes of other nodes that the follower needs, beyond those of earlier probes.
+    pub(crate) needs: VersionVector,
+    /// The record to store, unless an earlier probe had it.
+    pub(crate) voters: Option<VoterRecord>,
+}
+
+/// Whose majority a primary needs. `quorum::voters` has the rules.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VoterRecord {
+    /// The highest ballot that a primary has reserved for a change.
+    pub(crate) promised: u64,
+    /// The ballot under which `sets` was written, and the number of that write.
+    pub(crate) ballot: u64,
+    pub(crate) step: u64,
+    /// Sorted node ids: one list, two during a change, and none before the first primary.
+    pub(crate) sets: Vec<Vec<u32>>,
+}
+
+impl PlainBody for QuorumMessage {}
