@@ -11,8 +11,8 @@ pub mod cluster;
 pub mod commands;
 mod instruments;
 pub mod memory;
-mod network;
-mod process;
+pub mod network;
+pub mod process;
 
 use crate::simulator::runner::fix_hash_seed;
 use clock::Clock;

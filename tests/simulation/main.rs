@@ -27,6 +27,7 @@ mod many_groups;
 mod members;
 mod moves;
 mod oracle_itself;
+mod primary;
 mod rare_limits;
 mod rare_races;
 mod rare_returns;

@@ -20,27 +20,29 @@ pub struct Process {
 impl Process {
     /// Starts a node with the records of its log.
     pub fn start(settings: &ReplicationSettings, log: &[JournalRecord], now: Now) -> Process {
-        let (replica, mut memory) =
-            (Replica { node: settings.node, epoch: settings.epoch }, Account::default());
-        let node = memory.charge(|| {
-            let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms);
-            let mut replay = JournalReplay::default();
-            for JournalRecord { kind, payload } in log {
-                replay.apply(&keyspace, *kind, payload, now.wall_ms).expect("a valid record");
-            }
-            let state = replay.into_replica_state();
-            let incarnation = if state.is_some() { 0 } else { now.wall_ms };
-            let settings = ReplicationSettings { incarnation, ..settings.clone() };
-            let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
-            engine.keep_journal();
-            if let Some(state) = state {
-                engine.resume(&keyspace, state, now).expect("the node's own log");
-            }
-            engine.resume_journal();
-            keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
-            Node { engine, keyspace }
-        });
-        Process { node, memory }
+        let mut memory = Account::default();
+        Process { node: memory.charge(|| Process::load(settings, log, now)), memory }
+    }
+
+    /// Like [`Process::start`], without an account of its memory.
+    pub fn load(settings: &ReplicationSettings, log: &[JournalRecord], now: Now) -> Node {
+        let replica = Replica { node: settings.node, epoch: settings.epoch };
+        let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms);
+        let mut replay = JournalReplay::default();
+        for JournalRecord { kind, payload } in log {
+            replay.apply(&keyspace, *kind, payload, now.wall_ms).expect("a valid record");
+        }
+        let state = replay.into_replica_state();
+        let incarnation = if state.is_some() { 0 } else { now.wall_ms };
+        let settings = ReplicationSettings { incarnation, ..settings.clone() };
+        let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
+        engine.keep_journal();
+        if let Some(state) = state {
+            engine.resume(&keyspace, state, now).expect("the node's own log");
+        }
+        engine.resume_journal();
+        keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
+        Node { engine, keyspace }
     }
 
     /// Ends the process, and checks that its account had exactly what it held.

@@ -1,0 +1,139 @@
+//! A machine with its disk and its clock, and the process that runs on it.
+
+use crate::life::process::{Process, address_of, default_settings};
+use headcount_base::Replica;
+use headcount_base::clock::CheckedClock;
+use headcount_config::Config;
+use headcount_replication::{JournalRecord, LinkId, Now, PrimarySettings, ReplicationSettings};
+use headcount_testkit::engines::Node;
+
+/// Unix time at which a run begins.
+const START_MS: u64 = 1_800_000_000_000;
+/// The time that a sync of the disk takes if somebody waits, and the interval of other syncs.
+const SYNC_MS: u64 = 3;
+const EVERY_MS: u64 = 1_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum State {
+    #[default]
+    Running,
+    Frozen,
+    /// The process sends nothing but keepalives.
+    Busy,
+    /// The process shuts down, and ends at this time.
+    StopsAt(u64),
+}
+
+#[derive(Default)]
+pub struct Machine {
+    pub id: u32,
+    pub config: Config,
+    pub group: String,
+    pub node: Option<Node>,
+    pub state: State,
+    pub boots: u32,
+    pub offset_ms: i64,
+    pub is_disk_full: bool,
+    /// The connections that have closed since the process last ran.
+    pub closed: Vec<LinkId>,
+    /// Whether another thread has asked for a tick.
+    pub is_woken: bool,
+    checked: CheckedClock,
+    log: Vec<JournalRecord>,
+    sync_ms: u64,
+}
+
+impl Machine {
+    pub fn new(id: u32, group: &str, config: Config) -> Machine {
+        Machine { id, config, group: group.to_owned(), ..Machine::default() }
+    }
+
+    pub fn now(&self, mono_ms: u64) -> Now {
+        let system_ms = (START_MS + mono_ms).saturating_add_signed(self.offset_ms);
+        Now { wall_ms: self.checked.check(system_ms, mono_ms), system_ms, mono_ms }
+    }
+
+    pub fn is_awake(&self) -> bool {
+        self.node.is_some() && !matches!(self.state, State::Frozen | State::Busy)
+    }
+
+    pub fn awake(&mut self) -> Option<&mut Node> {
+        let is_awake = self.is_awake();
+        self.node.as_mut().filter(|_| is_awake)
+    }
+
+    pub fn start(&mut self, seeds: &[u32], epoch: u32, now_ms: u64) {
+        let seeds: Vec<String> = seeds.iter().copied().map(address_of).collect();
+        let settings = ReplicationSettings {
+            group: self.group.clone(),
+            node_timeout_ms: self.config.cluster_node_timeout_ms.into(),
+            syncs_before_sending: self.config.appendfsync == headcount_config::AppendFsync::Always,
+            ..default_settings(Replica { node: self.id, epoch }, &seeds)
+        };
+        (self.checked, self.closed, self.state) = Default::default();
+        let node = self.node.insert(Process::load(&settings, &self.log, self.now(now_ms)));
+        node.engine.configure_primary(PrimarySettings::of(&self.config));
+        (self.boots, self.is_disk_full) = (self.boots + 1, false);
+        self.sync(now_ms);
+    }
+
+    /// Runs CONFIG SET.
+    pub fn configure(&mut self, name: &str, value: &str) {
+        self.config.apply(name, &[value]).expect("a directive");
+        if let Some(node) = &mut self.node {
+            node.engine.configure_primary(PrimarySettings::of(&self.config));
+        }
+    }
+
+    pub fn sync(&mut self, now_ms: u64) {
+        let now = self.now(now_ms);
+        self.sync_ms = now_ms + EVERY_MS;
+        let Some(Node { engine, keyspace }) = &mut self.node else { return };
+        engine.set_disk_failing(self.is_disk_full);
+        if !self.is_disk_full {
+            engine.flush(keyspace, now);
+            if let Some(group) = engine.take_record_group(keyspace, now) {
+                self.log.extend(group.records);
+                engine.note_durable(group.number);
+            }
+            self.is_woken = true;
+        }
+    }
+
+    /// Does what the disk's thread and the peers' thread would do. Returns the addresses to dial.
+    pub fn tick(&mut self, now_ms: u64) -> Vec<String> {
+        if self.sync_ms <= now_ms {
+            self.sync(now_ms);
+        }
+        let (now, is_due, mut dials) = (self.now(now_ms), self.due_ms() <= now_ms, Vec::new());
+        let Some(Node { engine, keyspace }) = &mut self.node else { return dials };
+        if is_due {
+            self.is_woken = false;
+            engine.tick(keyspace, now);
+            self.checked.follow(
+                engine.median_clock(now),
+                engine.settings().clock_slack_ms(),
+                now_ms,
+            );
+            dials.extend(engine.dials(now).into_iter().map(|dial| dial.address));
+        }
+        if !self.is_disk_full && (engine.wants_sync() || engine.holds_back()) {
+            self.request_sync(now_ms);
+        }
+        dials
+    }
+
+    pub fn request_sync(&mut self, now_ms: u64) {
+        self.sync_ms = self.sync_ms.min(now_ms + SYNC_MS);
+    }
+
+    /// When the process has something to do, if nothing arrives.
+    pub fn due_ms(&self) -> u64 {
+        let Some(Node { engine, keyspace }) = &self.node else { return u64::MAX };
+        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { u64::MAX };
+        match self.is_woken || !self.closed.is_empty() {
+            true => 0,
+            false => drain_ms.min(engine.next_wake_ms()).min(self.sync_ms),
+        }
+    }
+}

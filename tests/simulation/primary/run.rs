@@ -1,0 +1,249 @@
+//! A cluster with clients that keep working while faults happen.
+
+use super::commands::{Command, PREFIX, Reply};
+use super::machine::State;
+use super::requests::{Outcome, Request};
+use super::verdict;
+use super::world::{Way, World};
+use headcount_base::key_slot;
+use headcount_config::Config;
+use headcount_testkit::engines::Node;
+
+/// A node gets no further request while it has this many in progress.
+const CLIENTS: usize = 4;
+/// The time in which a healed cluster has to work again through every node.
+const RECOVERY_MS: u64 = 30_000;
+
+/// Something that happens to one machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    Kill,
+    Stop,
+    Freeze,
+    Busy,
+    FillDisk,
+    /// Starts or thaws the process, and makes room on the disk.
+    Recover,
+    Isolate(Way),
+    /// Cuts the link to the machine with this index.
+    Cut(usize, Way),
+    SetClock(i64),
+    /// Runs FAILOVER.
+    Failover,
+    /// Starts another machine in the same group and on the same side of all partitions.
+    Join,
+    /// Runs CLUSTER FORGET for the machine with this index.
+    Forget(usize),
+    /// Moves the keys to the machine's group.
+    Move,
+}
+
+pub struct Run {
+    pub world: World,
+    pub open: Vec<Request>,
+    pub ended: Vec<Request>,
+    /// The mean time between two requests; `None` without random clients.
+    pub pause_ms: Option<u64>,
+    /// The lowest and the highest offset of any clock.
+    offsets_ms: (i64, i64),
+    next_ms: u64,
+    last_value: u64,
+}
+
+impl Run {
+    /// Starts a node for each of the `groups`, of which the first is the primary. `directives` has
+    /// names and values.
+    pub fn start(seed: u64, groups: &[&str], directives: &str, delay_max_ms: u64) -> Run {
+        let (mut config, text) =
+            (Config::default(), format!("primary-prefix {PREFIX} {directives}"));
+        for pair in text.split_whitespace().collect::<Vec<_>>().chunks(2) {
+            config.apply(pair[0], &pair[1..]).expect("a directive");
+        }
+        let mut world = World::new(seed, config);
+        world.delay_max_ms = delay_max_ms;
+        let all: Vec<usize> = groups.iter().map(|group| world.add(group)).collect();
+        all.into_iter().for_each(|at| world.start(at));
+        let (open, ended, offsets_ms) = Default::default();
+        let mut run =
+            Run { world, open, ended, pause_ms: None, offsets_ms, next_ms: 0, last_value: 100 };
+        run.settle().expect("a new cluster works");
+        run.pass(20 * delay_max_ms + 100);
+        if run.world.primary_at(0) != Some(0) {
+            let now = run.world.machines[0].now(run.world.now_ms);
+            let node = run.world.machines[0].awake().expect("a node");
+            node.engine.fail_over(groups[0], Some(1), now).expect("a successor");
+            run.pass(20 * delay_max_ms + 100);
+        }
+        run
+    }
+
+    pub fn apply(&mut self, fault: Fault, at: usize) {
+        let world = &mut self.world;
+        let (count, machine) = (world.machines.len(), &mut world.machines[at]);
+        let (now, group) = (machine.now(world.now_ms), machine.group.clone());
+        let is_running = machine.state == State::Running;
+        match (fault, machine.node.as_mut().filter(|_| is_running)) {
+            (Fault::Kill, _) => world.kill(at),
+            (Fault::Isolate(way), _) => (0..count).for_each(|other| world.set_way(at, other, way)),
+            (Fault::Cut(other, way), _) => world.set_way(at, other % count, way),
+            (Fault::FillDisk, _) => machine.is_disk_full = true,
+            (Fault::SetClock(ms), _) => {
+                machine.offset_ms = ms;
+                self.offsets_ms = (self.offsets_ms.0.min(ms), self.offsets_ms.1.max(ms));
+            }
+            (Fault::Recover, _) => match machine.state {
+                _ if machine.node.is_none() => world.start(at),
+                State::StopsAt(_) => {}
+                _ => (machine.state, machine.is_disk_full) = (State::Running, false),
+            },
+            (Fault::Join, _) => {
+                let new = world.add(&group);
+                (0..count).for_each(|other| world.set_way(new, other, world.way(at, other)));
+                world.start(new);
+            }
+            (_, None) => {}
+            (Fault::Freeze, _) => machine.state = State::Frozen,
+            (Fault::Busy, _) => machine.state = State::Busy,
+            (Fault::Stop, Some(node)) => {
+                node.engine.end_service();
+                machine.state = State::StopsAt(world.now_ms + 100 + 10 * world.delay_max_ms);
+            }
+            (Fault::Failover, Some(node)) => _ = node.engine.fail_over(&group, None, now),
+            (Fault::Forget(other), Some(node)) => {
+                _ = node.engine.forget((other % count) as u32 + 1)
+            }
+            (Fault::Move, Some(Node { engine, keyspace })) => {
+                let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
+                _ = engine.assign_slots(keyspace, &slots, &group, now);
+            }
+        }
+        self.world.machines[at].is_woken = true;
+    }
+
+    /// Ends all faults, except those of clocks.
+    pub fn recover(&mut self) {
+        self.world.heal();
+        (0..self.world.machines.len()).for_each(|at| self.apply(Fault::Recover, at));
+    }
+
+    pub fn send(&mut self, at: usize, key: &'static str, command: Command) {
+        let mut request = Request::new(&self.world, at, key, command);
+        request.advance(&mut self.world);
+        if request.ended.is_some() { self.ended.push(request) } else { self.open.push(request) }
+    }
+
+    /// Sends a request, and waits for its outcome.
+    pub fn call(&mut self, at: usize, key: &'static str, command: Command) -> Outcome {
+        let mut request = Request::new(&self.world, at, key, command);
+        loop {
+            request.advance(&mut self.world);
+            if let Some((_, outcome)) = request.ended {
+                self.ended.push(request);
+                self.pass(1);
+                return outcome;
+            }
+            let now_ms = self.world.now_ms;
+            self.step(if request.arrives_ms > now_ms { request.arrives_ms } else { now_ms + 100 });
+        }
+    }
+
+    pub fn send_any(&mut self, at: usize) {
+        self.last_value += 1;
+        let is_grant =
+            |it: &&Request| it.key == "lock" && matches!(it.executed, Some((_, Some(_))));
+        let on_lock = match self.ended.iter().rfind(is_grant).map(|it| it.command) {
+            Some(Command::Lock(holder)) => Command::Unlock(holder),
+            _ => Command::Del,
+        };
+        let (value, random) = (self.last_value, &mut self.world.random);
+        let pop = random.pick(&[Command::Pop, Command::Pop, Command::BlockingPop]);
+        let lease = Command::Lease(random.pick(&[20, 700, 4_000]));
+        let (key, command) = random.pick(&[
+            ("id", Command::Incr),
+            ("id", Command::Get),
+            ("session", Command::Set(value)),
+            ("session", Command::Get),
+            ("session", Command::Del),
+            ("lock", Command::Lock(value)),
+            ("lock", on_lock),
+            ("lease", lease),
+            ("queue", Command::Push(value)),
+            ("queue", pop),
+            ("jobs", Command::AddJob(value)),
+        ]);
+        self.send(at, key, command);
+    }
+
+    pub fn step(&mut self, until_ms: u64) {
+        let now_ms = self.world.now_ms;
+        let times = self.open.iter().map(|it| it.arrives_ms).chain([self.next_ms]);
+        self.world.step(times.filter(|at_ms| *at_ms > now_ms).fold(until_ms, u64::min));
+        self.open.iter_mut().for_each(|request| request.advance(&mut self.world));
+        self.ended.extend(self.open.extract_if(.., |request| request.ended.is_some()));
+        if let Some(pause_ms) = self.pause_ms.filter(|_| self.world.now_ms >= self.next_ms) {
+            self.next_ms = self.world.now_ms + self.world.random.between(1, 2 * pause_ms);
+            let at = self.world.random.index(self.world.machines.len());
+            if self.open.iter().filter(|it| it.at.0 == at).count() < CLIENTS {
+                self.send_any(at);
+            }
+            // Other keys are counted on each node meanwhile.
+            let (now, machine) =
+                (self.world.machines[at].now(self.world.now_ms), &mut self.world.machines[at]);
+            if let Some(node) = machine.awake().filter(|it| {
+                it.engine.readiness().is_ready() && !it.engine.slot_table().is_partial()
+            }) {
+                super::commands::execute(&node.keyspace, "views", Command::Incr, now.wall_ms)
+                    .expect("a counter");
+            }
+        }
+    }
+
+    pub fn pass(&mut self, ms: u64) {
+        let end_ms = self.world.now_ms + ms;
+        while self.world.now_ms < end_ms {
+            self.step(end_ms);
+        }
+    }
+
+    /// Repeats a command until it is answered.
+    fn insist(&mut self, at: usize, key: &'static str, command: Command) -> Result<Reply, String> {
+        let end_ms = self.world.now_ms + RECOVERY_MS;
+        loop {
+            self.recover();
+            match self.call(at, key, command) {
+                Outcome::Answered(reply) => return Ok(reply),
+                _ if self.world.now_ms < end_ms => self.pass(200),
+                other => {
+                    return Err(format!(
+                        "n{} does not recover: {other:?}, {:?}",
+                        at + 1,
+                        self.world.roster(at)
+                    ));
+                }
+            }
+        }
+    }
+
+    fn settle(&mut self) -> Result<(), String> {
+        (0..self.world.machines.len())
+            .try_for_each(|at| self.insist(at, "id", Command::Get).map(drop))
+    }
+
+    /// Ends all faults, reads all that is left, and judges the history.
+    pub fn finish(&mut self) -> Result<(), String> {
+        self.pause_ms = None;
+        self.open.retain(|it| it.executed.is_some());
+        self.settle()?;
+        self.pass(1_500);
+        for key in ["session", "lock"] {
+            self.insist(0, key, Command::Get)?;
+        }
+        while self.insist(0, "queue", Command::Pop)?.is_some() {}
+        let added = self.ended.iter().filter(|it| it.key == "jobs").filter_map(|it| it.answer()?.1);
+        for id in added.collect::<Vec<_>>() {
+            self.insist(0, "jobs", Command::ReadJob(id))?;
+        }
+        self.ended.append(&mut self.open);
+        verdict::check(&self.ended, self.offsets_ms.1.abs_diff(self.offsets_ms.0))
+    }
+}

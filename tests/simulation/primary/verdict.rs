@@ -1,0 +1,135 @@
+//! Judges what clients have seen by what one Redis would have answered.
+
+use super::commands::{Command, Reply};
+use super::requests::Request;
+use headcount_testkit::linearizability::{Call, Judgement, Model, judge};
+use std::collections::VecDeque;
+
+/// One key: a list, or a string as a list of one element.
+struct OneServer;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Operation {
+    Exact(Command),
+    /// An element whose push got no reply may show up anywhere in its list.
+    LatePush(u64),
+    /// A pop without a reply may remove the element that it found, and no other.
+    LatePop(u64),
+}
+
+impl Model for OneServer {
+    type State = VecDeque<u64>;
+    type Operation = Operation;
+    type Reply = Reply;
+
+    fn initial() -> VecDeque<u64> {
+        VecDeque::new()
+    }
+
+    fn apply(state: &VecDeque<u64>, operation: &Operation) -> (VecDeque<u64>, Reply) {
+        let (old, all) = (state.front().copied(), || state.iter().copied());
+        let next = old.unwrap_or(0) + 1;
+        let command = match *operation {
+            Operation::Exact(command) => command,
+            Operation::LatePush(value) => {
+                return ([value].into_iter().chain(all()).collect(), None);
+            }
+            Operation::LatePop(value) => {
+                return (all().skip_while(|it| *it == value).collect(), None);
+            }
+        };
+        match command {
+            Command::Incr | Command::AddJob(_) => ([next].into(), Some(next)),
+            Command::Get => (state.clone(), old),
+            Command::Lock(_) if old.is_some() => (state.clone(), None),
+            Command::Unlock(value) if old != Some(value) => (state.clone(), None),
+            Command::Set(value) | Command::Lock(value) => ([value].into(), Some(1)),
+            Command::Del | Command::Unlock(_) => ([].into(), old.map(|_| 1)),
+            Command::Push(value) => (all().chain([value]).collect(), Some(1)),
+            Command::Pop | Command::BlockingPop => (all().skip(1).collect(), old),
+            Command::Lease(_) | Command::ReadJob(_) => {
+                unreachable!("these have checks of their own")
+            }
+        }
+    }
+}
+
+/// Checks all requests. The wall clocks have differed by at most `skew_ms`.
+pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
+    let of = |key| requests.iter().filter(move |it| it.key == key && it.executed.is_some());
+    for key in ["id", "session", "lock", "queue", "jobs"] {
+        let is_seen =
+            |value| of(key).any(|it| it.answer().is_some_and(|(_, it)| it == Some(value)));
+        let call = |it: &Request| {
+            let operation = match (it.command, it.answer()) {
+                (Command::ReadJob(_), _) => return None,
+                (Command::Push(value), None) => {
+                    is_seen(value).then_some(Operation::LatePush(value))?
+                }
+                (Command::Pop | Command::BlockingPop, None) => Operation::LatePop(it.executed?.1?),
+                (command, _) => Operation::Exact(command),
+            };
+            // A command cannot take effect before it is executed, which shortens the search.
+            Some(Call::<OneServer> { asked: it.executed?.0, operation, answered: it.answer() })
+        };
+        match judge(&of(key).filter_map(call).collect::<Vec<_>>()) {
+            Judgement::Linearizable => {}
+            other => return Err(format!("{key} is not linearizable: {other:?}")),
+        }
+    }
+    check_jobs(&of("jobs").collect::<Vec<_>>())?;
+    check_sessions(&of("session").collect::<Vec<_>>())?;
+    check_leases(of("lease"), skew_ms)
+}
+
+/// No job replaces an acknowledged one.
+fn check_jobs(requests: &[&Request]) -> Result<(), String> {
+    for read in requests {
+        let (Command::ReadJob(id), Some((_, found))) = (read.command, read.answer()) else {
+            continue;
+        };
+        let is_source = |it: &&&Request| {
+            Some(it.command) == found.map(Command::AddJob)
+                && it.answer().is_some_and(|it| it.1 == Some(id))
+        };
+        requests
+            .iter()
+            .find(is_source)
+            .ok_or_else(|| format!("job {id} was replaced by {found:?}"))?;
+    }
+    Ok(())
+}
+
+/// A write without a reply may take effect late, but not over one that was acknowledged since.
+fn check_sessions(requests: &[&Request]) -> Result<(), String> {
+    for read in requests.iter().filter(|it| it.command == Command::Get) {
+        let found = read.answer().and_then(|(_, value)| value).map(Command::Set);
+        let Some(source) = requests.iter().find(|it| Some(it.command) == found) else { continue };
+        let is_between = |it: &&&Request| {
+            it.command != Command::Get
+                && source.executed.is_some_and(|(at_ms, _)| at_ms < it.asked_ms)
+                && it
+                    .answer()
+                    .is_some_and(|(at_ms, reply)| at_ms < read.asked_ms && reply.is_some())
+        };
+        if let Some(replaced) = requests.iter().find(is_between) {
+            return Err(format!("{source:?} has replaced {replaced:?}"));
+        }
+    }
+    Ok(())
+}
+
+/// A lock with an expiry time has one holder until that time, less the difference of the clocks.
+fn check_leases<'r>(
+    requests: impl Iterator<Item = &'r Request>,
+    skew_ms: u64,
+) -> Result<(), String> {
+    let grant = |it: &Request| match (it.command, it.answer()?) {
+        (Command::Lease(ms), (_, Some(_))) => Some((it.executed?.0, ms)),
+        _ => None,
+    };
+    let mut grants: Vec<(u64, u64)> = requests.filter_map(grant).collect();
+    grants.sort_unstable();
+    let overlap = grants.windows(2).find(|two| two[1].0 + skew_ms < two[0].0 + two[0].1);
+    overlap.map_or(Ok(()), |two| Err(format!("a lease had two holders: {two:?}")))
+}
