@@ -1,5 +1,6 @@
 //! `single-server-view`: what one client has been answered holds on all nodes, without waiting.
 
+mod gaps;
 mod tracking;
 
 use headcount_client::{Client, Reply};
@@ -144,9 +145,11 @@ fn the_view_follows_switches_and_faults() {
     let _meanwhile = client(&cluster, 2, "SUBSCRIBE c");
     await_count(cluster.heal(), "c 3");
 
+    let mut of_other = [1, 2].map(|node| client(&cluster, node, "SUBSCRIBE d"));
     cluster.server(2).send_signal(Signal::STOP);
-    on(&cluster, 0, "PUBLISH c frozen");
-    assert_eq!(next(&mut subscribers[0]), "message c frozen");
+    // A message on their own channel would disconnect the subscribers of the frozen node.
+    on(&cluster, 0, "PUBLISH d frozen");
+    assert_eq!(next(&mut of_other[0]), "message d frozen");
     await_count(&cluster, "c 1");
     cluster.server(2).send_signal(Signal::CONT);
     await_count(&cluster, "c 3");

@@ -18,6 +18,10 @@ impl ClientHandle {
 }
 
 impl Clients {
+    pub(crate) fn last_id(&self) -> u64 {
+        self.last_id.load(Relaxed)
+    }
+
     /// Leaves out the next `count` ids, and returns the last one that was issued.
     pub(crate) fn skip_ids(&self, count: u64) -> u64 {
         self.last_id.fetch_add(count, Relaxed)

@@ -2,6 +2,7 @@
 //! tell.
 
 use super::Receipts;
+use super::missed::ChannelSet;
 use super::primaries::Placement;
 use crate::clock::unix_ms;
 use crate::{ClientHandle, Node, Space, TrackingOptions};
@@ -143,6 +144,7 @@ impl Node {
                 view.with_member(peer, |member| {
                     (member.pairing.id_base, member.pairing.placement) = (Some(id_base), placement);
                 });
+                self.note_return(peer, id_base);
                 tracking.restore_redirects();
                 self.follow_primaries();
             }
@@ -173,6 +175,11 @@ impl Node {
             }
             ViewMessage::Invalidate { client, recipient, keys } => {
                 tracking.receive(view.local_id(client), view.local_id(recipient), keys.as_deref());
+            }
+            ViewMessage::Missed { channels, has_events, has_all } => {
+                let mut missed = ChannelSet { has_events, has_all, ..ChannelSet::default() };
+                channels.into_iter().for_each(|channel| missed.add(channel));
+                self.disconnect_subscribers(peer, &missed, u64::MAX);
             }
             ViewMessage::RedirectBroken { client, recipient } => {
                 tracking.break_redirect(view.local_id(client), recipient);

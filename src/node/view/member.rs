@@ -1,5 +1,6 @@
 //! One peer: the queue of messages to it, and what it has said in the current pairing.
 
+use super::missed::Undelivered;
 use super::primaries::Placement;
 use super::receipts::Receipts;
 use super::subscribers::SubscriberCounts;
@@ -21,6 +22,7 @@ pub(super) struct Member {
     /// Encoded posts. They outlast a pairing, since they depend on no state.
     pub(super) posts: Vec<u8>,
     pub(super) pairing: Pairing,
+    pub(super) undelivered: Undelivered,
 }
 
 /// A period in which two nodes have received all of each other's messages.
@@ -63,8 +65,14 @@ impl Tokens {
 }
 
 impl Member {
-    pub(super) fn new(node: u32, link: LinkId, wake: Arc<Notify>) -> Member {
-        Member { node, link, wake, is_due: false, posts: Vec::new(), pairing: Pairing::default() }
+    pub(super) fn new(
+        node: u32,
+        link: LinkId,
+        wake: Arc<Notify>,
+        undelivered: Undelivered,
+    ) -> Member {
+        let (posts, pairing) = Default::default();
+        Member { node, link, wake, is_due: false, posts, pairing, undelivered }
     }
 
     /// Whether messages are sent to the peer.
@@ -92,9 +100,28 @@ impl Member {
         let has_room = self.posts.len() < QUEUE_BYTES;
         if has_room {
             post.write(&mut self.posts);
+            self.undelivered.in_flight.add(post.channel);
             self.note_queued();
+        } else {
+            self.undelivered.missed.add(post.channel);
         }
         has_room
+    }
+
+    /// Tells the peer which channels it has missed, once it has acknowledged the last such report.
+    pub(super) fn report_missed(&mut self) {
+        let Undelivered { missed, report, .. } = &self.undelivered;
+        if self.is_paired() && report.is_none() && !missed.is_empty() {
+            let missed = std::mem::take(&mut self.undelivered.missed);
+            let number = self.pairing.queued + 1;
+            self.send(&missed.to_message());
+            self.undelivered.report = Some((missed, number));
+        }
+    }
+
+    /// Whether the peer may have subscribers to keyspace events of which this node does not know.
+    pub(super) fn misses_events(&self) -> bool {
+        self.undelivered.expects_events && self.pairing.applied == 0
     }
 
     fn note_queued(&mut self) {

@@ -7,7 +7,9 @@
 
 mod announcing;
 mod client_ids;
+mod gaps;
 mod member;
+mod missed;
 mod pairing;
 mod primaries;
 mod receipts;
@@ -16,8 +18,8 @@ mod subscribers;
 pub use receipts::Receipts;
 
 use client_ids::ClientIds;
-use headcount_replication::Roster;
-use headcount_replication::{SlotMap, SlotTable, ViewMessage};
+use gaps::Gaps;
+use headcount_replication::{Roster, SlotMap, SlotTable, ViewMessage};
 use member::Member;
 use parking_lot::Mutex;
 use primaries::Placement;
@@ -31,7 +33,7 @@ use tokio::sync::Notify;
 #[derive(Default)]
 pub struct View {
     is_on: AtomicBool,
-    /// Whether a client of any peer has a subscription.
+    /// Whether a client of any peer has a subscription, or may have one by now.
     has_subscribers: AtomicBool,
     /// Held while a fact is read and announced, and while a pairing begins or ends. So the last
     /// message about a fact has its latest value.
@@ -52,6 +54,7 @@ pub struct View {
 struct State {
     /// The peers to which this node has a connection, by node id.
     members: BTreeMap<u32, Member>,
+    gaps: Gaps,
     /// The place of this node, as its peers were told.
     own: Placement,
     roster: Roster,

@@ -1,6 +1,7 @@
 //! Begins and ends the pairings with peers, and exchanges their packets.
 
 use super::client_ids::ClientIds;
+use super::gaps::Gaps;
 use super::member::{Member, Pairing, Tokens};
 use super::{Receipts, View};
 use crate::Node;
@@ -58,10 +59,13 @@ impl Node {
         }
         config.one_address.primary_prefixes[..].clone_into(&mut view.state.lock().primary_prefixes);
         if view.is_on.swap(is_on, Relaxed) != is_on {
+            view.state.lock().gaps = Gaps::default();
             for peer in view.peers(|_| true) {
                 self.restart_pairing(peer);
+                view.state.lock().drop_gaps(peer);
                 view.with_member(peer, |member| Receipts::expect_from(member));
             }
+            view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
         }
         self.follow_primaries();
     }
@@ -71,7 +75,11 @@ impl Node {
     pub fn open_view_link(&self, peer: u32, link: LinkId, wake: Arc<Notify>) {
         let _changing = self.view.changing.lock();
         self.replace_pairing(peer, Tokens::default());
-        self.view.state.lock().members.insert(peer, Member::new(peer, link, wake));
+        let mut state = self.view.state.lock();
+        state.remove_member(peer);
+        let member = Member::new(peer, link, wake, state.gaps.take(peer));
+        state.members.insert(peer, member);
+        drop(state);
         self.restart_pairing(peer);
     }
 
@@ -80,7 +88,11 @@ impl Node {
         let _changing = self.view.changing.lock();
         if self.view.with_member(peer, |member| member.link) == Some(link) {
             self.replace_pairing(peer, Tokens::default());
-            self.view.state.lock().members.remove(&peer);
+            let mut state = self.view.state.lock();
+            state.remove_member(peer);
+            if !self.view.is_on() {
+                state.gaps = Gaps::default();
+            }
         }
     }
 
@@ -115,9 +127,13 @@ impl Node {
             if member.pairing.tokens != tokens {
                 member.send_soon();
             }
-            std::mem::replace(&mut member.pairing, pairing)
+            let ended = std::mem::replace(&mut member.pairing, pairing);
+            member.undelivered.end_pairing();
+            member.report_missed();
+            ended
         });
-        if ended.is_some_and(|ended| ended.tokens.are_complete()) {
+        if let Some(ended) = ended.filter(|ended| ended.tokens.are_complete()) {
+            self.note_loss(peer, &ended);
             view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
             view.state.lock().choose_primaries();
             self.tracking.lose_node(peer, |on| self.keyspace.observed.report_changes(on));
@@ -135,6 +151,9 @@ impl Node {
         if tokens != known {
             self.replace_pairing(peer, tokens);
         }
+        if tokens.peer == 0 {
+            view.state.lock().drop_gaps(peer);
+        }
         if packet.to != tokens.own || tokens.own == 0 {
             return;
         }
@@ -147,13 +166,17 @@ impl Node {
                 message => self.apply_view_message(peer, message),
             }
         }
-        view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
         view.with_member(peer, |member| {
             (member.pairing.is_answered, member.pairing.acknowledged) = (true, packet.acknowledged);
             if std::mem::replace(&mut member.pairing.applied, packet.sequence) != packet.sequence {
                 member.send_soon();
             }
+            if member.is_settled() {
+                member.undelivered.acknowledge(packet.acknowledged, member.pairing.queued);
+            }
+            member.report_missed();
         });
+        view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
         // CONFIG SET takes this lock while it holds that of the configuration.
         drop(changing);
         if let Some((stamp_ms, classes)) = event_setting {

@@ -92,6 +92,7 @@ impl Node {
     /// calls this after each tick while the view is on.
     pub fn tick_view(&self) {
         let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
+        self.check_losses(cluster);
         let (own, roster) = {
             let engine = cluster.engine.lock();
             let since_ms = match engine.own_service() {

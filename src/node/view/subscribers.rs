@@ -1,5 +1,6 @@
 //! The subscriptions of other nodes' clients, and the messages that are published to them.
 
+use super::member::Member;
 use super::{State, View};
 use crate::{Node, Space};
 use headcount_base::glob;
@@ -43,11 +44,13 @@ impl State {
 
     pub(super) fn has_subscribers(&self) -> bool {
         self.subscriber_counts().flat_map(|counts| &counts.0).any(|names| !names.is_empty())
+            || self.members.values().any(Member::misses_events)
+            || self.gaps.absent.values().any(|peer| peer.expects_events)
     }
 }
 
 impl View {
-    /// Whether a client of any peer has a subscription. This costs one relaxed load.
+    /// Whether a client of any peer may have a subscription. This costs one relaxed load.
     pub(crate) fn has_subscribers(&self) -> bool {
         self.has_subscribers.load(Relaxed)
     }
@@ -58,9 +61,15 @@ impl View {
             return;
         }
         let post = Post { is_sharded: false, channel, payload };
-        for member in self.state.lock().members.values_mut() {
+        let mut state = self.state.lock();
+        for peer in state.gaps.absent.values_mut() {
+            peer.missed.has_events |= peer.expects_events;
+        }
+        for member in state.members.values_mut() {
             if member.pairing.subscribers.receivers(post) > 0 {
                 member.post(post);
+            } else if member.misses_events() {
+                member.undelivered.missed.has_events = true;
             }
         }
     }
@@ -72,7 +81,9 @@ impl Node {
     pub(crate) fn publish_in_view(&self, post: Post<'_>) -> usize {
         let Some(cluster) = &self.cluster else { return 0 };
         let mut total = 0_usize;
-        for member in self.view.state.lock().members.values_mut() {
+        let mut state = self.view.state.lock();
+        state.gaps.note_published(post.channel);
+        for member in state.members.values_mut() {
             let receivers = member.pairing.subscribers.receivers(post);
             if receivers == 0 && member.is_settled() {
                 continue;

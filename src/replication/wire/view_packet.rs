@@ -47,6 +47,9 @@ pub enum ViewMessage<'m> {
     Invalidate { client: u64, recipient: u64, keys: Option<Vec<&'m [u8]>> },
     /// The recipient of a client's invalidations is not connected.
     RedirectBroken { client: u64, recipient: u64 },
+    /// The receiver may have missed the sender's messages on these channels, on those of keyspace
+    /// events, or on all.
+    Missed { channels: Vec<&'m [u8]>, has_events: bool, has_all: bool },
 }
 
 impl<'m> ViewMessage<'m> {

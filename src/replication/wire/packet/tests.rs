@@ -168,6 +168,10 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
         (ViewMessage::ReadsFrom { prefixes: names() }, "04 07 01016e"),
         (ViewMessage::Invalidate { client, recipient, keys: Some(names()) }, "07 08 0506 0101016e"),
         (ViewMessage::RedirectBroken { client, recipient }, "03 09 05 06"),
+        (
+            ViewMessage::Missed { channels: names(), has_events: true, has_all: false },
+            "06 0a 01016e 01 00",
+        ),
     ] {
         let mut written = Vec::new();
         message.write(&mut written);
