@@ -146,7 +146,7 @@ fn try_to_serve(
         waker.into_iter().for_each(|waker| waker.wake());
         return Ok(Try::Done);
     }
-    if let Some(outcome) = obstacle(&keys, key, waiter) {
+    if let Some(outcome) = obstacle(node, &keys, key, waiter) {
         return Ok(outcome);
     }
     let Some(client) = client.filter(|client| client.begin_serving()) else {
@@ -157,7 +157,7 @@ fn try_to_serve(
     let waker = waker.take();
     let mut reply = Vec::new();
     let granted = permit(node, &client, &waiter.requester, keys.now_ms())
-        .and_then(|()| grant(&mut keys, key, waiter, &mut reply));
+        .and_then(|()| grant(node, &mut keys, key, waiter, &mut reply));
     if let Err(error) = granted {
         reply.clear();
         write_error(node, error, waiter.requester.protocol, &mut reply);
@@ -173,7 +173,7 @@ fn try_to_serve(
 }
 
 /// Why a key has nothing for the client; `None` if it may have.
-fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
+fn obstacle(node: &Node, keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
     match keys.kind(key) {
         Ok(Some(kind)) if kind == wanted(&waiter.operation) => {}
         // A consumer learns that its group is gone, even if the key has another type now.
@@ -182,7 +182,7 @@ fn obstacle(keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> Option<Try> {
         Ok(None) | Err(_) => return Some(Try::Missing),
     }
     match &waiter.operation {
-        BlockedOperation::Read(read) if !stream::has_new_entries(keys, key, read, waiter) => {
+        BlockedOperation::Read(read) if !stream::has_new_entries(node, keys, key, read, waiter) => {
             Some(Try::Unfit)
         }
         _ => None,
@@ -277,6 +277,7 @@ fn wanted(operation: &BlockedOperation) -> Kind {
 
 /// Performs a client's blocked operation on a key that exists, and writes the reply.
 fn grant(
+    node: &Node,
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     waiter: &Waiter,
@@ -307,7 +308,7 @@ fn grant(
             let popped = pop::pop(keys, key, *edge, *count)?.unwrap_or_default();
             pop::reply_popped(&mut reply, key.name, &popped);
         }
-        BlockedOperation::Read(read) => stream::serve(keys, key, read, &mut reply)?,
+        BlockedOperation::Read(read) => stream::serve(node, keys, key, read, &mut reply)?,
     }
     Ok(())
 }

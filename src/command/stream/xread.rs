@@ -8,6 +8,8 @@ use crate::blocking::wait;
 use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
+use headcount_crdt::StreamEntry;
+use headcount_node::Node;
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::{
     BlockedConsumer, BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Waiter,
@@ -79,9 +81,11 @@ pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), Comma
                 consumed.entries + usize::from(wanted != ConsumerRead::New)
             }
             _ => {
-                let seen = start.resolve(call.keys, key)?;
+                let seen = start.resolve(call.node, call.keys, key)?;
                 *start = Start::After(seen);
-                read(call.keys, key, seen, options.count, &mut reply)?
+                with_unseen(call.node, call.keys, key, seen, options.count, |entries| {
+                    reply_entries(&mut reply, entries);
+                })?
             }
         };
         match entries {
@@ -136,29 +140,43 @@ fn begin_stream(reply: &mut ReplyWriter<'_>, name: &[u8]) {
     reply.bulk(name);
 }
 
-/// Writes the entries that arrived after the last one that the client has seen, and returns their
-/// number.
-fn read(
+/// Whether XREAD follows the order of ids, as in Redis, instead of that of arrival. The order of
+/// arrival differs between nodes, and a client does not notice when its primary changes.
+fn goes_by_id(node: &Node, key: KeyRef<'_>) -> bool {
+    node.config().is_on_primary(key.name)
+}
+
+/// Calls `visit` with up to `count` entries that follow the last one that the client has seen, if
+/// there are any, and returns their number.
+fn with_unseen(
+    node: &Node,
     keys: &Keys<'_>,
     key: KeyRef<'_>,
     seen: EntryId,
     count: Option<usize>,
-    reply: &mut ReplyWriter<'_>,
+    visit: impl FnOnce(&[StreamEntry<'_>]),
 ) -> Result<usize, CommandError> {
     let Some(stream) = keys.stream(key)? else { return Ok(0) };
-    if stream.last_id() <= seen && !stream.all().index().has_late() {
+    let has_late = stream.all().index().has_late();
+    if stream.last_id() <= seen && !has_late {
         return Ok(0);
     }
-    let entries = stream.all().entries_after(seen).take(count.unwrap_or(usize::MAX));
-    let entries: Vec<_> = entries.collect();
+    let count = count.unwrap_or(usize::MAX);
+    let entries: Vec<_> = if has_late && goes_by_id(node, key) {
+        let Some(first) = seen.next() else { return Ok(0) };
+        stream.all().entries_in(first..=EntryId::MAX).take(count).collect()
+    } else {
+        stream.all().entries_after(seen).take(count).collect()
+    };
     if !entries.is_empty() {
-        reply_entries(reply, &entries);
+        visit(&entries);
     }
     Ok(entries.len())
 }
 
 /// Whether a blocked client can be served from a key, if only with an error.
 pub(crate) fn has_new_entries(
+    node: &Node,
     keys: &Keys<'_>,
     key: KeyRef<'_>,
     read: &BlockedRead,
@@ -166,7 +184,7 @@ pub(crate) fn has_new_entries(
 ) -> bool {
     let Ok(Some(stream)) = keys.stream(key) else { return read.reader.is_some() };
     let Some(reader) = &read.reader else {
-        return stream.all().entries_after(seen_of(read, key)).next().is_some();
+        return matches!(with_unseen(node, keys, key, seen_of(read, key), Some(1), |_| {}), Ok(1));
     };
     let Some(group) = stream.all().group(&reader.group) else { return true };
     if group.deliverable(keys.gap_epoch()).next().is_some() {
@@ -195,6 +213,7 @@ fn seen_of(read: &BlockedRead, key: KeyRef<'_>) -> EntryId {
 
 /// Serves a client that has waited for a key.
 pub(crate) fn serve(
+    node: &Node,
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     blocked: &BlockedRead,
@@ -206,7 +225,10 @@ pub(crate) fn serve(
         Some(reader) => {
             consume(keys, key, reader, ConsumerRead::New, blocked.count, reply)?;
         }
-        None => _ = read(keys, key, seen_of(blocked, key), blocked.count, reply)?,
+        None => {
+            let seen = seen_of(blocked, key);
+            with_unseen(node, keys, key, seen, blocked.count, |it| reply_entries(reply, it))?;
+        }
     }
     Ok(())
 }
@@ -232,9 +254,17 @@ impl Start {
     }
 
     /// Returns the last entry that the client has seen.
-    fn resolve(self, keys: &Keys<'_>, key: KeyRef<'_>) -> Result<EntryId, CommandError> {
-        let end =
-            || Ok(keys.stream(key)?.map_or(EntryId::MIN, |stream| stream.all().last_arrival()));
+    fn resolve(
+        self,
+        node: &Node,
+        keys: &Keys<'_>,
+        key: KeyRef<'_>,
+    ) -> Result<EntryId, CommandError> {
+        let end = || match keys.stream(key)? {
+            None => Ok(EntryId::MIN),
+            Some(stream) if goes_by_id(node, key) => Ok(stream.last_id()),
+            Some(stream) => Ok(stream.all().last_arrival()),
+        };
         match self {
             Start::After(seen) => Ok(seen),
             Start::End | Start::Consumer(_) => end(),

@@ -7,6 +7,7 @@ use headcount_client::Client;
 use super::{assert_error, await_blocked, call, in_order, last, pipeline, reply, send};
 use crate::clients::ask;
 use crate::groups::give;
+use crate::proxy::Way;
 use crate::support::eventually;
 
 #[test]
@@ -153,4 +154,31 @@ fn a_flush_in_a_group_without_slots_drops_no_cache() {
     assert_eq!(call(writer, "FLUSHALL"), "OK");
     assert!(reply(reader).contains("invalidate"));
     assert_eq!(call(reader, "PING"), "PONG");
+}
+
+#[test]
+fn xread_goes_by_ids_on_the_primary_although_an_entry_has_arrived_late() {
+    let cluster = in_order(&["main"; 2], &[]);
+    let [primary, other] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(last(primary, &["XADD s 1-0 f v", "WAIT 1 0"]), "(integer) 1");
+    cluster.between(&[0], &[1], Way::Reset);
+    call(other, "XADD s 2-0 f v");
+    call(primary, "XADD s 3-0 f v");
+    cluster.heal().converge();
+    assert_eq!(call(primary, "XREAD STREAMS s 2-0"), "(nil)", "a local key is read by arrival");
+    super::await_online(&cluster);
+    assert_eq!(call(other, "CLUSTER EACH CONFIG SET primary-prefix s"), "OK");
+    let ids =
+        |reply: String| Vec::from_iter((1..5).filter(|ms| reply.contains(&format!("{ms}-0"))));
+    for (seen, expected) in [("1", &[2][..]), ("2", &[3]), ("3", &[]), ("+", &[3]), ("$", &[])] {
+        assert_eq!(
+            ids(call(other, &format!("XREAD COUNT 1 STREAMS s {seen}"))),
+            expected,
+            "{seen}"
+        );
+    }
+    send(other, &["XREAD BLOCK 0 STREAMS s $"]);
+    await_blocked(&cluster, 0, 1);
+    call(primary, "XADD s 4-0 f v");
+    assert_eq!(ids(reply(other)), [4]);
 }
