@@ -15,6 +15,7 @@ mod capabilities;
 mod compat;
 mod engine;
 mod folding;
+pub mod forwarding;
 mod garbage;
 mod groups;
 mod identity;

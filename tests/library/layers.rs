@@ -29,7 +29,7 @@ const INSIDES: &[Inside] = &[
         folder: "replication",
         layers: &[
             &["caller", "progress", "settings"],
-            &["timeline"],
+            &["forwarding", "timeline"],
             &["capabilities", "slot_map"],
             &["compat"],
             &["wire"],

@@ -1,31 +1,20 @@
 //! The exchange with one group in a round: finds the target, sends the part, and takes its replies.
-//!
-//! What a target has not answered is sent again, to the node that is the target by then, only if
-//! that cannot do anything twice: the target has said that it has not executed the requests, or
-//! none of them writes.
+//! [`Retries`] decides what becomes of those that do not arrive.
 
 use super::{Connection, End};
-use crate::link::{
-    Channel, ChannelEnd, ChannelEvent, ForwardingLink, RoundContext, TARGET_TIMEOUT,
-};
+use crate::link::{Channel, ForwardingLink, RoundContext, TARGET_TIMEOUT};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
 use headcount_node::{Listing, Presence, Unblock};
 use headcount_replication::Owners;
+use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
 use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::time::{sleep, timeout};
-
-/// Maximum number of times that a request is forwarded. A second time happens when its slot moves
-/// or its primary changes while it is in progress. The limit ends a circle among nodes whose slot
-/// maps differ.
-const HOPS_MAX: u8 = 8;
-/// Pause before requests are sent again, in which the directory may name another target.
-const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
      take effect; with a ONCE token it is safe to repeat it";
@@ -55,21 +44,7 @@ pub(super) struct Exchange {
     /// The index of the first piece that has not been answered.
     pub(crate) next: usize,
     pub(crate) state: Result<Rc<Channel>, ExchangeFailure>,
-    /// When the first attempt failed.
-    troubled_since: Option<Instant>,
-}
-
-impl Exchange {
-    /// Lets a blocked request go on waiting at the next primary if its target has failed.
-    #[inline]
-    pub(crate) fn or_resume(&self, event: ChannelEvent, may_wait: bool) -> ChannelEvent {
-        match event {
-            ChannelEvent::Ended(ChannelEnd::Broken) if may_wait && self.part.resumes => {
-                ChannelEvent::Resume(self.part.bytes_from(self.next).to_vec())
-            }
-            event => event,
-        }
-    }
+    pub(crate) retries: Retries,
 }
 
 /// Why the remaining pieces of a part have no replies.
@@ -105,20 +80,20 @@ impl Connection<'_> {
         part: Part,
     ) -> Result<Exchange, End> {
         let hops = self.session.forwarding.hops;
-        if part.group == Owners::OWN_PRIMARY && (3..HOPS_MAX).contains(&hops) {
-            // Two nodes that have lost their ranks follow each other until their notices arrive.
-            let pause = sleep(PAUSE * 4_u32.pow(u32::from(hops) - 3));
+        let pause_ms = pause_before_hop_ms(hops, part.group == Owners::OWN_PRIMARY);
+        if let Some(pause_ms @ 1..) = pause_ms {
+            let pause = sleep(Duration::from_millis(pause_ms));
             Box::pin(self.finish(flag::AWAITS_REPLY, pause)).await?;
         }
         let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
         {
-            _ if self.session.forwarding.hops >= HOPS_MAX => Err(ExchangeFailure::NotExecuted(
+            _ if pause_ms.is_none() => Err(ExchangeFailure::NotExecuted(
                 "the nodes disagree on which of them has the keys".into(),
             )),
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
-            _ => Box::pin(self.reach(owners, &part, Instant::now())).await?,
+            _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
         };
-        Ok(Exchange { part, next: 0, state, troubled_since: None })
+        Ok(Exchange { part, next: 0, state, retries: Retries::default() })
     }
 
     /// Waits for a target that can execute a part.
@@ -126,12 +101,12 @@ impl Connection<'_> {
         &mut self,
         owners: &Owners,
         part: &Part,
-        begun: Instant,
+        search: TargetSearch,
     ) -> Result<Result<Rc<Channel>, ExchangeFailure>, End> {
         let shared = self.shared;
         loop {
             let reach =
-                shared.links.reach(owners, part.group, self.session.forwarding.origin, begun);
+                shared.links.reach(owners, part.group, self.session.forwarding.origin, search);
             let link = match self.finish(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),
@@ -263,29 +238,16 @@ impl Connection<'_> {
         }
     }
 
-    /// Handles the end of an exchange's channel: sends the remaining pieces to the next target, or
-    /// fails them. `may_wait` is set if the last piece may have been waiting at the target.
-    pub(super) async fn fail_over(
+    /// Sends the remaining pieces of a part to the next target, or fails them if there is none.
+    pub(super) async fn resend(
         &mut self,
         owners: &Owners,
         exchange: &mut Exchange,
-        (ending, may_wait): (ChannelEnd, bool),
+        pause_ms: u64,
+        search: TargetSearch,
     ) -> Result<(), End> {
-        let pieces = exchange.part.pieces.get(exchange.next..).unwrap_or_default();
-        let is_harmless = !may_wait && pieces.iter().all(|piece| !piece.writes);
-        if ending == ChannelEnd::Broken && !is_harmless {
-            exchange.state = Err(ExchangeFailure::Unknown);
-            return Ok(());
-        }
-        let begun = *exchange.troubled_since.get_or_insert_with(Instant::now);
-        if begun.elapsed() > self.shared.links.patience() {
-            let group = owners.name(exchange.part.group);
-            let why = format!("no node of group '{group}', which has the keys, accepts commands");
-            exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));
-            return Ok(());
-        }
-        self.finish(flag::AWAITS_REPLY, sleep(PAUSE)).await?;
-        exchange.state = self.reach(owners, &exchange.part, begun).await?;
+        self.finish(flag::AWAITS_REPLY, sleep(Duration::from_millis(pause_ms))).await?;
+        exchange.state = self.reach(owners, &exchange.part, search).await?;
         self.send_part(exchange, false, false);
         Ok(())
     }

@@ -6,7 +6,7 @@
 use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, ExchangeFailure, UNKNOWN};
 use super::{Connection, End, WRITE_BYTES};
-use crate::link::{ChannelEnd, ChannelEvent};
+use crate::link::ChannelEvent;
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
 use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
 use headcount_command::table::{Needs, Route};
@@ -14,7 +14,9 @@ use headcount_command::{ABORTED_BECAUSE, After, Batch};
 use headcount_node::Unblock;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Owners;
+use headcount_replication::forwarding::{ChannelEnd, RetryStep, Unanswered, Waiting};
 use headcount_resp::{KnownError, Protocol, ReplyWriter};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -155,8 +157,7 @@ impl Connection<'_> {
                 }
             };
             let commands = exchange.part.pieces.get(exchange.next).map_or(1, |it| it.commands);
-            match channel.receive(&mut flight.out).map(|event| exchange.or_resume(event, may_wait))
-            {
+            match channel.receive(&mut flight.out) {
                 Some(ChannelEvent::Reply)
                     if progress.is_complete(commands, &mut flight.out, start) =>
                 {
@@ -168,29 +169,57 @@ impl Connection<'_> {
                 Some(ChannelEvent::NeedsScripts) => {
                     self.send_part(exchange, watched_on.is_some(), true)
                 }
-                Some(ChannelEvent::Resume(_) | ChannelEvent::Ended(ChannelEnd::Closed))
-                    if progress.unblocked.is_some() =>
-                {
-                    break;
-                }
+                Some(ChannelEvent::Resume(_)) if progress.unblocked.is_some() => break,
                 Some(ChannelEvent::Resume(resumed)) => break self.resume(resumed, request.silent),
-                Some(ChannelEvent::Ended(ChannelEnd::Closed)) if watched_on.is_some() => {
-                    break flight.lose_watch(self.session.protocol);
-                }
-                Some(ChannelEvent::Ended(_)) if watched_on.is_some() => {
-                    exchange.state = Err(ExchangeFailure::Unknown)
-                }
-                Some(ChannelEvent::Ended(ending)) => {
+                Some(ChannelEvent::Ended(end)) => {
                     progress =
                         PieceReplies { unblocked: progress.unblocked, ..PieceReplies::default() };
-                    // A blocked request is the last of its part, and may have begun to wait.
-                    let how = (ending, matches!(flight.last, Last::Blocking));
-                    Box::pin(self.fail_over(&flight.owners, exchange, how)).await?;
+                    let is_cancelled = progress.unblocked.is_some();
+                    let waiting =
+                        may_wait.then(|| Waiting { resumes: exchange.part.resumes, is_cancelled });
+                    let unanswered = waiting.map_or(flight.unanswered(part), Unanswered::Blocked);
+                    let failing_over = self.fail_over(flight, part, request, end, unanswered);
+                    if Box::pin(failing_over).await?.is_break() {
+                        break;
+                    }
                 }
             }
         }
         flight.exchanges[part].next += 1;
         progress.unblocked.map_or(Ok(()), |how| self.unblock(how, &mut flight.out, start))
+    }
+
+    /// Handles the end of a part's channel. Breaks if `request` needs no further reply.
+    async fn fail_over(
+        &mut self,
+        flight: &mut Flight,
+        part: usize,
+        request: &Forwarded,
+        end: ChannelEnd,
+        unanswered: Unanswered,
+    ) -> Result<ControlFlow<()>, End> {
+        let (links, exchange) = (&self.shared.links, &mut flight.exchanges[part]);
+        let step =
+            exchange.retries.channel_ended(end, unanswered, links.now_ms(), links.patience_ms());
+        match step {
+            RetryStep::Resend { pause_ms, search } => {
+                self.resend(&flight.owners, exchange, pause_ms, search).await?;
+            }
+            RetryStep::Refuse => {
+                let group = flight.owners.name(exchange.part.group);
+                let why =
+                    format!("no node of group '{group}', which has the keys, accepts commands");
+                exchange.state = Err(ExchangeFailure::NotExecuted(why.into()));
+            }
+            RetryStep::Unknown => exchange.state = Err(ExchangeFailure::Unknown),
+            RetryStep::Resume => {
+                self.resume(exchange.part.bytes_from(exchange.next).to_vec(), request.silent);
+            }
+            RetryStep::LoseWatch => flight.lose_watch(self.session.protocol),
+            RetryStep::Unblock => {}
+        }
+        let is_over = matches!(step, RetryStep::Resume | RetryStep::LoseWatch | RetryStep::Unblock);
+        Ok(if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
 
     /// Completes the reply of a request that CLIENT UNBLOCK or a shutdown has ended, unless it was
@@ -332,6 +361,18 @@ impl Flight {
         match self.last {
             Last::Transaction { watched_on, .. } => watched_on,
             _ => None,
+        }
+    }
+
+    /// Describes the remaining pieces of a part, of which the first does not block.
+    fn unanswered(&self, part: usize) -> Unanswered {
+        let Exchange { part, next, .. } = &self.exchanges[part];
+        match self.last {
+            Last::Transaction { watched_on: Some(_), .. } => Unanswered::WatchedExec,
+            // A blocked request is the last of its part, and may have begun to wait.
+            Last::Blocking => Unanswered::Writes,
+            _ if part.pieces.iter().skip(*next).any(|piece| piece.writes) => Unanswered::Writes,
+            _ => Unanswered::Reads,
         }
     }
 

@@ -1,12 +1,13 @@
 //! The links of one serving thread: which node is the target for a group, and connecting to it.
 
 use super::compat;
-use super::origin::{ChannelEnd, ForwardingLink};
+use super::origin::ForwardingLink;
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
 use headcount_node::{Cluster, Listing, Listings, Node, Presence};
 use headcount_peer::{PeerThread, open_link};
 use headcount_replication::Owners;
+use headcount_replication::forwarding::{ChannelEnd, SearchStep, TargetSearch, TargetState};
 use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
@@ -17,11 +18,6 @@ use tokio::time::{sleep, timeout, timeout_at};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long after its last node went offline a group still counts as recovering. Meanwhile its
-/// requests wait, for connections between nodes may end and come back at any time.
-const RECOVERY_MS: u64 = 1000;
-/// Pause between two attempts to find a target.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
 
@@ -40,9 +36,7 @@ pub(crate) struct Links {
 enum TargetChoice {
     ThisNode,
     Target(Listing),
-    /// No node is online, but that may change in a moment.
-    Wait,
-    Down,
+    None(TargetState),
 }
 
 impl Links {
@@ -72,14 +66,13 @@ impl Links {
         link.filter(|link| link.is_open())
     }
 
-    /// Returns an open link to the target for a group. The client has been looking for one since
-    /// `begun`. The error says why the group has no reachable target.
+    /// Returns an open link to the target for a group. The error says why there is none.
     pub(crate) async fn reach(
         &self,
         owners: &Owners,
         group: usize,
         origin: Option<u32>,
-        begun: Instant,
+        search: TargetSearch,
     ) -> Result<Rc<ForwardingLink>, String> {
         let name = owners.name(group);
         let Some(cluster) = &self.node.cluster else { return Err(unreachable(name)) };
@@ -87,13 +80,16 @@ impl Links {
             let choice = match group {
                 Owners::OWN_GROUP => TargetChoice::ThisNode,
                 Owners::OWN_PRIMARY => choose_primary(cluster),
-                _ => choose(cluster, name, origin),
+                _ => choose(cluster, name, origin, search),
+            };
+            let state = match choice {
+                TargetChoice::None(state) => state,
+                _ => TargetState::Unusable,
             };
             let link = match choice {
                 TargetChoice::ThisNode => Some(self.own()),
                 TargetChoice::Target(target) => Some(self.to(target)),
-                TargetChoice::Wait => None,
-                TargetChoice::Down => return Err(cluster.directory.read(|all| refusal(all, name))),
+                TargetChoice::None(_) => None,
             };
             if let Some(link) = link {
                 let _ = timeout(TARGET_TIMEOUT, link.settled()).await;
@@ -101,17 +97,30 @@ impl Links {
                     return Ok(link);
                 }
             }
-            if begun.elapsed() > self.patience() {
-                return Err(unreachable(name));
+            match search.attempt_failed(state, self.now_ms()) {
+                SearchStep::TryAgain { pause_ms } => sleep(Duration::from_millis(pause_ms)).await,
+                SearchStep::GroupDown => {
+                    return Err(cluster.directory.read(|all| refusal(all, name)));
+                }
+                SearchStep::TimedOut => return Err(unreachable(name)),
             }
-            sleep(RETRY_PAUSE).await;
         }
+    }
+
+    pub(crate) fn begin_search(&self) -> TargetSearch {
+        TargetSearch::begin(self.now_ms(), self.patience_ms())
+    }
+
+    /// The time on the directory's monotonic clock.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.node.cluster.as_ref().map_or(0, |cluster| cluster.now().mono_ms)
     }
 
     /// How long a request looks for a target. The notice of a primary that shuts down may arrive
     /// only after all writes that it hands over.
-    pub(crate) fn patience(&self) -> Duration {
-        TARGET_TIMEOUT + PeerThread::time_to_hand_over(&self.node.config())
+    pub(crate) fn patience_ms(&self) -> u64 {
+        let patience = TARGET_TIMEOUT + PeerThread::time_to_hand_over(&self.node.config());
+        u64::try_from(patience.as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Returns the id of each member that `is_meant` selects, with an open link if there can be
@@ -251,17 +260,28 @@ async fn run_in_thread(link: &ForwardingLink, target: &LinkTarget) -> io::Error 
     }
 }
 
-fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> TargetChoice {
-    let now_ms = cluster.now().mono_ms;
-    let is_recovering = |member: &Listing| matches!(member.presence, Presence::Offline { since_ms } if now_ms < since_ms + RECOVERY_MS);
+fn choose(
+    cluster: &Cluster,
+    group: &str,
+    origin: Option<u32>,
+    search: TargetSearch,
+) -> TargetChoice {
+    let is_down =
+        |state| search.attempt_failed(state, cluster.now().mono_ms) == SearchStep::GroupDown;
+    let offline_since = |member: &Listing| match member.presence {
+        Presence::Offline { since_ms } => Some(since_ms),
+        Presence::Online { .. } | Presence::Down => None,
+    };
     let read = |listings: &Listings| match listings.target(group, origin) {
         Some(target) => TargetChoice::Target(target.clone()),
-        None if listings.of_group(group).any(is_recovering) => TargetChoice::Wait,
-        None => TargetChoice::Down,
+        None => match listings.of_group(group).filter_map(offline_since).max() {
+            Some(since_ms) => TargetChoice::None(TargetState::Offline { since_ms }),
+            None => TargetChoice::None(TargetState::Down),
+        },
     };
     match cluster.directory.read(read) {
         // The directory may lag some milliseconds behind what INFO has already reported.
-        TargetChoice::Down => cluster.update_directory(),
+        TargetChoice::None(state) if is_down(state) => cluster.update_directory(),
         choice => return choice,
     }
     cluster.directory.read(read)
@@ -272,7 +292,7 @@ fn choose(cluster: &Cluster, group: &str, origin: Option<u32>) -> TargetChoice {
 fn choose_primary(cluster: &Cluster) -> TargetChoice {
     let Some(node) = cluster.primary.followed() else { return TargetChoice::ThisNode };
     let listing = cluster.directory.read(|listings| listings.online(node).cloned());
-    listing.map_or(TargetChoice::Wait, TargetChoice::Target)
+    listing.map_or(TargetChoice::None(TargetState::Unusable), TargetChoice::Target)
 }
 
 /// Returns the reason why a group has no target.

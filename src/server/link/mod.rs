@@ -22,5 +22,5 @@ mod target;
 
 pub(crate) use frame::{ChannelTracking, RoundContext};
 pub(crate) use links::{Links, TARGET_TIMEOUT};
-pub(crate) use origin::{Channel, ChannelEnd, ChannelEvent, ForwardingLink};
+pub(crate) use origin::{Channel, ChannelEvent, ForwardingLink};
 pub(crate) use target::{Executor, ServedChannel};

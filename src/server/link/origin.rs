@@ -8,6 +8,7 @@ use hashbrown::HashMap;
 use headcount_acl::User;
 use headcount_command::request::permission::catalog;
 use headcount_node::Account;
+use headcount_replication::forwarding::ChannelEnd;
 use headcount_resp::ReplyScanner;
 use headcount_script::Script;
 use std::cell::{Cell, RefCell};
@@ -75,15 +76,6 @@ pub(crate) enum ChannelEvent {
     /// The round's last request, in RESP, with which the client has to block on another node.
     Resume(Vec<u8>),
     Ended(ChannelEnd),
-}
-
-/// How a channel has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ChannelEnd {
-    /// Unanswered requests were not executed.
-    Closed,
-    /// Unanswered requests may have been executed.
-    Broken,
 }
 
 impl ForwardingLink {

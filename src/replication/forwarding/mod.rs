@@ -1,0 +1,12 @@
+//! The decisions of a node that forwards requests (docs/design/forwarding.md). Connections and
+//! links carry them out, and the engine has no part in them.
+
+mod retries;
+
+pub use retries::{
+    ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, TargetSearch, TargetState, Unanswered,
+    Waiting, pause_before_hop_ms,
+};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,49 @@
+//! The decisions of forwarding, against the tables of docs/design/forwarding.md.
+
+use super::*;
+
+#[test]
+fn only_what_cannot_be_done_twice_is_sent_again() {
+    use RetryStep::{LoseWatch, Resume, Unblock, Unknown};
+    let resend = RetryStep::Resend { pause_ms: 10, search: TargetSearch::begin(0, 3000) };
+    let blocked = |resumes, is_cancelled| Unanswered::Blocked(Waiting { resumes, is_cancelled });
+    for (unanswered, expected) in [
+        (Unanswered::Reads, [resend, resend]),
+        (Unanswered::Writes, [resend, Unknown]),
+        (Unanswered::WatchedExec, [LoseWatch, Unknown]),
+        (blocked(false, false), [resend, Unknown]),
+        (blocked(true, false), [resend, Resume]),
+        (blocked(false, true), [Unblock, Unblock]),
+        (blocked(true, true), [Unblock, Unblock]),
+    ] {
+        let step = |end| Retries::default().channel_ended(end, unanswered, 0, 3000);
+        assert_eq!([ChannelEnd::Closed, ChannelEnd::Broken].map(step), expected, "{unanswered:?}");
+    }
+}
+
+#[test]
+fn retries_and_searches_share_the_time_since_the_first_failure() {
+    let mut retries = Retries::default();
+    let mut end = |end, now_ms| retries.channel_ended(end, Unanswered::Writes, now_ms, 3000);
+    end(ChannelEnd::Closed, 500);
+    let RetryStep::Resend { search, .. } = end(ChannelEnd::Closed, 3500) else { panic!("refused") };
+    assert_eq!(search.attempt_failed(TargetState::Unusable, 3501), SearchStep::TimedOut);
+    assert_eq!(end(ChannelEnd::Closed, 3501), RetryStep::Refuse);
+    assert_eq!(end(ChannelEnd::Broken, 3501), RetryStep::Unknown);
+}
+
+#[test]
+fn a_group_has_a_second_to_recover() {
+    let (search, offline) = (TargetSearch::begin(0, 3000), TargetState::Offline { since_ms: 0 });
+    assert_eq!(search.attempt_failed(offline, 999), SearchStep::TryAgain { pause_ms: 20 });
+    assert_eq!(search.attempt_failed(offline, 1000), SearchStep::GroupDown);
+    assert_eq!(search.attempt_failed(TargetState::Down, 0), SearchStep::GroupDown);
+}
+
+#[test]
+fn a_request_that_goes_in_a_circle_slows_down_and_ends() {
+    let pauses =
+        |it| Vec::from_iter((0..=u8::MAX).filter_map(|hops| pause_before_hop_ms(hops, it)));
+    assert_eq!(pauses(true), [0, 0, 0, 10, 40, 160, 640, 2560]);
+    assert_eq!(pauses(false), [0; 8]);
+}
