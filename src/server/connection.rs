@@ -12,6 +12,7 @@ mod forwarding;
 mod linearizable;
 mod majority;
 mod messages;
+mod pops;
 mod sending;
 mod view;
 mod waiting;
@@ -143,6 +144,7 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
 /// Removes the client's waiter and watched keys however the connection ends, also by a panic.
 impl Drop for Connection<'_> {
     fn drop(&mut self) {
+        self.stop_waiting();
         self.session.release(&self.shared.node.keyspace);
     }
 }
@@ -365,7 +367,11 @@ impl Connection<'_> {
                 if batch.must_wait(planned, session, args) {
                     return None;
                 }
+                let start = bytes.len();
                 batch.execute(planned, session, args, bytes);
+                if let Some(channel) = self.stream.channel() {
+                    channel.keep_pop(session.db, args, bytes.get(start..).unwrap_or_default());
+                }
                 if matches!(session.after, After::Repeat) {
                     session.after = After::Nothing;
                     return Some(Stop::Full);

@@ -3,7 +3,7 @@
 
 use super::connection;
 use super::io_buffers::IoBuffers;
-use super::link::{Executor, Links, ServedChannel};
+use super::link::{Executor, Links, ServedChannel, settle_pops};
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
@@ -194,7 +194,7 @@ impl Worker {
             // The starting thread waits for this message.
             let _ = started.send(result);
             if let Some(runtime) = runtime {
-                runtime.block_on(serve(node, scripts, receiver));
+                runtime.block_on(serve(number, node, scripts, receiver));
             }
         };
         let builder = std::thread::Builder::new().name(format!("serve-{number}"));
@@ -206,11 +206,16 @@ impl Worker {
 
 /// Serves connections until the acceptor is dropped, then waits for them to finish.
 async fn serve(
+    number: usize,
     node: Arc<Node>,
     scripts: ScriptRunner,
     mut inbox: mpsc::Receiver<(AcceptedClient, LoadGuard)>,
 ) {
     let shared = WorkerState::new(Arc::clone(&node), scripts);
+    if number == 0 {
+        let shared = shared.clone();
+        tokio::task::spawn_local(async move { settle_pops(&shared.node, &shared.links).await });
+    }
     let mut connections = JoinSet::new();
     let mut returning = pin!(unused_memory::keep_returning(&node.keyspace));
     loop {

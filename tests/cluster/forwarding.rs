@@ -9,6 +9,7 @@ mod failover;
 mod faults;
 mod moves;
 mod permissions;
+mod pops;
 mod primary;
 mod upgrade;
 mod waiting;

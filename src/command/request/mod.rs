@@ -12,4 +12,5 @@ mod reservations;
 pub(crate) mod resolved;
 pub mod round;
 pub(crate) mod script_request;
+pub mod undo;
 pub mod users;

@@ -10,6 +10,7 @@ pub(crate) mod log_limit;
 mod memory;
 pub(crate) mod monitors;
 pub(crate) mod pause;
+pub(crate) mod pops;
 pub(crate) mod tokens;
 mod wake;
 

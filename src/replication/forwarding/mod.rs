@@ -1,8 +1,10 @@
 //! The decisions of a node that forwards requests (docs/design/forwarding.md). Connections and
 //! links carry them out, and the engine has no part in them.
 
+mod pops;
 mod retries;
 
+pub use pops::{PopLedger, Undo, Verdict};
 pub use retries::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, TargetSearch, TargetState, Unanswered,
     Waiting, pause_before_hop_ms,

@@ -47,3 +47,62 @@ fn a_request_that_goes_in_a_circle_slows_down_and_ends() {
     assert_eq!(pauses(true), [0, 0, 0, 10, 40, 160, 640, 2560]);
     assert_eq!(pauses(false), [0; 8]);
 }
+
+fn undo(bytes: usize) -> Undo {
+    Undo { db: 0, request: vec![0; bytes] }
+}
+
+fn missed(ticket: u64) -> Verdict {
+    Verdict { ticket, is_missed: true, hops: 0 }
+}
+
+#[test]
+fn a_missed_pop_is_undone_once_whenever_its_verdicts_arrive() {
+    for position in 0..3 {
+        let (mut ledger, mut undone) = (PopLedger::default(), Vec::new());
+        for step in 0..3 {
+            match step == position {
+                true => ledger.keep(7, undo(1), 0),
+                false => ledger.receive(missed(7), "main", 0),
+            }
+            undone.extend(ledger.missed().into_iter().inspect(|ticket| ledger.release(*ticket)));
+        }
+        assert_eq!(undone, [7], "the pop at step {position}");
+    }
+}
+
+#[test]
+fn neither_delivered_pops_nor_those_of_a_former_primary_are_undone() {
+    let mut ledger = PopLedger::default();
+    ledger.keep(1, undo(1), 0);
+    ledger.receive(Verdict { is_missed: false, ..missed(1) }, "main", 0);
+    assert!(ledger.is_empty());
+    ledger.keep(2, undo(1), 0);
+    ledger.lose_role();
+    ledger.receive(missed(2), "main", 0);
+    assert!(ledger.missed().is_empty());
+}
+
+#[test]
+fn pops_are_bounded_in_size_and_age() {
+    let mut ledger = PopLedger::default();
+    for (ticket, megabytes) in [(1, 30), (3, 30), (2, 30), (4, 65)] {
+        ledger.keep(ticket, undo(megabytes << 20), 0);
+        ledger.receive(missed(ticket), "main", 0);
+    }
+    assert_eq!(ledger.missed(), [2, 3]);
+    ledger.expire(600_000);
+    assert!(ledger.is_empty());
+}
+
+#[test]
+fn a_verdict_that_goes_in_a_circle_ends() {
+    let mut ledger = PopLedger::default();
+    ledger.queue("main", missed(1), 0);
+    for _ in 0..=HOPS_MAX {
+        let sent = ledger.verdicts("main");
+        ledger.receive(sent[0], "main", 0);
+        ledger.confirm("main", &sent);
+    }
+    assert!(ledger.verdicts("main").is_empty());
+}

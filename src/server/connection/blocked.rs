@@ -1,5 +1,6 @@
 //! Waits for keys of this node, as BLPOP does, and forwards the request if they migrate.
 
+use super::pops::origin_lost;
 use super::waiting::elapsed;
 use super::{Connection, End};
 use headcount_command::{After, Args, ReplyMode, blocking};
@@ -39,11 +40,12 @@ impl Connection<'_> {
             () = ready(()), if self.session.forwarding.is_own_part() => Ok(true),
             () = poll_fn(|context| waiter.poll_served(context)) => Ok(true),
             () = moved(node, &client, &waiter) => Ok(true),
+            () = origin_lost(node, self.session.forwarding.origin) => Ok(true),
             () = elapsed(timeout_ms) => Ok(false),
             never = look_for_claims(&waiter) => match never {},
             ended = self.listen() => ended.map(|()| false),
         };
-        let served = self.session.stop_waiting(&node.keyspace);
+        let served = self.stop_waiting();
         let unblocked = client.end_waiting();
         let request = || resumed(&waiter, timeout_ms, begun.elapsed());
         let is_stopping = served.is_none() && node.shutdown.requested().is_some();

@@ -1,6 +1,7 @@
 //! The exchange with one group in a round: finds the target, sends the part, and takes its replies.
 //! [`Retries`] decides what becomes of those that do not arrive.
 
+use super::pops::PopTicket;
 use super::{Connection, End};
 use crate::link::{Channel, ForwardingLink, RoundContext, TARGET_TIMEOUT};
 use headcount_command::request::merge::NOTHING_DONE;
@@ -45,6 +46,8 @@ pub(super) struct Exchange {
     pub(crate) next: usize,
     pub(crate) state: Result<Rc<Channel>, ExchangeFailure>,
     pub(crate) retries: Retries,
+    /// The ticket of the last piece, if that is a blocking pop for a primary.
+    pub(crate) ticket: Option<PopTicket>,
 }
 
 /// Why the remaining pieces of a part have no replies.
@@ -93,7 +96,7 @@ impl Connection<'_> {
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
         };
-        Ok(Exchange { part, next: 0, state, retries: Retries::default() })
+        Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
     }
 
     /// Waits for a target that can execute a part.
@@ -225,6 +228,7 @@ impl Connection<'_> {
         sent.iter().for_each(|script| channel.send_script(script));
         let context = self.context(has_watch || self.is_watched_on(channel));
         let context = RoundContext { is_mixed: part.is_mixed, ..context };
+        exchange.ticket.iter().for_each(|ticket| channel.send_ticket(ticket.id));
         channel.send_round(&context, needed, part.bytes_from(*next));
         if pieces.iter().any(|piece| piece.writes) {
             self.session.forwarding.has_written = true;

@@ -9,6 +9,7 @@ use super::{Connection, End, WRITE_BYTES};
 use crate::link::ChannelEvent;
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
 use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
+use headcount_command::request::undo::is_blocking_pop;
 use headcount_command::table::{Needs, Route};
 use headcount_command::{ABORTED_BECAUSE, After, Batch};
 use headcount_node::Unblock;
@@ -116,7 +117,11 @@ impl Connection<'_> {
     ) -> Vec<Option<ExchangeFailure>> {
         let is_any_down = flight.exchanges.iter().any(|exchange| exchange.state.is_err());
         let withdrawn = if is_any_down { flight.withdraw(requests) } else { Vec::new() };
-        for exchange in &flight.exchanges {
+        for exchange in &mut flight.exchanges {
+            if exchange.part.resumes && requests.last().is_some_and(|it| is_blocking_pop(it.entry))
+            {
+                self.issue_ticket(&flight.owners, exchange);
+            }
             match (&flight.last, &exchange.state) {
                 (Last::Transaction { watched_on: Some(id), .. }, Ok(channel)) => {
                     if channel.id == *id {
@@ -176,7 +181,7 @@ impl Connection<'_> {
                         PieceReplies { unblocked: progress.unblocked, ..PieceReplies::default() };
                     let is_cancelled = progress.unblocked.is_some();
                     let waiting =
-                        may_wait.then(|| Waiting { resumes: exchange.part.resumes, is_cancelled });
+                        may_wait.then(|| Waiting { resumes: self.resumes(exchange), is_cancelled });
                     let unanswered = waiting.map_or(flight.unanswered(part), Unanswered::Blocked);
                     let failing_over = self.fail_over(flight, part, request, end, unanswered);
                     if Box::pin(failing_over).await?.is_break() {
@@ -186,6 +191,9 @@ impl Connection<'_> {
             }
         }
         flight.exchanges[part].next += 1;
+        if let Some(ticket) = flight.exchanges[part].ticket.take_if(|_| may_wait) {
+            ticket.settle(&flight.out[start..], progress.unblocked.is_some());
+        }
         progress.unblocked.map_or(Ok(()), |how| self.unblock(how, &mut flight.out, start))
     }
 

@@ -11,6 +11,10 @@ use std::io;
 /// Bytes of replies that the target may send for a round before it needs credit.
 pub(crate) const WINDOW_BYTES: usize = 256 << 10;
 
+/// The bit in the first byte of a target's [`kind::READY`] by which it accepts [`kind::TICKET`] and
+/// [`kind::VERDICTS`].
+pub(crate) const KEEPS_POPS: u8 = 1;
+
 const HEADER_BYTES: usize = 17;
 
 pub(crate) mod kind {
@@ -31,6 +35,11 @@ pub(crate) mod kind {
     /// From the origin: the client's [`ChannelTracking`](super::ChannelTracking) from now on. Only
     /// a target that has taken part in `single-server-view` is sent this.
     pub(crate) const TRACKING: u8 = 12;
+    /// From the origin: the ticket of the blocking pop that ends the next round.
+    pub(crate) const TICKET: u8 = 13;
+    /// From the origin: verdicts on tickets, with a serial number in the place of the channel. The
+    /// target echoes the frame without its payload.
+    pub(crate) const VERDICTS: u8 = 14;
     /// The first frame of the origin, which the target echoes once a serving thread has taken the
     /// link over. The target must not begin, or the origin might read that with the handshake.
     pub(crate) const READY: u8 = 15;
@@ -134,6 +143,14 @@ pub(crate) fn append(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_replication::forwarding::Verdict;
+
+    #[test]
+    fn verdicts_have_the_documented_format() {
+        let (verdict, mut bytes) = (Verdict { ticket: 7, is_missed: true, hops: 2 }, Vec::new());
+        append(&mut bytes, kind::VERDICTS, 1, &vec![verdict], &[]);
+        assert_eq!((bytes[0], &bytes[HEADER_BYTES..]), (14, &[1, 7, 1, 2][..]));
+    }
 
     /// Nodes of different releases have to agree on these bytes.
     #[test]

@@ -162,7 +162,7 @@ impl Links {
         tracing::debug!("The link from node {origin:08x} has ended: {reason}");
     }
 
-    fn own(&self) -> Rc<ForwardingLink> {
+    pub(super) fn own(&self) -> Rc<ForwardingLink> {
         self.known(None, None).unwrap_or_else(|| self.connect_own())
     }
 

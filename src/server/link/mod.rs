@@ -11,6 +11,7 @@
 //! | `frame`, `pipe` | the frames, and the transfer of their bytes |
 //! | `links` | a thread's links: chooses the target for a group, and connects to it |
 //! | `origin`, `target` | the two ends of a link and of its channels |
+//! | `pops` | returns popped elements whose replies have not arrived |
 //! | `compat` | acts as a target that accepts no links |
 
 mod compat;
@@ -18,9 +19,11 @@ mod frame;
 mod links;
 mod origin;
 mod pipe;
+mod pops;
 mod target;
 
 pub(crate) use frame::{ChannelTracking, RoundContext};
 pub(crate) use links::{Links, TARGET_TIMEOUT};
 pub(crate) use origin::{Channel, ChannelEvent, ForwardingLink};
+pub(crate) use pops::settle_pops;
 pub(crate) use target::{Executor, ServedChannel};

@@ -1,14 +1,14 @@
 //! The end of a link at which clients send their requests.
 
 use super::frame::{
-    ChannelTracking, Digests, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+    ChannelTracking, Digests, KEEPS_POPS, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::User;
 use headcount_command::request::permission::catalog;
 use headcount_node::Account;
-use headcount_replication::forwarding::ChannelEnd;
+use headcount_replication::forwarding::{ChannelEnd, Verdict};
 use headcount_resp::ReplyScanner;
 use headcount_script::Script;
 use std::cell::{Cell, RefCell};
@@ -28,6 +28,7 @@ thread_local! {
 }
 
 /// A link to one target.
+#[derive(Default)]
 pub(crate) struct ForwardingLink {
     /// The target's node id; `None` if it is this node.
     pub(crate) target: Option<u32>,
@@ -36,7 +37,12 @@ pub(crate) struct ForwardingLink {
     /// Whether the target has said that it serves the link. A node that is stopping may complete
     /// the handshake and then close it, which would leave the effect of a round in doubt.
     is_connected: Cell<bool>,
-    /// Notified (all waiters) when the link is connected or closed.
+    /// Whether the target has announced [`KEEPS_POPS`].
+    keeps_pops: Cell<bool>,
+    /// The numbers of the last frames with verdicts that were sent, and that were echoed.
+    verdicts_sent: Cell<u64>,
+    verdicts_echoed: Cell<u64>,
+    /// Notified (all waiters) when the link is connected or closed, or verdicts are echoed.
     changed: Notify,
 }
 
@@ -80,8 +86,7 @@ pub(crate) enum ChannelEvent {
 
 impl ForwardingLink {
     pub(super) fn new(target: Option<u32>) -> Rc<ForwardingLink> {
-        let (pipe, channels, is_connected) = Default::default();
-        Rc::new(ForwardingLink { target, pipe, channels, is_connected, changed: Notify::new() })
+        Rc::new(ForwardingLink { target, ..ForwardingLink::default() })
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -99,6 +104,20 @@ impl ForwardingLink {
         }
     }
 
+    /// Sends verdicts, and returns whether the target has them or has no use for them.
+    pub(super) async fn send_verdicts(&self, verdicts: &[Verdict]) -> bool {
+        if !self.keeps_pops.get() {
+            return true;
+        }
+        let number = self.verdicts_sent.get() + 1;
+        self.verdicts_sent.set(number);
+        self.pipe.send(kind::VERDICTS, number, &verdicts, &[]);
+        while self.verdicts_echoed.get() < number && !self.is_closed() {
+            self.changed.notified().await;
+        }
+        self.verdicts_echoed.get() >= number
+    }
+
     /// Transfers the link's frames. Returns why it has ended.
     pub(super) async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
         self.pipe.send(kind::READY, 0, &(), &[]);
@@ -107,7 +126,13 @@ impl ForwardingLink {
 
     fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         if frame.kind == kind::READY {
+            self.keeps_pops.set(frame.payload.first().is_some_and(|bits| bits & KEEPS_POPS != 0));
             self.is_connected.set(true);
+            self.changed.notify_waiters();
+            return Ok(());
+        }
+        if frame.kind == kind::VERDICTS {
+            self.verdicts_echoed.set(frame.channel);
             self.changed.notify_waiters();
             return Ok(());
         }
@@ -198,6 +223,13 @@ impl Channel {
     pub(crate) fn send_tracking(&self, tracking: ChannelTracking) {
         if self.tracking.replace(tracking) != tracking {
             self.link.pipe.send(kind::TRACKING, self.id, &tracking, &[]);
+        }
+    }
+
+    /// Sends the ticket of the next round's blocking pop, if the target accepts tickets.
+    pub(crate) fn send_ticket(&self, ticket: u64) {
+        if self.link.keeps_pops.get() {
+            self.link.pipe.send(kind::TICKET, self.id, &ticket, &[]);
         }
     }
 

@@ -1,12 +1,17 @@
 //! The end of a link at which requests are executed. Each channel is served like the connection of
 //! a client, by a task of its own.
 
-use super::frame::{ChannelTracking, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind};
+use super::frame::{
+    ChannelTracking, KEEPS_POPS, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+};
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, User};
+use headcount_command::Args;
 use headcount_command::request::permission::catalog;
+use headcount_command::request::undo::undo_pop;
 use headcount_node::{Account, ClientHandle, Node};
+use headcount_replication::forwarding::{Undo, Verdict};
 use headcount_script::{Digest, Script};
 use std::cell::{Cell, RefCell};
 use std::future::{pending, poll_fn};
@@ -47,6 +52,9 @@ struct ChannelState {
     account: Cell<Option<Arc<Account>>>,
     /// Whether the keys that the client reads are remembered for CLIENT TRACKING.
     remembers: Cell<bool>,
+    /// The tickets of the blocking pops that end the current round and the next one.
+    ticket: Cell<Option<u64>>,
+    next_ticket: Cell<Option<u64>>,
     /// Bytes of replies that may still be sent.
     credit: Cell<usize>,
     is_cancelled: Cell<bool>,
@@ -96,8 +104,11 @@ impl LinkTarget {
 
     fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         if frame.kind == kind::READY {
-            self.pipe.send(kind::READY, 0, &(), &[]);
+            self.pipe.send(kind::READY, 0, &KEEPS_POPS, &[]);
             return Ok(());
+        }
+        if frame.kind == kind::VERDICTS {
+            return self.receive_verdicts(frame);
         }
         if frame.kind == kind::OPEN {
             self.open(frame.channel);
@@ -124,6 +135,7 @@ impl LinkTarget {
                 state.client.track_for(self.node.view.local_id(client));
                 state.remembers.set(remembers);
             }
+            kind::TICKET => state.next_ticket.set(Some(frame.decode()?.0)),
             kind::CREDIT => state.credit.set(state.credit.get().saturating_add(frame.decode()?.0)),
             kind::CANCEL => {
                 state.is_cancelled.set(true);
@@ -136,6 +148,19 @@ impl LinkTarget {
             _ => return Err(frame.invalid()),
         }
         state.waker.take().into_iter().for_each(Waker::wake);
+        Ok(())
+    }
+
+    fn receive_verdicts(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
+        let cluster = self.node.cluster.as_ref().ok_or_else(|| frame.invalid())?;
+        let (config, now_ms) = (self.node.config(), cluster.now().mono_ms);
+        let (verdicts, _) = frame.decode::<Vec<Verdict>>()?;
+        self.node.pops.with(|ledger| {
+            for verdict in verdicts {
+                ledger.receive(verdict, &config.cluster_member.group, now_ms);
+            }
+        });
+        self.pipe.send(kind::VERDICTS, frame.channel, &(), &[]);
         Ok(())
     }
 
@@ -153,6 +178,8 @@ impl LinkTarget {
             context,
             account,
             remembers: Cell::default(),
+            ticket: Cell::default(),
+            next_ticket: Cell::default(),
             credit,
             is_cancelled,
             waker,
@@ -170,6 +197,7 @@ impl LinkTarget {
     fn begin_round(&self, frame: &LinkFrame<'_>, state: &ChannelState) -> io::Result<()> {
         let ((context, digests), requests) = frame.decode::<(RoundContext, &[u8])>()?;
         let (digests, _): (&[Digest], _) = digests.as_chunks();
+        state.ticket.set(state.next_ticket.take());
         if digests.iter().any(|digest| self.node.scripts.find(digest).is_none()) {
             self.pipe.send(kind::NEEDS_SCRIPTS, frame.channel, &(), &[]);
         } else if self.origin.is_some() && self.node.is_loading() {
@@ -211,6 +239,21 @@ impl ServedChannel {
     /// Whether the keys that the round reads are remembered for CLIENT TRACKING.
     pub(crate) fn remembers(&self) -> bool {
         self.state.remembers.get()
+    }
+
+    /// The ticket of the blocking pop that ends the round, if it has one.
+    pub(crate) fn ticket(&self) -> Option<u64> {
+        self.state.ticket.get()
+    }
+
+    /// Keeps what a request has popped, if it has a ticket, until the verdict on that arrives.
+    pub(crate) fn keep_pop(&self, db: u16, args: Args<'_>, reply: &[u8]) {
+        if let Some((ticket, cluster)) = self.ticket().zip(self.node.cluster.as_ref())
+            && let Some(request) = undo_pop(args, reply)
+        {
+            let now_ms = cluster.now().mono_ms;
+            self.node.pops.with(|ledger| ledger.keep(ticket, Undo { db, request }, now_ms));
+        }
     }
 
     /// Whether the round's last request has to stop waiting.

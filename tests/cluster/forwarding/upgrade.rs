@@ -118,3 +118,17 @@ fn events_wait_for_the_last_upgrade_in_their_group() {
     eventually("ann has joined", || call(client, "XLEN hc:events:{k}") == "(integer) 1");
     assert!(call(client, "TS.RANGE k:views - + AGGREGATION sum 60000").ends_with("2) 7"));
 }
+
+#[needs("release-with-primary")]
+#[test]
+fn blocking_pops_work_whether_the_primary_or_its_follower_is_old() {
+    for old in [0, 1] {
+        let mut cluster =
+            Cluster::planned(&["--primary-prefix", "*", "--single-server-view", "yes"]);
+        (0..2).for_each(|node| upgrade::run(&mut cluster, node, node == old, &[]));
+        super::await_online(&cluster);
+        let worker = &mut cluster.server(1).connect();
+        assert_eq!(last(worker, &["LPUSH l job", "BRPOP l 0"]), "1) \"l\"\n2) \"job\"");
+        assert_eq!(call(worker, "BRPOP l 0.5"), "(nil)", "the link outlasts the verdict");
+    }
+}
