@@ -36,6 +36,7 @@ pub(crate) use clients::pops::ForwardedPops;
 pub(crate) use clients::tokens::TokenCount;
 pub use clients::{ClientHandle, Clients, NewClient, Unblock};
 pub use cluster::Cluster;
+pub use cluster::addresses::{AddressBook, PeerSource};
 pub use cluster::confirmed::Confirmation;
 pub use cluster::consensus::{
     Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations,
@@ -131,6 +132,8 @@ pub struct Node {
     pub scripts: Scripts,
     /// What Sentinel clients have asked for, and have been told.
     pub sentinel: SentinelState,
+    /// Where peers are reached while their host names are out of date.
+    pub peer_addresses: parking_lot::Mutex<AddressBook>,
     pub shutdown: Shutdown,
     /// The number of idempotency tokens that ONCE has stored.
     pub tokens: TokenCount,
@@ -187,6 +190,7 @@ impl Node {
             config_file: None,
             keyspace,
             cluster: None,
+            peer_addresses: parking_lot::Mutex::default(),
             disk: OnceLock::new(),
             consensus: None,
             tls: Tls::default(),

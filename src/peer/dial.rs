@@ -2,7 +2,7 @@
 
 use super::shared::{PeerContext, PeerLink};
 use super::wire::{FramedSocket, LinkError};
-use super::{outgoing, secure};
+use super::{outgoing, secure, sources};
 use headcount_config::{Config, TlsCluster};
 use headcount_net::Stream;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
@@ -61,29 +61,76 @@ pub(crate) async fn dial(shared: Rc<PeerContext>, address: String) {
             shared.cluster.meetings.end(&address, &Ok(()));
             link.log_connected(&format!(" (dialled {address})"));
             let reason = outgoing::send_until_closed(&link, wire).await;
+            shared.node.peer_addresses.lock().note_closed(link.id);
             link.log_disconnected(&reason);
         }
         Err(errors) => give_up(&shared, &address, &errors),
     }
 }
 
-/// Tries all addresses of a name, until the node at one of them admits this node.
+/// One of the IP addresses that are tried for an address that the engine dials.
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    address: &'a str,
+    socket: SocketAddr,
+    /// The node that has to answer, if not any will do.
+    node: Option<u32>,
+}
+
+/// Tries all addresses of a name, and then the source of the peer that announces it (see
+/// [`headcount_node::AddressBook`]), until the node at one of them admits this node.
 async fn reach(
     shared: &Rc<PeerContext>,
     address: &str,
 ) -> Result<(PeerLink, FramedSocket), Vec<LinkError>> {
-    let sockets = resolve(address).await.map_err(|error| vec![error])?;
-    let mut errors = Vec::new();
-    for socket in &sockets {
-        match try_with_tls(shared, address, *socket).await {
+    let (sockets, mut errors) = match resolve(address).await {
+        Ok(sockets) => (sockets, Vec::new()),
+        Err(error) => (Vec::new(), vec![error]),
+    };
+    for &socket in &sockets {
+        match try_with_tls(shared, Attempt { address, socket, node: None }).await {
             Ok(reached) => {
-                meet_others(shared, address, &sockets, *socket);
+                meet_others(shared, address, &sockets, socket);
                 return Ok(reached);
             }
             Err(error) => errors.push(error),
         }
     }
+    // Without a secret, a node of another cluster at the source would admit this one.
+    let has_secret = !shared.node.config().cluster_secret.is_empty();
+    let source = shared.node.peer_addresses.lock().source(address);
+    let Some(source) = source.filter(|_| has_secret && !errors.iter().any(is_from_peer)) else {
+        return Err(errors);
+    };
+    let attempt = Attempt { address, socket: source.socket, node: Some(source.node) };
+    let error = match sockets.iter().position(|socket| *socket == source.socket) {
+        Some(at) if source.is_confirmed => return Err(vec![errors.swap_remove(at)]),
+        Some(_) => return Err(errors),
+        None => match try_with_tls(shared, attempt).await {
+            Ok(reached) => return Ok(reached),
+            Err(error) => error,
+        },
+    };
+    if is_from_other_node(&error) {
+        sources::update(shared, |book| book.discard(address, source.socket));
+    } else if source.is_confirmed || is_from_peer(&error) {
+        // The errors of an outdated name say nothing about the peer.
+        errors = vec![error];
+    } else {
+        errors.push(error);
+    }
     Err(errors)
+}
+
+/// Whether another node of this cluster has answered.
+fn is_from_peer(error: &LinkError) -> bool {
+    error.refusal().is_some() && !is_from_other_node(error)
+}
+
+/// Whether the node that has answered cannot be the peer that was dialled.
+fn is_from_other_node(error: &LinkError) -> bool {
+    matches!(error, LinkError::OtherNode)
+        || matches!(refusal_of(error), Some(PeerRefusal::Myself | PeerRefusal::Secret))
 }
 
 async fn resolve(address: &str) -> Result<Vec<SocketAddr>, LinkError> {
@@ -132,13 +179,12 @@ fn keep_latest(latest: &mut Vec<SocketAddr>, present: &[SocketAddr]) -> Vec<Sock
 /// answer a TLS handshake is reached without TLS.
 async fn try_with_tls(
     shared: &Rc<PeerContext>,
-    address: &str,
-    socket: SocketAddr,
+    attempt: Attempt<'_>,
 ) -> Result<(PeerLink, FramedSocket), LinkError> {
     let mode = shared.node.config().tls.cluster;
-    match try_one(shared, address, socket, mode).await {
+    match try_one(shared, attempt, mode).await {
         Err(LinkError::Tls(_) | LinkError::Silent) if mode == TlsCluster::Optional => {
-            try_one(shared, address, socket, TlsCluster::No).await
+            try_one(shared, attempt, TlsCluster::No).await
         }
         reached => reached,
     }
@@ -147,10 +193,14 @@ async fn try_with_tls(
 /// Connects to one address and runs the handshakes.
 async fn try_one(
     shared: &Rc<PeerContext>,
-    address: &str,
-    socket: SocketAddr,
+    attempt: Attempt<'_>,
     mode: TlsCluster,
 ) -> Result<(PeerLink, FramedSocket), LinkError> {
+    let Attempt { address, socket, .. } = attempt;
+    // A handshake would replace the connection that this node has to the other one.
+    if shared.node.peer_addresses.lock().belongs_to_other(address, socket) {
+        return Err(LinkError::OtherNode);
+    }
     let config = shared.node.config();
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
     let stream = stream.map_err(|_| LinkError::Slow)??;
@@ -169,7 +219,11 @@ async fn try_one(
     let (peer, resume) = answer.map_err(|_| LinkError::Silent)??;
     let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
     let node = peer.node;
-    shared.engine(|engine, now| engine.opened(id, address, peer, resume, now))?;
+    if attempt.node.is_some_and(|expected| expected != node) {
+        return Err(LinkError::OtherNode);
+    }
+    shared.engine(|engine, now| engine.opened(id, address, peer.clone(), resume, now))?;
+    sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
     Ok((PeerLink::new(shared.clone(), (id, node), true, title, &config), wire))
 }
 

@@ -12,10 +12,14 @@ use headcount_replication::handshake::{DialPurpose, Forwarder, HandshakeClient};
 use std::io;
 use std::time::Duration;
 use tokio::io::copy_bidirectional;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 /// Time to reach the other node and to run both handshakes.
 const OPENING: Duration = Duration::from_secs(2);
+/// Time to connect to the source of a peer. A busy node may not have noticed that the peer has left
+/// that address, so time has to remain for its name.
+const SOURCE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Opens a link to the node at this address of a `cluster-port`. Returns `None` if the node accepts
 /// only sessions.
@@ -43,19 +47,30 @@ pub(crate) async fn open(
 
 async fn dial(node: &Node, address: &str, purpose: impl DialPurpose) -> Result<Stream, LinkError> {
     let config = node.config();
-    let mut reached = Err(io::Error::from(io::ErrorKind::AddrNotAvailable));
-    for socket in tokio::net::lookup_host(address).await? {
-        reached = connect(socket, config.bind_source_addr).await;
-        if reached.is_ok() {
-            break;
-        }
-    }
-    let stream = reached?;
+    let stream = connect_to_peer(node, address).await?;
     set_options(&stream, &config)?;
     let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), purpose);
     wire.await_admission(dialler).await?;
     Ok(wire.into_parts().0)
+}
+
+/// Connects to the source of a peer if replication has reached it there, and otherwise to its name.
+async fn connect_to_peer(node: &Node, address: &str) -> io::Result<TcpStream> {
+    let local = node.config().bind_source_addr;
+    let source = node.peer_addresses.lock().connected_source(address);
+    if let Some(socket) = source
+        && let Ok(Ok(stream)) = timeout(SOURCE_TIMEOUT, connect(socket, local)).await
+    {
+        return Ok(stream);
+    }
+    let mut reached = Err(io::Error::from(io::ErrorKind::AddrNotAvailable));
+    for socket in lookup_host(address).await? {
+        if reached.is_err() && !node.peer_addresses.lock().belongs_to_other(address, socket) {
+            reached = connect(socket, local).await;
+        }
+    }
+    reached
 }
 
 /// Has this node's server execute what another node forwards.

@@ -5,7 +5,7 @@ use super::dial::set_options;
 use super::listener::PendingPeer;
 use super::shared::{PeerContext, PeerLink};
 use super::wire::{DialledBy, FramedSocket, LinkError};
-use super::{consensus, forwarding, keepalives, posts, secure};
+use super::{consensus, forwarding, keepalives, posts, secure, sources};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round};
@@ -43,7 +43,7 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
     }
     let admitted = tokio::select! {
         biased;
-        admitted = admit(&shared, stream) => admitted,
+        admitted = admit(&shared, stream, from) => admitted,
         () = permit.lost() => Err(LinkError::Crowded),
         () = sleep(HANDSHAKE) => Err(LinkError::Slow),
     };
@@ -100,7 +100,11 @@ enum Admitted {
 }
 
 /// Runs the handshake, after which the peer may send.
-async fn admit(shared: &Rc<PeerContext>, stream: TcpStream) -> Result<Admitted, LinkError> {
+async fn admit(
+    shared: &Rc<PeerContext>,
+    stream: TcpStream,
+    from: SocketAddr,
+) -> Result<Admitted, LinkError> {
     let config = shared.node.config();
     let mut wire = FramedSocket::new(secure::accept(&shared.node, stream).await?);
     let acceptor = HandshakeServer::new(config.cluster_secret.as_bytes(), rand::random());
@@ -120,6 +124,9 @@ async fn admit(shared: &Rc<PeerContext>, stream: TcpStream) -> Result<Admitted, 
     match answer {
         Ok((greeting, resume)) => {
             let link = PeerLink::new(shared.clone(), (id, peer.node), false, title, &config);
+            if !config.cluster_secret.is_empty() {
+                sources::update(shared, |book| book.note_source(peer, from));
+            }
             wire.send(&proven.welcome(greeting, resume)).await?;
             wire.set_limit(FRAME_BYTES_MAX);
             Ok(Admitted::Peer(link, wire))

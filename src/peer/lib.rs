@@ -27,6 +27,7 @@ mod repeated_errors;
 mod secure;
 mod settings;
 mod shared;
+mod sources;
 mod thread;
 mod ticker;
 mod wire;

@@ -111,6 +111,7 @@ struct PeerTasks {
 
 impl PeerTasks {
     fn new(shared: Rc<PeerContext>, listener: PeerListener) -> PeerTasks {
+        super::sources::load(&shared);
         let ticker = Ticker::new(shared.clone());
         PeerTasks { shared, listener, ticker, tasks: JoinSet::new() }
     }

@@ -35,6 +35,8 @@ pub(crate) enum LinkError {
     Silent,
     #[error("it had not authenticated when too many others connected")]
     Crowded,
+    #[error("another node has this IP address now")]
+    OtherNode,
     #[error("the peer has closed it")]
     ClosedByPeer,
     #[error("{0}")]
@@ -82,11 +84,12 @@ impl LinkError {
     pub(crate) fn needs_change(&self) -> bool {
         !self.is_harmless()
             && !matches!(self, LinkError::Io(_) | LinkError::Slow | LinkError::ClosedByPeer)
+            && !matches!(self, LinkError::OtherNode)
             && !matches!(self.refusal(), Some(PeerRefusal::NotReady))
     }
 
     /// Why one of the two nodes refuses the connection.
-    fn refusal(&self) -> Option<&PeerRefusal> {
+    pub(crate) fn refusal(&self) -> Option<&PeerRefusal> {
         match self {
             LinkError::RefusedPeer(refusal) => Some(refusal),
             LinkError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal),

@@ -52,6 +52,7 @@ mod recovery;
 mod removals;
 mod secret;
 mod sentinel;
+mod stale_names;
 mod status;
 mod stopping;
 mod streams;

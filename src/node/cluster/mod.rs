@@ -1,5 +1,6 @@
 //! Replication state that peer connections, clients and the disk thread share.
 
+pub(crate) mod addresses;
 pub(crate) mod confirmed;
 pub(crate) mod consensus;
 pub(crate) mod cross_slot;
