@@ -123,6 +123,66 @@ fn ordinary_use_of_two_nodes_is_no_conflict() {
     await_counts(&cluster, [1, 0, 0, 0]);
 }
 
+/// Returns a request for a script that runs these commands.
+fn script(commands: &[&str]) -> String {
+    let calls = commands.iter().map(|it| format!("redis.call('{}')", it.replace(' ', "','")));
+    format!("EVAL {} 0", calls.collect::<Vec<_>>().join(";"))
+}
+
+/// Lets the period of the last write pass, within which scripts claim nothing.
+const NEXT_PERIOD: &str = "DEBUG SLEEP 0.11";
+
+fn await_script_conflicts(cluster: &Cluster, expected: u64) {
+    // Once this conflict is counted, the nodes have compared all earlier claims.
+    replicated(cluster, 0, &["RPUSH last a"]);
+    concurrently(cluster, [&["LPOP last"]; 2]);
+    await_counts(cluster, [1, 0, 0, 0]);
+    for node in 0..2 {
+        let count = || cluster.server(node).info("script_conflicts");
+        eventually("the scripts are counted", || count() == Some(expected.to_string()));
+    }
+}
+
+#[test]
+fn scripts_that_read_and_write_back_conflict() {
+    let cluster = Cluster::start(2);
+    replicated(&cluster, 0, &["MSET rate:a 9 rate:b 9", "HSET rate:c left 9 at 1"]);
+    replicated(&cluster, 1, &["HSET rate:d left 9 at 1", "HSET rate:e left 9", NEXT_PERIOD]);
+    let scripts = [
+        script(&["GET rate:a", "SET rate:a 8 EX 3600"]),
+        script(&["MGET rate:b none", "SETEX rate:b 3600 8"]),
+        script(&["HMGET rate:c left at", "HSET rate:c left 8 at 2", "EXPIRE rate:c 3600"]),
+        script(&["HGETALL rate:d", "HMSET rate:d left 8 at 2"]),
+        script(&["HGET rate:e left", "HSET rate:e left 8"]),
+    ];
+    concurrently(&cluster, [&scripts.each_ref().map(String::as_str); 2]);
+    await_script_conflicts(&cluster, 5);
+    await_problem(&cluster, 0, "conflicts", "rate limiter");
+}
+
+#[test]
+fn scripts_that_count_or_take_turns_do_not_conflict() {
+    let cluster = Cluster::start(2);
+    replicated(&cluster, 0, &["MSET n 1 float 1 same a blind a plain a", "HSET h n 1 at 1"]);
+    replicated(&cluster, 0, &["HSET own a 1 b 1", "HSET other max 9 at 1"]);
+    for turn in 0..6 {
+        let update = script(&["GET turn", &format!("SET turn {turn}")]);
+        replicated(&cluster, turn % 2, &[&update, "DEBUG SLEEP 0.04"]);
+    }
+    let both = [
+        &script(&["GET n", "INCR n", "EXPIRE n 3600", "GET float", "INCRBYFLOAT float 0.5"]),
+        &script(&["HGETALL h", "HSET h at 2", "HINCRBY h n 1"]),
+        &script(&["GET new", "SET new 0", "INCR new", "GET same", "SET same a EX 3600"]),
+        &script(&["SET blind b", "GET blind", "HGET other max", "HSET other at 2"]),
+        "GET plain",
+        &script(&["SET plain b"]),
+    ];
+    let own = ["HSET own a 2", "HSET own b 2"].map(|write| script(&["HGETALL own", write]));
+    let [first, second] = own.each_ref().map(|own| [&both[..], &[own]].concat());
+    concurrently(&cluster, [&first, &second]);
+    await_script_conflicts(&cluster, 0);
+}
+
 #[test]
 fn a_conflict_under_a_primary_prefix_points_to_a_partition() {
     let cluster = Cluster::with(2, &["--primary-prefix", "q:", "--cluster-node-timeout", "1000"]);

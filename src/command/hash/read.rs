@@ -5,6 +5,9 @@ use crate::{Call, CommandError};
 
 pub(super) fn hget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
+    if call.session.execution.in_script {
+        call.keys.note_fields_read(call.key(1), call.args.from(2).iter());
+    }
     match hash.as_ref().and_then(|hash| hash.get(&call.args[2])) {
         Some(value) => call.reply.bulk(&value),
         None => call.reply.null(),
@@ -15,6 +18,9 @@ pub(super) fn hget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn hmget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
     let names = call.args.from(2);
+    if call.session.execution.in_script {
+        call.keys.note_fields_read(call.key(1), names.iter());
+    }
     call.reply.array(names.len());
     for name in names.iter() {
         match hash.as_ref().and_then(|hash| hash.get(name)) {
@@ -30,6 +36,9 @@ pub(super) fn hgetall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.reply.map(0);
         return Ok(());
     };
+    if call.session.execution.in_script {
+        call.keys.note_fields_read(call.key(1), hash.iter());
+    }
     call.reply.map(hash.len());
     for (name, value) in hash.fields() {
         call.reply.bulk(name);

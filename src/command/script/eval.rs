@@ -22,7 +22,10 @@ pub(crate) fn run(
     let script = find(call)?;
     let words: SmallVec<[&[u8]; 16]> = call.args.from(3).iter().collect();
     let (keys, arguments) = words.split_at(keys);
-    run_script(call, Code::Script(&script), script.flags, keys, arguments, is_read_only)
+    let result =
+        run_script(call, Code::Script(&script), script.flags, keys, arguments, is_read_only);
+    call.keys.claim_overwrites();
+    result
 }
 
 /// Returns the number of keys, after checking that the request has as many arguments.

@@ -18,5 +18,7 @@ pub(crate) fn run(call: &mut Call<'_, '_>, is_read_only: bool) -> Result<(), Com
     let words: SmallVec<[&[u8]; 16]> = call.args.from(3).iter().collect();
     let (keys, arguments) = words.split_at(keys);
     let code = Code::Function(&loaded.library, &function.name);
-    run_script(call, code, function.flags.rules(), keys, arguments, is_read_only)
+    let result = run_script(call, code, function.flags.rules(), keys, arguments, is_read_only);
+    call.keys.claim_overwrites();
+    result
 }

@@ -19,6 +19,9 @@ pub(super) fn mget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             Ok(None) | Err(AccessError::WrongType) => call.reply.null(),
             Err(error) => return Err(error.into()),
         }
+        if call.session.execution.in_script {
+            call.keys.note_string_read(call.key(index));
+        }
     }
     Ok(())
 }

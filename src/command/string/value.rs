@@ -18,6 +18,9 @@ pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool,
 
 pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     reply_string(call, call.key(1))?;
+    if call.session.execution.in_script {
+        call.keys.note_string_read(call.key(1));
+    }
     Ok(())
 }
 

@@ -76,6 +76,10 @@ fn effect(conflicts: &[&Conflict]) -> String {
         }
         ClaimKind::StreamId => "Two nodes have added stream entries with one id, and one is lost.",
         ClaimKind::Delivery => "Two nodes have delivered one stream entry to a consumer group.",
+        ClaimKind::Overwrite => {
+            "Scripts on two nodes have read and overwritten one value, so an update is lost, and a \
+             rate limiter may let too much pass."
+        }
     });
     sentences.collect::<Vec<_>>().join(" ")
 }

@@ -44,7 +44,7 @@ impl<'k> Keys<'k> {
 }
 
 /// The tag with which the string of an entry was written.
-fn string_tag(entry: &Entry, me: Replica) -> Option<Tag> {
+pub(super) fn string_tag(entry: &Entry, me: Replica) -> Option<Tag> {
     match entry.plain(me) {
         Some(plain) => Some(Tag::new(plain.created, plain.replica)),
         None => Some(entry.to_key(me).newest()?.counter().base().get()?.0),

@@ -30,6 +30,7 @@ mod list_view;
 mod member_deadlines;
 mod members;
 pub mod once_tokens;
+mod overwrites;
 mod recorded;
 mod registers;
 mod reload;

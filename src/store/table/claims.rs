@@ -9,10 +9,12 @@
 //! SET NX and XADD with an explicit id create something, so the two nodes have no write in common.
 //! Their keys are *contestable*: if a merge brings a concurrent write, the node claims that too.
 //!
+//! A script claims the values that it reads and overwrites: see `access::overwrites`.
+//!
 //! Only the latest claims are kept, so under load the conflicts are a sample.
 
 use crate::key::KeyRef;
-use headcount_base::{Stamp, Tag};
+use headcount_base::{Name, Stamp, Tag};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
@@ -22,6 +24,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Number of rings over which keys are spread, so that a busy key displaces few others' claims.
 const RINGS: usize = 16;
+/// Number of further rings for the claims of scripts, so that a limiter displaces no job or lock.
+const OVERWRITE_RINGS: usize = 4;
 /// Number of claims in a ring.
 pub(crate) const RING_CLAIMS: usize = 256;
 /// Number of claims after which commands record none until the next second of the wall clock. So
@@ -47,6 +51,8 @@ pub enum ClaimKind {
     StreamId = 2,
     /// The first delivery of a stream entry in a consumer group.
     Delivery = 3,
+    /// A value that a script has read and overwritten.
+    Overwrite = 4,
 }
 
 /// Something that this node has given to a client.
@@ -87,19 +93,59 @@ pub(crate) enum Created {
     StreamEntries,
 }
 
+/// A string or a field that the running script has read.
+pub(crate) struct ScriptRead {
+    pub(crate) db: u16,
+    pub(crate) name: Name,
+    pub(crate) field: Option<Name>,
+    /// `None` if the value was missing, or too long to be followed.
+    pub(crate) version: Option<ValueVersion>,
+}
+
+/// Tells whether a value has changed, and whether by a write or by increments.
+#[derive(Clone, Copy)]
+pub(crate) struct ValueVersion {
+    pub(crate) hash: u64,
+    /// The tag of the last write; `None` if the value consists of increments.
+    pub(crate) written: Option<Tag>,
+}
+
+/// Selects the first [`CLAIMS_A_SECOND`] events of each second.
+#[derive(Default)]
+pub(crate) struct Sample {
+    /// The Unix second of the last event, and the number of events in that second.
+    second: AtomicU64,
+    in_second: AtomicU64,
+}
+
+impl Sample {
+    pub(crate) fn is_open(&self, now_ms: u64) -> bool {
+        self.in_second.load(Relaxed) < CLAIMS_A_SECOND || self.second.load(Relaxed) != now_ms / 1000
+    }
+
+    pub(crate) fn count(&self, now_ms: u64) {
+        if self.second.swap(now_ms / 1000, Relaxed) != now_ms / 1000 {
+            self.in_second.store(0, Relaxed);
+        }
+        self.in_second.fetch_add(1, Relaxed);
+    }
+}
+
 /// The latest claims of this node, and the conflicts among them. No other lock of the store is
 /// taken while one of these is held.
 #[derive(Default)]
 pub struct Claims {
-    rings: [Mutex<VecDeque<Claim>>; RINGS],
+    rings: [Mutex<VecDeque<Claim>>; RINGS + OVERWRITE_RINGS],
     contestable: OnceLock<Box<[Mutex<Option<Contestable>>]>>,
     /// The time until which merges look for contestable keys, in Unix milliseconds.
     contestable_until_ms: AtomicU64,
-    /// The Unix second of the last claim, and the number of claims in that second.
-    second: AtomicU64,
-    in_second: AtomicU64,
+    command_sample: Sample,
+    /// Selects the scripts whose reads are followed.
+    pub(crate) script_sample: Sample,
+    /// What the running script has read. Only one script runs at a time.
+    pub(crate) script_reads: Mutex<Vec<ScriptRead>>,
     /// Number of conflicts of each [`ClaimKind`].
-    counts: [AtomicU64; 4],
+    counts: [AtomicU64; 5],
     recent: Mutex<VecDeque<Conflict>>,
 }
 
@@ -130,15 +176,17 @@ impl Claim {
 impl Claims {
     /// Whether commands record their claims now.
     pub(crate) fn is_sampling(&self, now_ms: u64) -> bool {
-        self.in_second.load(Relaxed) < CLAIMS_A_SECOND || self.second.load(Relaxed) != now_ms / 1000
+        self.command_sample.is_open(now_ms)
     }
 
     pub(crate) fn add(&self, key: KeyRef<'_>, claim: Claim) {
-        if self.second.swap(claim.at_ms / 1000, Relaxed) != claim.at_ms / 1000 {
-            self.in_second.store(0, Relaxed);
-        }
-        self.in_second.fetch_add(1, Relaxed);
+        self.command_sample.count(claim.at_ms);
         push_bounded(&mut self.ring(key).lock(), claim, RING_CLAIMS);
+    }
+
+    pub(crate) fn add_overwrite(&self, key: KeyRef<'_>, claim: Claim) {
+        let ring = &self.rings[RINGS + key.hash as usize % OVERWRITE_RINGS];
+        push_bounded(&mut ring.lock(), claim, RING_CLAIMS);
     }
 
     /// Adds a claim that follows from a merge, which may be repeated.

@@ -35,7 +35,7 @@ mod write_signal;
 pub use amendments::Amendment;
 pub(crate) use archiving::{NodeTombstones, decode_archived};
 pub use claims::{Claim, ClaimKind, Claims, Conflict};
-pub(crate) use claims::{Contestable, Created, RING_CLAIMS};
+pub(crate) use claims::{Contestable, Created, RING_CLAIMS, ScriptRead, ValueVersion};
 pub(crate) use deferred_frees::Garbage;
 pub(crate) use eviction_pool::{Candidate, Pool};
 pub use expiry::PURGE_STEP;

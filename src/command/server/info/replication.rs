@@ -38,6 +38,7 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
         report.field("set_nx_conflicts", claims.conflicts(ClaimKind::SetNx));
         report.field("stream_id_conflicts", claims.conflicts(ClaimKind::StreamId));
         report.field("delivery_conflicts", claims.conflicts(ClaimKind::Delivery));
+        report.field("script_conflicts", claims.conflicts(ClaimKind::Overwrite));
         report.field("cross_slot_commands", cluster.cross_slot.to_text());
         let posts = &cluster.posts;
         report.field("pubsub_sent_to_peers", posts.sent.load(Relaxed));
