@@ -192,6 +192,37 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Linearizable keys are unavailable in {{ $labels.job }}: too few voters answer"
+      - alert: HeadcountPrimaryNoQuorum
+        expr: |
+          sum by (job, namespace, app_kubernetes_io_instance, group) (
+            headcount_primary_lacks_quorum * on (job, instance) group_left (group) headcount:server
+          ) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Nodes of group {{ $labels.group }} in {{ $labels.job }} refuse the keys of primary-prefix"
+          description: "They reach no primary that a majority follows. Start the other nodes, or repair the network."
+      - alert: HeadcountTwoPrimaries
+        expr: |
+          sum by (job, namespace, app_kubernetes_io_instance, group) (
+            headcount_primary * headcount_primary_needed * on (job, instance) group_left (group) headcount:server
+          ) > 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Group {{ $labels.group }} in {{ $labels.job }} has several primaries"
+          description: "Jobs, ids and locks can be given out twice. Repair the network. primary-quorum prevents this."
+      # A rolling restart causes up to one failover for each node.
+      - alert: HeadcountFailovers
+        expr: |
+          max by (job, namespace, app_kubernetes_io_instance, group) (
+            increase(headcount_primary_failovers_total[30m]) * headcount_primary_needed
+              * on (job, instance) group_left (group) headcount:server
+          ) > 5.5
+        labels: { severity: warning }
+        annotations:
+          summary: "The primary of group {{ $labels.group }} in {{ $labels.job }} keeps changing"
+          description: "Look for restarts and lost connections in the logs, or raise cluster-node-timeout."
       # Limits are there to refuse some requests, so only a lasting share of them fires this.
       - alert: HeadcountLimitsRefuse
         expr: |

@@ -132,6 +132,7 @@ pub struct Inert {
 pub struct OneAddress {
     pub primary_prefixes: Prefixes,
     pub single_server_view: bool,
+    pub report_replica_role: bool,
     /// `sentinel-master-name`, in sorted order.
     pub sentinel_master_names: Vec<String>,
 }

@@ -6,7 +6,7 @@ use super::routes::{App, Commands};
 use axum::extract::State;
 use axum::response::Response;
 use headcount_command::server::info::{InfoValue, group_value, peer_value};
-use headcount_node::Node;
+use headcount_node::{Node, reported_primary};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -29,12 +29,17 @@ pub(crate) fn describe(node: &Node) -> Value {
     let view_agreed = status.as_ref().is_none_or(|status| status.view_agreed);
     let status = status.unwrap_or_default();
     let peers: Vec<Value> = status.peers.iter().map(|peer| to_json(&peer_value(peer))).collect();
+    let primary = reported_primary(&status, &status.group);
     json!({
         "node": id.unwrap_or_default(),
         "address": status.address,
         "version": env!("CARGO_PKG_VERSION"),
         "view_agreed": view_agreed,
         "group": status.group,
+        "is_primary": node.cluster.is_none() || primary == Some(status.node),
+        "primary": primary.map(|node| format!("{node:08x}")),
+        "failovers": status.roster.failovers,
+        "lacks_quorum": status.roster.lacks_quorum,
         "groups": groups,
         "slots_moving": status.slots_moving(),
         "moves_wait_for": status.moves_wait_for.join(", "),

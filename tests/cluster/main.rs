@@ -50,6 +50,7 @@ mod rebalance;
 mod recording;
 mod recovery;
 mod removals;
+mod roles;
 mod secret;
 mod sentinel;
 mod stale_names;

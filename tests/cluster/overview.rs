@@ -15,7 +15,7 @@ use crate::support::{eventually, free_port, program};
 const KEYS: u64 = 600;
 
 /// Runs the subcommand against a node. Returns whether it has succeeded, and its output.
-fn status(cluster: &Cluster, node: usize, flags: &[&str]) -> (bool, String) {
+pub fn status(cluster: &Cluster, node: usize, flags: &[&str]) -> (bool, String) {
     let mut command = Command::new(program());
     command.args(["status", "--port", &cluster.server(node).port.to_string()]).args(flags);
     let output = command.env_remove("REDISCLI_AUTH").output().expect("the program to run");

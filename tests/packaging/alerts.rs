@@ -203,3 +203,23 @@ fn limits_fire_an_alert_only_if_they_refuse_much() {
         case("a third", &with(&[ALLOWED, (REFUSED, "0+50")]), &all_groups),
     ]);
 }
+
+#[needs("promtool")]
+#[test]
+fn the_primary_fires_alerts_only_where_it_is_needed() {
+    const NEEDED: (&str, &str) = ("headcount_primary_needed", "1");
+    const PRIMARY: (&str, &str) = ("headcount_primary", "1");
+    const FAILOVERS: (&str, &str) = ("headcount_primary_failovers_total", "0+1");
+    let with = |metrics| State { metrics, ..State::default() };
+    let in_all_groups = |alert: &str, metrics| {
+        let alerts = ["main", "b", "c"].map(|group| format!("{alert} {group}"));
+        case(alert, &with(metrics), &alerts.each_ref().map(String::as_str))
+    };
+    check(&[
+        case("not needed", &with(&[(NEEDED.0, "0"), PRIMARY, FAILOVERS]), &[]),
+        case("a rolling restart", &with(&[NEEDED, (FAILOVERS.0, "0 1 2 3")]), &[]),
+        in_all_groups("TwoPrimaries critical", &[NEEDED, PRIMARY]),
+        in_all_groups("Failovers warning", &[NEEDED, FAILOVERS]),
+        in_all_groups("PrimaryNoQuorum critical", &[("headcount_primary_lacks_quorum", "1")]),
+    ]);
+}

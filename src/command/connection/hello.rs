@@ -4,6 +4,7 @@ use super::auth::authenticate;
 use super::client::{INVALID_NAME, set_name, valid_attribute};
 use super::{BASE, HANDSHAKE_FLAGS};
 use crate::request::redaction::hide;
+use crate::shared::role::ReportedRole;
 use crate::table::Command;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
@@ -110,6 +111,10 @@ fn parse(args: Args<'_>) -> Result<HelloOptions<'_>, CommandError> {
 fn describe(call: &mut Call<'_, '_>) {
     let version = if call.session.protocol == Protocol::Resp3 { 3 } else { 2 };
     let mode = call.node.config().cluster_member.mode();
+    let role = match ReportedRole::of(call.node, false) {
+        ReportedRole::Master { .. } => "master",
+        ReportedRole::Replica { .. } => "replica",
+    };
     let reply = &mut call.reply;
     reply.map(7);
     // Client libraries check these fields, so the server identifies itself as Redis.
@@ -121,7 +126,7 @@ fn describe(call: &mut Call<'_, '_>) {
     reply.integer(version);
     reply.bulk(b"id");
     reply.integer(call.session.client.id.cast_signed());
-    for (field, value) in [("mode", mode), ("role", "master")] {
+    for (field, value) in [("mode", mode), ("role", role)] {
         reply.bulk(field.as_bytes());
         reply.bulk(value.as_bytes());
     }

@@ -28,7 +28,7 @@ pub(super) fn write_replica(call: &mut Call<'_, '_>, replica: &Instance, primary
         ("master-link-status", if replica.is_online { "ok" } else { "err" }),
         ("master-host", &primary.host),
         ("master-port", &primary.port.to_string()),
-        ("slave-priority", "100"),
+        ("slave-priority", &replica.priority.to_string()),
         ("slave-repl-offset", "0"),
         ("replica-announced", "1"),
     ];

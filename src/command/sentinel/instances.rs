@@ -5,6 +5,9 @@ use headcount_node::Node;
 use headcount_replication::Status;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+/// The priority that is shown for a node that the roster does not list.
+const DEFAULT_PRIORITY: u32 = 100;
+
 /// A node, with the address at which one kind of client reaches it.
 pub(super) struct Instance {
     /// The node's id in 40 hexadecimal digits.
@@ -12,6 +15,8 @@ pub(super) struct Instance {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) is_online: bool,
+    /// `replica-priority`.
+    pub(super) priority: u32,
 }
 
 impl Instance {
@@ -33,17 +38,20 @@ impl Instances {
     /// The primary is that of the first group that has one online, since all nodes order the groups
     /// alike. If no node is online, this one is shown as a primary that is down.
     pub(super) fn of_cluster(status: &Status, uses_tls: bool) -> Instances {
+        let priority = |node| status.roster.member(node).map_or(DEFAULT_PRIORITY, |it| it.priority);
         let instance = |member: &ClusterMember<'_>| Instance {
             id: format!("{:040x}", member.node),
             host: member.clients.host.clone(),
             port: member.clients.port_for(uses_tls),
             is_online: member.is_online(),
+            priority: priority(member.node),
         };
         let myself = || Instance {
             id: format!("{:040x}", status.node),
             host: status.clients.host.clone(),
             port: status.clients.port_for(uses_tls),
             is_online: false,
+            priority: priority(status.node),
         };
         let shards = shards(status, uses_tls);
         let mut groups = shards.iter().filter_map(|shard| shard.members.split_first());
@@ -73,6 +81,7 @@ impl Instances {
             host: announce.host.clone().unwrap_or_else(|| local.to_string()),
             port: ports.iter().copied().find(|port| *port != 0).unwrap_or(0),
             is_online: true,
+            priority: DEFAULT_PRIORITY,
         };
         Instances { primary, replicas: Vec::new(), sentinels: Vec::new() }
     }

@@ -108,8 +108,15 @@ fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     fail_over(call, group, None, UNFIT)
 }
 
+/// Predis asks the next Sentinel only after this error code. It gives up on nil and other errors.
+const NO_PRIMARY: CommandError =
+    CommandError::fixed("IDONTKNOW This node knows of no primary yet. Ask another node");
+
 fn master_address(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let primary = named_instances(call).primary;
+    if !primary.is_online {
+        return Err(NO_PRIMARY);
+    }
     call.reply.array(2);
     call.reply.bulk(primary.host.as_bytes());
     call.reply.bulk_integer(primary.port.into());
@@ -164,8 +171,10 @@ fn named_instances(call: &Call<'_, '_>) -> Instances {
     state.remember(&call.args[2]);
     // The primary may change before the timer first looks at it.
     let uses_tls = has_tls_ports(call.node, call.session);
-    state.announced.lock()[usize::from(uses_tls)]
-        .get_or_insert_with(|| instances.primary.address());
+    if instances.primary.is_online {
+        state.announced.lock()[usize::from(uses_tls)]
+            .get_or_insert_with(|| instances.primary.address());
+    }
     state.begin_use();
     instances
 }

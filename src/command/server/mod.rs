@@ -13,6 +13,7 @@ mod module;
 mod monitor;
 mod replace_file;
 mod replicaof;
+mod role;
 mod save;
 mod shutdown;
 mod slowlog;
@@ -75,9 +76,9 @@ const ROLE: Command = Command {
     arity: 1,
     flags: ALWAYS.or(Flags::NOSCRIPT).or(Flags::FAST),
     since: "2.8.12",
-    summary: "Replies that this node is a master, because every node accepts writes.",
+    summary: "Tells the role of this node: master, unless `report-replica-role` is set.",
     categories: &["admin", "dangerous"],
-    run: role,
+    run: role::role,
     ..BASE
 };
 
@@ -86,14 +87,5 @@ fn time(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.array(2);
     call.reply.bulk_integer(now.as_secs().cast_signed());
     call.reply.bulk_integer(now.subsec_micros().into());
-    Ok(())
-}
-
-/// Replies that this node is a master without replicas, because every node accepts writes.
-fn role(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    call.reply.array(3);
-    call.reply.bulk(b"master");
-    call.reply.integer(0);
-    call.reply.array(0);
     Ok(())
 }

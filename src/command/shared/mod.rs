@@ -16,6 +16,7 @@ pub(crate) mod member_cursor;
 pub(crate) mod member_deadline;
 pub(crate) mod popping;
 pub(crate) mod random_count;
+pub(crate) mod role;
 pub(crate) mod scan_options;
 pub mod script_lookup;
 pub(crate) mod script_refusals;

@@ -202,6 +202,14 @@ A node with 0 has the role only while no other node can.",
         )
         .aliases(&["slave-priority"]),
         Directive::new(
+            "report-replica-role",
+            AtRunTime,
+            yes_no!(one_address.report_replica_role),
+            "Whether INFO, ROLE and HELLO report a replica on all nodes but the primary of each group.
+With `no`, every node reports a master. Clients and load balancers that check the role need `yes`
+on all nodes. Every node accepts writes either way.",
+        ),
+        Directive::new(
             "sentinel-master-name",
             AtRunTime,
             ValueKind::Words(MASTER_NAME),

@@ -19,11 +19,12 @@ const shown = (value, format) => value === null ? make('span', 'soft', '?') : fo
 const state = (name, more) => make('span', TONES[name] || 'doubtful', name.replace('-', ' '), more && make('small', '', more));
 const offset = ms => `${ms > 0 ? '+' : ms < 0 ? '−' : '±'}${span(Math.abs(ms)).replace(/^0 s$/, '0 ms')}`;
 const backup = ms => ms ? ago(ms) : 'none';
+const failovers = number => number ? `${whole(number)} failover${number === 1 ? '' : 's'}` : '';
 const rate = value => `${count(value)}/s`;
 
 const groupRow = it => [
   make('span', 'group', make('strong', '', `Group ${it.name}`), ' ', make('small', '', `${whole(it.slots)} slots`)),
-  state(it.state), shown(it.keys, whole), '', '', '', '', '', '', shown(it.last_backup_ms, backup),
+  state(it.state, failovers(it.failovers)), shown(it.keys, whole), '', '', '', '', '', '', shown(it.last_backup_ms, backup),
 ];
 
 function nodeRow(it) {
@@ -36,6 +37,7 @@ function nodeRow(it) {
     it.loading_seconds_left > 0 && `${span(1000 * it.loading_seconds_left)} left`,
   ];
   const name = nodeName(known.get(it.id));
+  if (it.is_primary) name.append(Object.assign(make('span', 'role', 'primary'), { title: 'The primary of its group' }));
   if (it.is_recorder) name.append(Object.assign(make('span', 'role', 'recorder'), { title: 'Records the events and peaks of its group' }));
   return [
     name, state(it.state, remarks.filter(Boolean).join(', ')),

@@ -7,6 +7,7 @@ pub(crate) mod cross_slot;
 pub(crate) mod directory;
 pub(crate) mod meetings;
 mod posts;
+pub(crate) mod role;
 pub(crate) mod sentinel;
 
 use crate::clock::{checked_ms, system_ms};

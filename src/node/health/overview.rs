@@ -6,6 +6,7 @@ use super::away::state_of;
 use super::facts::Facts;
 use super::moves::Move;
 use super::problem::{Problems, Verdict};
+use crate::reported_primary;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS};
 use headcount_replication::{ClientAddress, PeerStatus, Status};
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,9 @@ pub struct GroupView {
     pub keys: Option<u64>,
     /// The time of the latest scheduled backup of any node of the group; 0 if there is none.
     pub last_backup_ms: Option<u64>,
+    /// The changes of the primary that the queried node has seen since its start. It knows them
+    /// for its own group, and reports them if a directive gives the primary a role.
+    pub failovers: Option<u64>,
 }
 
 /// Whether a group serves its keys, and how safely.
@@ -81,6 +85,9 @@ pub struct NodeView {
     pub group: String,
     /// Whether this is the queried node.
     pub is_self: bool,
+    /// Whether the node is the primary of its group, if a directive gives that a role.
+    #[serde(default)]
+    pub is_primary: bool,
     /// Whether the node writes the events and peaks of its group.
     #[serde(default)]
     pub is_recorder: bool,
@@ -162,6 +169,16 @@ impl Overview {
     }
 }
 
+/// The status of the cluster, if it matters to clients which node is the primary.
+fn with_primary(facts: &Facts) -> Option<&Status> {
+    let matters = facts.config.needs_primary() || facts.config.one_address.report_replica_role;
+    facts.cluster.as_ref().filter(|_| matters)
+}
+
+fn is_primary(facts: &Facts, node: u32, group: &str) -> bool {
+    with_primary(facts).is_some_and(|status| reported_primary(status, group) == Some(node))
+}
+
 /// Describes a node by what it has reported. The last report of a node that does not answer still
 /// tells its version and its last backup.
 fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress) -> NodeView {
@@ -203,6 +220,7 @@ fn of_self(facts: &Facts) -> NodeView {
     NodeView {
         is_self: true,
         group: group.clone(),
+        is_primary: is_primary(facts, *node, group),
         cluster_address: Some(address.clone()),
         lag_ms: Some(facts.lag_ms(*node)),
         ..reported(facts, *node, state, clients)
@@ -214,6 +232,7 @@ fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeView {
     let is_connected = matches!(state, NodeState::Up | NodeState::Loading | NodeState::Silent);
     NodeView {
         group: peer.group.clone(),
+        is_primary: is_primary(facts, peer.node, &peer.group),
         cluster_address: Some(peer.address.clone()),
         last_contact_ms: peer.last_contact_ms,
         lag_ms: is_connected.then(|| facts.lag_ms(peer.node)),
@@ -234,6 +253,9 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
             name: name.to_owned(),
             state,
             slots: slots as u64,
+            failovers: with_primary(facts)
+                .filter(|it| it.group == name)
+                .map(|it| it.roster.failovers),
             keys: if slots == 0 { Some(0) } else { owned.max() },
             last_backup_ms: match members().filter_map(|node| node.last_backup_ms).max() {
                 Some(0) if members().any(|node| node.last_backup_ms.is_none()) => None,

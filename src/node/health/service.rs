@@ -7,7 +7,8 @@ use super::text::size;
 use super::{Problem, Severity};
 use crate::ScriptKind;
 
-pub(crate) const CHECKS: &[Check] = &[loading, partial, busy_script, clients_refused, certificate];
+pub(crate) const CHECKS: &[Check] =
+    &[loading, partial, no_majority, busy_script, clients_refused, certificate];
 
 /// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;
@@ -38,6 +39,27 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
         .advice("Bring another node of its group back. This one then fetches the rest by itself.")
         .docs("cluster/joining.md#a-node-that-starts");
     (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
+}
+
+fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let status = facts.cluster.as_ref().filter(|status| status.roster.lacks_quorum)?;
+    let voters = &status.roster.voters;
+    let is_reached = |node: &&u32| {
+        **node == status.node || status.peers.iter().any(|it| it.node == **node && it.is_reached())
+    };
+    let title = format!("Group '{}' has no primary that a majority follows", status.group);
+    let effect = format!(
+        "This node refuses the keys of primary-prefix, and serves all others. It reaches {} of {} \
+         voters, and {} are needed.",
+        voters.iter().filter(is_reached).count(),
+        voters.len(),
+        voters.len() / 2 + 1
+    );
+    let problem = Problem::new(Severity::Critical, "primary-no-quorum", title)
+        .effect(effect)
+        .advice("Start the other nodes of the group, or repair the network between them.")
+        .docs("cluster/primary.md");
+    Some(problem)
 }
 
 fn busy_script(facts: &Facts, _: &Rises) -> Option<Problem> {

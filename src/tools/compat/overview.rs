@@ -55,6 +55,7 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
         node.address = node.id.as_ref().and_then(|id| client_address(cluster_nodes, id));
     }
     let group = |name: &str, slots| GroupView {
+        failovers: None,
         name: name.to_owned(),
         state: GroupState::of(name, slots > 0, &nodes),
         slots,

@@ -144,7 +144,7 @@ fn backup(last_ms: Option<u64>, now_ms: u64) -> TableCell {
 }
 
 fn group_row(group: &GroupView, now_ms: u64) -> NodeTableRow {
-    let state = match group.state {
+    let mut state = match group.state {
         GroupState::Ok => TableCell::new(Tone::Good, "ok"),
         GroupState::NoSlots => TableCell::plain("no slots"),
         GroupState::SingleCopy => TableCell::new(Tone::Doubtful, "single copy"),
@@ -153,6 +153,11 @@ fn group_row(group: &GroupView, now_ms: u64) -> NodeTableRow {
         GroupState::Down => TableCell::new(Tone::Bad, "down"),
         GroupState::Unknown => TableCell::plain(UNKNOWN),
     };
+    match group.failovers {
+        None | Some(0) => {}
+        Some(1) => state.text += ", 1 failover",
+        Some(count) => state.text += &format!(", {} failovers", grouped(count)),
+    }
     let empty = || TableCell::plain("");
     [
         TableCell::new(Tone::Strong, format!("group {}", group.name)),
@@ -179,10 +184,14 @@ fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> NodeTableRow {
         Some(percent) => format!("{} ({percent} %)", size(bytes)),
         None => size(bytes),
     };
+    let mut state = node_state(node);
+    if node.is_primary {
+        state.text += ", primary";
+    }
     [
         TableCell::plain(format!("{indent}{}", address.unwrap_or(UNKNOWN))),
         TableCell::plain(node.id.clone().unwrap_or_default()),
-        node_state(node),
+        state,
         TableCell::plain(""),
         known(node.keys, grouped),
         known(node.memory_bytes, memory),

@@ -1,17 +1,16 @@
-//! The section of INFO on replication: Redis's fields of a master, then the state of each peer.
+//! The section of INFO on replication: Redis's fields, then the state of each peer.
 
 use super::report::{InfoReport, InfoValue};
 use crate::shared::cluster_members::ranges_text;
-use headcount_node::Node;
+use crate::shared::role::ReportedRole;
+use headcount_node::{Node, reported_primary};
 use headcount_replication::{GroupStatus, Health, PeerStatus, Status};
 use headcount_store::ClaimKind;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Writes the section. Redis clients see every node as a master. Peers are not listed as its
-/// replicas, because they accept writes and their addresses are for nodes only.
+/// Writes the section.
 pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
-    report.field("role", "master");
-    report.field("connected_slaves", 0);
+    write_role(node, report);
     report.field("master_failover_state", "no-failover");
     report.field("master_replid", node.run_id.clone());
     report.field("master_replid2", "0".repeat(40));
@@ -29,6 +28,7 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
     if let Some(cluster) = &node.cluster {
         let status = cluster.status(&node.keyspace);
         write(&status, node.config().cluster_clocks.warning_ms.into(), report);
+        write_primary(&status, node.config().needs_primary(), report);
         if let Some(catch_up) = node.catch_up() {
             report.field("catch_up_percent", u64::from(catch_up.percent));
             catch_up.left_s.inspect(|left_s| report.field("catch_up_seconds_left", *left_s));
@@ -45,6 +45,53 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
         report.field("pubsub_dropped_for_peers", posts.dropped.load(Relaxed));
         report.field("pubsub_received_from_peers", posts.received.load(Relaxed));
     }
+}
+
+fn write_role(node: &Node, report: &mut InfoReport) {
+    let config = node.config();
+    match ReportedRole::of(node, config.port == 0) {
+        ReportedRole::Master { replicas } => {
+            report.field("role", "master");
+            report.field("connected_slaves", replicas.len());
+            for (number, replica) in replicas.into_iter().enumerate() {
+                let parts = vec![
+                    ("ip", replica.host.into()),
+                    ("port", replica.port.into()),
+                    ("state", "online".into()),
+                    ("offset", 0.into()),
+                    ("lag", replica.lag_s.into()),
+                ];
+                report.field(format!("slave{number}"), InfoValue::Parts(parts));
+            }
+        }
+        ReportedRole::Replica { primary } => {
+            let last_io_s = if primary.is_linked { i128::from(primary.last_contact_s) } else { -1 };
+            report.field("role", "slave");
+            report.field("master_host", primary.host);
+            report.field("master_port", primary.port);
+            report.field("master_link_status", InfoValue::flag(primary.is_linked, ["up", "down"]));
+            report.field("master_last_io_seconds_ago", last_io_s);
+            report.field("master_sync_in_progress", node.catch_up().is_some());
+            report.constant(0, &["slave_read_repl_offset", "slave_repl_offset"]);
+            report.field("slave_priority", config.primary.priority);
+            report.field("slave_read_only", 0);
+            report.field("replica_announced", 1);
+            report.field("connected_slaves", 0);
+        }
+    }
+}
+
+/// No name may end with `role`: clients and load balancers search the whole reply for `role:`.
+fn write_primary(status: &Status, is_needed: bool, report: &mut InfoReport) {
+    let (roster, primary) = (&status.roster, reported_primary(status, &status.group));
+    let id = |node: &u32| format!("{node:08x}");
+    report.field("is_primary", primary == Some(status.node));
+    report.field("primary_node", primary.as_ref().map(id).unwrap_or_default());
+    report.field("primary_needed", is_needed);
+    report.field("primary_failovers", roster.failovers);
+    report.field("primary_followers", roster.followers);
+    report.field("primary_voters", InfoValue::List(roster.voters.iter().map(id).collect()));
+    report.field("primary_lacks_quorum", roster.lacks_quorum);
 }
 
 fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
