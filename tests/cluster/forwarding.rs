@@ -11,6 +11,7 @@ mod moves;
 mod permissions;
 mod pops;
 mod primary;
+mod quorum;
 mod upgrade;
 mod waiting;
 

@@ -133,7 +133,7 @@ fn an_acl_file_is_loaded_and_saved() {
 fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let (path, log) = (folder.path().join("users.acl"), folder.path().join("log"));
-    let saved = "user ann on nopass ~* resetchannels -@all +@geo +get +failover -migrate\n\
+    let saved = "user ann on nopass ~* resetchannels -@all +@geo +get +replconf -migrate\n\
         user bob on nopass resetchannels -@all (~b* resetchannels -@all +get +json.get)\n\
         user default on nopass sanitize-payload ~* &* +@all\n\
         user eve on nopass ~* &* +@all -@mystery -psync +get\n";
@@ -143,7 +143,7 @@ fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     let server = Server::headcount(&flags);
     let mut default = server.connect();
     for unknown in [
-        "'ann' has rules on commands or categories that do not exist here: +failover -migrate",
+        "'ann' has rules on commands or categories that do not exist here: +replconf -migrate",
         "'bob' has rules on commands or categories that do not exist here: +json.get",
         "'eve' has rules on commands or categories that do not exist here: -@mystery (taken as -@all) -psync",
     ] {
@@ -157,7 +157,7 @@ fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     }
     assert_eq!(call(&mut connect_as(&server, "eve", ""), &["GET", "a"]), "(nil)");
     // ACL SETUSER refuses such a rule at once.
-    let strict = call(&mut default, &["ACL", "SETUSER", "ann", "+failover"]);
+    let strict = call(&mut default, &["ACL", "SETUSER", "ann", "+replconf"]);
     assert!(strict.contains("Unknown command or category name in ACL"), "{strict}");
     ok(&mut default, &["ACL", "LOAD"]);
     ok(&mut default, &["ACL", "SAVE"]);

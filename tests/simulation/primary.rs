@@ -3,9 +3,13 @@
 
 mod commands;
 mod machine;
+#[cfg(debug_assertions)]
+mod planted;
 mod requests;
 mod run;
+mod scenarios;
 mod schedules;
+mod traces;
 mod verdict;
 mod world;
 

@@ -14,9 +14,10 @@ password: ""
 # Secret that the nodes share. If empty, it is derived from the first password. Argo CD derives it anew at each sync: set
 # it before you change the password there.
 clusterSecret: ""
-# More directives, such as maxmemory: 2gb. Unless the application only counts, begin with these two, which make the pods
+# More directives, such as maxmemory: 2gb. Unless the application only counts, begin with these three, which make the pods
 # behind the Service act as one Redis (docs/cluster/primary.md):
 #   primary-prefix: "*"
+#   primary-quorum: yes
 #   single-server-view: yes
 config: {}
 tls:

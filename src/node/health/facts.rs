@@ -3,7 +3,7 @@
 use super::away::is_away;
 use super::moves::{Move, Stall};
 use super::rises::Event;
-use super::settings::changed_recording;
+use super::settings::changed_directives;
 use crate::clock::unix_ms;
 use crate::{ConsensusStats, Node, ScriptKind, system};
 use headcount_config::{Config, MaxmemoryPolicy};
@@ -271,7 +271,7 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
             primary_prefixes: config.one_address.primary_prefixes.to_vec(),
             single_server_view: config.one_address.single_server_view,
             users: measured.users.clone(),
-            recording: TrailingField(changed_recording(&config)),
+            recording: TrailingField(changed_directives(&config)),
         }),
         is_recorder: node.keyspace.recording.status.lock().is_recorder,
     }

@@ -19,13 +19,17 @@ pub(crate) const CHECKS: &[Check] = &[directives, users];
 const AGREEMENT_MS: u64 = 3_000;
 const DOCS: &str = "monitoring.md#nodes-that-disagree";
 
-static RECORDING_DEFAULTS: LazyLock<[(&str, String); 5]> =
-    LazyLock::new(|| Config::default().recording_directives());
+static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| named_directives(&Config::default()).collect());
 
-/// The directives of events and history that do not have their defaults.
-pub(super) fn changed_recording(config: &Config) -> BTreeMap<String, String> {
-    let changed =
-        config.recording_directives().into_iter().filter(|it| !RECORDING_DEFAULTS.contains(it));
+/// The shared directives that health reports list by name.
+fn named_directives(config: &Config) -> impl Iterator<Item = (&'static str, String)> + use<> {
+let quorum = if config.primary.quorum { "yes" } else { "no" };
+config.recording_directives().into_iter().chain([("primary-quorum", quorum.to_owned())])
+}
+
+/// Those of them that do not have their defaults.
+pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
+let changed = named_directives(config).filter(|it| !NAMED_DEFAULTS.contains(it));
     changed.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
@@ -33,7 +37,7 @@ pub(super) fn changed_recording(config: &Config) -> BTreeMap<String, String> {
 /// SET.
 fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
     let view = if settings.single_server_view { "yes" } else { "no" };
-    let recording = RECORDING_DEFAULTS.iter().map(|(name, default)| {
+    let recording = NAMED_DEFAULTS.iter().map(|(name, default)| {
         (*name, format!("\"{}\"", settings.recording.0.get(*name).unwrap_or(default)))
     });
     let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));

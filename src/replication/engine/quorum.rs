@@ -148,7 +148,7 @@ impl ReplicationEngine {
 
     /// Has to follow the merge of a frame. `may` returns the upper bound of its states (Q3).
     pub(super) fn note_foreign_writes(&mut self, may: impl FnOnce() -> VersionVector) {
-        if std::mem::take(&mut self.merger.has_changed_watched)
+        if std::mem::take(&mut self.merger.has_changed_quorum_key)
             && let Some(tenure) = &mut self.quorum.tenure
             && !is_planted!(ForeignWritesUnconfirmed)
         {

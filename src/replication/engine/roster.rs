@@ -51,7 +51,6 @@ impl ReplicationEngine {
         }
         (self.succession.is_wanted, self.gate.is_patient) =
             (settings.is_wanted, settings.is_wanted);
-        self.merger.watched = settings.needs_quorum.then(|| settings.prefixes.clone());
         (self.primary, self.review.is_due) = (settings, true);
     }
 
@@ -120,6 +119,7 @@ impl ReplicationEngine {
     }
 
     fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
+        keyspace.quorum_keys.set(self.needs_quorum().then_some(&self.primary.prefixes));
         let (me, others) = (self.settings().node, self.list_other_members(now));
         let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
         self.succession.has_earlier_release = peers.iter().any(|it| it.is_of_earlier_release());

@@ -408,7 +408,8 @@ impl PeerState {
 
     pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
-        (self.capabilities, self.candidacy) = (notice.capabilities, notice.candidacy);
+        self.capabilities = notice.capabilities;
+        self.note_candidacy(notice.candidacy);
     }
 
     pub(crate) fn set_health_report(&mut self, health_report: HealthReport, now: Now) {

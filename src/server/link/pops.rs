@@ -5,8 +5,8 @@ use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
 use headcount_node::{Account, Cluster, Node};
-use headcount_replication::Owners;
 use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo};
+use headcount_replication::{Owners, PrimaryRoute};
 use std::future::poll_fn;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -57,7 +57,7 @@ async fn send_verdicts(node: &Node, cluster: &Cluster, links: &Links) {
 
 /// Whether another node may have served as the primary since this one's last pop.
 fn is_deposed(cluster: &Cluster) -> bool {
-    cluster.primary.followed().is_some()
+    matches!(cluster.primary_route(0), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum)
 }
 
 async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {

@@ -194,6 +194,7 @@ impl<'k> Keys<'k> {
 
     /// DEL: returns whether the key existed.
     pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
+        self.outrank_unseen_strings(key);
         self.delete_before(key, Afterwards::StaysDeleted)
     }
 

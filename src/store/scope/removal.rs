@@ -6,7 +6,7 @@ use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::{Garbage, Removal};
 use headcount_base::Name;
-use headcount_crdt::{Compact, MemberRemoval, Tombstones, Value};
+use headcount_crdt::{Compact, Deadline, Kind, MemberRemoval, Tombstones, Value};
 use smallvec::SmallVec;
 
 /// The members that an edit has removed without tombstones, which the log has to record by name.
@@ -47,6 +47,17 @@ impl LoggedRemovals {
 }
 
 impl<'k> Keys<'k> {
+    /// Precedes a deletion. Under `primary-quorum`, a SET that this node has not seen was never
+    /// acknowledged. It must not undo a logout, so the string gets a later tag first.
+    #[inline]
+    pub(crate) fn outrank_unseen_strings(&mut self, key: KeyRef<'_>) {
+        if self.keyspace.quorum_keys.contains(key.name)
+            && matches!(self.kind(key), Ok(Some(Kind::String)))
+        {
+            self.set_string(key, b"", Deadline::Keep);
+        }
+    }
+
     /// Whether a deletion may remove the whole entry, because nobody needs a tombstone.
     pub(crate) fn needs_no_tombstones(&self) -> bool {
         self.keyspace.history.deletes_without_tombstones(self.now_ms)

@@ -11,6 +11,7 @@ use super::large_replies::LargeReplies;
 use super::listed_keys::NotedKeys;
 use super::mark::DirtyShards;
 use super::memory_use::MemoryGauge;
+use super::quorum_keys::QuorumKeys;
 use super::recording::Recording;
 use super::removals::Removals;
 use super::retried::Retried;
@@ -79,6 +80,7 @@ pub struct Keyspace {
     /// What this node has given to clients that no other node should give too.
     pub claims: CachePadded<Claims>,
     pub amendments: Amendments,
+    pub quorum_keys: QuorumKeys,
     /// When the last GC epoch was closed.
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
@@ -145,6 +147,7 @@ impl Keyspace {
             unflushed: Mutex::default(),
             is_flushing: AtomicBool::new(false),
             active_writers: Mutex::default(),
+            quorum_keys: QuorumKeys::default(),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
             memory: MemoryGauge::default(),

@@ -21,6 +21,7 @@ mod mark;
 mod memory_use;
 mod pending_sums;
 mod prefetch;
+mod quorum_keys;
 mod recording;
 mod removals;
 mod retried;

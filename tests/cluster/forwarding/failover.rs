@@ -19,7 +19,7 @@ const PATIENT: &[&str] = &["--primary-prefix", "*", "--cluster-node-timeout", "6
 
 /// Draws ids through all nodes during `disturb`, and checks that each was returned exactly once. A
 /// client ends when its node closes the connection.
-fn draw_ids_during(cluster: &mut Cluster, disturb: impl FnOnce(&mut Cluster) + Send) {
+pub(super) fn draw_ids_during(cluster: &mut Cluster, disturb: impl FnOnce(&mut Cluster) + Send) {
     // The loop sends this script to the script thread.
     const SCRIPT: &str = "for i = 1, 1 do end return redis.call('INCR', KEYS[1])";
     let commands: [&[&str]; 2] = [&["INCR", "{a}id"], &["EVAL", SCRIPT, "1", "{a}id"]];
@@ -44,7 +44,7 @@ fn draw_ids_during(cluster: &mut Cluster, disturb: impl FnOnce(&mut Cluster) + S
 }
 
 /// Waits until further ids have been drawn.
-fn await_progress(cluster: &Cluster) {
+pub(super) fn await_progress(cluster: &Cluster) {
     let client = &mut cluster.server(2).connect();
     let before = call(client, "GET {a}id");
     eventually("ids are drawn", || call(client, "GET {a}id") != before);

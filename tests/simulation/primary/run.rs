@@ -30,6 +30,8 @@ pub enum Fault {
     SetClock(i64),
     /// Runs FAILOVER.
     Failover,
+    /// Runs CLUSTER FAILOVER TAKEOVER.
+    TakeOver,
     /// Starts another machine in the same group and on the same side of all partitions.
     Join,
     /// Runs CLUSTER FORGET for the machine with this index.
@@ -108,6 +110,7 @@ impl Run {
                 node.engine.end_service();
                 machine.state = State::StopsAt(world.now_ms + 100 + 10 * world.delay_max_ms);
             }
+            (Fault::TakeOver, Some(node)) => node.engine.take_over(&node.keyspace, now),
             (Fault::Failover, Some(node)) => _ = node.engine.fail_over(&group, None, now),
             (Fault::Forget(other), Some(node)) => {
                 _ = node.engine.forget((other % count) as u32 + 1)

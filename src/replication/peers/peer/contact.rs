@@ -2,7 +2,7 @@
 
 use super::PeerState;
 use crate::caller::{LinkId, Now};
-use crate::wire::{Candidacy, Contact, Service};
+use crate::wire::{Candidacy, Claim, Contact, Service};
 
 impl PeerState {
     /// The peer's candidacy, without the time that changes in each notice.
@@ -10,8 +10,18 @@ impl PeerState {
         self.candidacy.map(|it| Candidacy { served_ms: 0, ..it })
     }
 
+    /// Records a notice's candidacy. The primary of a majority counts as alive as soon as it is
+    /// heard: a second primary would otherwise hand out the jobs that arrive from the first.
+    pub(super) fn note_candidacy(&mut self, candidacy: Option<Candidacy>) {
+        let choice = candidacy.and_then(|it| it.choice).zip(self.replica);
+        if choice.is_some_and(|(it, peer)| it.node == peer.node && it.claim == Claim::OfMajority) {
+            self.reached_ms = self.heard_ms;
+        }
+        self.candidacy = candidacy;
+    }
+
     /// Returns the contact with the peer. `is_overdue` judges the length of a silence. A peer that
-    /// is lost stays so until both connections are back.
+    /// is lost does not come back by a stall of this node.
     pub(crate) fn review_contact(&mut self, is_overdue: impl Fn(u64) -> bool, now: Now) -> Contact {
         if self.is_up() {
             self.reached_ms = Some(self.last_sign_ms());

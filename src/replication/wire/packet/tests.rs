@@ -180,6 +180,33 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
     }
 }
 
+fn of_the_primary() -> [(Packet<'static>, &'static str); 5] {
+    let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
+    let choice =
+        Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
+    let candidacy = Some(Candidacy { merit, choice, tenure: Some(6), served_ms: 8 });
+    let voters = VoterRecord { promised: 3, ballot: 2, step: 1, sets: vec![vec![7]] };
+    let vote = Vote { tenure: 6, id: 5, may: vector(9), fence_ms: 4, voters: voters.clone() };
+    let probe =
+        Probe { vote: 5, drain: 1, seq: 2, ceiling_ms: 3, needs: vector(9), voters: Some(voters) };
+    [
+        (
+            Packet::Notice(Notice { candidacy, ..notice(Service::Loading, 0) }),
+            "ffffffffff 00 0168 eb31 00 07 010101010101010101 02 020304 0107020203040501 0106 08",
+        ),
+        (
+            Packet::Quorum(QuorumMessage::Vote(vote.into())),
+            "f8f8f8f8f8 00 06 05 01070209 04 030201010107",
+        ),
+        (
+            Packet::Quorum(QuorumMessage::Probe(probe.into())),
+            "f8f8f8f8f8 01 05 01 02 03 01070209 01030201010107",
+        ),
+        (Packet::Quorum(QuorumMessage::Confirm { vote: 5, drain: 1 }), "f8f8f8f8f8 02 05 01"),
+        (Packet::Appointment(()), "f7f7f7f7f7"),
+    ]
+}
+
 /// Returns packets of all kinds, each with its bytes.
 fn pinned() -> Vec<(Packet<'static>, &'static str)> {
     let mut needing = marks(3);
@@ -190,6 +217,7 @@ fn pinned() -> Vec<(Packet<'static>, &'static str)> {
         (Packet::AckRequest(()), "fcfcfcfcfc"),
         (Packet::Claims(vec![1, 0x302]), "ffffffffc1 0100000000000000 0203000000000000"),
     ];
+    all.extend(of_the_primary());
     all.extend(notices().map(|(it, hex)| (Packet::Notice(it), hex)));
     all.extend([slot_map()].map(|(it, hex)| (Packet::SlotMap(it), hex)));
     all.extend(standings().map(|(it, hex)| (Packet::Standing(it), hex)));

@@ -1,0 +1,131 @@
+//! `primary-quorum`, `min-replicas-to-write` and FAILOVER on real processes.
+
+use super::failover::{await_progress, draw_ids_during};
+use super::{assert_error, await_blocked, await_online, call, in_order, last, reply, send};
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::proxy::Way;
+use crate::support::eventually;
+
+/// A busy machine does not reach this timeout, so all changes of the primary are the test's own.
+fn start(groups: &[&str], more: &str) -> Cluster {
+    let flags = format!("--primary-prefix {{a}} --cluster-node-timeout 60000 {more}");
+    in_order(groups, &Vec::from_iter(flags.split_whitespace()))
+}
+
+/// Starts three nodes, and waits until all are voters.
+fn with_quorum() -> Cluster {
+    let cluster = start(&["main"; 3], "--primary-quorum yes --appendonly yes --appendfsync always");
+    for node in 0..3 {
+        eventually("all vote", || {
+            cluster.server(node).info("primary_voters").is_some_and(|it| it.len() == 3 * 8 + 2)
+        });
+    }
+    cluster
+}
+
+fn await_primary(cluster: &Cluster, node: usize) {
+    let port = format!("\"{}\"", cluster.server(node).address().port());
+    for mut client in cluster.running().map(|at| cluster.server(at).connect()) {
+        eventually("all name the primary", || {
+            call(&mut client, "SENTINEL GET-MASTER-ADDR-BY-NAME any").ends_with(&port)
+        });
+    }
+}
+
+#[test]
+fn no_kind_of_request_is_answered_without_a_majority() {
+    let cluster = with_quorum();
+    let [worker, counter, other] = &mut [0, 0, 1].map(|node| cluster.server(node).connect());
+    assert_eq!(call(counter, "MSET {a}n 1 {a}session ann"), "OK");
+    send(worker, &["BLPOP {a}jobs 0"]);
+    await_blocked(&cluster, 0, 1);
+    let requests: [&[&str]; 6] = [
+        &["RPUSH {a}jobs job"],
+        &["INCR {a}n"],
+        &["GET {a}n"],
+        &["MULTI", "SET {a}session bob", "EXEC"],
+        &["EVAL \"return redis.call('GET', KEYS[1])\" 1 {a}n"],
+        &["EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 1 {a}n"],
+    ];
+    let mut clients = requests.map(|_| cluster.server(0).connect());
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    clients.iter_mut().zip(requests).for_each(|(client, request)| send(client, request));
+    assert_eq!(call(counter, "INCR views"), "(integer) 1");
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    for (client, request) in clients.iter_mut().zip(requests).chain([(worker, requests[0])]) {
+        let got = request.iter().fold(String::new(), |_, _| reply(client));
+        assert!(got == "(closed)" || got.contains("NOQUORUM"), "{request:?}: {got}");
+    }
+    assert_error(&call(counter, "GET {a}n"), "NOQUORUM");
+    assert!(last(counter, &["MULTI", "INCR {a}n", "EXEC"]).contains("NOQUORUM"));
+    assert_eq!(call(counter, "INCR views"), "(integer) 2");
+    assert_eq!(call(other, "GETDEL {a}session"), "\"ann\"");
+    await_online(cluster.heal());
+    cluster.converge();
+    assert_eq!(call(counter, "GET {a}session"), "(nil)");
+}
+
+#[test]
+fn ids_are_unique_and_all_answered_through_failovers_on_request() {
+    draw_ids_during(&mut with_quorum(), |cluster| {
+        let to = format!("FAILOVER TO 127.0.0.1 {} TIMEOUT 50", cluster.server(2).address().port());
+        let steps = [(0, &*to, 2), (1, "CLUSTER FAILOVER", 1), (2, "SENTINEL FAILOVER any", 2)];
+        for (at, command, successor) in steps {
+            assert_eq!(call(&mut cluster.server(at).connect(), command), "OK");
+            assert_eq!(
+                call(&mut cluster.server(0).connect(), "CONFIG SET replica-priority 0"),
+                "OK"
+            );
+            await_primary(cluster, successor);
+            await_progress(cluster);
+        }
+        assert_error(&call(&mut cluster.server(2).connect(), &to), "ERR FAILOVER target HOST");
+        assert_eq!(call(&mut cluster.server(2).connect(), "FAILOVER"), "OK");
+        await_primary(cluster, 1);
+        cluster.stop(1);
+        await_progress(cluster);
+    });
+}
+
+#[test]
+fn ids_are_unique_while_their_slot_moves_between_quorums() {
+    draw_ids_during(&mut start(&["main", "b", "main", "b"], "--primary-quorum yes"), |cluster| {
+        for node in [1, 0] {
+            give(cluster, (8_192, 16_383), node);
+            await_progress(cluster);
+        }
+    });
+}
+
+#[test]
+fn the_last_node_serves_again_only_after_a_takeover() {
+    let mut cluster = with_quorum();
+    let client = &mut cluster.server(2).connect();
+    assert_eq!(last(client, &["INCR {a}id", "WAIT 2 0"]), "(integer) 2");
+    [1, 0].into_iter().for_each(|node| cluster.kill(node));
+    assert_error(&call(client, "GET {a}id"), "NOQUORUM");
+    assert_error(&call(client, "CLUSTER FAILOVER"), "NOQUORUM");
+    assert_eq!(call(client, "CLUSTER FAILOVER TAKEOVER"), "OK");
+    eventually("the node serves", || call(client, "GET {a}id") == "\"1\"");
+}
+
+#[test]
+fn writes_need_as_many_followers_as_the_directive_says() {
+    let mut cluster = start(&["main"; 3], "--min-replicas-to-write 2");
+    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    eventually("two nodes follow", || call(second, "SET {a}n 1") == "OK");
+    cluster.kill(2);
+    eventually("one is gone", || call(second, "SET {a}n 1").contains("NOREPLICAS"));
+    for client in [&mut *first, second] {
+        assert_eq!(
+            call(client, "INCR {a}n"),
+            "(error) NOREPLICAS Not enough good replicas to write."
+        );
+        assert!(last(client, &["MULTI", "INCR {a}n", "EXEC"]).contains("NOREPLICAS"));
+        assert_error(&call(client, "EVAL \"redis.call('INCR', KEYS[1])\" 1 {a}n"), "NOREPLICAS");
+        assert_eq!([call(client, "GET {a}n"), call(client, "SET local 1")], ["\"1\"", "OK"]);
+    }
+    assert!(call(first, "CONFIG SET primary-prefix \"\"").contains("needs a cluster-port and a"));
+    assert_eq!(last(first, &["CONFIG SET min-replicas-max-lag 0", "INCR {a}n"]), "(integer) 2");
+}

@@ -1,0 +1,81 @@
+//! Tests the simulator itself: each planted defect has to fail a schedule that passes without it.
+
+use super::run::Fault::{self, Cut, Isolate, Join, Kill, Recover, SetClock};
+use super::schedules::Step::{Burst, On, Pass};
+use super::schedules::{Profile, Step};
+use super::world::Way::{Open, Reset, Silent};
+use headcount_base::planted::{Bug, plant};
+
+/// The seeds vary the cluster and the requests. The first machine is the primary.
+fn assert_found(bug: Bug, profile: Profile, steps: &[&[Step]]) {
+    let steps = [&[Pass(1_100)], &steps.concat()[..]].concat();
+    plant(Some(bug));
+    let found = (0..60).find_map(|seed| Some((seed, profile.replay(seed, &steps).err()?)));
+    plant(None);
+    let (seed, error) = found.unwrap_or_else(|| panic!("{bug:?} is not found"));
+    println!("{bug:?} is found by seed {seed}: {error}");
+    assert_eq!(profile.replay(seed, &steps), Ok(()));
+}
+
+/// A fault, and requests right after it and some time later.
+fn after(at: usize, fault: Fault, ms: u64) -> [Step; 6] {
+    [On(at, fault), Burst(0), Burst(0), Pass(ms), Burst(0), Pass(20)]
+}
+
+#[test]
+fn a_second_primary_after_one_broken_link_is_found() {
+    assert_found(Bug::PeersChoiceIgnored, Profile::Available, &[&after(0, Cut(1, Silent), 9_000)]);
+}
+
+#[test]
+fn a_failover_after_a_short_outage_is_found() {
+    assert_found(Bug::ShortSilenceCounts, Profile::Available, &[&after(0, Isolate(Silent), 3_000)]);
+}
+
+#[test]
+fn a_primary_that_fetches_nothing_is_found() {
+    let steps = [&after(0, Cut(1, Reset), 300)[..], &after(0, Kill, 500)];
+    assert_found(Bug::PrimaryFetchesNothing, Profile::Durable, &steps);
+}
+
+#[test]
+fn a_vote_that_counts_too_early_is_found() {
+    // The second node seems to follow the first one while it is the primary itself.
+    let apart = [On(0, Cut(1, Silent)), On(1, Kill), On(1, Recover), On(0, Cut(2, Reset))];
+    let back = [On(1, Kill), On(0, Cut(2, Open)), Pass(900)];
+    assert_found(
+        Bug::LateVoteCounts,
+        Profile::Durable,
+        &[&apart, &after(0, Recover, 1_500), &back],
+    );
+}
+
+#[test]
+fn a_reply_that_shows_an_unconfirmed_write_is_found() {
+    let deposed = after(0, Isolate(Reset), 300);
+    let lost = [On(0, Kill), On(1, Isolate(Reset)), Pass(500), Burst(0), Pass(500)];
+    let steps = [&deposed[..], &after(0, Cut(1, Open), 700), &lost];
+    assert_found(Bug::ForeignWritesUnconfirmed, Profile::Durable, &steps);
+}
+
+#[test]
+fn a_confirmation_before_the_sync_is_found() {
+    let crash = [Burst(0), Pass(30), On(0, Kill), On(1, Kill), On(2, Kill), On(1, Recover)];
+    assert_found(
+        Bug::ConfirmedBeforeDurable,
+        Profile::Durable,
+        &[&crash, &after(2, Recover, 7_000)],
+    );
+}
+
+#[test]
+fn stamps_below_those_of_the_old_primary_are_found() {
+    let steps = [&[On(0, SetClock(400))][..], &after(0, Isolate(Reset), 100)];
+    assert_found(Bug::StampsNotFenced, Profile::Durable, &steps);
+}
+
+#[test]
+fn a_majority_of_new_members_is_found() {
+    let steps = [&[On(0, Isolate(Reset)), On(0, Join)][..], &after(0, Join, 7_000)];
+    assert_found(Bug::MembersAreVoters, Profile::Durable, &steps);
+}

@@ -1,0 +1,204 @@
+//! Single faults, with the node that has to lead afterwards and the time that this may take.
+
+use super::commands::Command;
+use super::requests::Outcome;
+use super::run::{Fault, Run};
+use super::world::Way;
+use headcount_replication::PrimaryRoute;
+
+const QUORUM: &str = "primary-quorum yes";
+const NO_QUORUM: Outcome = Outcome::Refused(PrimaryRoute::NoQuorum);
+
+fn three(directives: &str) -> Run {
+    let mut run = Run::start(1, &["main"; 3], directives, 2);
+    run.pass(2_000);
+    run
+}
+
+/// Runs a scenario with and without `primary-quorum` while clients work, and judges their history.
+fn in_both_modes(scenario: impl Fn(&mut Run)) {
+    for directives in ["", QUORUM] {
+        let mut run = three(directives);
+        run.pause_ms = Some(50);
+        scenario(&mut run);
+        assert_eq!(run.finish(), Ok(()), "{directives}");
+    }
+}
+
+impl Run {
+    /// The primary that all nodes name which are awake.
+    #[track_caller]
+    fn primary(&self) -> usize {
+        let awake = (0..self.world.machines.len()).filter(|at| self.world.machines[*at].is_awake());
+        let named: Vec<_> = awake.map(|at| self.world.primary_at(at)).collect();
+        assert!(named.iter().all(|it| *it == named[0]), "{named:?}");
+        named[0].expect("a primary")
+    }
+
+    fn failovers(&self) -> Vec<u64> {
+        (0..3).filter_map(|at| self.world.roster(at)).map(|roster| roster.failovers).collect()
+    }
+
+    /// The time that a node takes to draw an id.
+    #[track_caller]
+    fn pause_ms(&mut self, at: usize) -> u64 {
+        let (began_ms, outcome) = (self.world.now_ms, self.call(at, "id", Command::Incr));
+        assert!(matches!(outcome, Outcome::Answered(_)), "{outcome:?}");
+        self.world.now_ms - began_ms
+    }
+
+    fn suffer(&mut self, fault: Fault, at: usize, ms: u64) {
+        self.apply(fault, at);
+        self.pass(ms);
+    }
+}
+
+#[test]
+fn an_outage_below_the_timeout_changes_nothing() {
+    in_both_modes(|run| {
+        let before = run.failovers();
+        for (fault, ms) in
+            [(Fault::Isolate(Way::Silent), 3_000), (Fault::Freeze, 3_000), (Fault::Busy, 8_000)]
+        {
+            for at in [0, 2] {
+                run.suffer(fault, at, ms);
+                run.recover();
+                run.pass(3_000);
+            }
+        }
+        assert_eq!((run.primary(), run.failovers()), (0, before));
+        assert!(run.ended.iter().all(|it| it.executed.is_none() || it.answer().is_some()));
+    });
+}
+
+#[test]
+fn a_third_node_forwards_around_a_broken_link() {
+    for (other, way) in [(1, Way::Silent), (2, Way::Silent), (1, Way::Reset), (2, Way::Reset)] {
+        in_both_modes(|run| {
+            run.suffer(Fault::Cut(other, way), 0, 12_000);
+            assert_eq!(run.primary(), 0);
+            assert!(run.pause_ms(other) < 50);
+        });
+    }
+}
+
+#[test]
+fn a_kill_is_noticed_at_once_and_a_freeze_after_the_timeout() {
+    for directives in ["", QUORUM] {
+        for (fault, expected_ms) in
+            [(Fault::Kill, 0..50), (Fault::Isolate(Way::Silent), 4_500..5_200)]
+        {
+            let mut run = three(directives);
+            run.apply(fault, 0);
+            let pause_ms = run.pause_ms(1);
+            assert!(expected_ms.contains(&pause_ms), "{fault:?} {directives}: {pause_ms} ms");
+            let successor = run.world.primary_at(1);
+            run.recover();
+            run.pass(8_000);
+            assert_eq!(Some(run.primary()), successor);
+        }
+    }
+}
+
+#[test]
+fn a_minority_refuses_without_executing() {
+    for (directives, refusal) in [
+        (QUORUM, NO_QUORUM),
+        ("min-replicas-to-write 1", Outcome::Refused(PrimaryRoute::NoReplicas)),
+    ] {
+        for at in [0, 2] {
+            let mut run = three(directives);
+            run.suffer(Fault::Isolate(Way::Silent), at, 5_200);
+            assert_eq!(run.call(at, "id", Command::Incr), refusal);
+            assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
+            assert_eq!(run.finish(), Ok(()));
+        }
+    }
+}
+
+#[test]
+fn health_comes_before_priority_and_priority_before_seniority() {
+    for fault in [Fault::FillDisk, Fault::SetClock(-3_600_000), Fault::SetClock(3_600_000)] {
+        in_both_modes(|run| {
+            for (at, priority) in ["0", "20", "10"].into_iter().enumerate() {
+                run.world.machines[at].configure("replica-priority", priority);
+            }
+            run.pass(2_000);
+            assert_eq!(run.primary(), 2);
+            run.suffer(fault, 2, 3_000);
+            assert_eq!(run.primary(), 1, "{fault:?}");
+            run.suffer(Fault::Stop, 1, 1_000);
+            assert_eq!(run.primary(), 0, "{fault:?}");
+        });
+    }
+}
+
+#[test]
+fn failover_outranks_priority_and_loses_no_reply() {
+    in_both_modes(|run| {
+        run.world.machines[0].configure("replica-priority", "1");
+        for at in [0, 1, 2, 2] {
+            let (old, failovers) = (run.primary(), run.failovers());
+            (0..9).for_each(|at| run.send_any(at % 3));
+            run.suffer(Fault::Failover, at, 12_000);
+            assert_ne!(run.primary(), old);
+            assert_eq!(run.failovers(), Vec::from_iter(failovers.iter().map(|count| count + 1)));
+        }
+        assert!(run.ended.iter().all(|it| it.executed.is_none() || it.answer().is_some()));
+    });
+}
+
+#[test]
+fn a_node_that_starts_apart_with_a_slow_clock_does_not_take_the_role() {
+    let mut run = Run::start(1, &["main"; 2], "", 2);
+    for fault in
+        [Fault::Kill, Fault::Isolate(Way::Silent), Fault::SetClock(-30_000), Fault::Recover]
+    {
+        run.suffer(fault, 1, 4_000);
+    }
+    run.pause_ms(0);
+    run.pass(8_000);
+    run.pause_ms(1);
+    run.recover();
+    run.pass(5_000);
+    assert_eq!(run.primary(), 0);
+}
+
+#[test]
+fn unanswered_writes_of_a_deposed_primary_replace_nothing() {
+    for (later, expected) in [(Command::Set(3), Some(3)), (Command::Del, None)] {
+        let mut run = three(QUORUM);
+        run.call(0, "session", Command::Set(1));
+        run.apply(Fault::SetClock(400), 0);
+        run.apply(Fault::Isolate(Way::Reset), 0);
+        run.send(0, "session", Command::Set(2));
+        assert_eq!(run.call(1, "session", later), Outcome::Answered(Some(1)));
+        run.recover();
+        run.pass(3_000);
+        assert_eq!(run.call(0, "session", Command::Get), Outcome::Answered(expected));
+    }
+}
+
+#[test]
+fn voters_change_only_with_a_majority_or_by_force() {
+    let mut run = three(QUORUM);
+    run.suffer(Fault::Isolate(Way::Reset), 0, 1_000);
+    for fault in [Fault::Join, Fault::Join, Fault::Kill, Fault::Recover] {
+        run.suffer(fault, 0, 7_000);
+    }
+    assert_eq!(run.call(3, "id", Command::Incr), NO_QUORUM, "three of five members are no quorum");
+    run.recover();
+    run.pass(8_000);
+    let voters = |run: &Run| run.world.roster(0).expect("a node").voters.clone();
+    assert_eq!(voters(&run), [1, 2, 3, 4, 5]);
+    for lost in [4, 3] {
+        run.suffer(Fault::Kill, lost, 500);
+        run.suffer(Fault::Forget(lost), 0, 500);
+    }
+    assert_eq!(voters(&run), [1, 2, 3]);
+    [1, 2].into_iter().for_each(|lost| run.suffer(Fault::Kill, lost, 500));
+    [1, 2].into_iter().for_each(|lost| run.suffer(Fault::Forget(lost), 0, 500));
+    assert_eq!(run.call(0, "id", Command::Incr), NO_QUORUM);
+    run.suffer(Fault::TakeOver, 0, 100);
+    assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(1)));
+}
