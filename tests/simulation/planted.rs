@@ -10,8 +10,9 @@ use crate::simulator::profiles::{
 };
 use crate::simulator::runner::{run, run_without_budgets};
 use headcount_base::planted::{Bug, plant};
+use headcount_testkit::seeds::effort;
 
-/// Number of seeds within which every defect must be found.
+/// Number of seeds within which every defect must be found. `HEADCOUNT_EFFORT` extends the search.
 const SEEDS: u64 = 400;
 
 /// Checks that a planted defect is found. `first` is the seed that showed it last time; others are
@@ -28,7 +29,7 @@ fn assert_found_in(bug: Bug, first: u64, plan: impl Fn(u64) -> Plan) {
         plant(None);
         Some((seed, outcome.err()?))
     };
-    let found = (first..first + SEEDS).find_map(failure);
+    let found = (first..first + SEEDS * u64::from(effort())).find_map(failure);
     let (seed, error) = found
         .unwrap_or_else(|| panic!("{bug:?} is found by none of {SEEDS} seeds from {first} on"));
     println!("{bug:?} is found by seed {seed}: {}", error.lines().next().unwrap_or_default());

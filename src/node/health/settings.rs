@@ -19,17 +19,18 @@ pub(crate) const CHECKS: &[Check] = &[directives, users];
 const AGREEMENT_MS: u64 = 3_000;
 const DOCS: &str = "monitoring.md#nodes-that-disagree";
 
-static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| named_directives(&Config::default()).collect());
+static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> =
+    LazyLock::new(|| named_directives(&Config::default()).collect());
 
 /// The shared directives that health reports list by name.
 fn named_directives(config: &Config) -> impl Iterator<Item = (&'static str, String)> + use<> {
-let quorum = if config.primary.quorum { "yes" } else { "no" };
-config.recording_directives().into_iter().chain([("primary-quorum", quorum.to_owned())])
+    let quorum = if config.primary.quorum { "yes" } else { "no" };
+    config.recording_directives().into_iter().chain([("primary-quorum", quorum.to_owned())])
 }
 
 /// Those of them that do not have their defaults.
 pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
-let changed = named_directives(config).filter(|it| !NAMED_DEFAULTS.contains(it));
+    let changed = named_directives(config).filter(|it| !NAMED_DEFAULTS.contains(it));
     changed.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 

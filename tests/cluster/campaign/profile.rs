@@ -24,9 +24,12 @@ pub enum Theme {
     Clocks,
     /// Voters for linearizable keys lose their disks, are removed and added.
     Voters,
+    /// A primary with `primary-quorum` and its followers are cut off, stop and crash.
+    Primary,
 }
 
-const THEMES: [Theme; 4] = [Theme::Restarts, Theme::Disks, Theme::Clocks, Theme::Voters];
+const THEMES: [Theme; 5] =
+    [Theme::Restarts, Theme::Disks, Theme::Clocks, Theme::Voters, Theme::Primary];
 
 /// What nodes keep on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +72,7 @@ impl Profile {
                 Durability::LogEverySecond,
             ]),
             Theme::Disks => Durability::LogAlways,
-            Theme::Clocks | Theme::Voters => {
+            Theme::Clocks | Theme::Voters | Theme::Primary => {
                 random.pick(&[Durability::LogEverySecond, Durability::LogAlways])
             }
         };
@@ -104,6 +107,9 @@ impl Profile {
         if self.is_linearizable() {
             flags.extend(["--linearizable-prefix", "exact:", "--linearizable-voters", &voters]);
             flags.extend(["--linearizable-timeout", "1500"]);
+        }
+        if self.theme == Theme::Primary {
+            flags.extend(["--primary-prefix", "one:", "--primary-quorum", "yes"]);
         }
         flags.into_iter().map(str::to_owned).collect()
     }

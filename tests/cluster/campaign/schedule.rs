@@ -135,6 +135,7 @@ fn draw_fault(profile: &Profile, random: &mut Random) -> Fault {
         Theme::Restarts => [2, 1, 1, 1, 6, 4, 0, 1, 0, 0],
         Theme::Disks => [1, 1, 1, 1, 2, 0, 6, 0, 0, 0],
         Theme::Clocks => [1, 1, 1, 1, 1, 0, 0, 0, 8, 0],
+        Theme::Primary => [4, 2, 2, 3, 4, 1, 0, 1, 0, 0],
         Theme::Voters => [2, 1, 2, 2, 3, 0, 0, 2, 0, 2],
     };
     faults[random.weighted(&weights)]

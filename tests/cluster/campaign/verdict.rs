@@ -19,7 +19,7 @@ pub fn failures(machines: &Machines, clients: Vec<Box<dyn Client>>) -> Vec<Strin
     let timeout = Duration::from_secs(20);
     let sessions = (0..machines.count()).map(|node| machines.session(node, timeout)).collect();
     let (timeline, history) = (machines.timeline.clone(), History::default());
-    let mut healed = Healed { sessions, timeline, history };
+    let mut healed = Healed { sessions, timeline, history, on_primary: History::default() };
     let mut failures: Vec<String> = disagreement(&mut healed.sessions).into_iter().collect();
     for mut client in clients {
         let found = client.judge(&mut healed);
@@ -29,7 +29,7 @@ pub fn failures(machines: &Machines, clients: Vec<Box<dyn Client>>) -> Vec<Strin
             failures.push(format!("and {more} more like these"));
         }
     }
-    let violation = healed.history.violation();
+    let violation = healed.history.violation().or_else(|| healed.on_primary.violation());
     failures.extend(violation.map(|why| format!("not linearizable: {why}")));
     failures
 }

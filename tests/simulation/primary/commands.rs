@@ -2,33 +2,10 @@
 
 use headcount_crdt::{Deadline, End, MemberDeadline};
 use headcount_store::{AccessError, KeyRef, Keyspace, Missing, Mode};
+pub use headcount_testkit::linearizability::one_server::{Command, Reply};
 
 /// All keys of the primary begin with this hash tag.
 pub const PREFIX: &str = "{p}";
-
-/// The numbers are unique values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Command {
-    Incr,
-    Get,
-    Set(u64),
-    Del,
-    /// SET with NX.
-    Lock(u64),
-    /// DELIFEQ.
-    Unlock(u64),
-    /// SET with NX and this PX.
-    Lease(u64),
-    Push(u64),
-    Pop,
-    /// BLPOP, which waits until its client gives up.
-    BlockingPop,
-    /// A script that draws an id and stores a job under it, as BullMQ's does.
-    AddJob(u64),
-    ReadJob(u64),
-}
-
-pub type Reply = Option<u64>;
 
 fn number(bytes: &[u8]) -> u64 {
     str::from_utf8(bytes).ok().and_then(|it| it.parse().ok()).expect("a number")

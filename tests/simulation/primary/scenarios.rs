@@ -111,6 +111,9 @@ fn a_minority_refuses_without_executing() {
             run.suffer(Fault::Isolate(Way::Silent), at, 5_200);
             assert_eq!(run.call(at, "id", Command::Incr), refusal);
             assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
+            // As in Redis, `min-replicas-to-write` allows old reads until the links are back.
+            run.recover();
+            run.pass(2_000);
             assert_eq!(run.finish(), Ok(()));
         }
     }

@@ -1,58 +1,9 @@
 //! Judges what clients have seen by what one Redis would have answered.
 
-use super::commands::{Command, Reply};
+use super::commands::Command;
 use super::requests::Request;
-use headcount_testkit::linearizability::{Call, Judgement, Model, judge};
-use std::collections::VecDeque;
-
-/// One key: a list, or a string as a list of one element.
-struct OneServer;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Operation {
-    Exact(Command),
-    /// An element whose push got no reply may show up anywhere in its list.
-    LatePush(u64),
-    /// A pop without a reply may remove the element that it found, and no other.
-    LatePop(u64),
-}
-
-impl Model for OneServer {
-    type State = VecDeque<u64>;
-    type Operation = Operation;
-    type Reply = Reply;
-
-    fn initial() -> VecDeque<u64> {
-        VecDeque::new()
-    }
-
-    fn apply(state: &VecDeque<u64>, operation: &Operation) -> (VecDeque<u64>, Reply) {
-        let (old, all) = (state.front().copied(), || state.iter().copied());
-        let next = old.unwrap_or(0) + 1;
-        let command = match *operation {
-            Operation::Exact(command) => command,
-            Operation::LatePush(value) => {
-                return ([value].into_iter().chain(all()).collect(), None);
-            }
-            Operation::LatePop(value) => {
-                return (all().skip_while(|it| *it == value).collect(), None);
-            }
-        };
-        match command {
-            Command::Incr | Command::AddJob(_) => ([next].into(), Some(next)),
-            Command::Get => (state.clone(), old),
-            Command::Lock(_) if old.is_some() => (state.clone(), None),
-            Command::Unlock(value) if old != Some(value) => (state.clone(), None),
-            Command::Set(value) | Command::Lock(value) => ([value].into(), Some(1)),
-            Command::Del | Command::Unlock(_) => ([].into(), old.map(|_| 1)),
-            Command::Push(value) => (all().chain([value]).collect(), Some(1)),
-            Command::Pop | Command::BlockingPop => (all().skip(1).collect(), old),
-            Command::Lease(_) | Command::ReadJob(_) => {
-                unreachable!("these have checks of their own")
-            }
-        }
-    }
-}
+use headcount_testkit::linearizability::one_server::{OneServer, Operation};
+use headcount_testkit::linearizability::{Call, Judgement, judge};
 
 /// Checks all requests. The wall clocks have differed by at most `skew_ms`.
 pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {

@@ -6,6 +6,7 @@
 //! An operation with an unknown outcome may have happened at any time after its request, or never.
 
 mod key;
+pub mod one_server;
 mod search;
 
 pub use key::{ExactKey, Operation, Reply, When};

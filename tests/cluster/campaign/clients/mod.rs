@@ -1,5 +1,6 @@
 //! Clients that rely on a promise and check whether it was kept.
 
+mod applications;
 mod counters;
 mod deletions;
 mod histories;
@@ -18,6 +19,7 @@ use super::machines::Machines;
 use super::profile::{Profile, Stream, Theme};
 use super::session::{Answer, Session};
 use super::timeline::Timeline;
+use crate::support::linearizability::one_server::OneServer;
 use crate::support::linearizability::{ExactKey, History};
 
 /// A client that works while faults are inflicted.
@@ -36,6 +38,8 @@ pub struct Healed {
     pub timeline: Timeline,
     /// The history of the linearizable keys that clients share.
     pub history: History<ExactKey>,
+    /// The same for the keys of `primary-quorum`.
+    pub on_primary: History<OneServer>,
 }
 
 impl Healed {
@@ -106,6 +110,11 @@ fn clients(machines: &Machines, profile: &Profile) -> Vec<Box<dyn Client>> {
     if profile.theme == Theme::Disks {
         for node in (0..machines.count()).cycle().take(3 * machines.count()) {
             clients.push(Box::new(tokens::Tokens::new(machines, node, next().0)));
+        }
+    }
+    if profile.theme == Theme::Primary {
+        for _ in 0..2 * machines.count() {
+            clients.push(Box::new(applications::Applications::new(machines, next())));
         }
     }
     if profile.is_linearizable() {
