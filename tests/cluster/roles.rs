@@ -80,20 +80,19 @@ fn a_loading_node_does_not_name_itself() {
 fn operators_see_a_failover() {
     let port = free_port();
     let mut cluster = start(2, &["--primary-prefix", "q:"], &["--http-port", &port.to_string()]);
-    let assert_shown = |path: &str, texts: &[&str]| {
-        let page = get(port, path);
-        assert!(texts.iter().all(|text| page.contains(text)), "{texts:?} in {page}");
+    let await_shown = |path: &str, texts: &[&str]| {
+        eventually(&format!("{path} has {texts:?}"), || {
+            let page = get(port, path);
+            texts.iter().all(|text| page.contains(text))
+        });
     };
     await_info(&cluster, 0, "primary_followers", "1");
-    assert_shown("/metrics", &["\nheadcount_primary 0\n", "primary_failovers_total 0\n"]);
+    await_shown("/metrics", &["\nheadcount_primary 0\n", "primary_failovers_total 0\n"]);
     await_overview(&cluster, 1, "the first leads", |it| node_of(it, 0)["is_primary"] == true);
     cluster.stop(0);
     await_info(&cluster, 1, "primary_failovers", "1");
-    assert_shown("/metrics", &["\nheadcount_primary 1\n", "primary_failovers_total 1\n"]);
-    assert_shown(
-        "/nodes",
-        &[r#""is_primary":true"#, r#""primary":"00000002""#, r#""failovers":1"#],
-    );
+    await_shown("/metrics", &["\nheadcount_primary 1\n", "primary_failovers_total 1\n"]);
+    await_shown("/nodes", &[r#""is_primary":true"#, r#""primary":"00000002""#, r#""failovers":1"#]);
     let (_, screen) = status(&cluster, 1, &[]);
     let marked = Vec::from_iter(screen.lines().filter(|line| line.contains(", primary")));
     assert!(matches!(marked[..], [line] if line.contains("00000002")), "{screen}");
