@@ -90,6 +90,9 @@ impl Config {
                 return Err(failed(reason.to_owned()));
             }
         }
+        config
+            .check_primary()
+            .map_err(|it| SetError::failed(it.directive.as_bytes(), it.reason))?;
         Ok(config)
     }
 

@@ -41,18 +41,20 @@ impl Config {
     ///
     /// # Errors
     /// Returns that directive.
-    pub fn check_primary(&self) -> Result<(), RefusedLine> {
+    pub(crate) fn check_primary(&self) -> Result<(), RefusedLine> {
         let lacks_keys = self.one_address.primary_prefixes.is_empty();
-        let (directive, needs) = match self.primary.min_replicas_to_write {
+        let (directive, needs) = match self.one_address.rules.min_replicas_to_write {
             1.. if lacks_keys || self.cluster_port == 0 => {
                 ("min-replicas-to-write", "a cluster-port and a primary-prefix")
             }
-            _ if lacks_keys && self.primary.quorum => ("primary-quorum", "a primary-prefix"),
+            _ if lacks_keys && self.one_address.rules.quorum => {
+                ("primary-quorum", "a primary-prefix")
+            }
             _ => return Ok(()),
         };
         let reason = format!(
-            "{directive} needs {needs}. For all other keys, every node takes writes at all times: \
-             a client that needs a write on several nodes asks for it by WAIT"
+            "every node takes writes at all times, except for the keys of a primary: {directive} \
+             needs {needs}"
         );
         Err(RefusedLine { directive, reason })
     }

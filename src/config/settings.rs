@@ -75,7 +75,6 @@ pub struct Config {
     pub recording: RecordingRules,
     pub linearizable: Linearizable,
     pub one_address: OneAddress,
-    pub primary: PrimaryRules,
 
     pub background: BackgroundSettings,
 
@@ -131,6 +130,7 @@ pub struct Inert {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OneAddress {
     pub primary_prefixes: Prefixes,
+    pub rules: PrimaryRules,
     pub single_server_view: bool,
     pub report_replica_role: bool,
     /// `sentinel-master-name`, in sorted order.
@@ -364,7 +364,6 @@ impl Default for Config {
             recording: RecordingRules::default(),
             linearizable: Linearizable::default(),
             one_address: OneAddress::default(),
-            primary: PrimaryRules::default(),
             background: BackgroundSettings::default(),
             cluster_port: 0,
             cluster_peer: Vec::new(),

@@ -44,11 +44,11 @@ impl PrimarySettings {
     pub fn of(config: &Config) -> PrimarySettings {
         PrimarySettings {
             is_wanted: config.needs_primary(),
-            needs_quorum: config.primary.quorum,
+            needs_quorum: config.one_address.rules.quorum,
             prefixes: config.one_address.primary_prefixes.clone(),
-            priority: config.primary.priority,
+            priority: config.one_address.rules.priority,
             // Redis compares whole seconds.
-            lag_max_ms: u64::from(config.primary.min_replicas_max_lag_s) * 1_000 + 999,
+            lag_max_ms: u64::from(config.one_address.rules.min_replicas_max_lag_s) * 1_000 + 999,
         }
     }
 }

@@ -34,6 +34,7 @@ const INSIDES: &[Inside] = &[
             &["compat"],
             &["wire"],
             &["groups"],
+            &["quorum", "roster"],
             &["recorder", "service", "status"],
             &["garbage", "merging", "outbound"],
             &["anti_entropy", "identity"],

@@ -40,7 +40,7 @@ impl Batch<'_, '_> {
     /// session's round. If it runs here, the session's replies may have to wait for a majority.
     pub(super) fn primary_route(&self, writes: bool, session: &Session) -> PrimaryRoute {
         let Some(cluster) = &self.node.cluster else { return PrimaryRoute::Here };
-        let rules = self.config.last().map(|config| config.primary).unwrap_or_default();
+        let rules = self.config.last().map(|config| config.one_address.rules).unwrap_or_default();
         let followers_min = if writes { rules.followers_min() } else { 0 };
         let route = match session.execution.in_exec {
             // A script or transaction that has begun may outlast the lease.

@@ -151,6 +151,21 @@ A peer that lags further behind is brought up to date by comparing the data inst
 towards maxmemory, and take at most half of what is left of it, or a sixteenth of it.",
         ),
         Directive::new(
+            "min-replicas-max-lag",
+            AtRunTime,
+            number!(one_address.rules.min_replicas_max_lag_s, Plain, 0..=INT_MAX),
+            "Seconds of lag up to which a node counts for min-replicas-to-write; 0 turns that check off.
+A node that has been silent for cluster-node-timeout never counts.",
+        )
+        .aliases(&["min-slaves-max-lag"]),
+        Directive::new(
+            "min-replicas-to-write",
+            AtRunTime,
+            number!(one_address.rules.min_replicas_to_write, Plain, 0..=INT_MAX),
+            "Writes to keys of primary-prefix get NOREPLICAS while fewer nodes follow the primary.",
+        )
+        .aliases(&["min-slaves-to-write"]),
+        Directive::new(
             "node-forget-after",
             AtRunTime,
             number!(node_forget_after_s, Plain, 60..=INT_MAX),
@@ -172,31 +187,16 @@ are separated by blanks, and are not patterns. One cannot contain any of `# , ; 
         Directive::new(
             "primary-quorum",
             AtRunTime,
-            yes_no!(primary.quorum),
+            yes_no!(one_address.rules.quorum),
             "Whether a primary replies only once a majority of its group has what the reply shows.
 There are then never two primaries, and a failover loses no acknowledged write. Nodes without a
 majority answer NOQUORUM for keys of primary-prefix, and go on serving all others. All nodes need the
 same value.",
         ),
         Directive::new(
-            "min-replicas-to-write",
-            AtRunTime,
-            number!(primary.min_replicas_to_write, Plain, 0..=INT_MAX),
-            "Writes to keys of primary-prefix get NOREPLICAS while fewer nodes follow the primary.",
-        )
-        .aliases(&["min-slaves-to-write"]),
-        Directive::new(
-            "min-replicas-max-lag",
-            AtRunTime,
-            number!(primary.min_replicas_max_lag_s, Plain, 0..=INT_MAX),
-            "Seconds of lag up to which a node counts for min-replicas-to-write; 0 turns that check off.
-A node that has been silent for cluster-node-timeout never counts.",
-        )
-        .aliases(&["min-slaves-max-lag"]),
-        Directive::new(
             "replica-priority",
             AtRunTime,
-            number!(primary.priority, Plain, 0..=INT_MAX),
+            number!(one_address.rules.priority, Plain, 0..=INT_MAX),
             "Of equally healthy nodes, the one with the lowest number is the primary of its group.
 A node with 0 has the role only while no other node can.",
         )

@@ -33,7 +33,7 @@ impl Node {
     /// The number of the next drain, if `primary-quorum` covers any of these keys.
     pub fn quorum_ticket<'k>(&self, mut names: impl Iterator<Item = &'k [u8]>) -> Option<u64> {
         let (cluster, config) = (self.cluster.as_ref()?, self.config());
-        (config.primary.quorum && names.any(|name| config.is_on_primary(name)))
+        (config.one_address.rules.quorum && names.any(|name| config.is_on_primary(name)))
             .then(|| cluster.progress.ticket())
     }
 

@@ -58,7 +58,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "primary-no-quorum", title)
         .effect(effect)
         .advice("Start the other nodes of the group, or repair the network between them.")
-        .docs("cluster/primary.md");
+        .docs("cluster/quorum.md");
     Some(problem)
 }
 

@@ -24,7 +24,7 @@ static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> =
 
 /// The shared directives that health reports list by name.
 fn named_directives(config: &Config) -> impl Iterator<Item = (&'static str, String)> + use<> {
-    let quorum = if config.primary.quorum { "yes" } else { "no" };
+    let quorum = if config.one_address.rules.quorum { "yes" } else { "no" };
     config.recording_directives().into_iter().chain([("primary-quorum", quorum.to_owned())])
 }
 

@@ -13,6 +13,8 @@ use rand::RngExt;
 
 /// Stamps follow the clock only up to this much below the ceiling, and then count.
 const COUNTING_MS: u64 = 100;
+/// How far a new tenure may advance the stamps.
+const FENCE_AHEAD_MS_MAX: u64 = 10_000;
 
 impl ReplicationEngine {
     /// Makes the connected nodes of this group its only voters, and this node their primary.
@@ -203,7 +205,11 @@ impl ReplicationEngine {
         if let Some(fence_ms) = tenure.establish(fetched, versions.may())
             && !is_planted!(StampsNotFenced)
         {
-            keyspace.observe(Stamp::at_ms(fence_ms.max(quorum.fence_ms).saturating_add(1)));
+            // A voter with a wrong clock must not take all stamps into the future.
+            let clock_ms = keyspace.stamp_ms(now.wall_ms);
+            let latest_ms = clock_ms.max(keyspace.last_stamp().ms()) + FENCE_AHEAD_MS_MAX;
+            let fence_ms = fence_ms.max(quorum.fence_ms(clock_ms, now.mono_ms)).min(latest_ms);
+            keyspace.observe(Stamp::at_ms(fence_ms + 1));
         }
     }
 

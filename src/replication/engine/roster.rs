@@ -2,6 +2,7 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
+use crate::capabilities::Capability;
 use crate::peers::PeerState;
 use crate::roster::{Election, NoSuccessor, Roster, RosterEntry};
 use crate::settings::PrimarySettings;
@@ -133,7 +134,11 @@ impl ReplicationEngine {
         let facts = (me, self.notices.latest().service, merit);
         let own = self.election.own(facts, &peers);
         let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
-        let mut choice = Election::choose(me, own, &peers);
+        let mut eligible = peers.clone();
+        eligible.retain(|it| {
+            !self.primary.is_wanted || self.peer_knows(it.node, Capability::Forwarding)
+        });
+        let mut choice = Election::choose(me, own, &eligible);
         if self.review_tenure(keyspace, is_me(choice), &peers, now) {
             choice = own;
         }

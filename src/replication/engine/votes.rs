@@ -16,7 +16,7 @@ impl ReplicationEngine {
     pub(super) fn restore_voters(&mut self, voters: VoterRecord, now: Now) {
         if !voters.sets.is_empty() {
             let ahead_ms = LEASE_HEARTBEATS * self.settings().heartbeat_ms();
-            self.quorum.fence_ms = now.wall_ms + ahead_ms + self.settings().clock_slack_ms();
+            self.quorum.boot_fence_ms = now.mono_ms + ahead_ms + self.settings().clock_slack_ms();
         }
         self.quorum.voters = voters;
     }
@@ -38,7 +38,8 @@ impl ReplicationEngine {
         let id = follower.vote;
         keyspace.await_commands();
         self.drain(keyspace, now);
-        let fence_ms = self.quorum.fence_ms.max(keyspace.last_stamp().ms());
+        let fence_ms = self.quorum.fence_ms(keyspace.stamp_ms(now.wall_ms), now.mono_ms);
+        let fence_ms = fence_ms.max(keyspace.last_stamp().ms());
         let (may, voters) = (self.versions.may().clone(), self.quorum.voters.clone());
         let vote = QuorumMessage::Vote(Box::new(Vote { tenure, id, may, fence_ms, voters }));
         if let Some(peer) = self.peers.get_mut(&primary) {

@@ -20,12 +20,20 @@ pub(crate) struct Quorum {
     pub(crate) tenure: Option<Tenure>,
     pub(crate) follower: Option<Follower>,
     /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
-    pub(crate) fence_ms: u64,
+    fence_ms: u64,
+    /// When the clock will have passed all ceilings that an earlier boot has confirmed (monotonic
+    /// ms). The wall clock at a start has not been checked against others yet.
+    pub(crate) boot_fence_ms: u64,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
 }
 
 impl Quorum {
+    /// The time that the stamps of the next primary have to exceed, if they follow `clock_ms` now.
+    pub(crate) fn fence_ms(&self, clock_ms: u64, now_ms: u64) -> u64 {
+        self.fence_ms.max(clock_ms + self.boot_fence_ms.saturating_sub(now_ms))
+    }
+
     pub(crate) fn withdraw_vote(&mut self) {
         if let Some(follower) = self.follower.take() {
             self.fence_ms = self.fence_ms.max(follower.ceiling_ms);

@@ -68,7 +68,8 @@ impl Request {
         }
         let (owners, roster) = (engine.slot_table().owners(), engine.roster());
         let writes = !matches!(self.command, Command::Get | Command::ReadJob(_));
-        let followers_min = if writes { machine.config.primary.followers_min() } else { 0 };
+        let followers_min =
+            if writes { machine.config.one_address.rules.followers_min() } else { 0 };
         let route = match owners.of(key_slot(PREFIX.as_bytes()), self.sender) {
             Owner::ThisNode => engine.primary_role().route(followers_min, world.now_ms),
             Owner::Group(it) => {
@@ -104,7 +105,7 @@ impl Request {
             return None;
         }
         (self.executed, self.ticket) = (Some((world.now_ms, reply)), engine.progress().ticket());
-        if !machine.config.primary.quorum {
+        if !machine.config.one_address.rules.quorum {
             return Some(Outcome::Answered(reply));
         }
         machine.is_woken |= engine.primary_role().confirmations.request();

@@ -205,3 +205,16 @@ fn voters_change_only_with_a_majority_or_by_force() {
     run.suffer(Fault::TakeOver, 0, 100);
     assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(1)));
 }
+
+#[test]
+fn a_voter_that_starts_with_a_wrong_clock_leaves_the_stamps_alone() {
+    let mut run = three(QUORUM);
+    for fault in [Fault::Kill, Fault::SetClock(3_600_000), Fault::Recover] {
+        run.suffer(fault, 2, 1_000);
+    }
+    run.suffer(Fault::Kill, 0, 1_000);
+    run.pause_ms(1);
+    let now_ms = run.world.machines[1].now(run.world.now_ms).system_ms;
+    let stamp = run.world.machines[1].awake().expect("a node").keyspace.last_stamp();
+    assert!(stamp.ms() < now_ms + 15_000);
+}

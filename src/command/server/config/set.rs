@@ -55,7 +55,6 @@ fn put_into_effect(
     new: &mut Config,
     pairs: &[(&[u8], &[u8])],
 ) -> Result<(), SetError> {
-    new.check_primary().map_err(|it| SetError::failed(it.directive.as_bytes(), it.reason))?;
     let max_possible_clients = node.max_possible_clients(new);
     if new.maxclients > old.maxclients.max(max_possible_clients) {
         let reason = format!(

@@ -73,7 +73,7 @@ fn write_role(node: &Node, report: &mut InfoReport) {
             report.field("master_last_io_seconds_ago", last_io_s);
             report.field("master_sync_in_progress", node.catch_up().is_some());
             report.constant(0, &["slave_read_repl_offset", "slave_repl_offset"]);
-            report.field("slave_priority", config.primary.priority);
+            report.field("slave_priority", config.one_address.rules.priority);
             report.field("slave_read_only", 0);
             report.field("replica_announced", 1);
             report.field("connected_slaves", 0);
