@@ -4,8 +4,9 @@ mod last_resorts;
 mod names;
 mod one_server;
 
-use crate::planted::assert_found;
+use crate::planted::{assert_found, assert_found_in};
 use crate::seeds::seeds;
+use crate::simulator::plan::Plan;
 use crate::simulator::profiles::{
     ABSENCES, ABSENCES_AND_MOVES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES,
 };
@@ -59,7 +60,8 @@ fn dropping_what_absent_members_need_is_found() {
 
 #[test]
 fn a_fence_without_rounds_is_found() {
-    assert_found(Bug::FenceWithoutRounds, &ABSENCES, 382);
+    // Few schedules can show this defect, so only the timing of the network is varied.
+    assert_found_in(Bug::FenceWithoutRounds, 309, |seed| Plan { seed, ..ABSENCES.plan(382) });
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub fn assert_found(bug: Bug, profile: &Profile, first: u64) {
 }
 
 /// The same with any plan for each seed. A check has to find the defect: budgets do not apply.
-fn assert_found_in(bug: Bug, first: u64, plan: impl Fn(u64) -> Plan) {
+pub fn assert_found_in(bug: Bug, first: u64, plan: impl Fn(u64) -> Plan) {
     let failure = |seed: u64| {
         plant(Some(bug));
         let outcome = run_without_budgets(&plan(seed));
