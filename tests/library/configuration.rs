@@ -443,12 +443,22 @@ proptest! {
     }
 
     #[test]
-    fn config_set_accepts_the_values_that_config_get_returns(config in any_config()) {
+    fn config_set_accepts_the_values_that_config_get_returns(mut config in any_config()) {
+        // No node runs with these directives unless it has keys on a primary.
+        let rules = config.one_address.rules;
+        let needed: &[u8] = match rules.quorum || rules.min_replicas_to_write > 0 {
+            true => b"primary-prefix q:\ncluster-port 7000",
+            false => b"",
+        };
+        let mut settable = parse(needed);
+        config.cluster_port = config.cluster_port.max(settable.cluster_port);
+        if config.one_address.primary_prefixes.is_empty() {
+            config.one_address.primary_prefixes = settable.one_address.primary_prefixes.clone();
+        }
         let open = |mut config: Config| {
             config.enable.protected_configs = Permission::Yes;
             config
         };
-        let mut settable = Config::default();
         for directive in table::directives().filter(|directive| directive.visibility != Visibility::FilesOnly) {
             let shown = directive.show(&config);
             match directive.change {

@@ -203,10 +203,10 @@ maxmemory-policy: string
 maxmemory-samples: number
 maxmemory: number
 min-io-threads-avoid-copy-reply: inert
-min-replicas-max-lag: inert
-min-replicas-to-write: inert
-min-slaves-max-lag: inert
-min-slaves-to-write: inert
+min-replicas-max-lag: number
+min-replicas-to-write: number
+min-slaves-max-lag: number
+min-slaves-to-write: number
 min-string-size-avoid-copy-reply-threaded: inert
 min-string-size-avoid-copy-reply: inert
 mptcp: inert
@@ -223,6 +223,7 @@ port: number
 prefetch-batch-max-size: inert
 preload-file: inert
 primary-prefix: list
+primary-quorum: switch
 primaryauth: inert
 primaryuser: inert
 proc-title-template: inert
@@ -261,10 +262,11 @@ replica-full-sync-buffer-limit: inert
 replica-ignore-disk-write-errors: inert
 replica-ignore-maxmemory: inert
 replica-lazy-flush: inert
-replica-priority: inert
+replica-priority: number
 replica-read-only: inert
 replica-serve-stale-data: inert
 replicaof: string
+report-replica-role: switch
 req-res-logfile: inert
 requirepass: string
 sanitize-dump-payload: inert
@@ -284,7 +286,7 @@ slave-announce-ip: inert
 slave-announce-port: inert
 slave-ignore-maxmemory: inert
 slave-lazy-flush: inert
-slave-priority: inert
+slave-priority: number
 slave-read-only: inert
 slave-serve-stale-data: inert
 slaveof: string

@@ -49,6 +49,14 @@ impl ReplicationEngine {
         Majorities(sets)
     }
 
+    /// Whether the voters that are alive among this node and its `peers` are too few for a primary.
+    pub(super) fn lacks_voters(&self, peers: &[&RosterEntry]) -> bool {
+        let is_alive = |node| {
+            node == self.settings().node || peers.iter().any(|it| it.node == node && it.is_alive())
+        };
+        self.needs_quorum() && !self.majorities().are_met_by(is_alive)
+    }
+
     /// Begins, keeps or ends this node's tenure. Returns whether it has one, which it does for a
     /// moment after it `is_chosen` no more.
     pub(super) fn review_tenure(
@@ -98,11 +106,16 @@ impl ReplicationEngine {
     fn change_voters(&mut self, peers: &[&RosterEntry]) {
         let me = self.settings().node;
         let Some(tenure) = &mut self.quorum.tenure else { return };
-        let is_wanted = |peer: &&&RosterEntry| {
-            tenure.majorities.0.last().is_some_and(|voters| voters.contains(&peer.node))
-                || peer.is_online() && peer.supports(me) && tenure.has_vote_of(peer.node)
+        let is_voter = |node: u32| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
+        let is_new = |it: &RosterEntry| {
+            !is_voter(it.node) && it.is_online() && it.supports(me) && tenure.has_vote_of(it.node)
         };
-        let mut wanted: Vec<u32> = peers.iter().filter(is_wanted).map(|it| it.node).collect();
+        // A node that comes back without its data has another id. Its old ones would soon be the
+        // majority, so each new voter takes the place of a lost one.
+        let new = peers.iter().filter(|it| is_new(it)).count() + usize::from(!is_voter(me));
+        let lost = peers.iter().filter(|it| is_voter(it.node) && !it.is_alive()).skip(new);
+        let present = peers.iter().filter(|it| is_voter(it.node) && it.is_alive() || is_new(it));
+        let mut wanted: Vec<u32> = present.chain(lost).map(|it| it.node).collect();
         wanted.push(me);
         wanted.sort_unstable();
         // A change that the new voters cannot confirm would leave the group without a primary.

@@ -130,7 +130,7 @@ impl ReplicationEngine {
             self.succession.note_rival();
             self.notices.rank_last(self.last_seniority(now), now);
         }
-        let merit = self.election.merit(self.condition(now), self.primary.priority);
+        let merit = self.election.merit(self.condition(&peers, now), self.primary.priority);
         let facts = (me, self.notices.latest().service, merit);
         let own = self.election.own(facts, &peers);
         let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
@@ -180,30 +180,28 @@ impl ReplicationEngine {
         let (settings, notice) = (self.settings(), self.notices.latest());
         let name = (settings.node, &*settings.group);
         let own = RosterEntry::new(name, Contact::Connected, notice.service, notice.candidacy);
-        let mut majorities = self.needs_quorum().then(|| self.majorities());
-        let is_alive =
-            |node| node == own.node || others.iter().any(|it| it.node == node && it.is_alive());
+        let voters = self.needs_quorum().then(|| self.majorities().0.pop()).flatten();
         let choice = notice.candidacy.and_then(|it| it.choice).filter(|it| it.node != own.node);
         let is_served = choice.is_some_and(|it| it.merit.condition != Condition::CutOff);
         let lacks_quorum = self.is_tenure_overdue(now)
-            || majorities.as_ref().is_some_and(|it| !it.are_met_by(is_alive))
-                && !is_served
-                && self.gate.is_open();
+            || self.lacks_voters(&Vec::from_iter(&others)) && !is_served && self.gate.is_open();
         self.primary_role().set_lacks_quorum(lacks_quorum);
         self.roster = Roster {
             entries: [own].into_iter().chain(others).collect(),
             failovers: self.election.failovers(),
             followers,
-            voters: majorities.as_mut().and_then(|it| it.0.pop()).unwrap_or_default(),
+            voters: voters.unwrap_or_default(),
             lacks_quorum,
         };
     }
 
-    fn condition(&self, now: Now) -> Condition {
+    fn condition(&self, peers: &[&RosterEntry], now: Now) -> Condition {
         // A primary lacks no write that it has to order, however late its peers' own writes are.
         let is_old = self.old_since_ms.is_some() && !self.election.is_incumbent();
         if self.notices.latest().service == Service::Ending {
             Condition::Stopping
+        } else if self.lacks_voters(peers) {
+            Condition::CutOff
         } else if self.review.is_disk_failing {
             Condition::DiskFails
         } else if is_old || self.is_partial() {

@@ -32,7 +32,7 @@ pub(crate) enum Condition {
     WrongClock,
     Stale,
     DiskFails,
-    /// The node reaches less than half of its group.
+    /// The node reaches less than half of its group, or no majority of its voters.
     CutOff,
     Stopping,
 }

@@ -218,3 +218,22 @@ fn a_voter_that_starts_with_a_wrong_clock_leaves_the_stamps_alone() {
     let stamp = run.world.machines[1].awake().expect("a node").keyspace.last_stamp();
     assert!(stamp.ms() < now_ms + 15_000);
 }
+
+#[test]
+fn nodes_that_replace_lost_ones_take_their_votes() {
+    let mut run = three(QUORUM);
+    for (lost, id) in [(2, 1), (1, 2)] {
+        run.suffer(Fault::Kill, lost, 500);
+        run.suffer(Fault::Join, 0, 7_000);
+        assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(id)));
+    }
+    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 4, 5]);
+}
+
+#[test]
+fn all_nodes_know_that_voters_are_missing_although_most_members_are_there() {
+    let mut run = three(QUORUM);
+    [1, 2].into_iter().for_each(|lost| run.apply(Fault::Kill, lost));
+    (0..2).for_each(|_| run.suffer(Fault::Join, 0, 7_000));
+    assert!([0, 3, 4].iter().all(|at| run.world.roster(*at).is_some_and(|it| it.lacks_quorum)));
+}
