@@ -53,7 +53,7 @@ impl ReportedRole {
 }
 
 impl RolePeer {
-    /// Stands for a primary that is not known.
+    /// Returns the placeholder for a primary that is not known.
     fn unknown() -> RolePeer {
         RolePeer { host: "?".to_owned(), port: 0, is_linked: false, last_contact_s: 0, lag_s: 0 }
     }
