@@ -13,6 +13,8 @@ use tokio::net::UnixStream;
 
 /// Number of bytes for which there is room in each read.
 const READ_BYTES: usize = 4 << 10;
+const UNANSWERED: &[u8] =
+    b"UNKNOWN the server has not replied; the command may or may not have been executed";
 
 /// A connection that has logged in.
 pub(crate) struct Link {
@@ -40,6 +42,9 @@ impl Link {
             // Redis's text explains the arguments of HELLO.
             Err(failure) if ErrorCode::NoAuth.matches(&failure.reason) => {
                 Err(Failure::of_reply(b"NOAUTH Authentication required."))
+            }
+            Err(_) if link.is_broken => {
+                Err(io::Error::from(io::ErrorKind::ConnectionRefused).into())
             }
             Err(failure) => Err(failure),
             Ok(_) => Ok(link),
@@ -76,7 +81,8 @@ impl Link {
 
     async fn reply(&mut self) -> Result<Reply, Failure> {
         loop {
-            match self.receive().await.inspect_err(|_| self.is_broken = true)? {
+            let received = self.receive().await.inspect_err(|_| self.is_broken = true);
+            match received.map_err(|_| Failure::of_reply(UNANSWERED))? {
                 Reply::Push(_) => {}
                 Reply::Error(text) => return Err(Failure::of_reply(&text)),
                 reply => return Ok(reply),

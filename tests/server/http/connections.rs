@@ -130,6 +130,18 @@ fn monitoring_works_while_maxclients_is_reached() {
     assert_browsers_retry(port, "maxclients");
 }
 
+#[test]
+fn a_command_without_a_reply_has_an_unknown_outcome() {
+    let (server, port) = server(&[]);
+    let mut client = server.connect();
+    assert_eq!(show(&client.call(&["CLIENT", "PAUSE", "600000", "WRITE"])), "OK");
+    let asking = std::thread::spawn(move || request(port, "POST /counters/a/increment", &[], ""));
+    eventually("the request waits", || server.info("blocked_clients").is_some_and(|it| it == "1"));
+    client.call(&["CLIENT", "KILL", "TYPE", "normal"]).expect("a reply");
+    let (status, _, text) = asking.join().expect("a response");
+    assert!(status == 503 && text.contains("\"UNKNOWN "), "{status} {text}");
+}
+
 /// Checks that a browser is told to ask for live counts again, for this reason.
 fn assert_browsers_retry(port: u16, reason: &str) {
     let (status, head, text) =
