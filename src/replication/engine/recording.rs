@@ -109,7 +109,6 @@ impl ReplicationEngine {
         let facts_of = |(node, peer): (u32, &PeerState)| GroupPeer {
             node,
             is_up: peer.is_up(),
-            service: peer.service(),
             replica: peer.replica(),
             wall_ms: peer.clock.offset.peer_ms(now),
             compared_ms: peer.sync.compared_ms(),
@@ -130,6 +129,7 @@ impl ReplicationEngine {
             service: self.departure.map_or(self.notices.latest().service, |_| Service::Ending),
             group: &settings.group,
             peers: members.map(facts_of).collect(),
+            roster: &self.roster,
             slot_map: self.view.slot_map(),
             undelivered_slots,
             old_groups: old_groups.collect(),

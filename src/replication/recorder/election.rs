@@ -1,8 +1,8 @@
-//! Chooses the recorder of a group: of the fit nodes that this one reaches, the one that has served
-//! clients for longest. Nodes may choose differently, so each round asks for a majority (E3).
+//! Chooses the recorder of a group: of the fit nodes that this one reaches, the first in the
+//! roster. Nodes may choose differently, so each round asks for a majority (E3).
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{Fitness, RecorderMessage, Service};
+use crate::wire::{Fitness, RecorderMessage};
 use headcount_base::is_planted;
 use std::collections::BTreeMap;
 
@@ -68,24 +68,18 @@ impl Election {
 
     /// The node that this one takes for the recorder; `None` if it reaches no fit one.
     pub(super) fn choice(&self, facts: &RecorderFacts<'_>) -> Option<u32> {
-        let peers = facts.connected().filter_map(|peer| {
-            let (fitness, heard_ms) = *self.heard.get(&peer.node)?;
-            (facts.now.mono_ms <= heard_ms + facts.silent_ms).then_some((
-                fitness,
-                peer.service,
-                peer.node,
-            ))
-        });
-        let ranks =
-            peers.chain([(self.own, facts.service, facts.node)]).filter_map(|it| match it {
-                (Fitness::Unfit, ..) | (_, Service::Loading | Service::Ending, _) => None,
-                (fitness, Service::Since(since_ms), node) => Some((fitness, since_ms, node)),
-            });
+        let fitness_of = |node| match self.heard.get(&node) {
+            _ if node == facts.node => self.own,
+            Some((fitness, at_ms)) if facts.now.mono_ms <= at_ms + facts.silent_ms => *fitness,
+            _ => Fitness::Unfit,
+        };
+        let first = |fitness| {
+            facts
+                .roster
+                .first_of(facts.group, |it| it.is_online() && fitness_of(it.node) == fitness)
+        };
         let defers =
             facts.connected().next().is_some() && facts.now.mono_ms < self.changed_ms + DEFER_MS;
-        ranks
-            .min()
-            .filter(|(fitness, ..)| *fitness == Fitness::Fit || !defers)
-            .map(|(.., node)| node)
+        first(Fitness::Fit).or_else(|| first(Fitness::WasAhead).filter(|_| !defers))
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::caller::Now;
 use crate::groups::{SlotMap, SlotPhase};
+use crate::roster::Roster;
 use crate::wire::{Parcel, RecorderMessage, Service, VersionVector};
 use headcount_base::{Replica, is_planted, key_slot};
 use headcount_store::SlotSet;
@@ -13,6 +14,7 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) group: &'a str,
     /// The other members of the group.
     pub(crate) peers: Vec<GroupPeer>,
+    pub(crate) roster: &'a Roster,
     pub(crate) slot_map: &'a SlotMap,
     /// The slots that this group has got, and whose old group may have writes under way (E9).
     pub(crate) undelivered_slots: Option<&'a SlotSet>,
@@ -32,7 +34,6 @@ pub(crate) struct RecorderFacts<'a> {
 pub(crate) struct GroupPeer {
     pub(crate) node: u32,
     pub(crate) is_up: bool,
-    pub(crate) service: Service,
     pub(crate) replica: Option<Replica>,
     /// The peer's wall clock now, if it is known.
     pub(crate) wall_ms: Option<u64>,

@@ -23,6 +23,7 @@ pub(crate) use facts::{GroupPeer, RecorderEffect, RecorderFacts};
 
 use crate::caller::Now;
 use crate::groups::SlotMap;
+use crate::roster::Roster;
 use crate::wire::{Fitness, RecorderMessage, Service, VersionVector};
 use election::Election;
 use headcount_base::{FIRST_GROUP, is_planted};
@@ -67,6 +68,7 @@ impl EventRecorder {
             service: Service::Since(0),
             group: FIRST_GROUP,
             peers: Vec::new(),
+            roster: &Roster::by_seniority([(0, FIRST_GROUP, Service::Since(0))].into_iter()),
             slot_map: &SlotMap::default(),
             undelivered_slots: None,
             old_groups: Vec::new(),

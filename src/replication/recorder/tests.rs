@@ -54,19 +54,14 @@ impl Recorder {
         call: impl FnOnce(&mut EventRecorder, &Keyspace, &RecorderFacts<'_>) -> R,
     ) -> R {
         let (service, wall_ms) = (Service::Since(0), Some(ms));
-        let peer = |node| GroupPeer {
-            node,
-            is_up: true,
-            service,
-            replica: None,
-            wall_ms,
-            compared_ms: None,
-        };
+        let peer =
+            |node| GroupPeer { node, is_up: true, replica: None, wall_ms, compared_ms: None };
         let facts = RecorderFacts {
             node: 1,
             service,
             group: FIRST_GROUP,
             peers: (2..2 + self.peers).map(peer).collect(),
+            roster: &Roster::by_seniority((1..2 + self.peers).map(|it| (it, FIRST_GROUP, service))),
             slot_map: &self.slot_map,
             undelivered_slots: self.undelivered_slots.as_ref(),
             old_groups: self
