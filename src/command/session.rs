@@ -7,7 +7,7 @@ use super::request::round::Forwarding;
 use headcount_base::key_slot;
 use headcount_node::clients::flag;
 use headcount_node::{Access, Account, ClientHandle, Remember};
-use headcount_replication::{Sender, SlotTable};
+use headcount_replication::{Owner, Sender, SlotTable};
 use headcount_resp::Protocol;
 use headcount_store::{Keyspace, Served, Waiter, WatchedKey};
 use std::cell::Cell;
@@ -89,6 +89,17 @@ pub struct Drains {
     /// A ticket from before the first command that the session has executed as the primary and not
     /// answered yet, under `primary-quorum`.
     pub as_primary: Cell<Option<u64>>,
+    pub pop_probe: PopProbe,
+}
+
+/// The probe that precedes a blocking pop under `primary-quorum`. Without it, a primary that is cut
+/// off would take an element from the queue for each worker, and could deliver none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PopProbe {
+    #[default]
+    Lacking,
+    Awaited,
+    Confirmed,
 }
 
 impl Drains {
@@ -176,8 +187,16 @@ impl Session {
         table.answers(slot, sender) && round.is_none_or(|round| round.may_overtake(slot, sender))
     }
 
-    /// Whether the connection is in no mode that changes how commands run or are answered, and its
-    /// user may do everything.
+    /// The owner of a slot, unless its requests [run here](Session::runs_here). A round keeps the
+    /// owners with which it began.
+    pub(super) fn other_owner(&self, slot: u16, table: &SlotTable) -> Option<Owner> {
+        (!self.runs_here(slot, table)).then(|| match &self.forwarding.round {
+            Some(round) => round.owners.of(slot, self.sender()),
+            None => table.owners().of(slot, self.sender()),
+        })
+    }
+
+    /// Whether the connection is in no mode that changes how commands run or are answered.
     pub(super) fn is_usual(&self) -> bool {
         matches!((self.modes.reply, &self.after), (ReplyMode::On, After::Nothing))
             && self.transaction.queue.is_none()
@@ -186,7 +205,6 @@ impl Session {
                 || self.modes.subscribed
                 || self.modes.caching
                 || self.execution.in_exec)
-            && self.account.is_unrestricted()
             && !self.client.has_inbox()
     }
 

@@ -5,6 +5,7 @@ use super::groups::{Sender, SlotTable};
 use super::wire::batch::ReceivedState;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
+use headcount_config::Prefixes;
 use headcount_store::{KeyRef, Keyspace, Readers};
 use smallvec::SmallVec;
 
@@ -20,7 +21,8 @@ pub(crate) struct Merger {
     delayed: Vec<ReceivedState<'static>>,
     /// Whether the caller blocks multi-key commands itself, for several frames.
     pub(crate) is_blocking: bool,
-    /// Whether a merge may have changed a key of `primary-quorum`.
+    /// The keys of `primary-quorum`, and whether a merge may have changed one.
+    pub(crate) quorum_prefixes: Option<Prefixes>,
     pub(crate) has_changed_quorum_key: bool,
 }
 
@@ -69,8 +71,8 @@ impl Merger {
                 let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
                 let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
-                self.has_changed_quorum_key |=
-                    outcome.has_changed && keyspace.quorum_keys.contains(name);
+                self.has_changed_quorum_key |= outcome.has_changed
+                    && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name));
                 merged.has_ended |= outcome.has_ended;
                 merged.has_gap |= !outcome.whole;
                 if !outcome.whole || outcome.lacks_string {

@@ -24,11 +24,12 @@ use super::requests::Requests;
 use super::transport::Transport;
 use super::workers::WorkerState;
 use exchange::Handle;
-use headcount_command::{After, Batch, Session};
+use headcount_command::{After, Batch, PopProbe, Session};
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Receipts};
 use headcount_resp::{Limits, Protocol, ReplyWriter, RequestParser};
+use majority::DeferredReplies;
 use messages::collect;
 use std::future::poll_fn;
 use std::io;
@@ -89,6 +90,7 @@ struct Connection<'c> {
     requests: Requests,
     /// Replies that wait for the disk. A field, because the future that waits may be dropped.
     held: Vec<u8>,
+    deferred: DeferredReplies,
     output: OutputBuffer,
     /// Why replies can no longer be sent. As in Redis, the requests that have been read are still
     /// executed: a client may send a pipeline and close without reading.
@@ -113,6 +115,7 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
         input: Vec::new(),
         requests: Requests::default(),
         held: Vec::new(),
+        deferred: DeferredReplies::default(),
         output: OutputBuffer::default(),
         send_error: None,
         handles: Vec::new(),
@@ -176,9 +179,11 @@ impl Connection<'_> {
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
-                if self.shared.node.disk().is_some() && !self.was_busy(overrun.take())
-                    || self.session.drains.as_primary.get().is_some()
-                {
+                let needs_disk =
+                    self.shared.node.disk().is_some() && !self.was_busy(overrun.take());
+                if self.session.drains.as_primary.get().is_some() {
+                    Box::pin(self.defer_or_confirm(&mut stop)).await?;
+                } else if needs_disk {
                     self.await_disk().await?;
                 }
                 match stop {
@@ -290,6 +295,7 @@ impl Connection<'_> {
     /// Executes requests that an earlier batch has left.
     fn execute_kept(&mut self) -> Stop {
         self.fresh_bytes = 0;
+        self.put_back_deferred();
         let shared = self.shared;
         self.execute_own(&mut shared.io_buffers.borrow_mut().replies)
     }
@@ -334,6 +340,10 @@ impl Connection<'_> {
         }
         add(&self.session.client.activity.commands, before - requests.len());
         self.session.forwarding.is_resumed &= before == requests.len();
+        if matches!(self.session.drains.pop_probe, PopProbe::Confirmed) && before != requests.len()
+        {
+            self.session.drains.pop_probe = PopProbe::Lacking;
+        }
         if requests.is_empty()
             && let Some(error) = requests.error()
             && !matches!(stop, Some(Stop::After))
@@ -354,9 +364,10 @@ impl Connection<'_> {
     ) -> Option<Stop> {
         let (ReplyBuffers { bytes, plan, .. }, session) = (replies, &mut self.session);
         batch.plan(session, requests.iter(input), plan);
+        let full_bytes = bytes.len() + WRITE_BYTES;
         while let Some(args) = requests.peek(input) {
             let ahead = requests.iter(input);
-            let done = batch.execute_directly(plan, ahead, session, bytes, WRITE_BYTES);
+            let done = batch.execute_directly(plan, ahead, session, bytes, full_bytes);
             if done > 0 {
                 requests.take(done);
             } else {
@@ -370,7 +381,8 @@ impl Connection<'_> {
                 let start = bytes.len();
                 batch.execute(planned, session, args, bytes);
                 if let Some(channel) = self.stream.channel() {
-                    channel.keep_pop(session.db, args, bytes.get(start..).unwrap_or_default());
+                    let reply = bytes.get(start..).unwrap_or_default();
+                    channel.keep_pop(session.db, args, reply, session.drains.as_primary.get());
                 }
                 if matches!(session.after, After::Repeat) {
                     session.after = After::Nothing;
@@ -386,7 +398,7 @@ impl Connection<'_> {
                     _ => return Some(Stop::After),
                 }
             }
-            if bytes.len() >= WRITE_BYTES {
+            if bytes.len() >= full_bytes {
                 return Some(Stop::Full);
             }
         }

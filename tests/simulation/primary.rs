@@ -2,6 +2,7 @@
 //! ids, sessions, locks and queues.
 
 mod commands;
+mod forwarding;
 mod machine;
 #[cfg(debug_assertions)]
 mod planted;

@@ -6,15 +6,14 @@
 //! ([`crate::shared::direct`]). A request that these cannot answer goes through
 //! [`Batch::execute`], and so do the others of its group, since they are probably alike.
 
+use super::target::PrimaryUse;
 use super::*;
 use crate::dispatch::stopwatch::is_precise;
 use crate::shared::direct::{DirectCall, DirectEffect, RunDirectly};
 use headcount_base::key_slot;
-use headcount_node::Consensus;
-use headcount_replication::{PrimaryRoute, SlotTable};
+use headcount_replication::forwarding::Target;
 use headcount_store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 use smallvec::SmallVec;
-use std::sync::Arc;
 
 struct DirectRequest<'a> {
     entry: &'static CommandEntry,
@@ -68,7 +67,12 @@ impl Batch<'_, '_> {
             plan.singly = plan.next + direct.max(1);
             return 0;
         }
-        let group = group(session.db, &plan.ahead()[..direct], requests);
+        let mut group = group(session.db, &plan.ahead()[..direct], requests);
+        if !session.account.is_unrestricted() {
+            let is_permitted =
+                |(_, request): &&(_, DirectRequest<'_>)| self.permits(request, session);
+            group.truncate(group.iter().take_while(is_permitted).count());
+        }
         let done = self.run_group(&group, session, out, full_bytes);
         plan.loaded = plan.loaded.max(plan.next + direct);
         if done < direct {
@@ -86,7 +90,7 @@ impl Batch<'_, '_> {
         session: &Session,
         out: &mut Vec<u8>,
     ) -> bool {
-        let (node, DirectRequest { entry, run, args }) = (self.node, request);
+        let (node, &DirectRequest { entry, run, args }) = (self.node, &request);
         let names = args.from(1);
         // Keys that a peer has written atomically must be read atomically, which takes another
         // lock.
@@ -96,7 +100,13 @@ impl Batch<'_, '_> {
         let is_short = (1..=DIRECT_MAX_KEYS).contains(&names.len());
         let has_all_keys =
             self.slot_table(session).is_none() && self.primary_config(session).is_none();
-        if !(is_short && is_alone && is_quiet && has_all_keys && self.is_usual(session)) {
+        if !(is_short
+            && is_alone
+            && is_quiet
+            && has_all_keys
+            && self.is_usual(session)
+            && self.permits(&request, session))
+        {
             return false;
         }
         let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
@@ -165,6 +175,13 @@ impl Batch<'_, '_> {
                 || node.make_room(config, self.now_ms, false) == Room::Enough)
     }
 
+    /// Whether the user may run a request. [`Batch::execute`] reports a denial.
+    fn permits(&self, request: &DirectRequest<'_>, session: &Session) -> bool {
+        let resolved = || ResolvedRequest::new(request.entry, request.args);
+        session.account.is_unrestricted()
+            || permission::check(self.node, &session.account, &resolved()).is_ok()
+    }
+
     fn run_group(
         &mut self,
         group: &[(KeyRef<'_>, DirectRequest<'_>)],
@@ -184,22 +201,21 @@ impl Batch<'_, '_> {
             .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
         let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
         // All keys of the group are locked before its first request runs.
-        let mut route = None;
+        let mut has_role = false;
+        let mut runs_here = |batch: &Batch<'_, '_>, name: &[u8]| {
+            let needs_role = has_primary
+                && !has_role
+                && batch.config.last().is_some_and(|it| it.is_on_primary(name));
+            has_role |= needs_role;
+            let owner = slot_table.and_then(|table| session.other_owner(key_slot(name), table));
+            consensus.is_none_or(|it| it.prefix_of(name).is_none())
+                && (owner.is_none() && !needs_role
+                    || batch.target(owner, PrimaryUse::new(needs_role, will_write), session)
+                        == Target::Here)
+        };
         let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
-            let name = key.name();
-            let is_linearizable = |consensus: &Arc<Consensus>| consensus.prefix_of(name).is_some();
-            let is_elsewhere = |table: &SlotTable| !session.runs_here(key_slot(name), table);
-            if end >= full_bytes && done > 0
-                || has_exceptions
-                    && (consensus.is_some_and(is_linearizable)
-                        || slot_table.is_some_and(is_elsewhere)
-                        || has_primary
-                            && self.config.last().is_some_and(|it| it.is_on_primary(name))
-                            && *route
-                                .get_or_insert_with(|| self.primary_route(will_write, session))
-                                != PrimaryRoute::Here)
-            {
+            if end >= full_bytes && done > 0 || has_exceptions && !runs_here(self, key.name()) {
                 return false;
             }
             self.note_last(entry, session);

@@ -410,6 +410,7 @@ mod routing_primary;
 mod script;
 mod showing;
 mod stopwatch;
+mod target;
 pub use exec::ABORTED_BECAUSE;
 use modes::{allowed_to_subscribers, end_caching, silence, take_silence};
 use routing::Destination;

@@ -2,6 +2,7 @@
 //! session's round if that is another node (docs/design/forwarding.md).
 
 use super::routing_primary::end_round_if_mixed;
+use super::target::PrimaryUse;
 use super::*;
 use crate::request::merge::Merge;
 use crate::request::placement::Placement;
@@ -78,7 +79,9 @@ impl<'b> Batch<'b, '_> {
         if self.is_for_another_primary(request, session) {
             return !self.is_linearizable(request);
         }
-        let Some(table) = self.slot_table(session) else { return false };
+        if self.slot_table(session).is_none() {
+            return false;
+        }
         let mut slots: Vec<u16> = request.keys().map(key_slot).collect();
         if let Some(queue) = session.transaction.queue.as_ref().filter(|_| request.entry.is_exec())
         {
@@ -87,7 +90,9 @@ impl<'b> Batch<'b, '_> {
                 slots.extend(queued.keys().map(key_slot));
             }
         }
-        let is_remote = |slot: &u16| !matches!(locate(*slot, table, session), Destination::Here);
+        let is_remote = |slot: &u16| {
+            !matches!(self.locate(Some(*slot), PrimaryUse::None, session), Destination::Here)
+        };
         !slots.is_empty() && !self.is_linearizable(request) && slots.iter().all(is_remote)
     }
 
@@ -106,7 +111,8 @@ impl<'b> Batch<'b, '_> {
             return Destination::Here;
         }
         if self.placement(request, session).needs_primary {
-            return self.route(request, session);
+            let destination = self.route(request, session);
+            return self.probe_before_pop(request.entry, destination, session);
         }
         // These are the most frequent cases of `route`.
         match (request.entry.command.route, &*request.key_arguments, self.slot_table(session)) {
@@ -114,7 +120,7 @@ impl<'b> Batch<'b, '_> {
             (Route::Local, [], _) if session.forwarding.round.is_none() => Destination::Here,
             (Route::ByKey | Route::Split(_), [key], Some(table)) => {
                 let key = request.args.get(key.at).unwrap_or_default();
-                self.route_slot(key_slot(key), table, session)
+                self.route_slot(key_slot(key), PrimaryUse::None, table, session)
             }
             _ => self.route(request, session),
         }
@@ -134,13 +140,16 @@ impl<'b> Batch<'b, '_> {
             self.count_cross_slot(entry);
         }
         let (table, placement) = (self.slot_table(session), self.placement(request, session));
+        let used = PrimaryUse::new(placement.needs_primary, entry.command.flags.has(Flags::WRITE));
         let among_groups = match (table, refusal, route, request.keys().next()) {
             (None, .., Some(_)) => Destination::Here,
             (Some(_), Some(text), ..) => Destination::Refused(text),
             (Some(table), _, Route::Split(split), _) if only_slot(request).is_none() => {
                 split_by_keys(request, split, table, session)
             }
-            (Some(table), .., Some(key)) => self.route_slot(key_slot(key), table, session),
+            (Some(table), .., Some(key)) => {
+                return self.route_slot(key_slot(key), used, table, session);
+            }
             // MULTI changes nothing that the requests of a round depend on.
             _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
                 Destination::Later
@@ -149,9 +158,7 @@ impl<'b> Batch<'b, '_> {
             _ => self.route_without_keys(request, placement, session),
         };
         match among_groups {
-            Destination::Here if placement.needs_primary => {
-                self.locate_in_group(placement, entry.command.flags, session)
-            }
+            Destination::Here if placement.needs_primary => self.locate(None, used, session),
             // This node's piece must not overtake what the round has for the primary.
             Destination::Split(..)
                 if session
@@ -196,9 +203,18 @@ impl<'b> Batch<'b, '_> {
         Destination::Each(Box::new((groups, merge)))
     }
 
-    fn route_slot(&mut self, slot: u16, table: &SlotTable, session: &mut Session) -> Destination {
-        let located = locate(slot, table, session);
-        let Destination::Group(group) = located else { return located };
+    fn route_slot(
+        &mut self,
+        slot: u16,
+        used: PrimaryUse,
+        table: &SlotTable,
+        session: &mut Session,
+    ) -> Destination {
+        let located = self.locate(Some(slot), used, session);
+        let group = match located {
+            Destination::Group(group) if group != Owners::OWN_PRIMARY => group,
+            _ => return located,
+        };
         match self.redirection(slot, group, table, session) {
             Some(address) => Destination::Refused(format!("MOVED {slot} {address}")),
             None => located,
@@ -301,23 +317,6 @@ impl<'b> Batch<'b, '_> {
         let is_new = |script: &_| !part.scripts.iter().any(|known| Arc::ptr_eq(known, script));
         if let Some(script) = script.filter(is_new) {
             part.scripts.push(script);
-        }
-    }
-}
-
-/// Finds out where the requests for a slot are executed, and begins a round unless that is here.
-pub(super) fn locate(slot: u16, table: &SlotTable, session: &mut Session) -> Destination {
-    if session.runs_here(slot, table) {
-        return Destination::Here;
-    }
-    let sender = session.sender();
-    let round = session.forwarding.round(table);
-    match round.owners.of(slot, sender) {
-        Owner::Group(group) => Destination::Group(group),
-        Owner::ThisNode => Destination::Later,
-        Owner::Settling => {
-            round.awaits_move = true;
-            Destination::Later
         }
     }
 }

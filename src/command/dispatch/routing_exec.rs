@@ -4,8 +4,9 @@
 //! client's node runs the commands that concern the connection or the node, and puts all replies in
 //! the order of the queue.
 
-use super::routing::{CROSS_SLOT, locate, refusal_with_groups};
+use super::routing::{CROSS_SLOT, refusal_with_groups};
 use super::routing_primary::end_round_if_mixed;
+use super::target::PrimaryUse;
 use super::*;
 use crate::request::placement::Placement;
 use crate::request::queue::{Queue, Queued};
@@ -49,14 +50,9 @@ impl Batch<'_, '_> {
         {
             return ExecDestination::Later;
         }
-        let destination = match slot.zip(table).map(|(slot, table)| locate(slot, table, session)) {
-            None | Some(Destination::Here) => self.locate_in_group(
-                self.placement_of_exec(queue, session),
-                queue.flags_of(exec),
-                session,
-            ),
-            Some(elsewhere) => elsewhere,
-        };
+        let needs_primary = self.placement_of_exec(queue, session).needs_primary;
+        let used = PrimaryUse::new(needs_primary, queue.flags_of(exec).has(Flags::WRITE));
+        let destination = self.locate(table.and(slot), used, session);
         match (table.and(refusal), destination) {
             (Some(text), _) | (_, Destination::Refused(text)) => ExecDestination::Refused(text),
             (_, Destination::Here) if is_remote_watch => ExecDestination::WatchLost,

@@ -1,16 +1,16 @@
 //! Decides whether a request for this node's group is executed here or on the group's primary
 //! (docs/design/primary.md).
 
+use super::target::PrimaryUse;
 use super::*;
+use crate::PopProbe;
 use crate::request::placement::Placement;
 use crate::request::queue::Queue;
+use crate::request::undo::is_blocking_pop;
 use crate::table::Route;
 use headcount_config::Config;
-use headcount_replication::{Owners, PrimaryRoute};
-
-pub(super) const NO_REPLICAS: &str = "NOREPLICAS Not enough good replicas to write.";
-const NO_QUORUM: &str =
-    "NOQUORUM no majority of the group that has the keys can be reached; nothing was done";
+use headcount_replication::Owners;
+use headcount_replication::forwarding::Target;
 
 impl Batch<'_, '_> {
     /// The configuration, if some of the session's requests have to run on the primary.
@@ -36,38 +36,9 @@ impl Batch<'_, '_> {
         placement
     }
 
-    /// Decides what becomes of a request for the primary, which must not overtake one in the
-    /// session's round. If it runs here, the session's replies may have to wait for a majority.
-    pub(super) fn primary_route(&self, writes: bool, session: &Session) -> PrimaryRoute {
-        let Some(cluster) = &self.node.cluster else { return PrimaryRoute::Here };
-        let rules = self.config.last().map(|config| config.one_address.rules).unwrap_or_default();
-        let followers_min = if writes { rules.followers_min() } else { 0 };
-        let route = match session.execution.in_exec {
-            // A script or transaction that has begun may outlast the lease.
-            true => cluster.primary.route(followers_min, 0),
-            false => cluster.primary_route(followers_min),
-        };
-        let round = session.forwarding.round.as_ref().filter(|_| !session.execution.in_exec);
-        match route {
-            PrimaryRoute::Here if round.is_some_and(|it| it.has_part_in_own_group()) => {
-                PrimaryRoute::Wait
-            }
-            PrimaryRoute::Forward(_)
-                if round.is_some_and(|it| it.has_part_for(Owners::OWN_GROUP)) =>
-            {
-                PrimaryRoute::Wait
-            }
-            PrimaryRoute::Here if rules.quorum => {
-                session.drains.note_as_primary(Some(cluster.progress.ticket()));
-                route
-            }
-            _ => route,
-        }
-    }
-
     /// Whether this node is still the primary for a request whose keys it has locked.
     pub(super) fn serves_as_primary(&self, session: &Session) -> bool {
-        self.primary_route(false, session) == PrimaryRoute::Here
+        self.target(None, PrimaryUse::Read, session) == Target::Here
     }
 
     /// Whether a request, or the transaction of EXEC, is forwarded because this node follows a
@@ -109,30 +80,24 @@ impl Batch<'_, '_> {
         }
     }
 
-    /// Finds out which node of this group executes a request, and begins a round unless that is
-    /// this one.
-    pub(super) fn locate_in_group(
+    /// Puts off a blocking pop that would run here, until it has had its [`PopProbe`].
+    pub(super) fn probe_before_pop(
         &self,
-        placement: Placement,
-        flags: Flags,
+        entry: &CommandEntry,
+        destination: Destination,
         session: &mut Session,
     ) -> Destination {
-        let Some(cluster) = self.node.cluster.as_ref().filter(|_| placement.needs_primary) else {
-            return Destination::Here;
-        };
-        match self.primary_route(flags.has(Flags::WRITE), session) {
-            PrimaryRoute::Here => Destination::Here,
-            PrimaryRoute::NoQuorum => Destination::Refused(NO_QUORUM.to_owned()),
-            PrimaryRoute::NoReplicas => Destination::Refused(NO_REPLICAS.to_owned()),
-            PrimaryRoute::Forward(_) => {
-                session.forwarding.round(&cluster.slot_table);
-                Destination::Group(Owners::OWN_PRIMARY)
+        let drains = &mut session.drains;
+        match destination {
+            _ if !(entry.command.flags.has(Flags::BLOCKING) && is_blocking_pop(entry)) => {}
+            Destination::Here if drains.pop_probe == PopProbe::Confirmed => {}
+            Destination::Here if drains.as_primary.get().is_some() => {
+                drains.pop_probe = PopProbe::Awaited;
+                return Destination::Later;
             }
-            PrimaryRoute::Wait => {
-                session.forwarding.round(&cluster.slot_table).awaits_move = true;
-                Destination::Later
-            }
+            _ => drains.pop_probe = PopProbe::Lacking,
         }
+        destination
     }
 }
 

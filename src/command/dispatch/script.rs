@@ -1,7 +1,7 @@
 //! Execution of scripts, and of the commands that they call.
 
 use super::routing::refusal_with_groups;
-use super::routing_primary::NO_REPLICAS;
+use super::target::{NO_QUORUM, NO_REPLICAS, PrimaryUse};
 use super::*;
 use crate::call::MANY;
 use crate::shared::lua::{ThreadState, is_brief, log, with_state};
@@ -13,7 +13,7 @@ use headcount_base::key_slot;
 use headcount_node::Receipts;
 use headcount_node::Scripts;
 use headcount_node::scripts::Started;
-use headcount_replication::PrimaryRoute;
+use headcount_replication::forwarding::Target;
 use headcount_resp::{Protocol, Span};
 use headcount_script::{Code, Host, ScriptFlags};
 use headcount_store::Scope;
@@ -250,11 +250,16 @@ impl Calls<'_, '_, '_> {
     fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
         if self.batch.placement(request, &self.session).needs_primary {
             // As in Redis, a script that has written may finish without followers.
-            let writes = request.entry.command.flags.has(Flags::WRITE)
-                && !self.scripts.running.has_written();
-            match self.batch.primary_route(writes, &self.session) {
-                PrimaryRoute::Here => {}
-                PrimaryRoute::NoReplicas => return Some(NO_REPLICAS.to_owned()),
+            let has_written = self.scripts.running.has_written();
+            let writes = request.entry.command.flags.has(Flags::WRITE) && !has_written;
+            let needs_quorum =
+                || self.batch.config.last().is_some_and(|it| it.one_address.rules.quorum);
+            match self.batch.target(None, PrimaryUse::new(true, writes), &self.session) {
+                Target::Here => {}
+                Target::NoReplicas => return Some(NO_REPLICAS.to_owned()),
+                Target::NoQuorum | Target::AfterHandover if needs_quorum() && !has_written => {
+                    return Some(NO_QUORUM.to_owned());
+                }
                 _ => return Some(refusals::NOT_ON_PRIMARY.to_owned()),
             }
         }

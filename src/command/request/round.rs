@@ -170,10 +170,6 @@ impl Round {
         self.parts.iter().any(|part| part.group == group)
     }
 
-    pub(crate) fn has_part_in_own_group(&self) -> bool {
-        self.has_own_part || self.has_part_for(Owners::OWN_PRIMARY)
-    }
-
     /// Returns the part of a group with its index, and adds it if there is none.
     pub(crate) fn part_for(&mut self, group: usize) -> (usize, &mut Part) {
         self.has_own_part |= group == Owners::OWN_GROUP;

@@ -202,6 +202,7 @@ impl ReplicationEngine {
         if matches!(cause, Cause::Reset) {
             self.quorum = Quorum::default();
         }
+        self.quorum.voters.lacks_writes = self.needs_quorum() && matches!(cause, Cause::Removed);
         let mut new = Replica { node, ..self.me() };
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();

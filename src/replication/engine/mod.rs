@@ -30,6 +30,7 @@ mod packets;
 mod primary;
 mod quorum;
 mod recording;
+mod releases;
 mod reports;
 mod retirement;
 mod roster;
@@ -295,6 +296,7 @@ impl ReplicationEngine {
         self.report_collected();
         let deadline_ms = self.deadline_ms(keyspace).min(now.mono_ms + until_ms);
         self.end_tick(deadline_ms);
+        self.plan_probe(now);
     }
 
     fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {

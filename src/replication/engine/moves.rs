@@ -56,17 +56,30 @@ impl ReplicationEngine {
 
     pub(super) fn move_facts(&self) -> impl MoveFacts {
         let (journal, rejoining) = (self.journal.as_ref(), &self.rejoining);
-        EngineFacts { reports: self.reports(), journal, rejoining }
+        EngineFacts {
+            reports: self.reports(),
+            journal,
+            rejoining,
+            is_hand_over_stored: self.is_hand_over_stored(),
+        }
+    }
+
+    fn is_hand_over_stored(&self) -> bool {
+        self.stored_drain() >= self.quorum.hand_over_drain
     }
 
     /// Advances the move protocol, and carries out its effects.
     pub(super) fn advance_moves(&mut self, keyspace: &Keyspace, now: Now) {
+        let (needs_quorum, is_hand_over_stored) = (self.needs_quorum(), self.is_hand_over_stored());
         let ReplicationEngine {
             identity, versions, view, peers, journal, rejoining, moves, ..
         } = self;
         let reports = VersionReports { identity, versions, view, peers };
-        let facts = EngineFacts { reports, journal: journal.as_ref(), rejoining };
-        for effect in moves.advance(&facts, keyspace, now) {
+        let facts =
+            EngineFacts { reports, journal: journal.as_ref(), rejoining, is_hand_over_stored };
+        let mut effects = moves.advance(&facts, keyspace, now);
+        effects.extend(moves.advance_one_way(needs_quorum, &facts, now));
+        for effect in effects {
             match effect {
                 MoveEffect::CompareWithAll => self.peers.compare_with_all_after(now),
                 MoveEffect::CompareWith(node) => {
@@ -78,6 +91,9 @@ impl ReplicationEngine {
                 MoveEffect::Drain => {
                     keyspace.await_commands();
                     self.drain(keyspace, now);
+                    if self.moves.one_way().is_some() {
+                        self.quorum.hand_over_drain = self.progress.begun();
+                    }
                     self.outbound.request_all_acks();
                     self.moves.note_drained(self.outbound.batch_log().last());
                     self.advance_moves(keyspace, now);
@@ -120,6 +136,7 @@ struct EngineFacts<'a> {
     reports: VersionReports<'a>,
     journal: Option<&'a Journal>,
     rejoining: &'a Rejoining,
+    is_hand_over_stored: bool,
 }
 
 impl MoveFacts for EngineFacts<'_> {
@@ -196,7 +213,8 @@ impl MoveFacts for EngineFacts<'_> {
 
     fn is_exchange_durable(&self, record_group: u64, seq: u64) -> bool {
         let batches = VersionVector::from([(self.reports.identity.replica(), seq)]);
-        !self.journal.is_some_and(Journal::is_whole)
-            || self.is_durable(record_group) && self.reports.all_hold(&batches)
+        self.is_hand_over_stored
+            && (!self.journal.is_some_and(Journal::is_whole)
+                || self.is_durable(record_group) && self.reports.all_hold(&batches))
     }
 }

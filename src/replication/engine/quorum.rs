@@ -6,7 +6,9 @@ use crate::caller::Now;
 use crate::quorum::{Majorities, ProbeFacts, Tenure};
 use crate::roster::RosterEntry;
 use crate::service::BUSY_TIMEOUTS;
-use crate::wire::{Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote};
+use crate::wire::{
+    Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote,
+};
 use headcount_base::{Stamp, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -72,7 +74,7 @@ impl ReplicationEngine {
         }
         self.change_voters(peers);
         let (majorities, timeout_ms) = (self.majorities(), self.failover_ms());
-        let is_overdue = self.is_tenure_overdue(now);
+        let is_overdue = self.is_tenure_overdue(peers, now);
         if let Some(tenure) = &mut self.quorum.tenure {
             tenure.majorities = majorities.clone();
             let follows = |node| peers.iter().any(|it| it.node == node && it.supports(me));
@@ -90,16 +92,38 @@ impl ReplicationEngine {
             self.quorum.withdraw_vote();
             self.stop_commands(keyspace);
             let heartbeat_ms = self.settings().heartbeat_ms();
-            let tenure = Tenure::new(self.rng.random(), me, heartbeat_ms, now.mono_ms);
-            self.quorum.tenure.insert(tenure).majorities = majorities;
+            let mut tenure = Tenure::new(self.rng.random(), me, heartbeat_ms, now.mono_ms);
+            (tenure.majorities, tenure.is_retry) = (majorities, is_overdue);
+            self.quorum.tenure = Some(tenure);
         }
         self.quorum.tenure.is_some()
     }
 
-    /// Whether no majority has answered for as long as nodes may be busy.
-    pub(super) fn is_tenure_overdue(&self, now: Now) -> bool {
-        let since_ms = self.quorum.tenure.as_ref().map_or(now.mono_ms, Tenure::confirmed_ms);
-        now.mono_ms >= since_ms.max(self.review.script_ms) + BUSY_TIMEOUTS * self.failover_ms()
+    /// Whether no majority has answered for too long. Busy nodes get more time than failing disks.
+    pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], now: Now) -> bool {
+        let Some(tenure) = &self.quorum.tenure else { return false };
+        let has_disk = |node| match peers.iter().find(|it| it.node == node) {
+            Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
+            None => !self.review.is_disk_failing,
+        };
+        let timeouts = if tenure.majorities.are_met_by(has_disk) { BUSY_TIMEOUTS } else { 1 };
+        let since_ms = tenure.confirmed_ms().max(self.review.script_ms);
+        now.mono_ms >= since_ms + timeouts * self.failover_ms()
+    }
+
+    /// Drops the voters once a majority follows a primary that has no quorum. Nobody would keep
+    /// them up to date until the directive is set again.
+    pub(super) fn drop_unused_voters(&mut self, choice: Option<Choice>, peers: &[&RosterEntry]) {
+        let has_tenure = |it: &&RosterEntry| it.candidacy.is_some_and(|it| it.tenure.is_some());
+        let is_primary =
+            |it: Choice| it.claim == Claim::OfMajority && it.contact == Contact::Connected;
+        if !self.needs_quorum()
+            && self.quorum.tenure.is_none()
+            && choice.is_some_and(is_primary)
+            && !peers.iter().any(|it| it.is_alive() && has_tenure(it))
+        {
+            self.quorum.voters.clear();
+        }
     }
 
     /// Makes voters of the nodes that follow, and drops those that are no members any more.
@@ -133,6 +157,8 @@ impl ReplicationEngine {
             self.primary_role().set_lease(0);
             keyspace.await_commands();
         }
+        // Eviction and the rest of a flush go on, and must spare what a successor writes (Q4).
+        keyspace.quorum_keys.set(None);
         keyspace.cap_stamps(u64::MAX);
     }
 
@@ -145,7 +171,7 @@ impl ReplicationEngine {
             self.primary_role().confirmations.abandon(self.progress.ticket());
         }
         self.primary_role().confirmations.confirm(self.progress.ticket());
-        self.primary_role().confirmations.set_probing(false);
+        self.primary_role().confirmations.wake_at_count(1);
         self.review.is_due = true;
     }
 
@@ -190,22 +216,29 @@ impl ReplicationEngine {
         }
         self.count_confirmations(keyspace, now);
         let confirmations = &self.primary_role().confirmations;
-        let is_awaited = confirmations.is_awaited();
+        let waiting = confirmations.waiting();
         let Some(tenure) = self.quorum.tenure.as_ref().filter(|it| it.is_established()) else {
-            if is_awaited {
+            if waiting > 0 {
                 // No command is in doubt. A ticket may just be later than the end of its tenure.
                 confirmations.take_requests();
                 confirmations.confirm(self.progress.ticket());
             }
             return false;
         };
-        let is_due = tenure.is_probe_due(is_awaited, self.settings().tick_ms, now.mono_ms)
+        let is_due = tenure.is_probe_due(waiting, self.settings().tick_ms, now.mono_ms)
             && !self.is_under_back_pressure();
         if is_due {
             self.send_probes(keyspace, now);
             self.count_confirmations(keyspace, now);
         }
+        self.plan_probe(now);
         is_due
+    }
+
+    /// Makes a tick due when the next probe stops waiting for more clients.
+    pub(super) fn plan_probe(&mut self, now: Now) {
+        let end_ms = self.quorum.tenure.as_ref().and_then(|it| it.gathers_until_ms(now.mono_ms));
+        end_ms.into_iter().for_each(|end_ms| self.ticks.wake_at(end_ms));
     }
 
     fn establish_tenure(&mut self, keyspace: &Keyspace, now: Now) {
@@ -215,26 +248,27 @@ impl ReplicationEngine {
         let fetched = |node, data: &mut _| {
             is_planted!(PrimaryFetchesNothing) || has_fetched(peers, versions, node, data, now)
         };
-        if let Some(fence_ms) = tenure.establish(fetched, versions.may())
+        if let Some(fence_ms) =
+            tenure.establish(fetched, versions.may(), quorum.voters.lacks_writes)
             && !is_planted!(StampsNotFenced)
         {
-            // A voter with a wrong clock must not take all stamps into the future.
-            let clock_ms = keyspace.stamp_ms(now.wall_ms);
-            let latest_ms = clock_ms.max(keyspace.last_stamp().ms()) + FENCE_AHEAD_MS_MAX;
+            let (clock_ms, latest_ms) =
+                (keyspace.stamp_ms(now.wall_ms), latest_fence_ms(keyspace, now));
             let fence_ms = fence_ms.max(quorum.fence_ms(clock_ms, now.mono_ms)).min(latest_ms);
             keyspace.observe(Stamp::at_ms(fence_ms + 1));
         }
     }
 
     fn send_probes(&mut self, keyspace: &Keyspace, now: Now) {
-        self.primary_role().confirmations.set_probing(true);
-        self.primary_role().confirmations.take_requests();
+        self.primary_role().confirmations.wake_at_count(u64::MAX);
+        let clients = self.primary_role().confirmations.take_requests();
         self.drain(keyspace, now);
         keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
         let Some(tenure) = &mut self.quorum.tenure else { return };
         let facts = ProbeFacts {
             drain: self.progress.begun(),
             seq: self.outbound.batch_log().last(),
+            clients,
             clock_ms: keyspace.stamp_ms(now.wall_ms),
             stamp_ms: keyspace.last_stamp().ms(),
             voters: &self.quorum.voters,
@@ -254,17 +288,20 @@ impl ReplicationEngine {
         let (stored, role) = (self.stored_drain(), self.succession.published());
         let Some(tenure) = &mut self.quorum.tenure else { return };
         let was_confirmed = tenure.confirmed() > 0;
-        let is_step_done = tenure.count(stored, now.mono_ms);
+        let is_step_done = tenure.count(stored, role.confirmations.waiting(), now.mono_ms);
         if !was_confirmed && tenure.confirmed() > 0 {
             tracing::info!("This node is the primary of its group");
+            self.quorum.voters.lacks_writes = false;
         }
         role.confirmations.confirm(tenure.confirmed());
-        role.confirmations.set_probing(tenure.is_probing() && !tenure.is_handed_over());
+        let clients = tenure.clients_for_probe(self.identity.settings().tick_ms, now.mono_ms);
+        role.confirmations.wake_at_count(if tenure.is_handed_over() { 1 } else { clients });
         let (end_ms, cap_ms) =
             (tenure.lease_end_ms(), tenure.ceiling_ms().saturating_sub(COUNTING_MS));
         let is_over = tenure.is_handed_over();
         if now.mono_ms < end_ms && keyspace.last_stamp().ms() <= cap_ms {
             keyspace.cap_stamps(cap_ms);
+            keyspace.quorum_keys.set(Some(&self.primary.prefixes));
             role.set_lease(end_ms);
         } else {
             self.stop_commands(keyspace);
@@ -277,4 +314,9 @@ impl ReplicationEngine {
             self.review_soon(now);
         }
     }
+}
+
+/// The highest fence that is accepted. A wrong clock must not take all stamps into the future.
+pub(super) fn latest_fence_ms(keyspace: &Keyspace, now: Now) -> u64 {
+    keyspace.stamp_ms(now.wall_ms).max(keyspace.last_stamp().ms()) + FENCE_AHEAD_MS_MAX
 }

@@ -26,7 +26,7 @@ pub(super) struct Review {
     has_silent_peer: bool,
     /// The sum of the ids of the connections, the hashes of view and slot map, and the service.
     inputs: ([u64; 3], Service),
-    is_disk_failing: bool,
+    pub(super) is_disk_failing: bool,
 }
 
 impl Review {
@@ -53,6 +53,7 @@ impl ReplicationEngine {
         (self.succession.is_wanted, self.gate.is_patient) =
             (settings.is_wanted, settings.is_wanted);
         (self.primary, self.review.is_due) = (settings, true);
+        self.merger.quorum_prefixes = self.needs_quorum().then(|| self.primary.prefixes.clone());
     }
 
     /// Says whether this node refuses writes because of its disk.
@@ -115,12 +116,12 @@ impl ReplicationEngine {
             self.review_roster(keyspace, now);
         }
         self.succession.renew(now.mono_ms, self.lease_ms());
+        self.send_releases(keyspace, now);
         self.advance_tenure(keyspace, now);
         self.confirm_probes(now);
     }
 
     fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
-        keyspace.quorum_keys.set(self.needs_quorum().then_some(&self.primary.prefixes));
         let (me, others) = (self.settings().node, self.list_other_members(now));
         let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
         self.succession.has_earlier_release = peers.iter().any(|it| it.is_of_earlier_release());
@@ -142,6 +143,7 @@ impl ReplicationEngine {
         if self.review_tenure(keyspace, is_me(choice), &peers, now) {
             choice = own;
         }
+        self.drop_unused_voters(choice, &peers);
         let followers = self.count_followers(&peers, now);
         self.primary_role().set_followers(followers);
         let route = choice.map(|it| (it.node, Election::next_hop(it, &peers)));
@@ -183,8 +185,10 @@ impl ReplicationEngine {
         let voters = self.needs_quorum().then(|| self.majorities().0.pop()).flatten();
         let choice = notice.candidacy.and_then(|it| it.choice).filter(|it| it.node != own.node);
         let is_served = choice.is_some_and(|it| it.merit.condition != Condition::CutOff);
-        let lacks_quorum = self.is_tenure_overdue(now)
-            || self.lacks_voters(&Vec::from_iter(&others)) && !is_served && self.gate.is_open();
+        let peers = Vec::from_iter(&others);
+        let lacks_quorum = self.is_tenure_overdue(&peers, now)
+            || self.quorum.tenure.as_ref().is_some_and(|it| it.is_retry)
+            || self.lacks_voters(&peers) && !is_served && self.gate.is_open();
         self.primary_role().set_lacks_quorum(lacks_quorum);
         self.roster = Roster {
             entries: [own].into_iter().chain(others).collect(),

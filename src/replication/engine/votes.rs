@@ -73,6 +73,11 @@ impl ReplicationEngine {
                 tenure.receive_confirm(node, vote, drain);
                 has_probed = self.advance_tenure(keyspace, now);
             }
+            (QuorumMessage::Release { slot_map, fence_ms }, ..)
+                if slot_map == self.view.slot_map().hash() =>
+            {
+                self.receive_release(keyspace, node, fence_ms, now);
+            }
             _ => {}
         }
         if self.quorum.is_busy() {
@@ -96,6 +101,7 @@ impl ReplicationEngine {
         }
         if let Some((drain, peer)) = follower.take_confirmed(stored).zip(peers.get_mut(&node)) {
             peer.send(Packet::Quorum(QuorumMessage::Confirm { vote, drain }).to_frame());
+            quorum.voters.lacks_writes &= follower.counts_from.is_none_or(|first| drain < first);
         }
     }
 
@@ -104,9 +110,9 @@ impl ReplicationEngine {
         if self.journal.is_some() { self.progress.logged() } else { u64::MAX }
     }
 
-    /// Whether a confirmation waits for this node's disk.
+    /// Whether a confirmation or a hand-over waits for this node's disk.
     pub(super) fn awaits_disk(&self) -> bool {
-        self.quorum.stored_by > self.stored_drain()
+        self.quorum.stored_by.max(self.quorum.hand_over_drain) > self.stored_drain()
     }
 }
 

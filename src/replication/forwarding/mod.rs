@@ -3,12 +3,14 @@
 
 mod pops;
 mod retries;
+mod routing;
 
 pub use pops::{PopLedger, Undo, Verdict};
 pub use retries::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, TargetSearch, TargetState, Unanswered,
     Waiting, pause_before_hop_ms,
 };
+pub use routing::{RoutingFacts, Target};
 
 #[cfg(test)]
 mod tests;

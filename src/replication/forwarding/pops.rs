@@ -34,6 +34,9 @@ pub struct Undo {
     pub db: u16,
     /// The command in RESP.
     pub request: Vec<u8>,
+    /// Under `primary-quorum`, a drain from before the pop. The write may run only if a majority
+    /// has confirmed all drains since, or a successor could deliver the same elements.
+    pub drain: Option<u64>,
 }
 
 /// A node's pops that wait for verdicts, and its verdicts that wait to be sent.

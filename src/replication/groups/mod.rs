@@ -5,6 +5,7 @@ mod division;
 mod hand_back;
 mod move_facts;
 mod moves;
+mod one_way;
 mod owners;
 mod slot_table;
 mod step;

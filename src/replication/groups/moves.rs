@@ -13,11 +13,14 @@
 //! exchanged writes the next phase into the slot map. So no member is more than one step behind,
 //! and every step has the consent of all. Any change of the view restarts the step.
 
+mod waits;
+
 use super::division::Division;
 use super::hand_back::HandBack;
 use super::move_facts::MoveFacts;
+use super::one_way::OneWayHandOver;
 use super::slot_table::SlotTable;
-use super::step::{MoveStep, SlotExchange};
+use super::step::{HandOverState, MoveStep, SlotExchange};
 use crate::caller::Now;
 use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use crate::wire::batch::ReceivedState;
@@ -76,6 +79,9 @@ pub(crate) struct Moves {
     handed_over: Option<SlotSet>,
     /// Set while the new groups may have writes to these slots that the old groups lack.
     hand_back: Option<HandBack>,
+    /// Whether `primary-quorum` is set, and then the state of the hand-over, if there is one.
+    needs_quorum: bool,
+    one_way: Option<OneWayHandOver>,
     /// The slots that are being handed over to this node's group.
     arriving: SlotSet,
     /// See [`Moves::undelivered_slots`].
@@ -112,7 +118,7 @@ impl Moves {
     /// Publishes to the table of `before` from now on, because commands hold that one already.
     pub(crate) fn take_table_of(&mut self, before: Moves, slot_map: &SlotMap, group: &str) {
         self.table = before.table;
-        self.table.publish(slot_map, &self.step, group);
+        self.publish(slot_map, group);
     }
 
     /// Restarts the current step on a node of `group`, because the slot map or the members have
@@ -121,13 +127,13 @@ impl Moves {
         let slots = slot_map.slots(|it| it.phase() == SlotPhase::HandingOver);
         let handed_over = Some(slots).filter(|it| !it.is_empty());
         if handed_over != self.handed_over {
-            (self.handed_over, self.hand_back) = (handed_over, None);
+            (self.handed_over, self.hand_back, self.one_way) = (handed_over, None, None);
         }
         self.step =
             if self.hand_back.is_some() { MoveStep::HandingBack } else { MoveStep::Announced };
         self.drop_cursor = self.drop_cursor.and(Some(0));
         self.division = Division::of(slot_map, group);
-        self.table.publish(slot_map, &self.step, group);
+        self.publish(slot_map, group);
         let arrives =
             |it: &SlotAssignment| it.phase() == SlotPhase::HandingOver && it.to() == group;
         let arriving = slot_map.slots(arrives);
@@ -402,6 +408,7 @@ impl Moves {
             matches!(self.step, MoveStep::Settled(it) if it.progress == MoveProgress::Exchanged);
         self.is_in_step() && !(has_exchanged && slot_map.is_moving())
             || matches!(self.step, MoveStep::HandingBack)
+            || self.one_way.as_ref().is_some_and(OneWayHandOver::is_busy)
     }
 
     /// Whether tombstones may be collected. Until all members have dropped, one of them may have
@@ -415,43 +422,37 @@ impl Moves {
                 && facts.have_reached(MoveProgress::Dropped)
     }
 
-    /// Describes for operators what the moves are waiting for.
-    pub(crate) fn waits_for(&self, facts: &impl MoveFacts) -> Vec<String> {
-        if !facts.slot_map().is_moving() {
-            return Vec::new();
-        }
-        if let Some(group) = empty_target_group(facts) {
-            return vec![format!("a node of group '{group}'")];
-        }
-        let mut awaited = Vec::new();
-        let mut wait_for = |what: &str, is_done: &dyn Fn(u32) -> bool| {
-            let late = facts.others().filter(|node| !is_done(*node));
-            awaited.extend(late.map(|node| format!("node {node:08x} {what}")));
-        };
-        let Some(exchange) = self.step.exchange() else {
-            wait_for("to be back", &|node| facts.is_up(node));
-            wait_for("to fetch its keys", &|node| !facts.is_up(node) || !facts.is_copying(node));
-            if self.is_copying(facts) {
-                wait_for("to send its keys", &|it| !facts.is_up(it) || facts.has_compared(it, 0));
-            }
-            if awaited.is_empty() {
-                awaited.push("all nodes to hear of the move".to_owned());
-            }
-            return awaited;
-        };
-        if exchange.fetched_in.is_none() {
-            wait_for("to send its keys", &|node| facts.has_compared(node, exchange.since_ms));
-        }
-        let has_batch = |node| facts.has_batch(node, exchange.last_batch);
-        wait_for("to confirm this node's writes", &has_batch);
-        let has_exchanged = |node| facts.has_reached(node, MoveProgress::Exchanged);
-        wait_for("to have exchanged its keys", &has_exchanged);
-        awaited
-    }
-
     fn set_step(&mut self, step: MoveStep, facts: &impl MoveFacts) {
         self.step = step;
-        self.table.publish(facts.slot_map(), &self.step, &facts.settings().group);
+        self.publish(facts.slot_map(), &facts.settings().group);
+    }
+
+    fn publish(&mut self, slot_map: &SlotMap, group: &str) {
+        let is_one_way = self.needs_quorum && self.handed_over.is_some();
+        self.one_way = is_one_way.then(|| self.one_way.take().unwrap_or_default());
+        let one_way = self.one_way.as_ref().map(|it| it.stage);
+        self.table.publish(slot_map, &HandOverState { step: self.step, one_way }, group);
+    }
+
+    pub(crate) fn one_way(&mut self) -> Option<&mut OneWayHandOver> {
+        self.one_way.as_mut()
+    }
+
+    /// Advances a hand-over under `primary-quorum`. Has to follow [`Moves::advance`].
+    pub(crate) fn advance_one_way(
+        &mut self,
+        needs_quorum: bool,
+        facts: &impl MoveFacts,
+        now: Now,
+    ) -> Option<MoveEffect> {
+        let state = |moves: &Moves| (moves.needs_quorum, moves.one_way.as_ref().map(|it| it.stage));
+        let before = state(self);
+        self.needs_quorum = needs_quorum;
+        let effect = self.one_way.as_mut().and_then(|it| it.advance(&self.step, facts, now));
+        if state(self) != before {
+            self.publish(facts.slot_map(), &facts.settings().group);
+        }
+        effect
     }
 }
 

@@ -1,6 +1,6 @@
 //! A snapshot of which group serves each key slot, as one node sees it.
 
-use super::step::MoveStep;
+use super::step::HandOverState;
 use crate::slot_map::SlotMap;
 use headcount_base::FIRST_GROUP;
 
@@ -45,7 +45,7 @@ struct OwnedRange {
 
 impl Default for Owners {
     fn default() -> Owners {
-        Owners::new(&SlotMap::default(), &MoveStep::default(), FIRST_GROUP, 0)
+        Owners::new(&SlotMap::default(), &HandOverState::default(), FIRST_GROUP, 0)
     }
 }
 
@@ -57,7 +57,7 @@ impl Owners {
 
     pub(super) fn new(
         slot_map: &SlotMap,
-        step: &MoveStep,
+        state: &HandOverState,
         own_group: &str,
         version: u64,
     ) -> Owners {
@@ -75,7 +75,7 @@ impl Owners {
             if assignment.is_moving() {
                 index_of(assignment.from());
             }
-            let mut owner = |sender| match step.serving_group(assignment, own_group, sender) {
+            let mut owner = |sender| match state.serving_group(assignment, own_group, sender) {
                 Some(group) if group == own_group => Owner::ThisNode,
                 Some(group) => Owner::Group(index_of(group)),
                 None => Owner::Settling,

@@ -2,7 +2,7 @@
 //! without the engine's lock.
 
 use super::owners::{Owners, Sender};
-use super::step::MoveStep;
+use super::step::HandOverState;
 use crate::slot_map::{SlotMap, SlotPhase};
 use headcount_base::KEY_SLOTS;
 use headcount_store::SlotSet;
@@ -84,17 +84,17 @@ impl SlotTable {
         self.published.read().owners.clone()
     }
 
-    /// Publishes which slots this node serves, as a member of `group` in this step.
-    pub(super) fn publish(&self, slot_map: &SlotMap, step: &MoveStep, group: &str) {
+    /// Publishes which slots this node serves, as a member of `group`.
+    pub(super) fn publish(&self, slot_map: &SlotMap, state: &HandOverState, group: &str) {
         let slots = |sender| {
             slot_map
-                .slots(|assignment| step.serving_group(assignment, group, sender) == Some(group))
+                .slots(|assignment| state.serving_group(assignment, group, sender) == Some(group))
         };
         let (for_clients, for_peers) = (slots(Sender::Client), slots(Sender::Peer));
         // The bitmaps change under the lock, so that no reader gets owners that are newer than they
         // are.
         let mut published = self.published.write();
-        let mut owners = Owners::new(slot_map, step, group, published.owners.version);
+        let mut owners = Owners::new(slot_map, state, group, published.owners.version);
         owners.hand_overs =
             published.owners.hand_overs + u64::from(change_hands(&published.slot_map, slot_map));
         // The steps that follow a change of members move no keys.
@@ -128,7 +128,7 @@ mod tests {
     fn the_version_changes_only_with_the_owners() {
         let table = SlotTable::default();
         let versions = ["b", "b", headcount_base::FIRST_GROUP].map(|group| {
-            table.publish(&SlotMap::default(), &MoveStep::default(), group);
+            table.publish(&SlotMap::default(), &HandOverState::default(), group);
             table.owners().version
         });
         assert_eq!(versions, [1, 1, 2]);

@@ -54,7 +54,31 @@ impl MoveStep {
     pub(crate) fn exchange_at(&mut self, progress: MoveProgress) -> Option<&mut SlotExchange> {
         self.exchange_mut().filter(|exchange| exchange.progress == progress)
     }
+}
 
+/// How far a hand-over under `primary-quorum` has come on this node. It never goes back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum OneWayStage {
+    /// All commands on the slots wait.
+    #[default]
+    Settling,
+    /// Commands go to the new groups. Those for this node's group wait.
+    Fetching,
+    /// Commands for this node's group have waited too long. They go to the old group, which sends
+    /// them back, until they reach a node that has fetched or are refused.
+    Overdue,
+    Fetched,
+}
+
+/// All that decides who serves the slots that are being handed over.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct HandOverState {
+    pub(super) step: MoveStep,
+    /// `None` without `primary-quorum`.
+    pub(super) one_way: Option<OneWayStage>,
+}
+
+impl HandOverState {
     /// Returns the group that executes a request which `sender` has sent to a node of `own_group`;
     /// `None` if the request has to wait.
     pub(crate) fn serving_group<'a>(
@@ -66,11 +90,18 @@ impl MoveStep {
         if assignment.phase() != SlotPhase::HandingOver {
             return Some(assignment.owner());
         }
+        if let Some(stage) = self.one_way.filter(|_| assignment.from() != assignment.to()) {
+            return match (stage, assignment.to() == own_group) {
+                (OneWayStage::Settling, _) | (OneWayStage::Fetching, true) => None,
+                (OneWayStage::Overdue, true) => Some(assignment.from()),
+                (OneWayStage::Fetched, true) | (_, false) => Some(assignment.to()),
+            };
+        }
         // A peer may know already that the new group serves the slot.
         if sender == Sender::Peer && assignment.to() == own_group {
             return Some(own_group);
         }
-        match self {
+        match self.step {
             MoveStep::Announced => Some(assignment.from()),
             MoveStep::Settling(_) | MoveStep::HandingBack => None,
             MoveStep::Settled(_) => Some(assignment.to()),

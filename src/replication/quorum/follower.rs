@@ -19,6 +19,8 @@ pub(crate) struct Follower {
     /// The ceiling and the batch of the latest probe.
     pub(super) ceiling_ms: u64,
     seq: u64,
+    /// The drain of the first probe which has said that this vote counts.
+    pub(crate) counts_from: Option<u64>,
     waiting: VecDeque<WaitingProbe>,
 }
 
@@ -43,7 +45,8 @@ impl Follower {
 
     /// Queues a probe. `syncs_data` is set under `appendfsync always`.
     pub(crate) fn receive(&mut self, probe: Probe, syncs_data: bool, now_ms: u64) {
-        let Probe { drain, seq, ceiling_ms, needs, voters, .. } = probe;
+        let Probe { drain, seq, ceiling_ms, needs, voters, counts, .. } = probe;
+        self.counts_from = self.counts_from.or(counts.then_some(drain));
         let has_data = std::mem::replace(&mut self.seq, seq) != seq || !needs.is_empty();
         let needs_disk = voters.is_some() || syncs_data && has_data;
         self.ceiling_ms = ceiling_ms;

@@ -1,5 +1,5 @@
 //! `primary-quorum`: a primary replies only once a majority has confirmed that it still follows,
-//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q5.
+//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q6.
 
 mod barrier;
 mod follower;
@@ -26,6 +26,12 @@ pub(crate) struct Quorum {
     pub(crate) boot_fence_ms: u64,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
+    /// The drain that has to be on disk before this node lets a hand-over end. A restart would
+    /// otherwise bring back a slot map by which the old group serves.
+    pub(crate) hand_over_drain: u64,
+    /// What the last releases depended on: the slot map, whether slots were released and fetched,
+    /// and the number of the heartbeat.
+    pub(crate) last_releases: Option<(u64, bool, bool, u64)>,
 }
 
 impl Quorum {

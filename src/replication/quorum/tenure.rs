@@ -10,6 +10,10 @@ use std::collections::{BTreeMap, VecDeque};
 const LAG_MAX: u64 = 1_024;
 /// A confirmation lets the primary execute commands for this many intervals of heartbeats.
 pub(crate) const LEASE_HEARTBEATS: u64 = 3;
+/// If at least so many clients were active, a probe waits for as many, but only until this long
+/// after the last one. A probe costs as much CPU time as the requests of about ten clients.
+const GATHERED_MIN: u64 = 4;
+const GATHER_MS: u64 = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct Tenure {
@@ -24,6 +28,10 @@ pub(crate) struct Tenure {
     unconfirmed: VecDeque<SentProbe>,
     confirmed: SentProbe,
     round_trip_ms: u64,
+    /// The clients that waited when the last probe was confirmed, for that or for the next one.
+    active_clients: u64,
+    /// Whether this tenure follows one that ended because no majority confirmed its probes.
+    pub(crate) is_retry: bool,
     /// When the tenure began, or a probe was last confirmed (monotonic ms).
     confirmed_ms: u64,
     /// When the next probe for all supporters is due (monotonic ms).
@@ -33,6 +41,8 @@ pub(crate) struct Tenure {
     ballot: Option<u64>,
     /// The drain whose confirmation allows the next step of a change of the voters.
     step_drain: u64,
+    /// The hash of a slot map, and the drain whose confirmation shows that a majority stores it.
+    slot_map: Option<(u64, u64)>,
     /// When this node stopped executing commands, to hand over (monotonic ms).
     pub(crate) released_ms: Option<u64>,
 }
@@ -42,6 +52,7 @@ pub(crate) struct Tenure {
 struct Supporter {
     vote: u64,
     data: Barrier,
+    lacks_writes: bool,
     fence_ms: u64,
     /// The vote counts once a majority without it has confirmed this drain (Q2).
     counts_from: u64,
@@ -56,6 +67,7 @@ struct Supporter {
 struct SentProbe {
     drain: u64,
     sent_ms: u64,
+    clients: u64,
     ceiling_ms: u64,
     /// The drain that has to be on this node's disk.
     stored_by: u64,
@@ -67,6 +79,8 @@ struct SentProbe {
 pub(crate) struct ProbeFacts<'f> {
     pub(crate) drain: u64,
     pub(crate) seq: u64,
+    /// The number of clients that wait for this drain.
+    pub(crate) clients: u64,
     /// The time that new stamps follow, and that of the last stamp (Unix ms).
     pub(crate) clock_ms: u64,
     pub(crate) stamp_ms: u64,
@@ -84,7 +98,7 @@ impl Tenure {
         self.base.is_some()
     }
 
-    pub(crate) fn is_probing(&self) -> bool {
+    fn is_probing(&self) -> bool {
         !self.unconfirmed.is_empty()
     }
 
@@ -146,6 +160,7 @@ impl Tenure {
             let supporter = Supporter {
                 vote: vote.id,
                 data: Barrier::new(vote.may, now_ms),
+                lacks_writes: vote.voters.lacks_writes,
                 fence_ms: vote.fence_ms,
                 counts_from: ticket,
                 confirmed: 0,
@@ -163,12 +178,17 @@ impl Tenure {
         &mut self,
         mut has_fetched: impl FnMut(u32, &mut Barrier) -> bool,
         may: &VersionVector,
+        lacks_writes: bool,
     ) -> Option<u64> {
         let fetched = self.supporters.iter_mut();
         let fetched =
             fetched.filter_map(|(node, it)| has_fetched(*node, &mut it.data).then_some(*node));
         let fetched: Vec<u32> = fetched.collect();
-        if !self.is_majority(|node, _| fetched.contains(&node)) {
+        let is_fetched = |node| node == self.me || fetched.contains(&node);
+        let lacks = |node| self.supporters.get(&node).map_or(lacks_writes, |it| it.lacks_writes);
+        // A node that has dropped its data vouches for nothing, unless no voter is missing.
+        let has_all = self.majorities.0.iter().flatten().all(|node| is_fetched(*node));
+        if !self.majorities.are_met_by(|node| is_fetched(node) && (has_all || !lacks(node))) {
             return None;
         }
         let counted = self.supporters.iter_mut().filter(|(node, _)| fetched.contains(node));
@@ -198,8 +218,28 @@ impl Tenure {
             return;
         }
         voters.advance(&mut self.ballot, &self.majorities, wanted);
+        self.step_drain = ticket;
+        self.probe_disks();
+    }
+
+    /// Has a majority store the slot map with this hash (Q6). Returns whether it is a new one.
+    pub(crate) fn store_slot_map(&mut self, hash: u64, ticket: u64) -> bool {
+        let is_new = self.slot_map.is_none_or(|(known, _)| known != hash);
+        if is_new {
+            self.slot_map = Some((hash, ticket));
+            self.probe_disks();
+        }
+        is_new
+    }
+
+    pub(crate) fn is_slot_map_stored(&self) -> bool {
+        self.slot_map.is_some_and(|(_, drain)| drain <= self.confirmed.drain)
+    }
+
+    /// Makes a probe due that each node confirms only when its voters and slot map are on disk.
+    fn probe_disks(&mut self) {
         self.supporters.values_mut().for_each(|supporter| supporter.lacks_voters = true);
-        (self.step_drain, self.needs_disk, self.regular_ms) = (ticket, true, 0);
+        (self.needs_disk, self.regular_ms) = (true, 0);
     }
 
     /// Whether a majority has confirmed a probe from after the last command.
@@ -212,11 +252,23 @@ impl Tenure {
         self.regular_ms = 0;
     }
 
-    /// Whether to drain and probe. Clients that wait share a probe: they get the next one when the
-    /// last one is confirmed, or after `pause_ms`.
-    pub(crate) fn is_probe_due(&self, is_awaited: bool, pause_ms: u64, now_ms: u64) -> bool {
-        let is_rested = self.unconfirmed.back().is_none_or(|it| now_ms >= it.sent_ms + pause_ms);
-        self.is_established() && (now_ms >= self.regular_ms || is_awaited && is_rested)
+    /// Until when the next probe waits for more clients (monotonic ms), if it does.
+    pub(crate) fn gathers_until_ms(&self, now_ms: u64) -> Option<u64> {
+        let gathers = !self.is_probing() && self.active_clients >= GATHERED_MIN;
+        Some(self.confirmed.sent_ms + GATHER_MS).filter(|end_ms| gathers && now_ms < *end_ms)
+    }
+
+    /// How many waiting clients make a probe due. While one is under way, none do for `pause_ms`.
+    pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: u64) -> u64 {
+        match self.unconfirmed.back() {
+            Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
+            _ => self.gathers_until_ms(now_ms).map_or(1, |_| self.active_clients),
+        }
+    }
+
+    /// Whether to drain and probe.
+    pub(crate) fn is_probe_due(&self, waiting: u64, pause_ms: u64, now_ms: u64) -> bool {
+        now_ms >= self.regular_ms || waiting >= self.clients_for_probe(pause_ms, now_ms)
     }
 
     /// Returns the probes to send, by node. `link_to` returns the connection to a node.
@@ -225,7 +277,7 @@ impl Tenure {
         facts: &ProbeFacts<'_>,
         link_to: impl Fn(u32) -> Option<LinkId>,
     ) -> Vec<(u32, Probe)> {
-        let ProbeFacts { drain, seq, now_ms, .. } = *facts;
+        let ProbeFacts { drain, seq, clients, now_ms, .. } = *facts;
         let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
         let ahead_ms = LEASE_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
         let ceiling_ms = match self.released_ms {
@@ -236,7 +288,8 @@ impl Tenure {
         };
         let stored_by = if std::mem::take(&mut self.needs_disk) { drain } else { last.stored_by };
         let (sent_ms, is_last) = (now_ms, self.released_ms.is_some());
-        self.unconfirmed.push_back(SentProbe { drain, sent_ms, ceiling_ms, stored_by, is_last });
+        let sent = SentProbe { drain, sent_ms, clients, ceiling_ms, stored_by, is_last };
+        self.unconfirmed.push_back(sent);
         let is_regular = now_ms >= self.regular_ms;
         if is_regular {
             // The tick of the next heartbeat may come a little early.
@@ -250,7 +303,8 @@ impl Tenure {
             }
             let voters = std::mem::take(&mut it.lacks_voters).then(|| facts.voters.clone());
             let needs = std::mem::take(&mut it.needs);
-            Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters }))
+            let counts = it.counts_from <= self.confirmed.drain;
+            Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters, counts }))
         };
         self.supporters.iter_mut().filter_map(probe).collect()
     }
@@ -267,8 +321,9 @@ impl Tenure {
     }
 
     /// Finds the probes that a majority has confirmed. This node's drains up to `stored` are on
-    /// disk. Returns whether the voters may have to change now.
-    pub(crate) fn count(&mut self, stored: u64, now_ms: u64) -> bool {
+    /// disk, and so many clients are `waiting` for the next probe. Returns whether the voters may
+    /// have to change now, or slots may be released.
+    pub(crate) fn count(&mut self, stored: u64, waiting: u64, now_ms: u64) -> bool {
         let before = self.confirmed.drain;
         while let Some(probe) = self.unconfirmed.front().copied()
             && probe.stored_by <= stored
@@ -276,10 +331,15 @@ impl Tenure {
         {
             self.unconfirmed.pop_front();
             (self.confirmed, self.confirmed_ms) = (probe, now_ms);
+            (self.active_clients, self.is_retry) = (probe.clients + waiting, false);
             self.round_trip_ms = (now_ms - probe.sent_ms).min(LEASE_HEARTBEATS * self.heartbeat_ms);
         }
-        let mut steps =
-            self.supporters.values().map(|it| it.counts_from).chain([1, self.step_drain]);
+        let mut steps = self
+            .supporters
+            .values()
+            .map(|it| it.counts_from)
+            .chain([1, self.step_drain])
+            .chain(self.slot_map.map(|(_, drain)| drain));
         steps.any(|drain| before < drain && drain <= self.confirmed.drain)
     }
 }

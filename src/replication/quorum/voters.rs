@@ -27,7 +27,7 @@ impl VoterRecord {
         let is_later =
             (other.ballot, other.step, &other.sets) > (self.ballot, self.step, &self.sets);
         if is_later {
-            self.clone_from(other);
+            *self = VoterRecord { lacks_writes: self.lacks_writes, ..other.clone() };
         }
         self.promised = promised;
         is_later
@@ -56,9 +56,17 @@ impl VoterRecord {
         (self.ballot, self.step) = (ballot, self.step.saturating_add(1));
     }
 
+    /// Makes the next primary begin with the members of its group, as the first one does.
+    pub(crate) fn clear(&mut self) {
+        if !std::mem::take(&mut self.sets).is_empty() {
+            (self.step, self.lacks_writes) = (self.step.saturating_add(1), false);
+        }
+    }
+
     /// Replaces the voters without asking them.
     pub(crate) fn force(&mut self, voters: Vec<u32>) {
         let ballot = self.promised.saturating_add(FORCED_BALLOTS);
-        *self = VoterRecord { promised: ballot, ballot, step: 0, sets: vec![voters] };
+        *self =
+            VoterRecord { promised: ballot, ballot, sets: vec![voters], ..VoterRecord::default() };
     }
 }

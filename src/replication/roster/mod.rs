@@ -89,6 +89,10 @@ impl RosterEntry {
         self.contact == Contact::Connected && matches!(self.service, Service::Since(_))
     }
 
+    pub(crate) fn condition(&self) -> Option<Condition> {
+        self.candidacy.map(|it| it.merit.condition)
+    }
+
     pub(crate) fn is_alive(&self) -> bool {
         self.contact != Contact::Lost
     }
@@ -167,13 +171,12 @@ impl Roster {
         if let Some(old) = self.of_group(group).find(|entry| entry.is_of_earlier_release()) {
             return Err(NoSuccessor::EarlierRelease(old.node));
         }
-        let condition = |entry: &RosterEntry| entry.candidacy.map(|it| it.merit.condition);
         let primary = self.primary_of(group).and_then(|node| self.member(node));
         let is_fit = |entry: &RosterEntry| {
             entry.is_online()
                 && wanted.map_or(entry.priority != 0, |node| node == entry.node)
                 && primary
-                    .is_none_or(|it| it.node != entry.node && condition(entry) <= condition(it))
+                    .is_none_or(|it| it.node != entry.node && entry.condition() <= it.condition())
         };
         self.first_of(group, is_fit).ok_or(NoSuccessor::Unfit)
     }

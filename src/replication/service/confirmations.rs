@@ -2,8 +2,8 @@
 
 use parking_lot::Mutex;
 use std::ops::RangeInclusive;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// What became of commands that this node has executed as the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,16 +23,16 @@ pub struct Confirmations {
     last_unknown: AtomicU64,
     /// The last run of confirmed drains before that one. Earlier ones count as unknown.
     earlier: Mutex<Option<RangeInclusive<u64>>>,
-    /// Whether a connection has begun to wait since the last probe.
-    is_awaited: AtomicBool,
-    /// Whether the engine is about to look at `is_awaited` by itself.
-    is_probing: AtomicBool,
+    /// The number of connections that have begun to wait since the last probe.
+    waiting: AtomicU64,
+    /// How many of them may wait before the next one has to wake the engine.
+    unnoticed_max: AtomicU64,
 }
 
 impl Confirmations {
     /// Asks for the outcome of all commands so far. Returns whether the engine needs a tick.
     pub fn request(&self) -> bool {
-        !self.is_awaited.swap(true, SeqCst) && !self.is_probing.load(SeqCst)
+        self.waiting.fetch_add(1, SeqCst) == self.unnoticed_max.load(SeqCst)
     }
 
     /// Returns the outcome of some commands, if they have one. `tickets` begins with a ticket from
@@ -55,17 +55,19 @@ impl Confirmations {
         self.decided.load(SeqCst)
     }
 
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.is_awaited.load(SeqCst)
+    pub(crate) fn waiting(&self) -> u64 {
+        self.waiting.load(SeqCst)
     }
 
-    /// Has to precede the drain that answers the requests so far.
-    pub(crate) fn take_requests(&self) {
-        self.is_awaited.store(false, SeqCst);
+    /// Has to precede the drain that answers the requests so far. Returns their number.
+    pub(crate) fn take_requests(&self) -> u64 {
+        self.waiting.swap(0, SeqCst)
     }
 
-    pub(crate) fn set_probing(&self, is_probing: bool) {
-        self.is_probing.store(is_probing, SeqCst);
+    /// Asks for a tick when so many connections wait. The caller has to check afterwards whether
+    /// they do already, or plan a tick.
+    pub(crate) fn wake_at_count(&self, count: u64) {
+        self.unnoticed_max.store(count.saturating_sub(1), SeqCst);
     }
 
     pub(crate) fn confirm(&self, drain: u64) {

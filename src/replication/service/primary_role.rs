@@ -50,7 +50,6 @@ impl PrimaryRole {
     }
 
     /// Decides what becomes of a request on keys of `primary-prefix` that needs so many followers.
-    /// Direct and ordinary requests and transactions all take this decision.
     pub fn route(&self, followers_min: usize, mono_ms: u64) -> PrimaryRoute {
         match (self.serves(mono_ms), self.followed()) {
             (true, _) if self.has_followers(followers_min) => PrimaryRoute::Here,

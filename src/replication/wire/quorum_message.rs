@@ -14,6 +14,13 @@ pub enum QuorumMessage {
         vote: u64,
         drain: u64,
     },
+    /// The sender has all that was answered on the slots which its group gives to the receiver's,
+    /// or which both get, by the slot map with this hash. Their old groups serve them no more.
+    Release {
+        slot_map: u64,
+        /// No primary of those groups may have written with a later stamp (Unix ms).
+        fence_ms: u64,
+    },
 }
 
 /// Says that the sender follows the receiver, and no other node.
@@ -42,6 +49,8 @@ pub struct Probe {
     pub(crate) needs: VersionVector,
     /// The record to store, unless an earlier probe had it.
     pub(crate) voters: Option<VoterRecord>,
+    /// Whether the vote counts already, so that no later tenure can have answered anything.
+    pub(crate) counts: bool,
 }
 
 /// Whose majority a primary needs. `quorum::voters` has the rules.
@@ -54,6 +63,9 @@ pub(crate) struct VoterRecord {
     pub(crate) step: u64,
     /// Sorted node ids: one list, two during a change, and none before the first primary.
     pub(crate) sets: Vec<Vec<u32>>,
+    /// Whether the node that keeps this record has dropped its data, and so may lack writes that it
+    /// has confirmed. Merges leave this field alone.
+    pub(crate) lacks_writes: bool,
 }
 
 impl PlainBody for QuorumMessage {}

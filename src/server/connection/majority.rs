@@ -1,17 +1,92 @@
 //! Holds the replies of a primary back until a majority has what they show (`primary-quorum`).
 
-use super::{Connection, End};
-use headcount_command::After;
+use super::{Connection, End, Stop};
+use headcount_command::{After, PopProbe};
 use headcount_node::clients::flag;
 use headcount_replication::QuorumOutcome;
+use std::task::{Context, Poll, Waker};
+use tokio::io::ReadBuf;
+
+/// At this size, or after so many batches, the replies of a pipeline stop waiting for later ones.
+const DEFERRED_MAX_BYTES: u64 = 4 << 20;
+const DEFERRED_MAX_BATCHES: u32 = 128;
+
+/// Replies that share a probe with those of the next batch, which takes them over.
+#[derive(Default)]
+pub(super) struct DeferredReplies {
+    pub(super) bytes: Vec<u8>,
+    batches: u32,
+}
 
 impl Connection<'_> {
+    /// Ends a batch that has run as the primary. If its pipeline goes on, the replies are deferred.
+    /// Otherwise this returns when they may be sent.
+    pub(super) async fn defer_or_confirm(&mut self, stop: &mut Stop) -> Result<(), End> {
+        let goes_on = self.may_defer()
+            && match stop {
+                Stop::Full => true,
+                Stop::After => matches!(self.session.after, After::AwaitScript { .. }),
+                Stop::Starved => self.read_ahead()?.is_some_and(|count| count > 0),
+                Stop::Paused { .. } | Stop::Broken => false,
+            };
+        if !goes_on {
+            return self.await_disk().await;
+        }
+        if matches!(stop, Stop::Starved) {
+            *stop = Stop::Full;
+        }
+        self.deferred.batches += 1;
+        self.defer_replies();
+        Ok(())
+    }
+
+    pub(super) fn may_defer(&self) -> bool {
+        let bytes = self.shared.io_buffers.borrow().replies.bytes.len() as u64;
+        let limit_bytes = self.output_limit().hard_bytes;
+        self.session.drains.pop_probe != PopProbe::Awaited
+            && bytes < DEFERRED_MAX_BYTES
+            && (limit_bytes == 0 || bytes < limit_bytes / 2)
+            && self.deferred.batches < DEFERRED_MAX_BATCHES
+    }
+
+    pub(super) fn defer_replies(&mut self) {
+        let replies = &mut self.shared.io_buffers.borrow_mut().replies;
+        if !replies.bytes.is_empty() {
+            let spare = replies.spare();
+            self.deferred.bytes = std::mem::replace(&mut replies.bytes, spare);
+        }
+    }
+
+    pub(super) fn put_back_deferred(&mut self) {
+        if !self.deferred.bytes.is_empty() {
+            let bytes = std::mem::take(&mut self.deferred.bytes);
+            self.shared.io_buffers.borrow_mut().replies.put_back(bytes);
+        }
+    }
+
+    /// Buffers the input that has arrived, if any has. A length of 0 means that the client is gone.
+    fn read_ahead(&mut self) -> Result<Option<usize>, End> {
+        let count = {
+            let input = &mut self.shared.io_buffers.borrow_mut().input;
+            let mut buffer = ReadBuf::new(input);
+            match self.stream.poll_read(&mut Context::from_waker(Waker::noop()), &mut buffer) {
+                Poll::Pending => return Ok(None),
+                Poll::Ready(_) => buffer.filled().len(),
+            }
+        };
+        self.keep(count);
+        // The thread's buffer must be empty for its other connections.
+        self.check_input().inspect_err(|_| self.shared.io_buffers.borrow_mut().replies.clear())?;
+        Ok(Some(count))
+    }
+
     /// Waits for the outcome of the commands that the session has executed as the primary. If that
     /// is unknown, the connection ends without their replies, as if the node had failed.
     pub(super) async fn await_majority(&mut self) -> Result<(), End> {
         let (shared, first) = (self.shared, self.session.drains.as_primary.take());
         let Some((cluster, first)) = shared.node.cluster.as_ref().zip(first) else { return Ok(()) };
         let has_replies = !shared.io_buffers.borrow().replies.bytes.is_empty();
+        self.deferred.batches = 0;
         if matches!(self.session.after, After::AwaitScript { .. } | After::AwaitFlush { .. }) {
             // The last command has yet to end.
             self.session.drains.as_primary.set(Some(first));
@@ -21,10 +96,21 @@ impl Connection<'_> {
         }
         let spare = shared.io_buffers.borrow_mut().replies.spare();
         let replies = std::mem::replace(&mut shared.io_buffers.borrow_mut().replies.bytes, spare);
-        match self.finish(flag::AWAITS_REPLY, cluster.outcome_since(first)).await? {
-            QuorumOutcome::Confirmed => shared.io_buffers.borrow_mut().replies.put_back(replies),
-            QuorumOutcome::Unknown => return Err(self.close().await),
+        let outcome = self.finish(flag::AWAITS_REPLY, cluster.outcome_since(first)).await?;
+        let is_confirmed = outcome == QuorumOutcome::Confirmed;
+        let mut must_close = !is_confirmed;
+        if self.session.drains.pop_probe == PopProbe::Awaited {
+            self.session.drains.pop_probe =
+                if is_confirmed { PopProbe::Confirmed } else { PopProbe::Lacking };
+            if !has_replies {
+                // The pop has not run yet, and must not run for a client that has given up.
+                must_close = self.read_ahead()? == Some(0);
+            }
         }
+        if must_close {
+            return Err(self.close().await);
+        }
+        shared.io_buffers.borrow_mut().replies.put_back(replies);
         Ok(())
     }
 }

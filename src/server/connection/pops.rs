@@ -69,7 +69,8 @@ impl Connection<'_> {
         let waiter = waiter.clone();
         let served = self.session.stop_waiting(&self.shared.node.keyspace)?;
         if let Some(channel) = self.stream.channel() {
-            channel.keep_pop(self.session.db, Args::of(&waiter.requester.request), &served.reply);
+            let args = Args::of(&waiter.requester.request);
+            channel.keep_pop(self.session.db, args, &served.reply, served.as_primary);
         }
         Some(served)
     }

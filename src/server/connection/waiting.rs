@@ -140,7 +140,9 @@ impl Connection<'_> {
         let ran = self.shared.scripts.run(*request, &self.shared.node);
         let done = self.finish(flag::BLOCKED, ran).await?;
         if let Some(request) = &done.moved {
-            self.session.drains.as_primary.take();
+            if self.deferred.bytes.is_empty() {
+                self.session.drains.as_primary.take();
+            }
             self.repeat(encode(request), silent);
             return Ok(());
         }
@@ -153,8 +155,13 @@ impl Connection<'_> {
         self.session.drains.dumped = self.session.drains.dumped.max(done.drains.dumped);
         self.session.drains.note_as_primary(done.drains.as_primary.get());
         self.await_origin().await?;
+        self.put_back_deferred();
         if !silent {
             self.shared.io_buffers.borrow_mut().replies.bytes.extend_from_slice(&done.reply);
+        }
+        if self.session.drains.as_primary.get().is_some() && !done.closes && self.may_defer() {
+            self.defer_replies();
+            return Ok(());
         }
         self.await_disk().await?;
         self.send().await?;
@@ -322,7 +329,7 @@ impl Connection<'_> {
     }
 
     /// Appends the first `count` bytes of the thread's input buffer to the connection's own.
-    fn keep(&mut self, count: usize) {
+    pub(super) fn keep(&mut self, count: usize) {
         add(&self.session.client.activity.read_bytes, count);
         self.shared.recorder.read(count);
         let input = &self.shared.io_buffers.borrow().input;

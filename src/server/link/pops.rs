@@ -6,7 +6,7 @@ use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
 use headcount_node::{Account, Cluster, Node};
 use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo};
-use headcount_replication::{Owners, PrimaryRoute};
+use headcount_replication::{Owners, PrimaryRoute, QuorumOutcome};
 use std::future::poll_fn;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -67,7 +67,11 @@ async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
             // The ledger keeps the pop while this node only bids for the role.
             let undo = node.pops.with(|ledger| ledger.undo(ticket));
             let Some(undo) = undo.filter(|_| cluster.is_primary()) else { return };
-            match execute(links, &undo).await {
+            let is_in_doubt = match undo.drain {
+                Some(drain) => cluster.outcome_since(drain).await == QuorumOutcome::Unknown,
+                None => false,
+            };
+            match is_in_doubt || execute(links, &undo).await {
                 true => node.pops.with(|ledger| ledger.release(ticket)),
                 false => is_any_refused = true,
             }

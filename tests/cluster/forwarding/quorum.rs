@@ -1,7 +1,9 @@
 //! `primary-quorum`, `min-replicas-to-write` and FAILOVER on real processes.
 
 use super::failover::{await_progress, draw_ids_during};
-use super::{assert_error, await_blocked, await_online, call, in_order, last, reply, send};
+use super::{
+    assert_error, await_blocked, await_online, call, in_order, last, pipeline, reply, send,
+};
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
@@ -59,6 +61,7 @@ fn no_kind_of_request_is_answered_without_a_majority() {
     }
     assert_error(&call(counter, "GET {a}n"), "NOQUORUM");
     assert!(last(counter, &["MULTI", "INCR {a}n", "EXEC"]).contains("NOQUORUM"));
+    assert_error(&call(counter, "EVAL \"redis.call('INCR', '{a}n')\" 0"), "NOQUORUM");
     assert_eq!(call(counter, "INCR views"), "(integer) 2");
     assert_eq!(call(other, "GETDEL {a}session"), "\"ann\"");
     await_online(cluster.heal());
@@ -128,4 +131,58 @@ fn writes_need_as_many_followers_as_the_directive_says() {
     }
     assert!(call(first, "CONFIG SET primary-prefix \"\"").contains("needs a cluster-port and a"));
     assert_eq!(last(first, &["CONFIG SET min-replicas-max-lag 0", "INCR {a}n"]), "(integer) 2");
+}
+
+#[test]
+fn a_primary_that_is_cut_off_pops_nothing_for_its_workers() {
+    let cluster = with_quorum();
+    let [client, workers @ ..] = &mut [0; 4].map(|node| cluster.server(node).connect());
+    assert_eq!(last(client, &["RPUSH {a}jobs a b c", "ZADD {a}due 1 a"]), "(integer) 1");
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    let pops = ["BRPOP {a}jobs 0", "BLMPOP 0 1 {a}jobs LEFT", "BZPOPMIN {a}due 0"];
+    workers.iter_mut().zip(pops).for_each(|(worker, pop)| send(worker, &[pop]));
+    assert_eq!(call(client, "INCR views"), "(integer) 1");
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    workers.iter_mut().for_each(|worker| assert_error(&reply(worker), "NOQUORUM"));
+    await_online(cluster.heal());
+    cluster.converge();
+    assert_eq!(pipeline(client, &["LLEN {a}jobs", "ZCARD {a}due"]), ["(integer) 3", "(integer) 1"]);
+}
+
+#[test]
+fn the_scripts_of_a_pipeline_share_their_probes() {
+    let cluster = with_quorum();
+    let script = "EVAL \"for i = 1, 1 do end return redis.call('EXISTS', KEYS[1])\" 1 {a}n";
+    let sent_bytes = || {
+        let peer = cluster.server(0).info("peer0").expect("a peer");
+        let bytes = peer.split(',').find_map(|field| field.strip_prefix("bytes_out="));
+        bytes.and_then(|bytes| bytes.parse::<usize>().ok()).expect("a number")
+    };
+    for mut client in [0, 1].map(|node| cluster.server(node).connect()) {
+        let before = sent_bytes();
+        assert_eq!(pipeline(&mut client, &[script; 2_000]), ["(integer) 0"; 2_000]);
+        // A probe for each script would take more than this.
+        assert!(sent_bytes() - before < 2_000 * 8, "{} bytes", sent_bytes() - before);
+    }
+}
+
+#[test]
+fn a_long_pipeline_of_all_kinds_of_requests_is_answered_in_order() {
+    let cluster = with_quorum();
+    let script = "EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 1 {a}n";
+    let mut commands = vec!["DEL {a}n n", "SETRANGE {a}long 70000 x"];
+    commands.extend(["INCR {a}n"; 3_000]);
+    for _ in 0..3 {
+        commands.extend([script, "GET {a}long", "INCR n", script, "NOSUCH"].repeat(30));
+        commands.extend(["RPUSH {a}jobs a", script, "BLPOP {a}jobs 0", "BLPOP {a}jobs 0.01"]);
+    }
+    commands.extend([script, "QUIT"]);
+    let alone = in_order(&["main"], &[]);
+    for node in [0, 1] {
+        let run = |mut client| pipeline(&mut client, &commands);
+        assert!(
+            run(cluster.server(node).connect()) == run(alone.server(0).connect()),
+            "node {node}"
+        );
+    }
 }

@@ -4,6 +4,7 @@ use crate::life::process::{Process, address_of, default_settings};
 use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
 use headcount_config::Config;
+use headcount_replication::forwarding::PopLedger;
 use headcount_replication::{JournalRecord, LinkId, Now, PrimarySettings, ReplicationSettings};
 use headcount_testkit::engines::Node;
 
@@ -38,6 +39,7 @@ pub struct Machine {
     pub closed: Vec<LinkId>,
     /// Whether another thread has asked for a tick.
     pub is_woken: bool,
+    pub pops: PopLedger,
     checked: CheckedClock,
     log: Vec<JournalRecord>,
     sync_ms: u64,
@@ -70,7 +72,7 @@ impl Machine {
             syncs_before_sending: self.config.appendfsync == headcount_config::AppendFsync::Always,
             ..default_settings(Replica { node: self.id, epoch }, &seeds)
         };
-        (self.checked, self.closed, self.state) = Default::default();
+        (self.checked, self.closed, self.state, self.pops) = Default::default();
         let node = self.node.insert(Process::load(&settings, &self.log, self.now(now_ms)));
         node.engine.configure_primary(PrimarySettings::of(&self.config));
         (self.boots, self.is_disk_full) = (self.boots + 1, false);
@@ -121,6 +123,13 @@ impl Machine {
             self.request_sync(now_ms);
         }
         dials
+    }
+
+    /// Has a client wait for a majority. Returns the drain that this has to confirm.
+    pub fn request_probe(&mut self) -> u64 {
+        let Node { engine, .. } = self.node.as_ref().expect("a node");
+        self.is_woken |= engine.primary_role().confirmations.request();
+        engine.progress().ticket()
     }
 
     pub fn request_sync(&mut self, now_ms: u64) {

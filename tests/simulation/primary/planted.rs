@@ -1,7 +1,8 @@
 //! Tests the simulator itself: each planted defect has to fail a schedule that passes without it.
 
+use super::commands::Command::{Get, Incr};
 use super::run::Fault::{self, Cut, Isolate, Join, Kill, Recover, SetClock};
-use super::schedules::Step::{Burst, On, Pass};
+use super::schedules::Step::{Burst, On, OnId, Pass};
 use super::schedules::{Profile, Step};
 use super::world::Way::{Open, Reset, Silent};
 use headcount_base::planted::{Bug, plant};
@@ -52,9 +53,9 @@ fn a_vote_that_counts_too_early_is_found() {
 
 #[test]
 fn a_reply_that_shows_an_unconfirmed_write_is_found() {
-    let deposed = after(0, Isolate(Reset), 300);
-    let lost = [On(0, Kill), On(1, Isolate(Reset)), Pass(500), Burst(0), Pass(500)];
-    let steps = [&deposed[..], &after(0, Cut(1, Open), 700), &lost];
+    let deposed = [On(0, Isolate(Reset)), OnId(0, Incr), Pass(300), On(0, Cut(1, Open))];
+    let lost = [On(0, Kill), On(1, Isolate(Reset)), Pass(500), OnId(2, Get), Pass(500)];
+    let steps = [&deposed[..], &[OnId(1, Get), Pass(20)].repeat(10), &lost];
     assert_found(Bug::ForeignWritesUnconfirmed, Profile::Durable, &steps);
 }
 

@@ -1,43 +1,97 @@
-//! Takes a request from its client's node to the primary, by the decisions of the real routing.
+//! Executes a request on the node that has it, or decides by the real routing where it goes.
 
-use super::commands::{Command, PREFIX, Reply, execute};
-use super::world::{Way, World};
+use super::commands::{Command, PREFIX, Reply, execute, return_element};
+use super::forwarding::Hop;
+use super::world::World;
 use headcount_base::key_slot;
-use headcount_replication::{Owner, PrimaryRoute, QuorumOutcome, RosterEntry, Sender};
+use headcount_replication::forwarding::{Retries, RoutingFacts, Target, TargetSearch, Undo};
+use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
 use headcount_testkit::engines::Node;
 
 /// A client gives up after this long.
 pub const PATIENCE_MS: u64 = 15_000;
+/// The interval at which a blocked client notices merges and moves. A push serves it at once.
+const BLOCKED_MS: u64 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Answered(Reply),
-    Refused(PrimaryRoute),
-    /// The client got no reply.
+    /// The client was told that nothing was done, because of this target.
+    Refused(Target),
+    /// The client got no reply, or UNKNOWN.
     Closed,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Stage {
+    #[default]
+    Routing,
+    /// The command waits for a majority to confirm the drains from the first to the second.
+    Probing(u64, u64),
+    Probed,
+    Blocked,
+    /// The reply waits for this drain.
+    Executed(u64),
+    /// The outcome is on its way to the client's node, which routes the request again without one.
+    Returning(Option<Outcome>),
+}
+
+/// Who waits for a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    Client,
+    /// Nobody waits, and the client knows that the request may take effect.
+    Gone,
+    /// Nobody waits, and the request was refused or sent again. It must have no effect.
+    Withdrawn,
+    /// The primary returns a popped element.
+    Ledger,
 }
 
 #[derive(Clone, Debug)]
 pub struct Request {
     pub key: &'static str,
     pub command: Command,
+    pub caller: Caller,
     pub asked_ms: u64,
     /// When a node has executed the command, and with what result.
     pub executed: Option<(u64, Reply)>,
+    /// The position of that among all executions.
+    pub ordinal: u64,
     pub ended: Option<(u64, Outcome)>,
+    pub stage: Stage,
     /// The machine that has the request, and its boot.
     pub at: (usize, u32),
-    sender: Sender,
-    ticket: u64,
-    /// When the request arrives at that machine.
+    /// When the request arrives at that machine, or its pause ends.
     pub arrives_ms: u64,
+    /// The machine that it comes from, until it has arrived.
+    pub from: Option<usize>,
+    pub retries: Retries,
+    pub search: Option<TargetSearch>,
+    /// The machines that have forwarded the request, beginning with the client's.
+    pub path: Vec<Hop>,
+    pub pop_ticket: Option<u64>,
 }
 
 impl Request {
     pub fn new(world: &World, at: usize, key: &'static str, command: Command) -> Request {
-        let (asked_ms, at) = (world.now_ms, (at, world.machines[at].boots));
-        let (executed, ended, sender) = (None, None, Sender::Client);
-        Request { key, command, asked_ms, executed, ended, at, sender, ticket: 0, arrives_ms: 0 }
+        Request {
+            key,
+            command,
+            caller: Caller::Client,
+            asked_ms: world.now_ms,
+            executed: None,
+            ordinal: 0,
+            ended: None,
+            stage: Stage::Routing,
+            at: (at, world.machines[at].boots),
+            arrives_ms: 0,
+            from: None,
+            retries: Retries::default(),
+            search: None,
+            path: Vec::new(),
+            pop_ticket: None,
+        }
     }
 
     /// The time and the content of the reply, if the client has got one.
@@ -48,82 +102,118 @@ impl Request {
         }
     }
 
-    pub fn advance(&mut self, world: &mut World) {
-        let machine = &world.machines[self.at.0];
-        let is_gone = machine.node.is_none() || machine.boots != self.at.1;
-        let outcome = match self.executed {
-            _ if is_gone || world.now_ms >= self.asked_ms + PATIENCE_MS => Some(Outcome::Closed),
-            _ if !machine.is_awake() || world.now_ms < self.arrives_ms => None,
-            Some((_, reply)) => self.conclude(world, reply),
-            None => self.route(world),
-        };
-        self.ended = outcome.map(|outcome| (world.now_ms, outcome));
+    /// The client's machine, and its boot.
+    pub fn home(&self) -> (usize, u32) {
+        self.path.first().map_or(self.at, |hop| hop.at)
     }
 
-    fn route(&mut self, world: &mut World) -> Option<Outcome> {
-        let machine = &world.machines[self.at.0];
-        let Node { engine, .. } = machine.node.as_ref()?;
-        if !engine.readiness().is_ready() {
-            return Some(Outcome::Closed);
-        }
-        let (owners, roster) = (engine.slot_table().owners(), engine.roster());
-        let writes = !matches!(self.command, Command::Get | Command::ReadJob(_));
-        let followers_min =
-            if writes { machine.config.one_address.rules.followers_min() } else { 0 };
-        let route = match owners.of(key_slot(PREFIX.as_bytes()), self.sender) {
-            Owner::ThisNode => engine.primary_role().route(followers_min, world.now_ms),
-            Owner::Group(it) => {
-                PrimaryRoute::Forward(roster.first_of(owners.name(it), RosterEntry::is_online)?)
-            }
-            Owner::Settling => PrimaryRoute::Wait,
-        };
-        match route {
-            PrimaryRoute::Here => self.run(world),
-            PrimaryRoute::Wait => None,
-            PrimaryRoute::Forward(id) => {
-                let to = id as usize - 1;
-                let is_open =
-                    world.way(self.at.0, to) == Way::Open && world.machines[to].node.is_some();
-                if is_open && roster.member(id)?.is_online() {
-                    (self.at, self.sender) = ((to, world.machines[to].boots), Sender::Peer);
-                    self.arrives_ms = world.now_ms + world.random.between(1, world.delay_max_ms);
-                }
-                None
-            }
-            PrimaryRoute::NoQuorum | PrimaryRoute::NoReplicas => Some(Outcome::Refused(route)),
-        }
+    pub fn writes(&self) -> bool {
+        !matches!(self.command, Command::Get | Command::ReadJob(_))
     }
 
-    fn run(&mut self, world: &mut World) -> Option<Outcome> {
+    /// Takes all steps that are due. Returns the copy that goes on beyond a broken link, if any.
+    pub fn advance(&mut self, world: &mut World) -> Option<Request> {
+        let orphan = self.notice_broken_link(world);
+        if !world.runs(if self.caller == Caller::Client { self.home() } else { self.at })
+            || world.now_ms >= self.asked_ms + PATIENCE_MS
+        {
+            self.end(world, Outcome::Closed);
+        }
+        while self.ended.is_none() && self.arrive(world) {
+            let Some(stage) = self.next_stage(world) else { break };
+            self.stage = stage;
+        }
+        orphan
+    }
+
+    fn next_stage(&mut self, world: &mut World) -> Option<Stage> {
         let machine = &mut world.machines[self.at.0];
-        let (now, Node { engine, keyspace }) = (machine.now(world.now_ms), machine.node.as_ref()?);
+        let Node { engine, .. } = machine.node.as_ref()?;
+        let outcome = |first, last| engine.primary_role().confirmations.outcome(&(first..=last));
+        let closed = Some(Stage::Returning(Some(Outcome::Closed)));
+        match self.stage {
+            Stage::Returning(outcome) => self.send_back(world, outcome),
+            Stage::Probing(first, last) => match outcome(first, last)? {
+                QuorumOutcome::Confirmed => Some(Stage::Probed),
+                QuorumOutcome::Unknown if self.caller == Caller::Ledger => closed,
+                QuorumOutcome::Unknown => Some(Stage::Routing),
+            },
+            Stage::Executed(drain) if outcome(drain, drain)? == QuorumOutcome::Unknown => closed,
+            Stage::Executed(drain) => {
+                if engine.settings().syncs_before_sending && engine.progress().durable() < drain {
+                    machine.request_sync(world.now_ms);
+                    return None;
+                }
+                Some(Stage::Returning(Some(Outcome::Answered(self.executed?.1))))
+            }
+            _ if !engine.readiness().is_ready() => closed,
+            Stage::Routing | Stage::Probed | Stage::Blocked => self.route(world),
+        }
+    }
+
+    fn route(&mut self, world: &mut World) -> Option<Stage> {
+        let machine = &world.machines[self.at.0];
+        let (Node { engine, .. }, rules) =
+            (machine.node.as_ref()?, machine.config.one_address.rules);
+        let (owners, roster) = (engine.slot_table().owners(), engine.roster());
+        let sender = if self.path.is_empty() { Sender::Client } else { Sender::Peer };
+        let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
+        let owner = owner.filter(|it| *it != Owner::ThisNode);
+        let followers_min = if self.writes() { rules.followers_min() } else { 0 };
+        let role = Some(engine.primary_role().route(followers_min, world.now_ms));
+        let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
+        let is_online = |node: u32| roster.member(node).is_some_and(RosterEntry::is_online);
+        let has_origin = self.path.last().is_none_or(|hop| is_online(hop.at.0 as u32 + 1));
+        let needs_probe = rules.quorum && self.command == Command::BlockingPop;
+        match (self.stage, target) {
+            (Stage::Blocked, _) if target != Target::Here || !has_origin => {
+                Some(Stage::Returning(None))
+            }
+            (Stage::Routing, Target::Here) if needs_probe => Some(self.probe(world, u64::MAX)),
+            (_, Target::Here) => self.run(world),
+            (Stage::Probed, _) => Some(Stage::Routing),
+            (_, Target::AfterRound | Target::AfterHandover) => None,
+            (_, Target::Primary(node)) => {
+                self.forward(world, target, Some(node).filter(|it| is_online(*it)))
+            }
+            (_, Target::Group(it)) => self.forward(
+                world,
+                target,
+                roster.first_of(owners.name(it), RosterEntry::is_online),
+            ),
+            (_, Target::NoQuorum | Target::NoReplicas) => {
+                Some(Stage::Returning(Some(Outcome::Refused(target))))
+            }
+        }
+    }
+
+    /// Asks for the outcome of the next drain, and of all since `first`.
+    pub fn probe(&self, world: &mut World, first: u64) -> Stage {
+        let drain = world.machines[self.at.0].request_probe();
+        Stage::Probing(first.min(drain), drain)
+    }
+
+    fn run(&mut self, world: &mut World) -> Option<Stage> {
+        let machine = &mut world.machines[self.at.0];
+        let (now, Node { keyspace, .. }) = (machine.now(world.now_ms), machine.node.as_ref()?);
         keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
-        let reply = execute(keyspace, &format!("{PREFIX}{}", self.key), self.command, now.wall_ms);
+        let name = format!("{PREFIX}{}", self.key);
+        let reply = match (self.caller, self.command) {
+            (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now.wall_ms),
+            (_, command) => execute(keyspace, &name, command, now.wall_ms),
+        };
         let reply = reply.expect("the right type");
         if self.command == Command::BlockingPop && reply.is_none() {
-            self.arrives_ms = world.now_ms + 100;
-            return None;
+            self.arrives_ms = world.now_ms + BLOCKED_MS;
+            return Some(Stage::Blocked);
         }
-        (self.executed, self.ticket) = (Some((world.now_ms, reply)), engine.progress().ticket());
-        if !machine.config.one_address.rules.quorum {
-            return Some(Outcome::Answered(reply));
+        world.executions += 1;
+        (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
+        let drain = machine.config.one_address.rules.quorum.then(|| machine.request_probe());
+        if let Some((ticket, value)) = self.pop_ticket.zip(reply) {
+            let undo = Undo { db: 0, request: value.to_le_bytes().into(), drain };
+            machine.pops.keep(ticket, undo, world.now_ms);
         }
-        machine.is_woken |= engine.primary_role().confirmations.request();
-        None
-    }
-
-    fn conclude(&self, world: &mut World, reply: Reply) -> Option<Outcome> {
-        let machine = &mut world.machines[self.at.0];
-        let Node { engine, .. } = machine.node.as_ref()?;
-        let lacks_disk =
-            engine.settings().syncs_before_sending && engine.progress().durable() < self.ticket;
-        match engine.primary_role().confirmations.outcome(&(self.ticket..=self.ticket))? {
-            QuorumOutcome::Unknown => Some(Outcome::Closed),
-            QuorumOutcome::Confirmed if lacks_disk => {
-                machine.request_sync(world.now_ms);
-                None
-            }
-            QuorumOutcome::Confirmed => Some(Outcome::Answered(reply)),
-        }
+        Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))
     }
 }

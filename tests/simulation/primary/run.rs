@@ -1,8 +1,9 @@
 //! A cluster with clients that keep working while faults happen.
 
 use super::commands::{Command, PREFIX, Reply};
+use super::forwarding::settle_pops;
 use super::machine::State;
-use super::requests::{Outcome, Request};
+use super::requests::{Outcome, Request, Stage};
 use super::verdict;
 use super::world::{Way, World};
 use headcount_base::key_slot;
@@ -13,6 +14,8 @@ use headcount_testkit::engines::Node;
 const CLIENTS: usize = 4;
 /// The time in which a healed cluster has to work again through every node.
 const RECOVERY_MS: u64 = 30_000;
+/// The interval at which nodes send their verdicts on pops.
+const VERDICTS_MS: u64 = 100;
 
 /// Something that happens to one machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,15 +134,25 @@ impl Run {
 
     pub fn send(&mut self, at: usize, key: &'static str, command: Command) {
         let mut request = Request::new(&self.world, at, key, command);
-        request.advance(&mut self.world);
+        self.advance(&mut request);
         if request.ended.is_some() { self.ended.push(request) } else { self.open.push(request) }
+    }
+
+    /// Advances a request that is not among the open ones. A push wakes the blocked clients.
+    fn advance(&mut self, request: &mut Request) {
+        self.open.extend(request.advance(&mut self.world));
+        let is_push = matches!(request.command, Command::Push(_));
+        if is_push && request.executed.is_some_and(|(at_ms, _)| at_ms == self.world.now_ms) {
+            let blocked = self.open.iter_mut().filter(|it| it.stage == Stage::Blocked);
+            blocked.for_each(|it| it.arrives_ms = self.world.now_ms + 1);
+        }
     }
 
     /// Sends a request, and waits for its outcome.
     pub fn call(&mut self, at: usize, key: &'static str, command: Command) -> Outcome {
         let mut request = Request::new(&self.world, at, key, command);
         loop {
-            request.advance(&mut self.world);
+            self.advance(&mut request);
             if let Some((_, outcome)) = request.ended {
                 self.ended.push(request);
                 self.pass(1);
@@ -181,12 +194,19 @@ impl Run {
         let now_ms = self.world.now_ms;
         let times = self.open.iter().map(|it| it.arrives_ms).chain([self.next_ms]);
         self.world.step(times.filter(|at_ms| *at_ms > now_ms).fold(until_ms, u64::min));
-        self.open.iter_mut().for_each(|request| request.advance(&mut self.world));
-        self.ended.extend(self.open.extract_if(.., |request| request.ended.is_some()));
+        if now_ms / VERDICTS_MS != self.world.now_ms / VERDICTS_MS {
+            for at in 0..self.world.machines.len() {
+                self.open.extend(settle_pops(&mut self.world, at));
+            }
+        }
+        for mut request in std::mem::take(&mut self.open) {
+            self.advance(&mut request);
+            if request.ended.is_some() { self.ended.push(request) } else { self.open.push(request) }
+        }
         if let Some(pause_ms) = self.pause_ms.filter(|_| self.world.now_ms >= self.next_ms) {
             self.next_ms = self.world.now_ms + self.world.random.between(1, 2 * pause_ms);
             let at = self.world.random.index(self.world.machines.len());
-            if self.open.iter().filter(|it| it.at.0 == at).count() < CLIENTS {
+            if self.open.iter().filter(|it| it.home().0 == at).count() < CLIENTS {
                 self.send_any(at);
             }
             // Other keys are counted on each node meanwhile.
@@ -235,7 +255,7 @@ impl Run {
     /// Ends all faults, reads all that is left, and judges the history.
     pub fn finish(&mut self) -> Result<(), String> {
         self.pause_ms = None;
-        self.open.retain(|it| it.executed.is_some());
+        self.open.retain(|it| it.executed.is_some() || it.command != Command::BlockingPop);
         self.settle()?;
         self.pass(1_500);
         for key in ["session", "lock"] {

@@ -1,13 +1,14 @@
 //! Single faults, with the node that has to lead afterwards and the time that this may take.
 
-use super::commands::Command;
+use super::commands::{Command, PREFIX, execute};
 use super::requests::Outcome;
 use super::run::{Fault, Run};
+use super::verdict::delivered;
 use super::world::Way;
-use headcount_replication::PrimaryRoute;
+use headcount_replication::forwarding::Target;
 
 const QUORUM: &str = "primary-quorum yes";
-const NO_QUORUM: Outcome = Outcome::Refused(PrimaryRoute::NoQuorum);
+const NO_QUORUM: Outcome = Outcome::Refused(Target::NoQuorum);
 
 fn three(directives: &str) -> Run {
     let mut run = Run::start(1, &["main"; 3], directives, 2);
@@ -90,7 +91,10 @@ fn a_kill_is_noticed_at_once_and_a_freeze_after_the_timeout() {
         {
             let mut run = three(directives);
             run.apply(fault, 0);
-            let pause_ms = run.pause_ms(1);
+            // A write that is sent to a silent primary has an unknown outcome. A read is repeated.
+            let began_ms = run.world.now_ms;
+            assert_eq!(run.call(1, "id", Command::Get), Outcome::Answered(None));
+            let pause_ms = run.world.now_ms - began_ms;
             assert!(expected_ms.contains(&pause_ms), "{fault:?} {directives}: {pause_ms} ms");
             let successor = run.world.primary_at(1);
             run.recover();
@@ -102,10 +106,9 @@ fn a_kill_is_noticed_at_once_and_a_freeze_after_the_timeout() {
 
 #[test]
 fn a_minority_refuses_without_executing() {
-    for (directives, refusal) in [
-        (QUORUM, NO_QUORUM),
-        ("min-replicas-to-write 1", Outcome::Refused(PrimaryRoute::NoReplicas)),
-    ] {
+    for (directives, refusal) in
+        [(QUORUM, NO_QUORUM), ("min-replicas-to-write 1", Outcome::Refused(Target::NoReplicas))]
+    {
         for at in [0, 2] {
             let mut run = three(directives);
             run.suffer(Fault::Isolate(Way::Silent), at, 5_200);
@@ -236,4 +239,114 @@ fn all_nodes_know_that_voters_are_missing_although_most_members_are_there() {
     [1, 2].into_iter().for_each(|lost| run.apply(Fault::Kill, lost));
     (0..2).for_each(|_| run.suffer(Fault::Join, 0, 7_000));
     assert!([0, 3, 4].iter().all(|at| run.world.roster(*at).is_some_and(|it| it.lacks_quorum)));
+}
+
+#[test]
+fn a_primary_that_is_cut_off_pops_nothing_for_its_workers() {
+    for way in [Way::Silent, Way::Reset] {
+        let mut run = three(QUORUM);
+        (0..9).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
+        run.apply(Fault::Isolate(way), 0);
+        (0..5).for_each(|_| run.send(0, "queue", Command::BlockingPop));
+        run.pass(10_000);
+        assert_eq!((run.finish(), delivered(&run.ended)), (Ok(()), Vec::from_iter(0..9)));
+    }
+}
+
+#[test]
+fn elements_for_a_follower_that_is_cut_off_return_to_their_list() {
+    for (directives, outage_ms) in [("", 3_000), ("", 10_000), (QUORUM, 3_000), (QUORUM, 10_000)] {
+        let mut run = three(directives);
+        (0..3).for_each(|_| run.send(2, "queue", Command::BlockingPop));
+        run.pass(500);
+        run.apply(Fault::Isolate(Way::Silent), 2);
+        (0..5).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
+        run.pass(outage_ms);
+        run.recover();
+        run.pass(3_000);
+        assert_eq!((run.finish(), delivered(&run.ended)), (Ok(()), Vec::from_iter(0..5)));
+    }
+}
+
+#[test]
+fn commands_are_refused_while_most_disks_cannot_confirm_them() {
+    let mut run = three("primary-quorum yes appendfsync always");
+    [1, 2].into_iter().for_each(|at| run.apply(Fault::FillDisk, at));
+    assert_eq!(run.call(0, "id", Command::Incr), Outcome::Closed);
+    for at in [0, 1, 2, 0] {
+        assert_eq!(run.call(at, "id", Command::Get), NO_QUORUM);
+        run.pass(9_000);
+    }
+    assert_eq!(run.finish(), Ok(()));
+}
+
+#[test]
+fn a_group_that_has_shrunk_without_the_directive_gets_new_voters() {
+    let mut run = Run::start(1, &["main"; 5], QUORUM, 2);
+    let set = |run: &mut Run, value| {
+        run.pass(2_000);
+        run.world.machines.iter_mut().for_each(|it| it.configure("primary-quorum", value));
+        run.pass(2_000);
+    };
+    set(&mut run, "no");
+    for lost in 2..5 {
+        run.suffer(Fault::Kill, lost, 500);
+        run.suffer(Fault::Forget(lost), 0, 500);
+    }
+    set(&mut run, "yes");
+    assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
+    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 2]);
+}
+
+/// Eviction and the steps of a large flush delete keys without being routed.
+#[test]
+fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
+    for at in [0, 2] {
+        let mut run = three(QUORUM);
+        run.call(0, "session", Command::Set(1));
+        run.suffer(Fault::Isolate(Way::Reset), at, 500);
+        assert_eq!(run.call(1, "session", Command::Set(2)), Outcome::Answered(Some(1)));
+        run.pass(5_000);
+        let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
+        let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
+        assert_eq!(
+            execute(keyspace, &format!("{PREFIX}session"), Command::Del, now_ms),
+            Ok(Some(1))
+        );
+        run.recover();
+        run.pass(3_000);
+        assert_eq!(run.call(1, "session", Command::Get), Outcome::Answered(Some(2)));
+    }
+}
+
+#[test]
+fn a_removed_voter_forms_no_majority_with_a_node_that_lags() {
+    let mut run = three(QUORUM);
+    run.suffer(Fault::Cut(2, Way::Reset), 0, 100);
+    assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(1)));
+    for (fault, at) in
+        [(Fault::Forget(1), 0), (Fault::Kill, 0), (Fault::Kill, 1), (Fault::Recover, 1)]
+    {
+        run.suffer(fault, at, 1_500);
+        assert_ne!(run.call(2, "id", Command::Get), Outcome::Answered(None), "{fault:?}");
+    }
+    assert_eq!(run.finish(), Ok(()));
+}
+
+#[test]
+fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
+    let faults = [Fault::Kill, Fault::Isolate(Way::Reset), Fault::Cut(3, Way::Reset)];
+    for (seed, delay_ms) in (0..).zip([0, 15, 40, 150, 400].repeat(6)) {
+        let mut run = Run::start(seed, &["main", "main", "main", "b", "b", "b"], QUORUM, 10);
+        run.pause_ms = Some(20);
+        run.apply(Fault::Move, 3);
+        while !run.world.is_handing_over(0) {
+            run.pass(1);
+        }
+        run.pass(delay_ms);
+        let failed = [0, run.world.primary_at(3).expect("a primary")][seed as usize % 2];
+        run.suffer(faults[seed as usize % 3], failed, 3_000);
+        assert!((0..6).all(|at| at == failed || run.pause_ms(at) < 300), "seed {seed}");
+        assert_eq!(run.finish(), Ok(()), "seed {seed}");
+    }
 }

@@ -12,6 +12,9 @@ pub enum Step {
     OnPrimary(usize, Fault),
     /// Several requests at once.
     Burst(usize),
+    /// A command on the counter of ids, for schedules that are written by hand.
+    #[cfg(debug_assertions)]
+    OnId(usize, super::commands::Command),
     Recover,
     Pass(u64),
 }
@@ -62,6 +65,8 @@ impl Profile {
                 (Profile::Available, Fault::Isolate(_) | Fault::Freeze) => (pass(&[3_000]), true),
                 (Profile::Available, _) => (pass(&[1_200, 9_000]), true),
                 (Profile::EverySecond, Fault::Kill) => (pass(&[10, 1_000]), true),
+                // The next fault should often meet the hand-over.
+                (_, Fault::Move) => (pass(&[30, 1_000, 2_000, 2_500]), false),
                 _ => (pass(&[4, 30, 200, 1_000, 4_500]), false),
             };
             let rest = if is_alone { &[Step::Recover, Step::Pass(3_000)][..] } else { &[] };
@@ -123,6 +128,8 @@ impl Profile {
                     run.apply(fault, run.world.primary_at(at % count).unwrap_or(0))
                 }
                 Step::Burst(at) => (at..at + 6).for_each(|at| run.send_any(at % count)),
+                #[cfg(debug_assertions)]
+                Step::OnId(at, command) => run.send(at, "id", command),
                 Step::Recover => run.recover(),
                 Step::Pass(ms) => run.pass(ms),
             }

@@ -1,13 +1,18 @@
 //! Judges what clients have seen by what one Redis would have answered.
 
 use super::commands::Command;
-use super::requests::Request;
+use super::requests::{Caller, Request};
 use headcount_testkit::linearizability::one_server::{OneServer, Operation};
 use headcount_testkit::linearizability::{Call, Judgement, judge};
 
 /// Checks all requests. The wall clocks have differed by at most `skew_ms`.
 pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
-    let of = |key| requests.iter().filter(move |it| it.key == key && it.executed.is_some());
+    let counts = |it: &&Request| it.executed.is_some() && it.caller != Caller::Withdrawn;
+    let of = |key| requests.iter().filter(counts).filter(move |it| it.key == key);
+    let delivered = delivered(requests);
+    if let Some(twice) = delivered.windows(2).find(|two| two[0] == two[1]) {
+        return Err(format!("element {} was delivered twice", twice[0]));
+    }
     for key in ["id", "session", "lock", "queue", "jobs"] {
         let is_seen =
             |value| of(key).any(|it| it.answer().is_some_and(|(_, it)| it == Some(value)));
@@ -23,6 +28,17 @@ pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
             // A command cannot take effect before it is executed, which shortens the search.
             Some(Call::<OneServer> { asked: it.executed?.0, operation, answered: it.answer() })
         };
+        // The order of execution is one that real time allows, and is quick to check.
+        let as_executed = |it: &Request| {
+            let (asked, answered) = (it.ordinal, it.answer().map(|(_, reply)| (it.ordinal, reply)));
+            Some(Call::<OneServer> { asked, answered, operation: call(it)?.operation })
+        };
+        if matches!(
+            judge(&Vec::from_iter(of(key).filter_map(as_executed))),
+            Judgement::Linearizable
+        ) {
+            continue;
+        }
         match judge(&of(key).filter_map(call).collect::<Vec<_>>()) {
             Judgement::Linearizable => {}
             other => return Err(format!("{key} is not linearizable: {other:?}")),
@@ -31,6 +47,15 @@ pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
     check_jobs(&of("jobs").collect::<Vec<_>>())?;
     check_sessions(&of("session").collect::<Vec<_>>())?;
     check_leases(of("lease"), skew_ms)
+}
+
+/// The elements that clients have got from the queue, sorted.
+pub fn delivered(requests: &[Request]) -> Vec<u64> {
+    let pops =
+        requests.iter().filter(|it| matches!(it.command, Command::Pop | Command::BlockingPop));
+    let mut values: Vec<u64> = pops.filter_map(|it| it.answer()?.1).collect();
+    values.sort_unstable();
+    values
 }
 
 /// No job replaces an acknowledged one.

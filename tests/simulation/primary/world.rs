@@ -1,11 +1,13 @@
 //! Machines and their network in virtual time.
 
+use super::commands::PREFIX;
 use super::machine::{Machine, State};
 use crate::life::network::Connection;
 use crate::life::process::address_of;
+use headcount_base::key_slot;
 use headcount_config::Config;
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES};
-use headcount_replication::{LinkId, Packet, PeerFrame, QuorumMessage, Roster};
+use headcount_replication::{LinkId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
 use headcount_testkit::engines::Node;
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -26,6 +28,8 @@ pub enum Way {
 
 pub struct World {
     pub now_ms: u64,
+    /// The number of commands that were executed.
+    pub executions: u64,
     pub machines: Vec<Machine>,
     pub random: Random,
     pub config: Config,
@@ -48,6 +52,7 @@ impl World {
         let (random, now_ms, delay_max_ms, last_link) = (Random::new(seed, 1), 0, 1, 0);
         World {
             now_ms,
+            executions: 0,
             machines,
             random,
             config,
@@ -80,6 +85,23 @@ impl World {
         self.close_all(at, |_| true);
         self.dials.retain(|(_, from, _)| *from != at);
         self.machines[at].node = None;
+    }
+
+    /// Whether a machine still runs this boot.
+    pub fn runs(&self, (at, boot): (usize, u32)) -> bool {
+        self.machines[at].node.is_some() && self.machines[at].boots == boot
+    }
+
+    /// The group to which a running machine sends requests for the primary's keys.
+    pub fn group_of_keys(&self, at: usize) -> String {
+        let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
+        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
+    }
+
+    /// Whether a machine knows that the primary's keys are changing hands.
+    pub fn is_handing_over(&self, at: usize) -> bool {
+        let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
+        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).phase() == SlotPhase::HandingOver
     }
 
     pub fn roster(&self, at: usize) -> Option<&Roster> {

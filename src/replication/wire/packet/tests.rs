@@ -180,15 +180,23 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
     }
 }
 
-fn of_the_primary() -> [(Packet<'static>, &'static str); 5] {
+fn of_the_primary() -> [(Packet<'static>, &'static str); 6] {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
     let choice =
         Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
     let candidacy = Some(Candidacy { merit, choice, tenure: Some(6), served_ms: 8 });
-    let voters = VoterRecord { promised: 3, ballot: 2, step: 1, sets: vec![vec![7]] };
+    let voters =
+        VoterRecord { promised: 3, ballot: 2, step: 1, sets: vec![vec![7]], lacks_writes: false };
     let vote = Vote { tenure: 6, id: 5, may: vector(9), fence_ms: 4, voters: voters.clone() };
-    let probe =
-        Probe { vote: 5, drain: 1, seq: 2, ceiling_ms: 3, needs: vector(9), voters: Some(voters) };
+    let probe = Probe {
+        vote: 5,
+        drain: 1,
+        seq: 2,
+        ceiling_ms: 3,
+        needs: vector(9),
+        voters: Some(voters),
+        counts: true,
+    };
     [
         (
             Packet::Notice(Notice { candidacy, ..notice(Service::Loading, 0) }),
@@ -196,13 +204,17 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 5] {
         ),
         (
             Packet::Quorum(QuorumMessage::Vote(vote.into())),
-            "f8f8f8f8f8 00 06 05 01070209 04 030201010107",
+            "f8f8f8f8f8 00 06 05 01070209 04 03020101010700",
         ),
         (
             Packet::Quorum(QuorumMessage::Probe(probe.into())),
-            "f8f8f8f8f8 01 05 01 02 03 01070209 01030201010107",
+            "f8f8f8f8f8 01 05 01 02 03 01070209 0103020101010700 01",
         ),
         (Packet::Quorum(QuorumMessage::Confirm { vote: 5, drain: 1 }), "f8f8f8f8f8 02 05 01"),
+        (
+            Packet::Quorum(QuorumMessage::Release { slot_map: 5, fence_ms: 1 }),
+            "f8f8f8f8f8 03 05 01",
+        ),
         (Packet::Appointment(()), "f7f7f7f7f7"),
     ]
 }

@@ -1,0 +1,185 @@
+//! Carries requests, replies and the verdicts on pops between machines. What follows a failure is
+//! decided by `replication::forwarding`, as in the server.
+
+use super::commands::Command;
+use super::machine::State;
+use super::requests::{Caller, Outcome, Request, Stage};
+use super::world::{Way, World};
+use headcount_replication::forwarding::{
+    ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState,
+    Unanswered, Verdict, Waiting, pause_before_hop_ms,
+};
+use headcount_replication::{Contact, PrimaryRoute, RosterEntry};
+
+/// How long a node looks for a target.
+const SEARCH_MS: u64 = 8_000;
+
+/// A machine that has forwarded a request, and waits for the reply.
+#[derive(Clone, Debug)]
+pub struct Hop {
+    pub at: (usize, u32),
+    to: (usize, u32),
+    target: Target,
+    retries: Retries,
+}
+
+impl Hop {
+    /// Whether the machine knows that its link has ended.
+    fn is_broken(&self, world: &World) -> bool {
+        let peer = || world.roster(self.at.0)?.member(self.to.0 as u32 + 1);
+        let is_lost = || peer().is_none_or(|it| it.contact == Contact::Lost);
+        let has_ended = match world.way(self.at.0, self.to.0) {
+            Way::Reset => true,
+            Way::Open => !world.runs(self.to) || is_lost(),
+            Way::Silent => is_lost(),
+        };
+        has_ended && world.runs(self.at) && world.machines[self.at.0].is_awake()
+    }
+}
+
+impl Request {
+    /// Returns whether the machine that has the request can work on it now.
+    pub fn arrive(&mut self, world: &World) -> bool {
+        let has_arrived = world.now_ms >= self.arrives_ms
+            && world.runs(self.at)
+            && world.machines[self.at.0].is_awake()
+            && self.from.is_none_or(|from| world.way(from, self.at.0) == Way::Open);
+        if has_arrived && self.from.take().is_some() && matches!(self.stage, Stage::Returning(_)) {
+            self.path.pop();
+        }
+        has_arrived
+    }
+
+    fn send_to(&mut self, world: &mut World, to: (usize, u32), pause_ms: u64) {
+        (self.from, self.at, self.search) = (Some(self.at.0), to, None);
+        self.arrives_ms = world.now_ms + pause_ms + world.random.between(1, world.delay_max_ms);
+    }
+
+    /// Sends the request to a node, or goes on searching if there is none or no link to it.
+    pub fn forward(
+        &mut self,
+        world: &mut World,
+        target: Target,
+        node: Option<u32>,
+    ) -> Option<Stage> {
+        let refused = Some(Stage::Returning(Some(Outcome::Refused(target))));
+        let hops = if self.caller == Caller::Ledger { HOPS_MAX } else { self.path.len() as u8 };
+        let Some(pause_ms) = pause_before_hop_ms(hops, matches!(target, Target::Primary(_))) else {
+            return refused;
+        };
+        let to = node.map(|id| id as usize - 1).map(|at| (at, world.machines[at].boots));
+        let hop = to.map(|to| Hop { at: self.at, to, target, retries: self.retries });
+        let Some(hop) = hop.filter(|hop| !hop.is_broken(world)) else {
+            let search = self.search.get_or_insert(TargetSearch::begin(world.now_ms, SEARCH_MS));
+            let step = search.attempt_failed(TargetState::Unusable, world.now_ms);
+            let SearchStep::TryAgain { pause_ms } = step else { return refused };
+            self.arrives_ms = world.now_ms + pause_ms;
+            return None;
+        };
+        if self.path.is_empty() && self.command == Command::BlockingPop {
+            self.pop_ticket = Some(world.random.next());
+        }
+        self.send_to(world, hop.to, pause_ms);
+        self.retries = Retries::default();
+        self.path.push(hop);
+        None
+    }
+
+    /// Takes an outcome one machine closer to the client.
+    pub fn send_back(&mut self, world: &mut World, outcome: Option<Outcome>) -> Option<Stage> {
+        match (self.path.last(), outcome) {
+            _ if self.caller != Caller::Client => self.end(world, Outcome::Closed),
+            (Some(hop), _) => self.send_to(world, hop.at, 0),
+            (None, Some(outcome)) => self.end(world, outcome),
+            (None, None) => {
+                self.give_verdict(world, true);
+                return Some(Stage::Routing);
+            }
+        }
+        None
+    }
+
+    pub fn end(&mut self, world: &mut World, outcome: Outcome) {
+        self.give_verdict(world, outcome == Outcome::Closed);
+        self.ended = Some((world.now_ms, outcome));
+    }
+
+    fn give_verdict(&mut self, world: &mut World, is_missed: bool) {
+        let home = self.home();
+        let is_known = self.caller == Caller::Client && world.runs(home);
+        if let Some(ticket) = self.pop_ticket.take().filter(|_| is_known) {
+            let (verdict, group) =
+                (Verdict { ticket, is_missed, hops: 0 }, world.group_of_keys(home.0));
+            world.machines[home.0].pops.queue(&group, verdict, world.now_ms);
+        }
+    }
+
+    /// Has a machine whose link has ended decide about the request. Returns the copy beyond it.
+    pub fn notice_broken_link(&mut self, world: &World) -> Option<Request> {
+        let index = self.path.iter().position(|hop| hop.is_broken(world));
+        let index = index.filter(|_| self.caller == Caller::Client)?;
+        let mut orphan = self.clone();
+        let Hop { at, to, target, mut retries } = self.path.drain(index..).next()?;
+        let has_stopped =
+            !world.runs(to) && matches!(world.machines[to.0].state, State::StopsAt(_));
+        let is_unread =
+            has_stopped && self.at == to && self.from == Some(at.0) && self.executed.is_none();
+        let end = if is_unread { ChannelEnd::Closed } else { ChannelEnd::Broken };
+        let unanswered = match self.command {
+            Command::BlockingPop => {
+                Unanswered::Blocked(Waiting { resumes: true, is_cancelled: false })
+            }
+            _ if self.writes() => Unanswered::Writes,
+            _ => Unanswered::Reads,
+        };
+        let step = retries.channel_ended(end, unanswered, world.now_ms, SEARCH_MS);
+        (self.at, self.retries, self.arrives_ms) = (at, retries, world.now_ms);
+        (self.from, self.search, self.executed) = (None, None, None);
+        (self.stage, orphan.caller) = match step {
+            RetryStep::Resend { pause_ms, search } => {
+                (self.search, self.arrives_ms) = (Some(search), world.now_ms + pause_ms);
+                (Stage::Routing, Caller::Withdrawn)
+            }
+            RetryStep::Refuse => {
+                (Stage::Returning(Some(Outcome::Refused(target))), Caller::Withdrawn)
+            }
+            RetryStep::Resume => (Stage::Returning(None), Caller::Gone),
+            RetryStep::Unknown => (Stage::Returning(Some(Outcome::Closed)), Caller::Gone),
+            RetryStep::Unblock | RetryStep::LoseWatch => unreachable!("no client asks for these"),
+        };
+        Some(orphan)
+    }
+}
+
+/// Sends a machine's verdicts, and returns the requests that undo its missed pops.
+pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
+    let (now_ms, machine) = (world.now_ms, &mut world.machines[at]);
+    let Some(role) = machine.awake().map(|node| node.engine.primary_role().clone()) else {
+        return Vec::new();
+    };
+    for group in machine.pops.groups() {
+        let node = match group == world.machines[at].group {
+            true => role.followed(),
+            false => world.roster(at).and_then(|it| it.first_of(&group, RosterEntry::is_online)),
+        };
+        let is_reached =
+            |to: &usize| world.way(at, *to) == Way::Open && world.machines[*to].is_awake();
+        let Some(to) = node.map(|id| id as usize - 1).filter(is_reached) else { continue };
+        let verdicts = world.machines[at].pops.verdicts(&group);
+        verdicts.iter().for_each(|it| world.machines[to].pops.receive(*it, &group, now_ms));
+        world.machines[at].pops.confirm(&group, &verdicts);
+    }
+    if matches!(role.route(0, now_ms), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum) {
+        world.machines[at].pops.lose_role();
+    }
+    let missed = world.machines[at].pops.missed().into_iter().filter(|_| role.serves(now_ms));
+    let undo = |ticket| {
+        let undo = world.machines[at].pops.undo(ticket)?;
+        world.machines[at].pops.release(ticket);
+        let push = Command::Push(u64::from_le_bytes(undo.request.try_into().ok()?));
+        let request = Request::new(world, at, "queue", push);
+        let stage = undo.drain.map_or(Stage::Routing, |first| request.probe(world, first));
+        Some(Request { caller: Caller::Ledger, stage, ..request })
+    };
+    missed.filter_map(undo).collect()
+}
