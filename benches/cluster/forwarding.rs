@@ -65,7 +65,7 @@ fn row(nodes: &Group, command: &str, load: &Load<'_>, turns: usize) -> io::Resul
     for turn in 0..turns {
         // The order alternates, so that no side benefits from it.
         for node in [turn % 2, (turn + 1) % 2] {
-            costs[node].push(cost_us(nodes, node, load)?);
+            costs[node].push(nodes.cost_us(node, load)?);
         }
     }
     let (local, forwarded) = (&costs[OWNER], &costs[FORWARDER]);
@@ -79,13 +79,4 @@ fn row(nodes: &Group, command: &str, load: &Load<'_>, turns: usize) -> io::Resul
     ];
     println!("{}", row.join("  "));
     Ok(row)
-}
-
-/// Sends a load to one node, and returns the CPU time of both per request, in µs.
-fn cost_us(nodes: &Group, node: usize, load: &Load<'_>) -> io::Result<f64> {
-    nodes.settle()?;
-    let before_ns = nodes.cpu_ns()?;
-    load.run(&[nodes.servers[node].address()])?;
-    nodes.settle()?;
-    Ok((nodes.cpu_ns()? - before_ns) as f64 / 1_000.0 / load.requests as f64)
 }

@@ -143,6 +143,18 @@ impl Group {
         self.settle()
     }
 
+    /// Sends a load to one server, and returns the CPU time of all per request, in µs.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Group::take`].
+    pub fn cost_us(&self, server: usize, load: &Load<'_>) -> io::Result<f64> {
+        self.settle()?;
+        let before_ns = self.cpu_ns()?;
+        load.run(&[self.servers[server].address()])?;
+        self.settle()?;
+        Ok((self.cpu_ns()? - before_ns) as f64 / 1_000.0 / load.requests as f64)
+    }
+
     /// Waits until all servers have received all writes.
     ///
     /// # Errors

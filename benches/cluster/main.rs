@@ -23,6 +23,7 @@ mod life;
 mod memory;
 mod moves;
 mod poll;
+mod quorum;
 mod recording;
 
 use headcount_bench_support as tools;
@@ -71,7 +72,7 @@ const QUICK: Extent = Extent {
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
 };
 
-const PARTS: [Part<Extent>; 15] = [
+const PARTS: [Part<Extent>; 16] = [
     ("life", life::compare),
     ("absence", life::absence::measure),
     ("cost", cost::compare),
@@ -85,6 +86,7 @@ const PARTS: [Part<Extent>; 15] = [
     ("memory", memory::measure),
     ("groups", divided::compare),
     ("forwarding", forwarding::compare),
+    ("quorum", quorum::compare),
     ("moves", moves::compare),
     ("recording", recording::measure),
 ];

@@ -1,0 +1,80 @@
+//! Measures what `primary-quorum` costs, against the same three nodes without it.
+
+use super::Extent;
+use super::group::Group;
+use super::poll::{PATIENCE, until};
+use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
+use super::tools::{median, short, spread, table};
+use headcount_client::Reply;
+use std::io;
+use std::time::Duration;
+
+const KEY: &str = "key:#";
+const KEYS_MAX: usize = 100_000;
+/// The loop makes the script run on the script thread, as those of BullMQ do.
+const SCRIPT: &str = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end";
+/// Positions of two nodes. The first has served longest.
+const PRIMARY: usize = 0;
+const FOLLOWER: usize = 1;
+
+/// Returns the table of results.
+///
+/// # Errors
+/// Fails if a server ends or returns an error.
+pub fn compare(extent: &Extent) -> io::Result<String> {
+    let (nodes, keys) =
+        (Group::nodes(3, &["--primary-prefix", "key:"])?, KEYS_MAX.min(extent.keys));
+    let Reply::Bulk(sha) = nodes.servers[PRIMARY].call(&["SCRIPT", "LOAD", SCRIPT])? else {
+        return Err(io::Error::other("the script was not loaded"));
+    };
+    let sha = String::from_utf8_lossy(&sha);
+    let cases: [(&str, &[&str], usize, usize); 5] = [
+        ("INCR", &["INCR", KEY], keys, PRIMARY),
+        ("INCR of one key", &["INCR", KEY], 1, PRIMARY),
+        ("INCR through a follower", &["INCR", KEY], keys, FOLLOWER),
+        ("GET", &["GET", KEY], keys, PRIMARY),
+        ("a script with a loop", &["EVALSHA", &sha, "1", KEY], keys, PRIMARY),
+    ];
+    let mut rows = Vec::new();
+    for (name, words, bound, node) in cases {
+        for pipeline in [1, 16] {
+            let is_slow = pipeline == 1 || words[0] == "EVALSHA";
+            let requests = extent.turn_ms * if is_slow { 20 } else { 150 };
+            let (request, numbers) = (&Request::new(words), Numbers::Below { bound, seed: 0 });
+            let load = Load { request, numbers, pipeline, requests };
+            rows.push(row(&nodes, (name, node), &load, extent.turns)?);
+        }
+    }
+    Ok(format!(
+        "## A primary with a quorum\n\nThree nodes without a log, with and without [`primary-quorum`](../cluster/quorum.md). \
+         {CONNECTIONS} clients use {} keys of the primary. CPU time of all nodes, in µs per command. The sides took turns {} \
+         times; a ratio is the median (least–most) of the turns.\n\n{}",
+        short(keys),
+        extent.turns,
+        table(&["command", "pipeline", "without", "with", "with / without"], &rows)
+    ))
+}
+
+fn row(
+    nodes: &Group,
+    (name, node): (&str, usize),
+    load: &Load<'_>,
+    turns: usize,
+) -> io::Result<Vec<String>> {
+    let mut costs = [Vec::new(), Vec::new()];
+    // The order alternates, so that no side benefits from it.
+    for side in (0..turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
+        set_quorum(nodes, side == 1)?;
+        costs[side].push(nodes.cost_us(node, load)?);
+    }
+    let ratios = Vec::from_iter(costs[1].iter().zip(&costs[0]).map(|(on, off)| on / off));
+    let [without, with] = costs.map(|costs| format!("{:.2}", median(&costs)));
+    let row = vec![name.to_owned(), load.pipeline.to_string(), without, with, spread(&ratios)];
+    println!("{}", row.join("  "));
+    Ok(row)
+}
+
+fn set_quorum(nodes: &Group, is_on: bool) -> io::Result<()> {
+    nodes.call_all(&["CONFIG", "SET", "primary-quorum", if is_on { "yes" } else { "no" }])?;
+    until(PATIENCE, Duration::from_millis(5), || Ok(nodes.call_all(&["GET", "key:"]).is_ok()))
+}
