@@ -43,6 +43,7 @@ pub use cluster::consensus::{
 };
 pub use cluster::directory::{Listing, Listings, Presence};
 pub use cluster::meetings::Met;
+pub use cluster::outcomes::OutcomeRelay;
 pub use cluster::role::reported_primary;
 pub use cluster::sentinel::SentinelState;
 pub use disk::Disk;

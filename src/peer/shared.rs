@@ -194,6 +194,19 @@ impl PeerContext {
         });
     }
 
+    /// Has the engine probe for the clients that wait, which costs less than a tick. Returns false
+    /// if a script is in the way.
+    pub(crate) fn probe(&self) -> bool {
+        let Some(beside) = self.block_scripts() else { return false };
+        self.planned_ms.set(0);
+        let probed = self.engine_with_keys(&beside, ReplicationEngine::probe);
+        drop(beside);
+        probed.into_iter().for_each(|peer| self.follow_up_with(peer));
+        self.cluster.notify_confirmed();
+        self.write_if_awaited();
+        true
+    }
+
     /// Wakes those that a tick or a frame may have given something to do: connections that have
     /// frames to send, clients that wait for confirmations, and the disk thread.
     pub(crate) fn follow_up(&self) {

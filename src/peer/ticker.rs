@@ -67,6 +67,7 @@ impl Ticker {
                 () = cluster.wake.notified() => return,
                 () = written => return,
                 () = reached(wake_ms) => return,
+                () = cluster.probe_due.notified() => if !self.shared.probe() { return },
                 () = replanned.notified() => {}
             }
         }

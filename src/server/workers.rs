@@ -9,7 +9,7 @@ use super::transport::Transport;
 use super::unused_memory;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
-use headcount_node::{CachedConfig, ClientHandle, Node, Recorder};
+use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, Recorder};
 use rustls::ServerConfig;
 use std::cell::RefCell;
 use std::io;
@@ -102,6 +102,7 @@ pub(crate) struct WorkerState {
     pub(crate) io_buffers: RefCell<IoBuffers>,
     pub(crate) scripts: ScriptRunner,
     pub(crate) links: Links,
+    pub(crate) outcomes: OutcomeRelay,
 }
 
 impl WorkerState {
@@ -109,8 +110,8 @@ impl WorkerState {
         Rc::new_cyclic(|shared| {
             let (recorder, links) =
                 (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
-            let (config, io_buffers) = (RefCell::default(), RefCell::default());
-            WorkerState { node, recorder, config, io_buffers, scripts, links }
+            let (config, io_buffers, outcomes) = Default::default();
+            WorkerState { node, recorder, config, io_buffers, scripts, links, outcomes }
         })
     }
 
@@ -214,7 +215,13 @@ async fn serve(
     let shared = WorkerState::new(Arc::clone(&node), scripts);
     if number == 0 {
         let shared = shared.clone();
-        tokio::task::spawn_local(async move { settle_pops(&shared.node, &shared.links).await });
+        tokio::task::spawn_local(async move {
+            settle_pops(&shared.node, &shared.links, &shared.outcomes).await
+        });
+    }
+    if let Some(cluster) = node.cluster.clone() {
+        let shared = shared.clone();
+        tokio::task::spawn_local(async move { shared.outcomes.run(&cluster).await });
     }
     let mut connections = JoinSet::new();
     let mut returning = pin!(unused_memory::keep_returning(&node.keyspace));

@@ -6,6 +6,7 @@ pub(crate) mod consensus;
 pub(crate) mod cross_slot;
 pub(crate) mod directory;
 pub(crate) mod meetings;
+pub(crate) mod outcomes;
 mod posts;
 pub(crate) mod role;
 pub(crate) mod sentinel;
@@ -15,7 +16,7 @@ use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
-    PrimaryRoute, QuorumOutcome, Readiness, ReplicationEngine, SlotTable, Stalls, Status,
+    PrimaryRoute, Readiness, ReplicationEngine, SlotTable, Stalls, Status,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -70,6 +71,8 @@ pub struct Cluster {
     decided: (Notify, AtomicU64),
     /// Notified when another thread has given the engine something to do, so that a tick is due.
     pub wake: Notify,
+    /// Notified when so many clients wait for a majority that a probe is due.
+    pub probe_due: Notify,
     /// Published messages on their way to subscribers on other nodes.
     pub posts: Posts,
     /// Clients that wait for the result of CLUSTER MEET.
@@ -104,6 +107,7 @@ impl Cluster {
             confirmed: Notify::new(),
             decided: Default::default(),
             wake: Notify::new(),
+            probe_due: Notify::new(),
             posts: Posts::default(),
             meetings: Meetings::default(),
             refusals: Mutex::default(),
@@ -285,22 +289,6 @@ impl Cluster {
         let decided = self.primary.confirmations.decided();
         if self.decided.1.swap(decided, Relaxed) != decided {
             self.decided.0.notify_waiters();
-        }
-    }
-
-    /// Waits for the outcome of what a client has executed as the primary since the ticket `first`.
-    /// The engine bounds the wait, by ending a tenure that no majority confirms.
-    pub async fn outcome_since(&self, first: u64) -> QuorumOutcome {
-        let tickets = first..=self.progress.ticket();
-        if self.primary.confirmations.request() {
-            self.wake.notify_one();
-        }
-        loop {
-            let decided = self.decided.0.notified();
-            match self.primary.confirmations.outcome(&tickets) {
-                Some(outcome) => return outcome,
-                None => decided.await,
-            }
         }
     }
 

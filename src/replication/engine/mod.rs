@@ -296,7 +296,6 @@ impl ReplicationEngine {
         self.report_collected();
         let deadline_ms = self.deadline_ms(keyspace).min(now.mono_ms + until_ms);
         self.end_tick(deadline_ms);
-        self.plan_probe(now);
     }
 
     fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
@@ -331,7 +330,7 @@ impl ReplicationEngine {
     /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next if nothing is
     /// written. Any other call may make it earlier.
     pub fn next_wake_ms(&self) -> u64 {
-        self.ticks.due_ms()
+        self.ticks.due_ms().min(self.quorum.probe_ms.unwrap_or(u64::MAX))
     }
 
     /// Returns the monotonic time from which a local write makes a tick due. On an idle node that
@@ -404,6 +403,7 @@ impl ReplicationEngine {
             self.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
             self.succession.note_stall();
         }
+        self.quorum.probe_ms = None;
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);
         }

@@ -231,14 +231,17 @@ impl ReplicationEngine {
             self.send_probes(keyspace, now);
             self.count_confirmations(keyspace, now);
         }
-        self.plan_probe(now);
+        self.quorum.probe_ms =
+            self.quorum.tenure.as_ref().and_then(|it| it.gathers_until_ms(now.mono_ms));
         is_due
     }
 
-    /// Makes a tick due when the next probe stops waiting for more clients.
-    pub(super) fn plan_probe(&mut self, now: Now) {
-        let end_ms = self.quorum.tenure.as_ref().and_then(|it| it.gathers_until_ms(now.mono_ms));
-        end_ms.into_iter().for_each(|end_ms| self.ticks.wake_at(end_ms));
+    /// Does what [`Confirmations::request`](crate::service::Confirmations::request) has asked for,
+    /// and returns the peers that were probed. The batches for the others can wait for the next
+    /// tick. No script may run.
+    pub fn probe(&mut self, keyspace: &Keyspace, now: Now) -> Vec<u32> {
+        let has_probed = self.advance_tenure(keyspace, now);
+        self.quorum.tenure.iter().filter(|_| has_probed).flat_map(Tenure::last_probed).collect()
     }
 
     fn establish_tenure(&mut self, keyspace: &Keyspace, now: Now) {

@@ -118,12 +118,7 @@ impl Ticks {
 
     /// Makes a tick due at once, because a client waits for its result.
     pub(crate) fn wake_now(&mut self, now: Now) {
-        self.wake_at(now.mono_ms);
-    }
-
-    /// Makes a tick due at this time at the latest, however recent the last one is.
-    pub(crate) fn wake_at(&mut self, at_ms: u64) {
-        self.due_ms = self.due_ms.min(at_ms);
+        self.due_ms = self.due_ms.min(now.mono_ms);
     }
 
     /// When the next tick is due if nothing is written.

@@ -14,6 +14,8 @@ pub(crate) const LEASE_HEARTBEATS: u64 = 3;
 /// after the last one. A probe costs as much CPU time as the requests of about ten clients.
 const GATHERED_MIN: u64 = 4;
 const GATHER_MS: u64 = 2;
+/// Up to this round-trip time, a probe for clients goes only to the majority that was fastest.
+const NEAR_MS: u64 = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct Tenure {
@@ -57,6 +59,9 @@ struct Supporter {
     /// The vote counts once a majority without it has confirmed this drain (Q2).
     counts_from: u64,
     confirmed: u64,
+    /// Whether the node was in the last majority, and whether it was sent the last probe.
+    is_fast: bool,
+    is_probed: bool,
     /// The connection of the last probe, and what the next one on it has to name.
     link: Option<LinkId>,
     needs: VersionVector,
@@ -73,6 +78,8 @@ struct SentProbe {
     stored_by: u64,
     /// Whether the primary executes no more commands.
     is_last: bool,
+    /// Whether only a bare majority was probed. If that is late, all nodes are.
+    is_narrow: bool,
 }
 
 /// The state of the primary after a drain.
@@ -164,6 +171,8 @@ impl Tenure {
                 fence_ms: vote.fence_ms,
                 counts_from: ticket,
                 confirmed: 0,
+                is_fast: false,
+                is_probed: false,
                 link: None,
                 needs: VersionVector::new(),
                 lacks_voters: true,
@@ -262,6 +271,7 @@ impl Tenure {
     pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: u64) -> u64 {
         match self.unconfirmed.back() {
             Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
+            Some(last) if last.is_narrow => 0,
             _ => self.gathers_until_ms(now_ms).map_or(1, |_| self.active_clients),
         }
     }
@@ -288,16 +298,20 @@ impl Tenure {
         };
         let stored_by = if std::mem::take(&mut self.needs_disk) { drain } else { last.stored_by };
         let (sent_ms, is_last) = (now_ms, self.released_ms.is_some());
-        let sent = SentProbe { drain, sent_ms, clients, ceiling_ms, stored_by, is_last };
+        let is_regular = now_ms >= self.regular_ms || self.is_probing() && last.is_narrow;
+        let is_narrow = !is_regular && !self.is_probing() && self.round_trip_ms <= NEAR_MS;
+        let sent = SentProbe { drain, sent_ms, clients, ceiling_ms, stored_by, is_last, is_narrow };
         self.unconfirmed.push_back(sent);
-        let is_regular = now_ms >= self.regular_ms;
         if is_regular {
             // The tick of the next heartbeat may come a little early.
             self.regular_ms = now_ms + self.heartbeat_ms / 2;
         }
         let probe = |(node, it): (&u32, &mut Supporter)| {
             let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
-            let link = link_to(*node).filter(|_| is_regular || keeps_up)?;
+            let link = link_to(*node)
+                .filter(|_| if is_narrow { it.is_fast } else { is_regular || keeps_up });
+            it.is_probed = link.is_some();
+            let link = link?;
             if it.link.replace(link) != Some(link) {
                 (it.needs, it.lacks_voters) = (self.base.clone()?, true);
             }
@@ -307,6 +321,10 @@ impl Tenure {
             Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters, counts }))
         };
         self.supporters.iter_mut().filter_map(probe).collect()
+    }
+
+    pub(crate) fn last_probed(&self) -> impl Iterator<Item = u32> {
+        self.supporters.iter().filter(|(_, it)| it.is_probed).map(|(node, _)| *node)
     }
 
     /// The drain that has to be on this node's disk before the last probe counts as confirmed.
@@ -330,6 +348,7 @@ impl Tenure {
             && self.is_majority(|_, it| self.counts(it) && it.confirmed >= probe.drain)
         {
             self.unconfirmed.pop_front();
+            self.supporters.values_mut().for_each(|it| it.is_fast = it.confirmed >= probe.drain);
             (self.confirmed, self.confirmed_ms) = (probe, now_ms);
             (self.active_clients, self.is_retry) = (probe.clients + waiting, false);
             self.round_trip_ms = (now_ms - probe.sent_ms).min(LEASE_HEARTBEATS * self.heartbeat_ms);

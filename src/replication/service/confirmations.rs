@@ -30,7 +30,7 @@ pub struct Confirmations {
 }
 
 impl Confirmations {
-    /// Asks for the outcome of all commands so far. Returns whether the engine needs a tick.
+    /// Asks for the outcome of all commands so far. Returns whether the engine has to probe.
     pub fn request(&self) -> bool {
         self.waiting.fetch_add(1, SeqCst) == self.unnoticed_max.load(SeqCst)
     }
@@ -64,7 +64,7 @@ impl Confirmations {
         self.waiting.swap(0, SeqCst)
     }
 
-    /// Asks for a tick when so many connections wait. The caller has to check afterwards whether
+    /// Asks to be woken when so many connections wait. The caller has to check afterwards whether
     /// they do already, or plan a tick.
     pub(crate) fn wake_at_count(&self, count: u64) {
         self.unnoticed_max.store(count.saturating_sub(1), SeqCst);

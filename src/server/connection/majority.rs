@@ -96,7 +96,8 @@ impl Connection<'_> {
         }
         let spare = shared.io_buffers.borrow_mut().replies.spare();
         let replies = std::mem::replace(&mut shared.io_buffers.borrow_mut().replies.bytes, spare);
-        let outcome = self.finish(flag::AWAITS_REPLY, cluster.outcome_since(first)).await?;
+        let outcome = shared.outcomes.since(cluster, first);
+        let outcome = self.finish(flag::AWAITS_REPLY, outcome).await?;
         let is_confirmed = outcome == QuorumOutcome::Confirmed;
         let mut must_close = !is_confirmed;
         if self.session.drains.pop_probe == PopProbe::Awaited {

@@ -4,7 +4,7 @@ use super::frame::RoundContext;
 use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
-use headcount_node::{Account, Cluster, Node};
+use headcount_node::{Account, Cluster, Node, OutcomeRelay};
 use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo};
 use headcount_replication::{Owners, PrimaryRoute, QuorumOutcome};
 use std::future::poll_fn;
@@ -18,11 +18,11 @@ const INTERVAL: Duration = Duration::from_millis(100);
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Serves the ledger for as long as the thread runs. Only one thread of a node may call this.
-pub(crate) async fn settle_pops(node: &Node, links: &Links) {
+pub(crate) async fn settle_pops(node: &Node, links: &Links, outcomes: &OutcomeRelay) {
     let Some(cluster) = &node.cluster else { return };
     tokio::join!(
         repeat(node, async || send_verdicts(node, cluster, links).await),
-        repeat(node, async || undo_missed(node, cluster, links).await),
+        repeat(node, async || undo_missed(node, cluster, links, outcomes).await),
     );
 }
 
@@ -60,7 +60,7 @@ fn is_deposed(cluster: &Cluster) -> bool {
     matches!(cluster.primary_route(0), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum)
 }
 
-async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
+async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links, outcomes: &OutcomeRelay) {
     let undo_all = async {
         let mut is_any_refused = false;
         for ticket in node.pops.with(|ledger| ledger.missed()) {
@@ -68,7 +68,7 @@ async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
             let undo = node.pops.with(|ledger| ledger.undo(ticket));
             let Some(undo) = undo.filter(|_| cluster.is_primary()) else { return };
             let is_in_doubt = match undo.drain {
-                Some(drain) => cluster.outcome_since(drain).await == QuorumOutcome::Unknown,
+                Some(drain) => outcomes.since(cluster, drain).await == QuorumOutcome::Unknown,
                 None => false,
             };
             match is_in_doubt || execute(links, &undo).await {

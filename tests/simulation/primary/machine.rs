@@ -40,6 +40,7 @@ pub struct Machine {
     /// Whether another thread has asked for a tick.
     pub is_woken: bool,
     pub pops: PopLedger,
+    is_probe_due: bool,
     checked: CheckedClock,
     log: Vec<JournalRecord>,
     sync_ms: u64,
@@ -107,6 +108,7 @@ impl Machine {
         if self.sync_ms <= now_ms {
             self.sync(now_ms);
         }
+        let is_probe_due = std::mem::take(&mut self.is_probe_due);
         let (now, is_due, mut dials) = (self.now(now_ms), self.due_ms() <= now_ms, Vec::new());
         let Some(Node { engine, keyspace }) = &mut self.node else { return dials };
         if is_due {
@@ -118,6 +120,8 @@ impl Machine {
                 now_ms,
             );
             dials.extend(engine.dials(now).into_iter().map(|dial| dial.address));
+        } else if is_probe_due {
+            engine.probe(keyspace, now);
         }
         if !self.is_disk_full && (engine.wants_sync() || engine.holds_back()) {
             self.request_sync(now_ms);
@@ -128,7 +132,7 @@ impl Machine {
     /// Has a client wait for a majority. Returns the drain that this has to confirm.
     pub fn request_probe(&mut self) -> u64 {
         let Node { engine, .. } = self.node.as_ref().expect("a node");
-        self.is_woken |= engine.primary_role().confirmations.request();
+        self.is_probe_due |= engine.primary_role().confirmations.request();
         engine.progress().ticket()
     }
 
@@ -140,7 +144,7 @@ impl Machine {
     pub fn due_ms(&self) -> u64 {
         let Some(Node { engine, keyspace }) = &self.node else { return u64::MAX };
         let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { u64::MAX };
-        match self.is_woken || !self.closed.is_empty() {
+        match self.is_woken || self.is_probe_due || !self.closed.is_empty() {
             true => 0,
             false => drain_ms.min(engine.next_wake_ms()).min(self.sync_ms),
         }
