@@ -35,6 +35,8 @@ pub struct Machine {
     pub boots: u32,
     pub offset_ms: i64,
     pub is_disk_full: bool,
+    /// Whether a firewall drops the connections that this machine opens.
+    pub cannot_dial: bool,
     /// The connections that have closed since the process last ran.
     pub closed: Vec<LinkId>,
     /// Whether another thread has asked for a tick.

@@ -350,3 +350,18 @@ fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
         assert_eq!(run.finish(), Ok(()), "seed {seed}");
     }
 }
+
+#[test]
+fn a_second_primary_hands_out_no_job_that_arrives_from_the_first() {
+    let mut run = three("");
+    run.world.machines[2].cannot_dial = true;
+    run.suffer(Fault::Isolate(Way::Silent), 2, 6_000);
+    assert_eq!(run.world.primary_at(2), Some(2));
+    run.recover();
+    run.pass(3_000);
+    run.send(2, "queue", Command::BlockingPop);
+    run.call(0, "queue", Command::Push(1));
+    run.pass(1_000);
+    run.call(0, "queue", Command::Pop);
+    assert_eq!(delivered(&run.ended), [1]);
+}

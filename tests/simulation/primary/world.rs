@@ -244,7 +244,8 @@ impl World {
     fn dial(&mut self, from: usize, address: String) {
         self.last_link += 1;
         let to = self.machines.iter().position(|it| address_of(it.id) == address).expect("a node");
-        let (link, way) = (self.last_link, self.way(from, to));
+        let link = self.last_link;
+        let way = if self.machines[from].cannot_dial { Way::Silent } else { self.way(from, to) };
         let [now, then] = [from, to].map(|at| self.machines[at].now(self.now_ms));
         let is_vacant = way == Way::Reset || way == Way::Open && self.machines[to].node.is_none();
         if !is_vacant && (way == Way::Silent || !self.machines[to].is_awake()) {
