@@ -90,7 +90,7 @@ class Scenario:
     def defects(self):
         for name, journal in self.journals.items():
             # Broadcasts are not among these, because Pub/Sub keeps nothing for a subscriber that is reconnecting.
-            promise = "accepted" if self.fault == "restart" else "confirmed"
+            promise = "accepted" if self.fault == "restart" or self.system.has_quorum else "confirmed"
             if name in QUEUES and (lost := journal.not_run(promise)):
                 yield f"{name}: these {promise} jobs never ran: {lost}"
             if self.fault == "restart" and journal.repeated():

@@ -1,4 +1,4 @@
-"""The two systems that are compared, each behind one address: three nodes, and three Redis servers with three Sentinels."""
+"""The systems that are compared, each behind one address: three nodes with or without a quorum, and Redis with Sentinel."""
 
 import contextlib
 import socket
@@ -21,6 +21,8 @@ def ask(port, *words):
 
 class System:
     """Has `servers`, the ports of `sentinels`, and a `balancer`. All of them end with the ExitStack `stack`."""
+
+    has_quorum = False
 
     def __init__(self, stack, timeout_ms):
         self.stack, self.timeout_ms, self.is_over = stack, timeout_ms, threading.Event()
@@ -73,10 +75,11 @@ class Headcount(System):
         ports = [free_port() for _ in range(3)]
         flags = ["--primary-prefix", "*", "--single-server-view", "yes", "--appendonly", "yes", "--io-threads", 2]
         flags += ["--cluster-node-timeout", self.timeout_ms, "--sentinel-master-name", MASTER_NAME]
-        flags += ["--cluster-peer", f"127.0.0.1:{ports[0]}"]
+        flags += ["--primary-quorum", "yes"] if self.has_quorum else []
+        flags += [word for port in ports for word in ["--cluster-peer", f"127.0.0.1:{port}"]]
         for number, port in enumerate(ports):
             server = self.own(Server(f"node-{number}", program, folder / f"node-{number}", [*flags, "--cluster-port", port]))
-            server.start()
+            server.spawn()
             self.servers.append(server)
             self.sentinels.append(server.port)
             self.keep_checking(self.check, server.port)
@@ -100,6 +103,15 @@ class Headcount(System):
 
     def revive(self, server):
         server.start()
+
+
+class Quorum(Headcount):
+    """The same nodes with `primary-quorum yes`."""
+
+    has_quorum = True
+
+    def is_whole(self):
+        return super().is_whole() and all(len(server.info("primary_voters").split(",")) == 3 for server in self.servers)
 
 
 class Redis(System):
