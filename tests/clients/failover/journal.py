@@ -6,7 +6,7 @@
 | confirmed ID | WAIT has then reported a replica, on the same connection |
 | ran ID | a worker has run the job, or another kind of step has succeeded |
 | twice ID | a lock had a second holder, or a broadcast has arrived again |
-| at PORT | a Sentinel client has used this server |
+| at PORT | a Sentinel client or a worker has used this server |
 | error TEXT | the application has seen an error |
 | stopped | the application has seen the file `stop`, and begins no more steps |
 """
