@@ -24,6 +24,8 @@ pub(crate) struct Merger {
     /// The keys of `primary-quorum`, and whether a merge may have changed one.
     pub(crate) quorum_prefixes: Option<Prefixes>,
     pub(crate) has_changed_quorum_key: bool,
+    /// The same for a key in a slot that this node does not serve, and that no reply shows yet.
+    pub(crate) has_copied_quorum_key: bool,
 }
 
 /// The keys of a merged frame that need further work.
@@ -71,8 +73,12 @@ impl Merger {
                 let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
                 let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
                 self.type_conflicts += u64::from(outcome.conflict);
-                self.has_changed_quorum_key |= outcome.has_changed
-                    && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name));
+                if outcome.has_changed
+                    && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name))
+                {
+                    self.has_changed_quorum_key |= readers == Readers::Possible;
+                    self.has_copied_quorum_key |= readers == Readers::None;
+                }
                 merged.has_ended |= outcome.has_ended;
                 merged.has_gap |= !outcome.whole;
                 if !outcome.whole || outcome.lacks_string {

@@ -6,6 +6,7 @@ use crate::caller::Now;
 use crate::quorum::{Majorities, ProbeFacts, Tenure};
 use crate::roster::RosterEntry;
 use crate::service::BUSY_TIMEOUTS;
+use crate::settings::ReplicationSettings;
 use crate::wire::{
     Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote,
 };
@@ -157,7 +158,7 @@ impl ReplicationEngine {
             self.primary_role().set_lease(0);
             keyspace.await_commands();
         }
-        // Eviction and the rest of a flush go on, and must spare what a successor writes (Q4).
+        // The rest of a large flush goes on, and must spare what a successor writes (Q4).
         keyspace.quorum_keys.set(None);
         keyspace.cap_stamps(u64::MAX);
     }
@@ -268,6 +269,13 @@ impl ReplicationEngine {
         self.drain(keyspace, now);
         keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
         let Some(tenure) = &mut self.quorum.tenure else { return };
+        let ReplicationSettings { group, syncs_before_sending, .. } = self.identity.settings();
+        if self.moves.one_way().is_some_and(|it| it.has_fetched())
+            && self.view.slot_map().is_moving_to(group)
+            && std::mem::take(&mut self.merger.has_copied_quorum_key)
+        {
+            tenure.note_merged(self.versions.may(), *syncs_before_sending);
+        }
         let facts = ProbeFacts {
             drain: self.progress.begun(),
             seq: self.outbound.batch_log().last(),

@@ -13,7 +13,7 @@ pub(crate) const LEASE_HEARTBEATS: u64 = 3;
 /// If at least so many clients were active, a probe waits for as many, but only until this long
 /// after the last one. A probe costs as much CPU time as the requests of about ten clients.
 const GATHERED_MIN: u64 = 4;
-const GATHER_MS: u64 = 2;
+const GATHER_MS: u64 = 3;
 /// Up to this round-trip time, a probe for clients goes only to the majority that was fastest.
 const NEAR_MS: u64 = 2;
 

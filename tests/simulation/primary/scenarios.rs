@@ -5,6 +5,7 @@ use super::requests::Outcome;
 use super::run::{Fault, Run};
 use super::verdict::delivered;
 use super::world::Way;
+use headcount_base::key_slot;
 use headcount_replication::forwarding::Target;
 
 const QUORUM: &str = "primary-quorum yes";
@@ -298,7 +299,7 @@ fn a_group_that_has_shrunk_without_the_directive_gets_new_voters() {
     assert_eq!(run.world.roster(0).expect("a node").voters, [1, 2]);
 }
 
-/// Eviction and the steps of a large flush delete keys without being routed.
+/// The steps of a large flush delete keys without being routed.
 #[test]
 fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
     for at in [0, 2] {
@@ -364,4 +365,27 @@ fn a_second_primary_hands_out_no_job_that_arrives_from_the_first() {
     run.pass(1_000);
     run.call(0, "queue", Command::Pop);
     assert_eq!(delivered(&run.ended), [1]);
+}
+
+#[test]
+fn replies_do_not_wait_for_keys_that_are_still_being_copied() {
+    let mut run =
+        Run::start(1, &["main", "main", "main", "b"], "primary-quorum yes primary-prefix x", 1);
+    let give = |run: &mut Run, group| {
+        let (now, slots) = (run.world.machines[0].now(run.world.now_ms), [key_slot(b"x")]);
+        let node = run.world.machines[0].awake().expect("a node");
+        assert_eq!(
+            node.engine.assign_slots(&node.keyspace, &slots.into_iter().collect(), group, now),
+            Ok(1)
+        );
+        run.pass(8_000);
+    };
+    give(&mut run, "b");
+    [1, 2].into_iter().for_each(|follower| run.apply(Fault::Cut(follower, Way::Reset), 3));
+    give(&mut run, "main");
+    let usual_ms = run.pause_ms(0);
+    let now_ms = run.world.machines[3].now(run.world.now_ms).wall_ms;
+    let keyspace = &run.world.machines[3].awake().expect("a node").keyspace;
+    assert_eq!(execute(keyspace, "x", Command::Push(1), now_ms), Ok(Some(1)));
+    assert!((0..20).all(|_| run.pause_ms(0) <= usual_ms + 1));
 }
