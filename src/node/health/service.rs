@@ -47,7 +47,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let is_reached = |node: &&u32| {
         **node == status.node || status.peers.iter().any(|it| it.node == **node && it.is_reached())
     };
-    let title = format!("Group '{}' has no primary that a majority follows", status.group);
+    let title = format!("This node finds no primary with a majority in group '{}'", status.group);
     let effect = format!(
         "This node refuses the keys of primary-prefix, and serves all others. It reaches {} of {} \
          voters, and {} are needed.",
