@@ -61,7 +61,7 @@ fn no_kind_of_request_is_answered_without_a_majority() {
     }
     assert_error(&call(counter, "GET {a}n"), "NOQUORUM");
     assert!(last(counter, &["MULTI", "INCR {a}n", "EXEC"]).contains("NOQUORUM"));
-    assert_error(&call(counter, "EVAL \"redis.call('INCR', '{a}n')\" 0"), "NOQUORUM");
+    assert_error(&call(counter, "EVAL \"redis.call('INCR', '{a}n')\" 1 views"), "NOQUORUM");
     assert_eq!(call(counter, "INCR views"), "(integer) 2");
     assert_eq!(call(other, "GETDEL {a}session"), "\"ann\"");
     await_online(cluster.heal());
