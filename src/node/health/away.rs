@@ -130,8 +130,14 @@ impl Absent<'_> {
 fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
     let away = Absent::of(facts, Absence::Silent)?;
     let title = format!("Cut off from {}", away.names());
-    let problem = Problem::new(Severity::Critical, "peer-away", title)
-        .effect("Both sides keep counting, and merge when they are connected again.");
+    let effect = match facts.config.one_address.rules.quorum {
+        true => {
+            "Only a side with a majority serves the keys of primary-prefix. For all others, both \
+                 sides keep counting, and merge when they are connected again."
+        }
+        false => "Both sides keep counting, and merge when they are connected again.",
+    };
+    let problem = Problem::new(Severity::Critical, "peer-away", title).effect(effect);
     let it = if away.peers.len() == 1 { "it" } else { "each" };
     let advice =
         &format!("Check that {it} runs, and that this machine can reach its cluster-port.");
