@@ -44,6 +44,7 @@ def cut_each_link_of_primary(group):
 def kill_primary(group):
     primary = group.await_primary()
     primary.end()
+    group.killed = primary
     group.await_successor(primary)
     time.sleep(BRIEF_S)
     primary.start()

@@ -64,7 +64,7 @@ class Node(Server):
 
 class Group:
     def __init__(self, stack, program, folder):
-        self.network, self.nodes = Network(stack, folder), []
+        self.network, self.nodes, self.killed = Network(stack, folder), [], None
         cluster_ports = {f"node-{number}": free_port() for number in range(3)}
         for name in cluster_ports:
             node = Node(name, program, folder, next(self.network.free_addresses), cluster_ports)

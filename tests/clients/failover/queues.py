@@ -24,6 +24,7 @@ from testkit import Process
 LOADS = {"idle": ["BURST=0", "PAUSE_MS=150", "JOB_MS=10"], "backlog": ["BURST=240", "PAUSE_MS=70", "JOB_MS=500"]}
 # The least number of waiting jobs that counts as a backlog.
 BACKLOG = 20
+WORKERS = 6
 
 
 class Library:
@@ -66,6 +67,10 @@ class Library:
     def lost(self):
         return self.journal.not_run("accepted")
 
+    def may_lose(self, _jobs, _killed):
+        """Whether these jobs can have been on their way to the workers of a node when that was killed."""
+        return False
+
 
 class BullMq(Library):
     name, lists = "bullmq", ("bull:{}:wait", "bull:{}:active")
@@ -79,4 +84,9 @@ class Sidekiq(Library):
 
     def command(self, node):
         # With weights, each BRPOP names the queues in a random order.
-        return ["sidekiq", "--require", HERE / "sidekiq.rb", "--concurrency", 6, "--queue", "shared,2", "--queue", f"{node.name},2"]
+        queues = ["--queue", "shared,2", "--queue", f"{node.name},2"]
+        return ["sidekiq", "--require", HERE / "sidekiq.rb", "--concurrency", WORKERS, *queues]
+
+    def may_lose(self, jobs, killed):
+        # Only the reply to BRPOP has a job, so one Redis that is killed loses it too.
+        return len(jobs) <= WORKERS and all(job.split("/")[1] in ["shared", killed.name] for job in jobs)
