@@ -158,6 +158,10 @@ pub enum Bug {
     StampsNotFenced,
     /// A majority of the members that a node knows is enough for a primary (Q5).
     MembersAreVoters,
+    /// A release names only the primary's own batches, although it has fetched other writes (Q6).
+    ReleaseOmitsFetched,
+    /// An element whose reply was missed returns although a later primary has handed it out (Q7).
+    ReturnedTwice,
 }
 
 thread_local! {

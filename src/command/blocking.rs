@@ -40,6 +40,25 @@ pub(crate) fn timeout_ms(text: &[u8], now_ms: u64) -> Result<u64, CommandError> 
     timeout_ms.checked_add_unsigned(now_ms).map(|_| timeout_ms.unsigned_abs()).ok_or(TOO_LATE)
 }
 
+/// Runs a blocking pop, and waits if that has found nothing. Under `primary-quorum`, `pop` gets the
+/// ticket by which its elements return if the client misses the reply.
+pub(crate) fn pop_or_wait<'a, 'k>(
+    call: &mut Call<'a, 'k>,
+    names: Args<'_>,
+    operation: BlockedOperation,
+    timeout_ms: u64,
+    pop: impl FnOnce(&mut Call<'a, 'k>, Option<u64>) -> Result<bool, CommandError>,
+) -> Result<(), CommandError> {
+    let session = &*call.session;
+    let has_ticket = session.drains.as_primary.get().is_some() && !session.execution.in_exec;
+    let ticket = has_ticket.then(|| session.forwarding.pop_ticket.unwrap_or_else(rand::random));
+    match pop(call, ticket)? {
+        true => call.session.forwarding.note_pop(ticket),
+        false => wait_with_ticket(call, names.iter(), operation, timeout_ms, ticket),
+    }
+    Ok(())
+}
+
 /// Blocks the client until the operation is possible on one of these keys, all of which the caller
 /// holds. Within a transaction nothing blocks: the reply is empty at once.
 pub(crate) fn wait<'n>(
@@ -48,12 +67,22 @@ pub(crate) fn wait<'n>(
     operation: BlockedOperation,
     timeout_ms: u64,
 ) {
+    wait_with_ticket(call, names, operation, timeout_ms, None);
+}
+
+fn wait_with_ticket<'n>(
+    call: &mut Call<'_, '_>,
+    names: impl Iterator<Item = &'n [u8]>,
+    operation: BlockedOperation,
+    timeout_ms: u64,
+    pop_ticket: Option<u64>,
+) {
     if call.session.execution.in_exec {
         return reply_nothing(&operation, &mut call.reply);
     }
     let client = &call.session.client;
     let (protocol, request) = (call.reply.protocol(), call.args.to_words());
-    let requester = Requester { client: client.id, protocol, request };
+    let requester = Requester { client: client.id, protocol, request, pop_ticket };
     client.begin_waiting();
     let waiter = call.keys.wait(call.session.db, names, operation, requester);
     let silent = call.session.is_silent();
@@ -284,13 +313,14 @@ fn grant(
     out: &mut Vec<u8>,
 ) -> Result<(), CommandError> {
     let mut reply = ReplyWriter::new(out, waiter.requester.protocol);
+    let ticket = waiter.requester.pop_ticket;
     match &waiter.operation {
         BlockedOperation::Pop { end } => {
-            let texts = take(keys, key, *end, 1)?;
+            let texts = take(keys, key, *end, 1, ticket)?;
             reply_popped(&mut reply, key.name, &texts, Popped::One);
         }
         BlockedOperation::PopMany { end, count } => {
-            let texts = take(keys, key, *end, *count)?;
+            let texts = take(keys, key, *end, *count, ticket)?;
             reply_popped(&mut reply, key.name, &texts, Popped::Many);
         }
         BlockedOperation::Move { from, to, destination } => {
@@ -301,11 +331,11 @@ fn grant(
             }
         }
         BlockedOperation::PopScored { edge } => {
-            let popped = pop::pop(keys, key, *edge, 1)?.unwrap_or_default();
+            let popped = pop::pop(keys, key, *edge, 1, ticket)?.unwrap_or_default();
             pop::reply_one_popped(&mut reply, key.name, &popped);
         }
         BlockedOperation::PopManyScored { edge, count } => {
-            let popped = pop::pop(keys, key, *edge, *count)?.unwrap_or_default();
+            let popped = pop::pop(keys, key, *edge, *count, ticket)?.unwrap_or_default();
             pop::reply_popped(&mut reply, key.name, &popped);
         }
         BlockedOperation::Read(read) => stream::serve(node, keys, key, read, &mut reply)?,

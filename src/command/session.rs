@@ -89,17 +89,6 @@ pub struct Drains {
     /// A ticket from before the first command that the session has executed as the primary and not
     /// answered yet, under `primary-quorum`.
     pub as_primary: Cell<Option<u64>>,
-    pub pop_probe: PopProbe,
-}
-
-/// The probe that precedes a blocking pop under `primary-quorum`. Without it, a primary that is cut
-/// off would take an element from the queue for each worker, and could deliver none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum PopProbe {
-    #[default]
-    Lacking,
-    Awaited,
-    Confirmed,
 }
 
 impl Drains {

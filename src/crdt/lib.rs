@@ -80,6 +80,7 @@ pub use members::{FullMembers, Members};
 pub use overlay::Overlay;
 pub(crate) use overlay::{BitOverlay, Overlays, RegisterOverlay};
 pub use plain::{Plain, PlainCell};
+pub use position::position_stamp;
 pub use reading::{LayeredBase, StringParts, Visible};
 pub use register::Register;
 pub use repeats::{Cancel, RepeatedCell, RepeatedCounts};

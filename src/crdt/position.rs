@@ -11,7 +11,7 @@
 //! positions without them ([`shorten`]).
 
 use super::End;
-use headcount_base::{Name, Tag};
+use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
@@ -71,6 +71,15 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: ElementId) -> Name {
         End::Right => marked(between(last, None), mark),
         End::Left => marked(between(None, last), mark),
     }
+}
+
+/// The stamp of the write that has added the element at a position.
+pub fn position_stamp(position: &[u8]) -> Stamp {
+    let Some((prefix, mark)) = position.split_last_chunk::<MARK_BYTES>() else {
+        return Stamp::NEVER;
+    };
+    let stamp = mark.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+    Stamp(if prefix == [LEFT] { !stamp } else { stamp })
 }
 
 /// The position of an element between two neighbours, where `None` is the end of the list.

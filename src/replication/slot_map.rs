@@ -197,7 +197,7 @@ impl SlotMap {
     }
 
     /// The old and the new group of each range that is being handed over to another group.
-    pub(crate) fn hand_overs(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn hand_overs(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = self.assignments.values().filter(|it| it.phase == SlotPhase::HandingOver);
         all.map(|it| (it.from(), it.to())).filter(|(from, to)| from != to)
     }

@@ -24,7 +24,7 @@ use super::requests::Requests;
 use super::transport::Transport;
 use super::workers::WorkerState;
 use exchange::Handle;
-use headcount_command::{After, Batch, PopProbe, Session};
+use headcount_command::{After, Batch, Session};
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Receipts};
@@ -148,6 +148,7 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
 impl Drop for Connection<'_> {
     fn drop(&mut self) {
         self.stop_waiting();
+        self.give_verdicts(true);
         self.session.release(&self.shared.node.keyspace);
     }
 }
@@ -284,6 +285,7 @@ impl Connection<'_> {
             (context.no_touch, context.is_mixed);
         session.set_remembering(channel.remembers());
         (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
+        session.forwarding.pop_ticket = channel.ticket();
         if let Some(account) = account {
             session.account = account;
         }
@@ -340,10 +342,6 @@ impl Connection<'_> {
         }
         add(&self.session.client.activity.commands, before - requests.len());
         self.session.forwarding.is_resumed &= before == requests.len();
-        if matches!(self.session.drains.pop_probe, PopProbe::Confirmed) && before != requests.len()
-        {
-            self.session.drains.pop_probe = PopProbe::Lacking;
-        }
         if requests.is_empty()
             && let Some(error) = requests.error()
             && !matches!(stop, Some(Stop::After))
@@ -380,9 +378,10 @@ impl Connection<'_> {
                 }
                 let start = bytes.len();
                 batch.execute(planned, session, args, bytes);
-                if let Some(channel) = self.stream.channel() {
-                    let reply = bytes.get(start..).unwrap_or_default();
-                    channel.keep_pop(session.db, args, reply, session.drains.as_primary.get());
+                if let Some(channel) = self.stream.channel()
+                    && session.drains.as_primary.get().is_none()
+                {
+                    channel.keep_pop(session.db, args, bytes.get(start..).unwrap_or_default());
                 }
                 if matches!(session.after, After::Repeat) {
                     session.after = After::Nothing;

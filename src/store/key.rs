@@ -25,6 +25,10 @@ pub const TOKENS: u16 = u16::MAX;
 pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
 /// The prefix of the archives of tombstones in [`TOKENS`], which is reserved in the same way.
 pub(super) const ARCHIVES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
+/// The keys in [`TOKENS`] that have the records of blocking pops, which are reserved too.
+pub(super) const POP_RECORDS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop records";
+pub(super) const POP_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop marks";
+pub(super) const POP_TENURES: &[u8] = b"\0tokens of users\0\0tokens of users\0pop tenures";
 /// Hidden database of function libraries: each key is a library's name, and its value is the code.
 pub const FUNCTIONS: u16 = u16::MAX - 1;
 
@@ -32,4 +36,11 @@ pub const FUNCTIONS: u16 = u16::MAX - 1;
 /// event, and are never evicted.
 pub fn is_hidden(db: u16) -> bool {
     db >= FUNCTIONS
+}
+
+/// Whether a key is in [`TOKENS`], and is not one of those for blocking pops. These are large and
+/// change often, so they must not be searched for what ONCE has stored.
+#[inline]
+pub(super) fn may_have_tokens(db: u16, name: &[u8]) -> bool {
+    db == TOKENS && ![POP_RECORDS, POP_MARKS, POP_TENURES].contains(&name)
 }

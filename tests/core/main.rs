@@ -31,6 +31,7 @@ mod payloads;
 mod peer_engine;
 mod peer_frames;
 mod peer_handshake;
+mod pop_records;
 mod quiet_cluster;
 mod quiet_groups;
 mod readiness;

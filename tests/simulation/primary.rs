@@ -3,7 +3,9 @@
 
 mod commands;
 mod forwarding;
+mod jobs;
 mod machine;
+mod moves;
 #[cfg(debug_assertions)]
 mod planted;
 mod requests;
@@ -34,6 +36,11 @@ fn a_quorum_acts_as_one_server_while_nodes_join_and_are_removed() {
 #[test]
 fn a_quorum_acts_as_one_server_while_its_keys_move() {
     Profile::Moves.check(20);
+}
+
+#[test]
+fn a_quorum_loses_no_job_of_a_blocking_pop() {
+    Profile::Jobs.check(30);
 }
 
 #[test]

@@ -111,8 +111,7 @@ impl<'b> Batch<'b, '_> {
             return Destination::Here;
         }
         if self.placement(request, session).needs_primary {
-            let destination = self.route(request, session);
-            return self.probe_before_pop(request.entry, destination, session);
+            return self.route(request, session);
         }
         // These are the most frequent cases of `route`.
         match (request.entry.command.route, &*request.key_arguments, self.slot_table(session)) {

@@ -3,10 +3,8 @@
 
 use super::target::PrimaryUse;
 use super::*;
-use crate::PopProbe;
 use crate::request::placement::Placement;
 use crate::request::queue::Queue;
-use crate::request::undo::is_blocking_pop;
 use crate::table::Route;
 use headcount_config::Config;
 use headcount_replication::Owners;
@@ -78,26 +76,6 @@ impl Batch<'_, '_> {
         {
             request.keys().for_each(|key| self.node.tracking.reads(&session.client, key));
         }
-    }
-
-    /// Puts off a blocking pop that would run here, until it has had its [`PopProbe`].
-    pub(super) fn probe_before_pop(
-        &self,
-        entry: &CommandEntry,
-        destination: Destination,
-        session: &mut Session,
-    ) -> Destination {
-        let drains = &mut session.drains;
-        match destination {
-            _ if !(entry.command.flags.has(Flags::BLOCKING) && is_blocking_pop(entry)) => {}
-            Destination::Here if drains.pop_probe == PopProbe::Confirmed => {}
-            Destination::Here if drains.as_primary.get().is_some() => {
-                drains.pop_probe = PopProbe::Awaited;
-                return Destination::Later;
-            }
-            _ => drains.pop_probe = PopProbe::Lacking,
-        }
-        destination
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::end;
 use super::pop::{ManyPopped, pop_first};
-use crate::blocking::{timeout_ms, wait};
+use crate::blocking::{pop_or_wait, timeout_ms, wait};
 use crate::shared::popping::{Popped, move_element, reply_popped, take};
 use crate::{Call, CommandError};
 use headcount_base::Name;
@@ -13,25 +13,23 @@ pub(super) fn pop(call: &mut Call<'_, '_>, end: End) -> Result<(), CommandError>
     let (last, db) = (args.len() - 1, call.session.db);
     let timeout_ms = timeout_ms(&args[last], call.now_ms())?;
     let names = args.first(last).from(1);
-    for name in names.iter() {
-        let elements = take(call.keys, KeyRef::new(db, name), end, 1)?;
-        if !elements.is_empty() {
-            reply_popped(&mut call.reply, name, &elements, Popped::One);
-            return Ok(());
+    pop_or_wait(call, names, BlockedOperation::Pop { end }, timeout_ms, |call, ticket| {
+        for name in names.iter() {
+            let elements = take(call.keys, KeyRef::new(db, name), end, 1, ticket)?;
+            if !elements.is_empty() {
+                reply_popped(&mut call.reply, name, &elements, Popped::One);
+                return Ok(true);
+            }
         }
-    }
-    wait(call, names.iter(), BlockedOperation::Pop { end }, timeout_ms);
-    Ok(())
+        Ok(false)
+    })
 }
 
 pub(super) fn blmpop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let timeout_ms = timeout_ms(&call.args[1], call.now_ms())?;
     let wanted = ManyPopped::parse(call.args.from(2))?;
-    if !pop_first(call, &wanted)? {
-        let operation = BlockedOperation::PopMany { end: wanted.end, count: wanted.count };
-        wait(call, wanted.names.iter(), operation, timeout_ms);
-    }
-    Ok(())
+    let operation = BlockedOperation::PopMany { end: wanted.end, count: wanted.count };
+    pop_or_wait(call, wanted.names, operation, timeout_ms, |call, it| pop_first(call, &wanted, it))
 }
 
 pub(super) fn blmove(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -13,7 +13,7 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
     let key = call.key(1);
     match call.args.len() {
         2 => {
-            match take(call.keys, key, end, 1)?.first() {
+            match take(call.keys, key, end, 1, None)?.first() {
                 Some(element) => call.reply.bulk(element),
                 None => call.reply.null(),
             }
@@ -29,7 +29,7 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
         return Ok(());
     };
     call.check_load(count.min(len))?;
-    let elements = take(call.keys, key, end, count)?;
+    let elements = take(call.keys, key, end, count, None)?;
     call.reply.array(elements.len());
     elements.iter().for_each(|element| call.reply.bulk(element));
     Ok(())
@@ -74,7 +74,7 @@ pub(super) fn lmpop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let lens = keys.map(|key| Ok(call.keys.list(key)?.map_or(0, |list| list.len())));
     let first = lens.filter(|len| *len != Ok(0)).take(1).sum::<Result<usize, CommandError>>();
     call.check_load(wanted.count.min(first?))?;
-    if !pop_first(call, &wanted)? {
+    if !pop_first(call, &wanted, None)? {
         call.reply.null_array();
     }
     Ok(())
@@ -84,10 +84,11 @@ pub(super) fn lmpop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn pop_first(
     call: &mut Call<'_, '_>,
     wanted: &ManyPopped<'_>,
+    ticket: Option<u64>,
 ) -> Result<bool, CommandError> {
     for name in wanted.names.iter() {
         let key = KeyRef::new(call.session.db, name);
-        let elements = take(call.keys, key, wanted.end, wanted.count)?;
+        let elements = take(call.keys, key, wanted.end, wanted.count, ticket)?;
         if !elements.is_empty() {
             reply_popped(&mut call.reply, name, &elements, Popped::Many);
             return Ok(true);

@@ -44,9 +44,19 @@ pub struct Forwarding {
     pub is_round_caching: bool,
     /// How often the requests have been forwarded on their way to this node.
     pub hops: u8,
+    /// The ticket that the client's node has given to the blocking pop which ends the requests.
+    pub pop_ticket: Option<u64>,
+    /// The tickets of the blocking pops that this node has executed for its own client under
+    /// `primary-quorum`, until their replies are sent.
+    pub unanswered_pops: Vec<u64>,
 }
 
 impl Forwarding {
+    /// Notes that a blocking pop has taken something, unless another node gives the verdict on it.
+    pub fn note_pop(&mut self, ticket: Option<u64>) {
+        self.unanswered_pops.extend(ticket.filter(|_| self.pop_ticket.is_none()));
+    }
+
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.
     pub fn is_own_part(&self) -> bool {
         self.hops > 0 && self.origin.is_none()

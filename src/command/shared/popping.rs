@@ -4,14 +4,17 @@ use crate::CommandError;
 use headcount_resp::ReplyWriter;
 use headcount_store::{End, EventClasses, KeyRef, Keys, Missing};
 
-/// Pops up to `count` elements from an end of a list, if the list exists.
+/// Pops up to `count` elements from an end of a list, if the list exists. Only a blocking pop has a
+/// `ticket`.
 pub(crate) fn take(
     keys: &mut Keys<'_>,
     key: KeyRef<'_>,
     end: End,
     count: usize,
+    ticket: Option<u64>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
-    let claimant = keys.claimant(key);
+    let mut claimant = keys.claimant(key);
+    claimant.ticket = ticket;
     let taken = keys.edit_list(key, Missing::Skip, |list| {
         (0..count).map_while(|_| list.pop_claimed(end, &claimant)).collect::<Vec<_>>()
     })?;

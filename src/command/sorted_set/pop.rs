@@ -29,7 +29,7 @@ pub(super) fn pop_from_one(call: &mut Call<'_, '_>, edge: ScoreEnd) -> Result<()
     if let Some(count) = count.filter(|count| *count > MANY) {
         call.check_load(call.keys.sorted(key)?.map_or(0, |set| set.len()).min(count))?;
     }
-    let popped = pop(call.keys, key, edge, count.unwrap_or(1))?.unwrap_or_default();
+    let popped = pop(call.keys, key, edge, count.unwrap_or(1), None)?.unwrap_or_default();
     if count.is_some() {
         reply_members(&mut call.reply, popped.into_iter(), true);
         return Ok(());
@@ -46,7 +46,7 @@ pub(super) fn pop_from_one(call: &mut Call<'_, '_>, edge: ScoreEnd) -> Result<()
 /// Implements `ZMPOP numkeys key… MIN|MAX [COUNT count]`.
 pub(super) fn zmpop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (names, edge, count) = parse_zmpop(call.args)?;
-    if !pop_first(call, names, edge, count)? {
+    if !pop_first(call, names, edge, count, None)? {
         call.reply.null_array();
     }
     Ok(())
@@ -58,10 +58,11 @@ pub(super) fn pop_first(
     names: Args<'_>,
     edge: ScoreEnd,
     count: usize,
+    ticket: Option<u64>,
 ) -> Result<bool, CommandError> {
     for name in names.iter() {
         let key = KeyRef::new(call.session.db, name);
-        if let Some(popped) = pop(call.keys, key, edge, count)? {
+        if let Some(popped) = pop(call.keys, key, edge, count, ticket)? {
             reply_popped(&mut call.reply, name, &popped);
             return Ok(true);
         }
@@ -120,8 +121,10 @@ pub(crate) fn pop(
     key: KeyRef<'_>,
     edge: ScoreEnd,
     count: usize,
+    ticket: Option<u64>,
 ) -> Result<Option<Popped>, AccessError> {
-    let claimant = keys.claimant(key);
+    let mut claimant = keys.claimant(key);
+    claimant.ticket = ticket;
     let popped = keys.edit_sorted(key, Missing::Skip, |set| take(set, edge, count, &claimant))?;
     if popped.as_ref().is_some_and(|popped| !popped.is_empty()) {
         let event = if edge == ScoreEnd::Min { "zpopmin" } else { "zpopmax" };
@@ -139,8 +142,8 @@ fn take(set: &mut SortedEdit<'_>, edge: ScoreEnd, count: usize, claimant: &Claim
         ScoreEnd::Max => view.range(len - count..len).rev().map(owned).collect(),
     };
     drop(view);
-    for (member, _) in &popped {
-        set.pop(member, claimant);
+    for (member, score) in &popped {
+        set.pop_scored(member, *score, claimant);
     }
     popped
 }

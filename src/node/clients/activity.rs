@@ -22,8 +22,9 @@ pub struct Activity {
     pub output_bytes: AtomicUsize,
     /// Memory of the buffer that holds the unsent output.
     pub output_capacity_bytes: AtomicUsize,
-    /// Memory of the requests that other nodes execute, and of replies that have arrived for them.
-    pub forwarded_bytes: AtomicUsize,
+    /// Memory of the requests that other nodes execute, and of replies that wait for those or for
+    /// a majority.
+    pub held_bytes: AtomicUsize,
     /// Commands that the client has sent since it connected.
     pub commands: AtomicU64,
     pub read_bytes: AtomicU64,

@@ -150,7 +150,7 @@ impl ClientHandle {
             + activity.query_free_bytes.load(Relaxed)
             + activity.output_capacity_bytes.load(Relaxed)
             + activity.queued_bytes.load(Relaxed)
-            + activity.forwarded_bytes.load(Relaxed)
+            + activity.held_bytes.load(Relaxed)
             + self.inbox_bytes()
             + self.subscriptions.get().map_or(0, |subscriptions| subscriptions.bytes())
             + self.tracking_bytes()

@@ -9,7 +9,7 @@ use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, Marks, VersionVector};
 use headcount_base::{Name, Stamp, key_slot};
 use headcount_crdt::Key;
-use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, TOKENS, is_hidden, once_tokens};
+use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, is_hidden, once_tokens};
 use std::collections::HashSet;
 
 /// Approximate maximum size of the requested states in an answer to a node without transfers.
@@ -50,7 +50,9 @@ pub(crate) struct AnswerContext<'a> {
 impl AnswerContext<'_> {
     /// Appends a state to an answer, unless it is withheld.
     fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
-        if db != TOKENS || !state.has_record_of(self.withholds_tokens_of, self.now_ms) {
+        if !once_tokens::is_of_once(db, name)
+            || !state.has_record_of(self.withholds_tokens_of, self.now_ms)
+        {
             deltas.push(db, name, state);
         }
     }

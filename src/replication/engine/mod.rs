@@ -27,6 +27,7 @@ mod incoming;
 mod links;
 mod moves;
 mod packets;
+mod pops;
 mod primary;
 mod quorum;
 mod recording;

@@ -175,6 +175,12 @@ impl MoveFacts for EngineFacts<'_> {
         self.reports.peers.get(&node).is_some_and(|peer| peer.has(me) >= seq)
     }
 
+    fn has_received(&self, node: u32, seq: u64) -> bool {
+        let VersionReports { peers, versions, .. } = self.reports;
+        let writer = peers.get(&node).and_then(PeerState::replica);
+        writer.is_some_and(|it| versions.held(it).min(versions.delivered(it)) >= seq)
+    }
+
     fn has_writes_of(&self, node: u32, until_ms: u64) -> bool {
         let complete_ms = |peer: &PeerState| {
             peer.freshness.complete_ms(self.reports.versions.held(peer.replica()?))

@@ -103,13 +103,25 @@ impl ReplicationEngine {
     /// Whether no majority has answered for too long. Busy nodes get more time than failing disks.
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], now: Now) -> bool {
         let Some(tenure) = &self.quorum.tenure else { return false };
-        let has_disk = |node| match peers.iter().find(|it| it.node == node) {
-            Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
-            None => !self.review.is_disk_failing,
-        };
+        let has_disk = |node| self.has_disk(node, peers);
         let timeouts = if tenure.majorities.are_met_by(has_disk) { BUSY_TIMEOUTS } else { 1 };
         let since_ms = tenure.confirmed_ms().max(self.review.script_ms);
         now.mono_ms >= since_ms + timeouts * self.failover_ms()
+    }
+
+    /// Whether too few voters can write to their disks, although each write has to be on most.
+    pub(super) fn lacks_disks(&self, peers: &[&RosterEntry]) -> bool {
+        self.needs_quorum()
+            && self.settings().syncs_before_sending
+            && peers.iter().any(|it| it.condition() == Some(Condition::DiskFails))
+            && !self.majorities().are_met_by(|node| self.has_disk(node, peers))
+    }
+
+    fn has_disk(&self, node: u32, peers: &[&RosterEntry]) -> bool {
+        match peers.iter().find(|it| it.node == node) {
+            Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
+            None => !self.review.is_disk_failing,
+        }
     }
 
     /// Drops the voters once a majority follows a primary that has no quorum. Nobody would keep
@@ -159,7 +171,7 @@ impl ReplicationEngine {
             keyspace.await_commands();
         }
         // The rest of a large flush goes on, and must spare what a successor writes (Q4).
-        keyspace.quorum_keys.set(None);
+        keyspace.quorum_keys.clear();
         keyspace.cap_stamps(u64::MAX);
     }
 
@@ -195,6 +207,7 @@ impl ReplicationEngine {
             && !is_planted!(ForeignWritesUnconfirmed)
         {
             tenure.note_merged(&may(), self.identity.settings().syncs_before_sending);
+            self.moves.copy.note_fetched(self.view.hash());
         }
     }
 
@@ -252,15 +265,16 @@ impl ReplicationEngine {
         let fetched = |node, data: &mut _| {
             is_planted!(PrimaryFetchesNothing) || has_fetched(peers, versions, node, data, now)
         };
-        if let Some(fence_ms) =
-            tenure.establish(fetched, versions.may(), quorum.voters.lacks_writes)
-            && !is_planted!(StampsNotFenced)
-        {
+        let established = tenure.establish(fetched, versions.may(), quorum.voters.lacks_writes);
+        let Some(fence_ms) = established else { return };
+        if !is_planted!(StampsNotFenced) {
             let (clock_ms, latest_ms) =
                 (keyspace.stamp_ms(now.wall_ms), latest_fence_ms(keyspace, now));
             let fence_ms = fence_ms.max(quorum.fence_ms(clock_ms, now.mono_ms)).min(latest_ms);
             keyspace.observe(Stamp::at_ms(fence_ms + 1));
         }
+        quorum.tenure.iter_mut().for_each(|it| it.first_stamp = keyspace.stamp(now.wall_ms));
+        self.moves.copy.note_fetched(self.view.hash());
     }
 
     fn send_probes(&mut self, keyspace: &Keyspace, now: Now) {
@@ -275,6 +289,7 @@ impl ReplicationEngine {
             && std::mem::take(&mut self.merger.has_copied_quorum_key)
         {
             tenure.note_merged(self.versions.may(), *syncs_before_sending);
+            self.moves.copy.note_fetched(self.view.hash());
         }
         let facts = ProbeFacts {
             drain: self.progress.begun(),
@@ -312,7 +327,7 @@ impl ReplicationEngine {
         let is_over = tenure.is_handed_over();
         if now.mono_ms < end_ms && keyspace.last_stamp().ms() <= cap_ms {
             keyspace.cap_stamps(cap_ms);
-            keyspace.quorum_keys.set(Some(&self.primary.prefixes));
+            keyspace.quorum_keys.serve(&self.primary.prefixes, tenure.first_stamp);
             role.set_lease(end_ms);
         } else {
             self.stop_commands(keyspace);

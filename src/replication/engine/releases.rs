@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use super::quorum::latest_fence_ms;
 use crate::caller::Now;
-use crate::wire::{Packet, QuorumMessage};
+use crate::wire::{Packet, QuorumMessage, ReleasedBatches};
 use headcount_base::Stamp;
 use headcount_store::Keyspace;
 
@@ -11,6 +11,7 @@ impl ReplicationEngine {
     /// Tells the nodes that get slots if they may fetch them from this one, and repeats that with
     /// each heartbeat.
     pub(super) fn send_releases(&mut self, keyspace: &Keyspace, now: Now) {
+        let copied_in = self.moves.copy.view();
         let Some(hand_over) = self.moves.one_way() else { return };
         let (slot_map, settings) = (self.view.slot_map(), self.identity.settings());
         let gives = slot_map.hand_overs().any(|(from, _)| from == settings.group);
@@ -27,9 +28,13 @@ impl ReplicationEngine {
         if self.quorum.last_releases.replace(state) == Some(state) {
             return;
         }
-        let release = QuorumMessage::Release {
+        let seq = self.outbound.batch_log().last();
+        let release = |to: &str| QuorumMessage::Release {
             slot_map: slot_map.hash(),
             fence_ms: keyspace.last_stamp().ms(),
+            batches: copied_in
+                .filter(|_| to != settings.group)
+                .map(|copied_in| ReleasedBatches { copied_in, seq }),
         };
         for (node, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.candidacy().is_some()) {
             let is_due = |(from, to)| {
@@ -38,7 +43,7 @@ impl ReplicationEngine {
                         || has_fetched && to == settings.group)
             };
             if slot_map.hand_overs().any(is_due) {
-                peer.send_if_room(Packet::Quorum(release.clone()).to_frame());
+                peer.send_if_room(Packet::Quorum(release(slot_map.group_of(*node))).to_frame());
             }
         }
     }
@@ -48,10 +53,11 @@ impl ReplicationEngine {
         keyspace: &Keyspace,
         node: u32,
         fence_ms: u64,
+        batches: Option<ReleasedBatches>,
         now: Now,
     ) {
         if let Some(hand_over) = self.moves.one_way().filter(|it| !it.has_fetched()) {
-            hand_over.note_release(node, now);
+            hand_over.note_release(node, batches, now);
             let stamp = Stamp::at_ms(fence_ms.min(latest_fence_ms(keyspace, now)) + 1);
             self.keep_below_ceiling(keyspace, stamp);
             keyspace.observe(stamp);

@@ -190,6 +190,8 @@ impl ReplicationEngine {
             || self.quorum.tenure.as_ref().is_some_and(|it| it.is_retry)
             || self.lacks_voters(&peers) && !is_served && self.gate.is_open();
         self.primary_role().set_lacks_quorum(lacks_quorum);
+        // A follower leaves that refusal to the primary, which may still answer reads.
+        let lacks_quorum = lacks_quorum || choice.is_some() && self.lacks_disks(&peers);
         self.roster = Roster {
             entries: [own].into_iter().chain(others).collect(),
             failovers: self.election.failovers(),

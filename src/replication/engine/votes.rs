@@ -73,10 +73,10 @@ impl ReplicationEngine {
                 tenure.receive_confirm(node, vote, drain);
                 has_probed = self.advance_tenure(keyspace, now);
             }
-            (QuorumMessage::Release { slot_map, fence_ms }, ..)
+            (QuorumMessage::Release { slot_map, fence_ms, batches }, ..)
                 if slot_map == self.view.slot_map().hash() =>
             {
-                self.receive_release(keyspace, node, fence_ms, now);
+                self.receive_release(keyspace, node, fence_ms, batches, now);
             }
             _ => {}
         }

@@ -5,12 +5,16 @@
 //! reply, and says so in a *verdict*, which travels like a request for the primary. A verdict may
 //! overtake its request, or arrive twice. Whatever is dropped here leaves an element popped, so
 //! that none is delivered twice. All times are monotonic.
+//!
+//! Under `primary-quorum` the store keeps the pops instead, and the primary takes the verdicts for
+//! its own group from the queue (Q7).
 
 use super::HOPS_MAX;
+use headcount_store::POP_RECORD_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How long pops and verdicts are kept.
+/// How long pops and the verdicts of other nodes are kept.
 const KEPT_MS: u64 = 600_000;
 /// Size of the kept pops, beyond which the oldest are dropped.
 const KEPT_BYTES: usize = 64 << 20;
@@ -34,9 +38,6 @@ pub struct Undo {
     pub db: u16,
     /// The command in RESP.
     pub request: Vec<u8>,
-    /// Under `primary-quorum`, a drain from before the pop. The write may run only if a majority
-    /// has confirmed all drains since, or a successor could deliver the same elements.
-    pub drain: Option<u64>,
 }
 
 /// A node's pops that wait for verdicts, and its verdicts that wait to be sent.
@@ -104,7 +105,9 @@ impl PopLedger {
     pub fn queue(&mut self, group: &str, verdict: Verdict, now_ms: u64) {
         let queue = self.outgoing.entry(group.to_owned()).or_default();
         if queue.len() < if verdict.is_missed { VERDICTS_MAX } else { VERDICTS_MAX / 2 } {
-            queue.insert(verdict.ticket, (verdict, now_ms + KEPT_MS));
+            let kept_ms =
+                if verdict.hops == 0 && verdict.is_missed { POP_RECORD_MS } else { KEPT_MS };
+            queue.insert(verdict.ticket, (verdict, now_ms + kept_ms));
         }
     }
 
@@ -118,7 +121,7 @@ impl PopLedger {
         self.outgoing.get(group).into_iter().flatten().map(|(_, (verdict, _))| *verdict).collect()
     }
 
-    /// Drops verdicts that another node has taken over, unless they have come back since.
+    /// Drops verdicts that were acted on or that another node has taken over, unless they have come back since.
     pub fn confirm(&mut self, group: &str, verdicts: &[Verdict]) {
         let Some(queue) = self.outgoing.get_mut(group) else { return };
         for verdict in verdicts {

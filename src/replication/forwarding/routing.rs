@@ -38,8 +38,8 @@ impl RoutingFacts {
         match (self.owner, self.role) {
             (Some(Owner::Group(group)), _) => Target::Group(group),
             (Some(Owner::ThisNode), _) => Target::AfterRound,
+            (Some(Owner::Settling) | None, Some(PrimaryRoute::NoQuorum)) => Target::NoQuorum,
             (Some(Owner::Settling), _) | (None, Some(PrimaryRoute::Wait)) => Target::AfterHandover,
-            (None, Some(PrimaryRoute::NoQuorum)) => Target::NoQuorum,
             (None, Some(PrimaryRoute::NoReplicas)) => Target::NoReplicas,
             (None, Some(_)) if self.has_own_part => Target::AfterHandover,
             (None, Some(PrimaryRoute::Forward(node))) => Target::Primary(node),

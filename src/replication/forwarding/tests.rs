@@ -49,7 +49,7 @@ fn a_request_that_goes_in_a_circle_slows_down_and_ends() {
 }
 
 fn undo(bytes: usize) -> Undo {
-    Undo { db: 0, request: vec![0; bytes], drain: None }
+    Undo { db: 0, request: vec![0; bytes] }
 }
 
 fn missed(ticket: u64) -> Verdict {

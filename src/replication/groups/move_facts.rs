@@ -20,6 +20,8 @@ pub(crate) trait MoveFacts {
     fn is_up(&self, node: u32) -> bool;
     /// Whether a member has this node's batches up to `seq`, at least in memory.
     fn has_batch(&self, node: u32, seq: u64) -> bool;
+    /// Whether a member's batch `seq` has come from that member, and this node has all up to it.
+    fn has_received(&self, node: u32, seq: u64) -> bool;
     /// Whether this node has all batches that a member had drained until after this time
     /// (monotonic ms).
     fn has_writes_of(&self, node: u32, until_ms: u64) -> bool;

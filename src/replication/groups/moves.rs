@@ -18,7 +18,7 @@ mod waits;
 use super::division::Division;
 use super::hand_back::HandBack;
 use super::move_facts::MoveFacts;
-use super::one_way::OneWayHandOver;
+use super::one_way::{OneWayHandOver, SlotCopy};
 use super::slot_table::SlotTable;
 use super::step::{HandOverState, MoveStep, SlotExchange};
 use crate::caller::Now;
@@ -82,6 +82,7 @@ pub(crate) struct Moves {
     /// Whether `primary-quorum` is set, and then the state of the hand-over, if there is one.
     needs_quorum: bool,
     one_way: Option<OneWayHandOver>,
+    pub(crate) copy: SlotCopy,
     /// The slots that are being handed over to this node's group.
     arriving: SlotSet,
     /// See [`Moves::undelivered_slots`].
@@ -132,7 +133,9 @@ impl Moves {
         self.step =
             if self.hand_back.is_some() { MoveStep::HandingBack } else { MoveStep::Announced };
         self.drop_cursor = self.drop_cursor.and(Some(0));
-        self.division = Division::of(slot_map, group);
+        if std::mem::replace(&mut self.division, Division::of(slot_map, group)) != self.division {
+            self.copy.note_new_division();
+        }
         self.publish(slot_map, group);
         let arrives =
             |it: &SlotAssignment| it.phase() == SlotPhase::HandingOver && it.to() == group;
@@ -311,6 +314,9 @@ impl Moves {
             exchange.progress = MoveProgress::Exchanged;
             self.exchanged_with = Some(facts.members_hash());
             self.has_copied = facts.slot_map().is_moving();
+            if self.handed_over.is_none() {
+                self.copy.note_exchanged(facts.view_hash());
+            }
             effects.extend([MoveEffect::WithdrawStable, MoveEffect::Report]);
         }
     }
@@ -448,7 +454,8 @@ impl Moves {
         let state = |moves: &Moves| (moves.needs_quorum, moves.one_way.as_ref().map(|it| it.stage));
         let before = state(self);
         self.needs_quorum = needs_quorum;
-        let effect = self.one_way.as_mut().and_then(|it| it.advance(&self.step, facts, now));
+        let effect =
+            self.one_way.as_mut().and_then(|it| it.advance(&self.step, &self.copy, facts, now));
         if state(self) != before {
             self.publish(facts.slot_map(), &facts.settings().group);
         }

@@ -5,7 +5,41 @@ use super::move_facts::MoveFacts;
 use super::moves::{MoveEffect, SETTLING_TIMEOUTS};
 use super::step::{MoveStep, OneWayStage};
 use crate::caller::Now;
+use crate::wire::ReleasedBatches;
+use headcount_base::is_planted;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The last copy of moving slots, for as long as batches alone keep it up to date.
+#[derive(Debug, Default)]
+pub(crate) struct SlotCopy {
+    /// The hash of the membership view under which the slots were copied.
+    view: Option<u64>,
+    /// The view under which this node, as a primary, last got writes that its batches lack.
+    fetched_in: Option<u64>,
+}
+
+impl SlotCopy {
+    pub(crate) fn view(&self) -> Option<u64> {
+        self.view
+    }
+
+    /// Records that this node has exchanged with all members under a view.
+    pub(super) fn note_exchanged(&mut self, view: u64) {
+        self.view = Some(view).filter(|_| self.fetched_in != Some(view));
+    }
+
+    /// Records that other keys are kept or sent to other groups, as after a cancelled move.
+    pub(super) fn note_new_division(&mut self) {
+        self.view = None;
+    }
+
+    /// Records that the replies of this node may show writes of other nodes from now on.
+    pub(crate) fn note_fetched(&mut self, view: u64) {
+        if !is_planted!(ReleaseOmitsFetched) {
+            (self.view, self.fetched_in) = (None, Some(view));
+        }
+    }
+}
 
 /// What a node knows of the current hand-over.
 #[derive(Debug, Default)]
@@ -13,15 +47,15 @@ pub(crate) struct OneWayHandOver {
     pub(super) stage: OneWayStage,
     /// When this node learned of the hand-over (monotonic ms).
     since_ms: Option<u64>,
-    /// When each connected peer's first release arrived (monotonic ms).
-    releases: BTreeMap<u32, u64>,
+    /// When each connected peer's first release arrived (monotonic ms), and the batches it names.
+    releases: BTreeMap<u32, (u64, Option<ReleasedBatches>)>,
     /// The groups of the peers from which this node has fetched after a release.
     fetched: BTreeSet<String>,
 }
 
 impl OneWayHandOver {
-    pub(crate) fn note_release(&mut self, node: u32, now: Now) {
-        self.releases.entry(node).or_insert(now.mono_ms);
+    pub(crate) fn note_release(&mut self, node: u32, batches: Option<ReleasedBatches>, now: Now) {
+        self.releases.entry(node).or_insert((now.mono_ms, batches));
     }
 
     /// Whether this node has all that the old groups have answered on the slots that it gets.
@@ -36,14 +70,19 @@ impl OneWayHandOver {
     pub(super) fn advance(
         &mut self,
         step: &MoveStep,
+        copy: &SlotCopy,
         facts: &impl MoveFacts,
         now: Now,
     ) -> Option<MoveEffect> {
         let (slot_map, settings) = (facts.slot_map(), facts.settings());
         self.releases.retain(|node, _| facts.is_up(*node));
-        let compared =
-            self.releases.iter().filter(|(node, at_ms)| facts.has_compared(**node, **at_ms));
-        self.fetched.extend(compared.map(|(node, _)| slot_map.group_of(*node).to_owned()));
+        let has_batches = |node, it: ReleasedBatches| {
+            copy.view() == Some(it.copied_in) && facts.has_received(node, it.seq)
+        };
+        let fetched = self.releases.iter().filter(|(node, (at_ms, batches))| {
+            facts.has_compared(**node, *at_ms) || batches.is_some_and(|it| has_batches(**node, it))
+        });
+        self.fetched.extend(fetched.map(|(node, _)| slot_map.group_of(*node).to_owned()));
         // A node of this group sends a release only when it has fetched from all old groups.
         let has_all = self.fetched.contains(&settings.group)
             || slot_map

@@ -3,7 +3,7 @@
 use super::{Barrier, Majorities};
 use crate::caller::LinkId;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
-use headcount_base::is_planted;
+use headcount_base::{Stamp, is_planted};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A follower that lags by this many drains gets only the regular probes.
@@ -27,6 +27,8 @@ pub(crate) struct Tenure {
     /// What replies may show of the writes of other replicas; `None` until this node has fetched
     /// from a majority.
     base: Option<VersionVector>,
+    /// A stamp above those of all earlier tenures, and below those of this one's commands.
+    pub(crate) first_stamp: Stamp,
     unconfirmed: VecDeque<SentProbe>,
     confirmed: SentProbe,
     round_trip_ms: u64,

@@ -20,7 +20,18 @@ pub enum QuorumMessage {
         slot_map: u64,
         /// No primary of those groups may have written with a later stamp (Unix ms).
         fence_ms: u64,
+        /// Spares the receiver a round, if the sender can vouch for it.
+        batches: Option<ReleasedBatches>,
     },
+}
+
+/// Says that a copy of the slots and the sender's own batches together have all that it releases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReleasedBatches {
+    /// The hash of the membership view under which the copy has to have begun.
+    pub(crate) copied_in: u64,
+    /// The sender's last batch.
+    pub(crate) seq: u64,
 }
 
 /// Says that the sender follows the receiver, and no other node.

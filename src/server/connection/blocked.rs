@@ -19,6 +19,7 @@ use tokio::time::sleep;
 const CLAIM_PAUSE: Duration = Duration::from_millis(10);
 /// Interval at which the slot table is polled, while slots are handed over.
 const SETTLING_PAUSE: Duration = Duration::from_millis(1);
+const NO_QUORUM_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
@@ -104,7 +105,8 @@ impl Connection<'_> {
     }
 
     /// Waits until the new groups of all slots that are handed over answer for them, and until
-    /// this node is no longer about to become the primary.
+    /// this node is no longer about to become the primary. A node without a quorum only pauses,
+    /// because it may have to refuse the request.
     pub(super) async fn await_settled(&mut self) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let shared = self.shared;
@@ -115,6 +117,9 @@ impl Connection<'_> {
         };
         let settled = async {
             while cluster.slot_table.owners().is_any_settling() || is_bidding() {
+                if cluster.primary_route(0) == PrimaryRoute::NoQuorum {
+                    return sleep(NO_QUORUM_PAUSE).await;
+                }
                 sleep(SETTLING_PAUSE).await;
             }
         };

@@ -7,12 +7,13 @@ use crate::link::{Channel, ForwardingLink, RoundContext, TARGET_TIMEOUT};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
-use headcount_node::{Listing, Presence, Unblock};
+use headcount_node::{Cluster, Listing, Presence, Unblock};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
 use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -90,13 +91,23 @@ impl Connection<'_> {
         }
         let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
         {
-            _ if pause_ms.is_none() => Err(ExchangeFailure::NotExecuted(
-                "the nodes disagree on which of them has the keys".into(),
-            )),
+            _ if pause_ms.is_none() => {
+                Err(ExchangeFailure::NotExecuted(self.why_circling().into()))
+            }
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
         };
         Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
+    }
+
+    /// Why a request has been forwarded too often.
+    fn why_circling(&self) -> &'static str {
+        let node = &self.shared.node;
+        let is_handing_over = |it: &Arc<Cluster>| it.slot_table.slot_map().hand_overs().count() > 0;
+        match node.config().one_address.rules.quorum && node.cluster.iter().any(is_handing_over) {
+            true => "the keys are moving, and no majority of their old group has released them",
+            false => "the nodes disagree on which of them has the keys",
+        }
     }
 
     /// Waits for a target that can execute a part.
@@ -270,7 +281,7 @@ impl Connection<'_> {
                 return Err(End::OutputBuffer);
             }
         }
-        self.session.client.activity.forwarded_bytes.store(held_bytes + received_bytes, Relaxed);
+        self.session.client.activity.held_bytes.store(held_bytes + received_bytes, Relaxed);
         self.finish(flag::AWAITS_REPLY, poll_fn(|context| channel.poll_more(context))).await
     }
 

@@ -100,7 +100,7 @@ impl Connection<'_> {
         for channel in flight.exchanges.iter().filter_map(|exchange| exchange.state.as_ref().ok()) {
             channel.end_round();
         }
-        self.session.client.activity.forwarded_bytes.store(0, Relaxed);
+        self.session.client.activity.held_bytes.store(0, Relaxed);
         if awaits_move {
             Box::pin(self.await_settled()).await?;
         }

@@ -1,9 +1,11 @@
 //! Holds the replies of a primary back until a majority has what they show (`primary-quorum`).
 
 use super::{Connection, End, Stop};
-use headcount_command::{After, PopProbe};
+use headcount_command::After;
 use headcount_node::clients::flag;
 use headcount_replication::QuorumOutcome;
+use headcount_resp::ReplyScanner;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Waker};
 use tokio::io::ReadBuf;
 
@@ -43,7 +45,7 @@ impl Connection<'_> {
     pub(super) fn may_defer(&self) -> bool {
         let bytes = self.shared.io_buffers.borrow().replies.bytes.len() as u64;
         let limit_bytes = self.output_limit().hard_bytes;
-        self.session.drains.pop_probe != PopProbe::Awaited
+        self.session.forwarding.unanswered_pops.is_empty()
             && bytes < DEFERRED_MAX_BYTES
             && (limit_bytes == 0 || bytes < limit_bytes / 2)
             && self.deferred.batches < DEFERRED_MAX_BATCHES
@@ -54,14 +56,21 @@ impl Connection<'_> {
         if !replies.bytes.is_empty() {
             let spare = replies.spare();
             self.deferred.bytes = std::mem::replace(&mut replies.bytes, spare);
+            self.note_held(self.deferred.bytes.len());
         }
     }
 
     pub(super) fn put_back_deferred(&mut self) {
         if !self.deferred.bytes.is_empty() {
             let bytes = std::mem::take(&mut self.deferred.bytes);
+            self.note_held(0);
             self.shared.io_buffers.borrow_mut().replies.put_back(bytes);
         }
+    }
+
+    /// Counts the replies that wait for a majority towards `maxmemory-clients`.
+    fn note_held(&self, bytes: usize) {
+        self.session.client.activity.held_bytes.store(bytes, Relaxed);
     }
 
     /// Buffers the input that has arrived, if any has. A length of 0 means that the client is gone.
@@ -97,21 +106,23 @@ impl Connection<'_> {
         let spare = shared.io_buffers.borrow_mut().replies.spare();
         let replies = std::mem::replace(&mut shared.io_buffers.borrow_mut().replies.bytes, spare);
         let outcome = shared.outcomes.since(cluster, first);
+        self.note_held(replies.len());
         let outcome = self.finish(flag::AWAITS_REPLY, outcome).await?;
-        let is_confirmed = outcome == QuorumOutcome::Confirmed;
-        let mut must_close = !is_confirmed;
-        if self.session.drains.pop_probe == PopProbe::Awaited {
-            self.session.drains.pop_probe =
-                if is_confirmed { PopProbe::Confirmed } else { PopProbe::Lacking };
-            if !has_replies {
-                // The pop has not run yet, and must not run for a client that has given up.
-                must_close = self.read_ahead()? == Some(0);
-            }
-        }
-        if must_close {
+        self.note_held(0);
+        if outcome == QuorumOutcome::Unknown || self.has_given_up_pop(&replies)? {
             return Err(self.close().await);
         }
+        self.give_verdicts(false);
         shared.io_buffers.borrow_mut().replies.put_back(replies);
         Ok(())
+    }
+
+    /// Whether the client has closed its connection while it waited for a blocking pop. One that
+    /// has sent a pipeline may have closed only its own direction, and gets its replies.
+    fn has_given_up_pop(&mut self, replies: &[u8]) -> Result<bool, End> {
+        Ok(!self.session.forwarding.unanswered_pops.is_empty()
+            && self.read_ahead()? == Some(0)
+            && self.input.is_empty()
+            && ReplyScanner::default().find_end(replies) == Some(replies.len()))
     }
 }

@@ -1,4 +1,4 @@
-//! What a connection does so that a forwarded blocked request loses nothing unnoticed
+//! What a connection does so that a blocked request loses nothing unnoticed
 //! (docs/design/forwarding.md#blocking-pops).
 
 use super::Connection;
@@ -68,11 +68,31 @@ impl Connection<'_> {
         let After::AwaitKeys { waiter, .. } = &self.session.after else { return None };
         let waiter = waiter.clone();
         let served = self.session.stop_waiting(&self.shared.node.keyspace)?;
-        if let Some(channel) = self.stream.channel() {
-            let args = Args::of(&waiter.requester.request);
-            channel.keep_pop(self.session.db, args, &served.reply, served.as_primary);
+        match (served.as_primary, self.stream.channel()) {
+            (Some(_), _) => self.session.forwarding.note_pop(waiter.requester.pop_ticket),
+            (None, Some(channel)) => {
+                channel.keep_pop(
+                    self.session.db,
+                    Args::of(&waiter.requester.request),
+                    &served.reply,
+                );
+            }
+            (None, None) => {}
         }
         Some(served)
+    }
+
+    /// Says whether the client gets the replies to the pops that this node has executed for it.
+    pub(super) fn give_verdicts(&mut self, is_missed: bool) {
+        let (node, tickets) = (&self.shared.node, &mut self.session.forwarding.unanswered_pops);
+        let Some(cluster) = node.cluster.as_ref().filter(|_| !tickets.is_empty()) else { return };
+        let (config, now_ms) = (node.config(), cluster.now().mono_ms);
+        node.pops.with(|ledger| {
+            for ticket in tickets.drain(..) {
+                let verdict = Verdict { ticket, is_missed, hops: 0 };
+                ledger.queue(&config.cluster_member.group, verdict, now_ms);
+            }
+        });
     }
 
     /// Whether the blocked request of a part goes on waiting after its channel has broken. Under

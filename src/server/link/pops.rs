@@ -1,12 +1,15 @@
 //! Carries out what the node's [`PopLedger`] decides: sends its verdicts, and undoes missed pops.
+//! Under `primary-quorum`, the store's records take the place of the ledger's pops (Q7).
 
 use super::frame::RoundContext;
 use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
+use headcount_command::request::undo::return_element;
 use headcount_node::{Account, Cluster, Node, OutcomeRelay};
-use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo};
+use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo, Verdict};
 use headcount_replication::{Owners, PrimaryRoute, QuorumOutcome};
+use headcount_store::{Mode, POP_RECORD_MS, Scope};
 use std::future::poll_fn;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -22,7 +25,9 @@ pub(crate) async fn settle_pops(node: &Node, links: &Links, outcomes: &OutcomeRe
     let Some(cluster) = &node.cluster else { return };
     tokio::join!(
         repeat(node, async || send_verdicts(node, cluster, links).await),
-        repeat(node, async || undo_missed(node, cluster, links, outcomes).await),
+        repeat(node, async || undo_missed(node, cluster, links).await),
+        repeat(node, async || drop_delivered(node, cluster)),
+        repeat(node, async || _ = reclaim_missed(node, cluster, links, outcomes).await),
     );
 }
 
@@ -60,18 +65,14 @@ fn is_deposed(cluster: &Cluster) -> bool {
     matches!(cluster.primary_route(0), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum)
 }
 
-async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links, outcomes: &OutcomeRelay) {
+async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
     let undo_all = async {
         let mut is_any_refused = false;
         for ticket in node.pops.with(|ledger| ledger.missed()) {
             // The ledger keeps the pop while this node only bids for the role.
             let undo = node.pops.with(|ledger| ledger.undo(ticket));
             let Some(undo) = undo.filter(|_| cluster.is_primary()) else { return };
-            let is_in_doubt = match undo.drain {
-                Some(drain) => outcomes.since(cluster, drain).await == QuorumOutcome::Unknown,
-                None => false,
-            };
-            match is_in_doubt || execute(links, &undo).await {
+            match execute(links, &undo, HOPS_MAX).await {
                 true => node.pops.with(|ledger| ledger.release(ticket)),
                 false => is_any_refused = true,
             }
@@ -88,9 +89,62 @@ async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links, outcomes: &O
     }
 }
 
-/// Executes a write on this node, and never on another. Returns false if it has certainly had no
-/// effect, and may succeed later.
-async fn execute(links: &Links, undo: &Undo) -> bool {
+/// The verdicts of one kind on which this node acts itself, as a primary with a quorum.
+fn own_verdicts(node: &Node, cluster: &Cluster, is_missed: bool) -> Option<Vec<Verdict>> {
+    let config = node.config();
+    if !(config.one_address.rules.quorum && cluster.is_primary()) {
+        return None;
+    }
+    let mut verdicts = node.pops.with(|ledger| ledger.verdicts(&config.cluster_member.group));
+    verdicts.retain(|verdict| verdict.is_missed == is_missed);
+    Some(verdicts).filter(|verdicts| !verdicts.is_empty())
+}
+
+fn tickets_of(verdicts: &[Verdict]) -> Vec<u64> {
+    verdicts.iter().map(|verdict| verdict.ticket).collect()
+}
+
+fn drop_delivered(node: &Node, cluster: &Cluster) {
+    if let Some(verdicts) = own_verdicts(node, cluster, false)
+        && node.keyspace.drop_pop_records(&tickets_of(&verdicts), cluster.now().wall_ms)
+    {
+        node.pops.with(|ledger| ledger.confirm(&node.config().cluster_member.group, &verdicts));
+    }
+}
+
+/// Returns the recorded elements of missed pops. A verdict without a record stays, because the
+/// record may still arrive from a former primary.
+async fn reclaim_missed(
+    node: &Node,
+    cluster: &Cluster,
+    links: &Links,
+    outcomes: &OutcomeRelay,
+) -> Option<()> {
+    let (keyspace, now_ms) = (&node.keyspace, cluster.now().wall_ms);
+    let mut verdicts = own_verdicts(node, cluster, true)?;
+    keyspace.retain_recorded_pops(&mut verdicts, |verdict| verdict.ticket, now_ms);
+    let tickets = Some(tickets_of(&verdicts)).filter(|tickets| !tickets.is_empty())?;
+    let first = cluster.progress.ticket();
+    let elements = {
+        let _no_script = keyspace.try_open(Scope::Scan, Mode::Shared, now_ms)?;
+        cluster.change(keyspace, |engine, now| engine.reclaim_pops(keyspace, &tickets, now))?
+    };
+    // Otherwise a successor may still have the records, and then gets the verdicts.
+    (outcomes.since(cluster, first).await == QuorumOutcome::Confirmed).then_some(())?;
+    node.pops.with(|ledger| ledger.confirm(&node.config().cluster_member.group, &verdicts));
+    let ends_at_ms = links.now_ms() + POP_RECORD_MS;
+    for element in &elements {
+        let undo = Undo { db: element.db, request: return_element(element) };
+        while !execute(links, &undo, 1).await && links.now_ms() < ends_at_ms {
+            sleep(REFUSAL_PAUSE).await;
+        }
+    }
+    Some(())
+}
+
+/// Executes a write as if it had been forwarded `hops` times, so that [`HOPS_MAX`] keeps it on this
+/// node. Returns false if it has certainly had no effect, and may succeed later.
+async fn execute(links: &Links, undo: &Undo, hops: u8) -> bool {
     let link = links.own();
     link.settled().await;
     if !link.is_open() {
@@ -98,13 +152,17 @@ async fn execute(links: &Links, undo: &Undo) -> bool {
     }
     let (channel, mut reply) = (Channel::open(&link), Vec::new());
     channel.send_user(&Account::new(b"default", User::default_user(None)));
-    let context = RoundContext { db: undo.db, hops: HOPS_MAX, ..RoundContext::default() };
+    let context = RoundContext { db: undo.db, hops, ..RoundContext::default() };
     channel.send_round(&context, &[], &undo.request);
     loop {
         match channel.receive(&mut reply) {
             None => poll_fn(|context| channel.poll_more(context)).await,
             Some(ChannelEvent::Ended(ChannelEnd::Closed)) => return false,
-            Some(_) => return !reply.starts_with(b"-") || reply.starts_with(b"-WRONGTYPE"),
+            Some(_) => {
+                let is_final = |code: &&[u8]| reply.starts_with(code);
+                return !reply.starts_with(b"-")
+                    || [&b"-WRONGTYPE"[..], b"-UNKNOWN"].iter().any(is_final);
+            }
         }
     }
 }

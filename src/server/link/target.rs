@@ -247,12 +247,12 @@ impl ServedChannel {
     }
 
     /// Keeps what a request has popped, if it has a ticket, until the verdict on that arrives.
-    pub(crate) fn keep_pop(&self, db: u16, args: Args<'_>, reply: &[u8], drain: Option<u64>) {
+    pub(crate) fn keep_pop(&self, db: u16, args: Args<'_>, reply: &[u8]) {
         if let Some((ticket, cluster)) = self.ticket().zip(self.node.cluster.as_ref())
             && let Some(request) = undo_pop(args, reply)
         {
             let now_ms = cluster.now().mono_ms;
-            self.node.pops.with(|ledger| ledger.keep(ticket, Undo { db, request, drain }, now_ms));
+            self.node.pops.with(|ledger| ledger.keep(ticket, Undo { db, request }, now_ms));
         }
     }
 

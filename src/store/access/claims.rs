@@ -1,20 +1,28 @@
-//! Records the claims of commands (see `table::claims`). A node without peers records none.
+//! Records the claims of commands (see `table::claims`). A node without peers records none. Under
+//! `primary-quorum`, popped elements are also noted for `pop_records`.
 
 use super::members::{EditTarget, MembersEdit, MembersView};
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use crate::table::{Claim, ClaimKind, Claims, Created, RING_CLAIMS};
+use crate::table::{
+    Claim, ClaimKind, Claims, Created, Keyspace, PopSource, PoppedElement, RING_CLAIMS,
+};
 use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_crdt::{ConsumerGroup, StreamEntry, Value};
+use headcount_crdt::{ConsumerGroup, End, StreamEntry, Value, position_stamp};
 
 /// Records claims on one key, also while the key is being changed.
 #[derive(Clone, Copy)]
 pub struct Claimant<'a> {
     /// `None` on a node without peers, or after the sample of this second.
     claims: Option<&'a Claims>,
+    keyspace: &'a Keyspace,
     key: KeyRef<'a>,
     now_ms: u64,
+    /// The first stamp of this node's tenure, if it serves the key under `primary-quorum`.
+    tenure: Option<Stamp>,
+    /// The ticket of the command, if that is a blocking pop whose elements can be returned.
+    pub ticket: Option<u64>,
 }
 
 impl<'k> Keys<'k> {
@@ -25,7 +33,8 @@ impl<'k> Keys<'k> {
         let claims = &*self.keyspace.claims;
         let claims =
             (self.keyspace.has_peers() && claims.is_sampling(self.now_ms)).then_some(claims);
-        Claimant { claims, key, now_ms: self.now_ms }
+        let (keyspace, tenure) = (self.keyspace, self.keyspace.quorum_keys.tenure_of(key.name));
+        Claimant { claims, keyspace, key, now_ms: self.now_ms, tenure, ticket: None }
     }
 
     /// Runs `set`, which writes a string because the key is missing, and claims the key.
@@ -58,10 +67,25 @@ impl Claimant<'_> {
         }
     }
 
+    /// Whether the positions of popped elements are needed.
+    pub(super) fn needs_positions(&self) -> bool {
+        self.claims.is_some() || self.tenure.is_some()
+    }
+
     /// Claims the list element at a position, which contains the tag of its write.
-    pub(super) fn claim_element(&self, position: impl FnOnce() -> Option<Name>) {
-        if let Some(position) = self.claims.and_then(|_| position()) {
-            self.claim(ClaimKind::Pop, Tag::NEVER, &[&position]);
+    pub(super) fn claim_element(&self, position: Name, end: End, value: &[u8]) {
+        self.claim(ClaimKind::Pop, Tag::NEVER, &[&position]);
+        let source = || PopSource::List { end, value: value.to_vec() };
+        self.note_popped(position_stamp(&position), &position, source);
+    }
+
+    fn note_popped(&self, written: Stamp, name: &[u8], source: impl FnOnce() -> PopSource) {
+        let Claimant { keyspace, key, ticket, now_ms, .. } = *self;
+        if let Some(tenure) = self.tenure.filter(|tenure| ticket.is_some() || written < *tenure) {
+            let (db, key, name) = (key.db, Name::from_slice(key.name), Name::from_slice(name));
+            let (source, popped) = (source(), keyspace.last_stamp());
+            let element = PoppedElement { db, key, name, source, written, popped, tenure };
+            keyspace.popped.note(&element, ticket, now_ms);
         }
     }
 
@@ -101,16 +125,28 @@ impl Claimant<'_> {
 impl<V: Value> MembersEdit<'_, V> {
     /// Removes a member that a client gets, and claims it.
     pub fn pop(&mut self, member: &[u8], claimant: &Claimant<'_>) {
-        let tag = claimant.claims.and_then(|_| match &mut self.target {
-            // The tombstone needs the full form anyway.
-            EditTarget::Members(members) => members.full_mut().latest_tag(member),
-            EditTarget::Whole(key) => {
-                key.members::<V>(claimant.now_ms).filter_map(|all| all.latest_tag(member)).max()
-            }
-        });
-        if let Some(tag) = tag {
+        if let Some(tag) = claimant.claims.and_then(|_| self.latest_tag(member)) {
             claimant.claim(ClaimKind::Pop, tag, &[member]);
         }
         self.remove(member);
+    }
+
+    /// Like [`MembersEdit::pop`], for a member of a sorted set.
+    pub fn pop_scored(&mut self, member: &[u8], score: f64, claimant: &Claimant<'_>) {
+        if let Some(tag) = claimant.tenure.and_then(|_| self.latest_tag(member)) {
+            claimant.note_popped(tag.stamp, member, || PopSource::Sorted { score });
+        }
+        self.pop(member, claimant);
+    }
+
+    /// The tag of a member's last write, for a caller that removes the member.
+    pub(super) fn latest_tag(&mut self, member: &[u8]) -> Option<Tag> {
+        match &mut self.target {
+            // The tombstone needs the full form anyway.
+            EditTarget::Members(members) => members.full_mut().latest_tag(member),
+            EditTarget::Whole(key) => {
+                key.members::<V>(self.write.now_ms).filter_map(|all| all.latest_tag(member)).max()
+            }
+        }
     }
 }

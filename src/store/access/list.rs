@@ -13,6 +13,7 @@ use headcount_base::{Name, Replica};
 use headcount_crdt::{
     Compact, End, Kind, ListElement, ListWriter, Ordered, Sequence, Side, Tombstones,
 };
+use std::cmp::Ordering;
 use std::ops::Range;
 
 /// A list being changed.
@@ -108,11 +109,30 @@ impl ListEdit<'_> {
 
     /// Pops the element at an end for a client, and claims it.
     pub fn pop_claimed(&mut self, end: End, claimant: &Claimant<'_>) -> Option<Vec<u8>> {
-        claimant.claim_element(|| {
-            let last = self.len().checked_sub(1)?;
-            self.view().name_at(if end == End::Left { 0 } else { last })
-        });
-        self.pop(end)
+        let index = if end == End::Left { 0 } else { self.len().checked_sub(1)? };
+        let position = claimant.needs_positions().then(|| self.view().name_at(index)).flatten();
+        let element = self.pop(end)?;
+        if let Some(position) = position {
+            claimant.claim_element(position, end, &element);
+        }
+        Some(element)
+    }
+
+    /// Removes the element at a position, if there is one.
+    pub(super) fn remove_position(&mut self, position: &[u8]) {
+        let (view, mut range) = (self.view(), 0..self.len());
+        while !range.is_empty() {
+            let middle = range.start.midpoint(range.end);
+            match view.name_at(middle).map(|name| (*name).cmp(position)) {
+                Some(Ordering::Less) => range.start = middle + 1,
+                Some(Ordering::Equal) => break,
+                _ => range.end = middle,
+            }
+        }
+        drop(view);
+        if !range.is_empty() {
+            self.remove(&[range.start.midpoint(range.end)]);
+        }
     }
 
     /// LSET: replaces the element at an index, if there is one.

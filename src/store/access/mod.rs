@@ -31,6 +31,7 @@ mod member_deadlines;
 mod members;
 pub mod once_tokens;
 mod overwrites;
+mod pop_records;
 mod recorded;
 mod registers;
 mod reload;

@@ -11,7 +11,7 @@
 //!
 //! The shared record is written whenever it is free (see `compat`).
 
-use crate::key::{ARCHIVES, KeyRef, REPEATS, TOKENS};
+use crate::key::{ARCHIVES, KeyRef, REPEATS, TOKENS, may_have_tokens};
 use headcount_base::hash::hash_name;
 
 /// The prefix that turns a token into the name of its hash.
@@ -44,9 +44,10 @@ pub fn is_derived(db: u16, name: &[u8]) -> bool {
     (db, name) == (TOKENS, REPEATS)
 }
 
-/// Whether the key belongs to ONCE. Archives of tombstones share its database.
+/// Whether the key belongs to ONCE. Archives of tombstones and the records of pops share its
+/// database.
 pub fn is_of_once(db: u16, name: &[u8]) -> bool {
-    db == TOKENS && !name.starts_with(ARCHIVES)
+    may_have_tokens(db, name) && !name.starts_with(ARCHIVES)
 }
 
 /// The key of the set of duplicate increments.

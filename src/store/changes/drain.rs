@@ -2,7 +2,7 @@
 //!
 //! A drain must contain either all or none of what one command has changed. It visits the shards
 //! one after the other, so a multi-key command may run in between. Therefore it ends by blocking
-//! such commands and visiting their shards again.
+//! such commands and visiting their shards again. Last, it adds the records of blocking pops.
 //!
 //! A script is atomic too, so a full drain cannot run beside one. To keep a long script from
 //! delaying everybody's writes, a partial drain skips the shards that the script holds. The script
@@ -11,7 +11,7 @@
 use super::merge::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::leave_to_others;
-use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number};
+use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number, shard_count};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use headcount_crdt::{Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution};
 use serde::{Deserialize, Serialize};
@@ -117,9 +117,14 @@ impl Drain<'_> {
                 shards.iter().for_each(|shard| self.shard(lock_number(db, *shard as u32)));
             }
         }
-        if !keyspace.grouped.lock().is_empty() {
+        if !keyspace.grouped.lock().is_empty() || keyspace.popped.has_any() {
             let _blocked = keyspace.locks.block_multi_key();
             self.multi_key_shards();
+            // The shards of the records also have tokens, which multi-key commands write.
+            for lock in keyspace.write_pop_records(true) {
+                self.lower_dirty(lock);
+                self.shard(lock);
+            }
         }
     }
 
@@ -137,16 +142,27 @@ impl Drain<'_> {
         }
         let skipped = self.multi_key_shards_beside_script();
         for (db, database) in keyspace.all_databases() {
-            for shard in database.dirty.iter() {
-                let lock = lock_number(db, shard as u32);
-                if skipped.binary_search(&lock).is_err()
-                    && let Some(locked) = keyspace.shard(lock).try_write()
-                {
-                    let mut locked = keyspace.write_sums_of(lock, locked);
-                    database.dirty.lower(shard);
-                    self.locked_shard(db, &mut locked, usize::MAX);
-                }
-            }
+            let locks = database.dirty.iter().map(|shard| lock_number(db, shard as u32));
+            locks.for_each(|lock| self.shard_unless_held(lock, &skipped));
+        }
+        let locks = keyspace.write_pop_records(false);
+        locks.into_iter().for_each(|lock| self.shard_unless_held(lock, &skipped));
+    }
+
+    /// Drains a shard, unless it is locked or among the sorted lock numbers of `skipped`.
+    fn shard_unless_held(&mut self, lock: u32, skipped: &[u32]) {
+        if skipped.binary_search(&lock).is_err()
+            && let Some(locked) = self.keyspace.shard(lock).try_write()
+        {
+            let mut locked = self.keyspace.write_sums_of(lock, locked);
+            self.lower_dirty(lock);
+            self.locked_shard(db_of(lock), &mut locked, usize::MAX);
+        }
+    }
+
+    fn lower_dirty(&self, lock: u32) {
+        if let Some(database) = self.keyspace.database(db_of(lock).into()) {
+            database.dirty.lower(lock as usize % shard_count());
         }
     }
 

@@ -1,7 +1,7 @@
 //! Merges the states of other replicas.
 
 use crate::forms::{DIRTY, EXPIRED, Entry, MergeContext, PARTLY_DIRTY, STALE, State};
-use crate::key::{KeyRef, TOKENS};
+use crate::key::{KeyRef, may_have_tokens};
 use crate::locks::sync::RwLockWriteGuard;
 use crate::scope::Mode;
 use crate::table::{EntrySummary, Keyspace, Shard, may_show_retry};
@@ -112,7 +112,9 @@ impl Keyspace {
     ) -> Option<MergeOutcome> {
         let needs_more = match theirs {
             DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
-            DecodedState::Members(.., delta) => key.db == TOKENS || delta.has_tokens(),
+            DecodedState::Members(.., delta) => {
+                may_have_tokens(key.db, key.name) || delta.has_tokens()
+            }
             DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
         };
         let stable = &shard.stable_deadlines;
@@ -281,7 +283,7 @@ impl Keyspace {
         shard.retain_stable_deadlines(key, self.me(), now_ms);
         if merged.has_changed {
             merged.has_ended |= theirs.has_late_resets();
-            if db == TOKENS && may_show_retry(theirs, is_new) {
+            if may_have_tokens(db, name) && may_show_retry(theirs, is_new) {
                 self.note_retried(name);
             }
             self.notify_change(shard, key, 0);

@@ -85,8 +85,12 @@ mod tests {
         let (key, watch) = (KeyRef::new(0, b"k"), Arc::default());
         let mut keys = keyspace.open(key, Mode::Exclusive, 1);
         let watched = keys.watch(key, &watch).expect("it is held").expect("it is new");
-        let requester =
-            Requester { client: 1, protocol: Protocol::Resp2, request: Words::new([].into_iter()) };
+        let requester = Requester {
+            client: 1,
+            protocol: Protocol::Resp2,
+            request: Words::new([].into_iter()),
+            pop_ticket: None,
+        };
         let waiter = keys.wait(
             0,
             [key.name].into_iter(),

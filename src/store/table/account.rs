@@ -4,7 +4,7 @@ use super::keyspace::Keyspace;
 use super::listed_keys::ListedKey;
 use super::shard::{EntrySummary, Shard};
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
-use crate::key::{KeyRef, TOKENS};
+use crate::key::{KeyRef, may_have_tokens};
 use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
@@ -79,7 +79,7 @@ impl Keyspace {
     /// Updates the flags of an entry after a change. Returns whether it has tombstones.
     #[inline]
     pub(crate) fn update_flags(&self, db: u16, entry: &mut Entry, now_ms: u64) -> bool {
-        if db == TOKENS {
+        if may_have_tokens(db, &entry.name) {
             self.note_replies(entry, now_ms);
         }
         if !self.history.keeps_invisible_entries() {

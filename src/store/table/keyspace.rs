@@ -11,6 +11,7 @@ use super::large_replies::LargeReplies;
 use super::listed_keys::NotedKeys;
 use super::mark::DirtyShards;
 use super::memory_use::MemoryGauge;
+use super::popped::PoppedElements;
 use super::quorum_keys::QuorumKeys;
 use super::recording::Recording;
 use super::removals::Removals;
@@ -81,6 +82,7 @@ pub struct Keyspace {
     pub claims: CachePadded<Claims>,
     pub amendments: Amendments,
     pub quorum_keys: QuorumKeys,
+    pub(crate) popped: PoppedElements,
     /// When the last GC epoch was closed.
     pub(crate) closed_ms: AtomicU64,
     /// Number of changes that garbage collection has made and that have to be replicated.
@@ -148,6 +150,7 @@ impl Keyspace {
             is_flushing: AtomicBool::new(false),
             active_writers: Mutex::default(),
             quorum_keys: QuorumKeys::default(),
+            popped: PoppedElements::default(),
             stamps_deadlines: AtomicBool::new(false),
             gc_changes: AtomicU64::new(0),
             memory: MemoryGauge::default(),

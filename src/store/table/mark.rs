@@ -182,7 +182,7 @@ impl Keyspace {
 
     /// Whether any changes wait to be drained.
     pub fn has_dirty(&self) -> bool {
-        self.all_databases().any(|(_, database)| database.dirty.any())
+        self.all_databases().any(|(_, database)| database.dirty.any()) || self.popped.has_any()
     }
 
     /// Number of keys that wait to be drained.

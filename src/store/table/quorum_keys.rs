@@ -1,29 +1,45 @@
-//! The keys of `primary-quorum`, on which a deletion also wins over writes that it has not seen.
+//! The keys that this node serves under `primary-quorum`. On them, a deletion also wins over writes
+//! that it has not seen, and pops are recorded.
 
+use headcount_base::Stamp;
 use headcount_config::Prefixes;
 use parking_lot::RwLock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The prefixes of these keys.
+/// The prefixes of these keys, and the first stamp of the tenure in which they are served.
 #[derive(Default)]
 pub struct QuorumKeys {
     /// Spares other nodes the lock.
     has_any: AtomicBool,
-    prefixes: RwLock<Option<Prefixes>>,
+    served: RwLock<Option<(Prefixes, Stamp)>>,
 }
 
 impl QuorumKeys {
-    pub fn set(&self, prefixes: Option<&Prefixes>) {
-        if self.prefixes.read().as_ref() != prefixes {
-            *self.prefixes.write() = prefixes.cloned();
-            self.has_any.store(prefixes.is_some(), Relaxed);
+    pub fn serve(&self, prefixes: &Prefixes, tenure: Stamp) {
+        if self.served.read().as_ref().is_none_or(|it| it.1 != tenure || it.0 != *prefixes) {
+            *self.served.write() = Some((prefixes.clone(), tenure));
+            self.has_any.store(true, Relaxed);
+        }
+    }
+
+    pub fn clear(&self) {
+        if self.has_any.swap(false, Relaxed) {
+            *self.served.write() = None;
         }
     }
 
     #[inline]
     pub fn contains(&self, name: &[u8]) -> bool {
-        self.has_any.load(Relaxed)
-            && self.prefixes.read().as_ref().is_some_and(|it| it.matches(name))
+        self.tenure_of(name).is_some()
+    }
+
+    /// The first stamp of the tenure, if this node serves the key.
+    #[inline]
+    pub(crate) fn tenure_of(&self, name: &[u8]) -> Option<Stamp> {
+        if !self.has_any.load(Relaxed) {
+            return None;
+        }
+        self.served.read().as_ref().filter(|it| it.0.matches(name)).map(|it| it.1)
     }
 }

@@ -81,6 +81,8 @@ pub struct Requester {
     pub protocol: Protocol,
     /// The client's request, for which permissions are checked again when the operation can run.
     pub request: Words,
+    /// The ticket under which a pop is recorded, under `primary-quorum`.
+    pub pop_ticket: Option<u64>,
 }
 
 /// The state of a blocked client.

@@ -133,20 +133,92 @@ fn writes_need_as_many_followers_as_the_directive_says() {
     assert_eq!(last(first, &["CONFIG SET min-replicas-max-lag 0", "INCR {a}n"]), "(integer) 2");
 }
 
-#[test]
-fn a_primary_that_is_cut_off_pops_nothing_for_its_workers() {
-    let cluster = with_quorum();
-    let [client, workers @ ..] = &mut [0; 4].map(|node| cluster.server(node).connect());
-    assert_eq!(last(client, &["RPUSH {a}jobs a b c", "ZADD {a}due 1 a"]), "(integer) 1");
+/// Fills a list and a sorted set, and has the primary execute these pops while it is cut off.
+fn pop_without_replies(cluster: &Cluster, pops: &[&str]) {
+    let client = &mut cluster.server(0).connect();
+    let fill = ["RPUSH {a}jobs a b c d e", "ZADD {a}due -inf a 0.1 b 3 c", "WAIT 2 0"];
+    assert_eq!(last(client, &fill), "(integer) 2");
     cluster.between(&[0], &[1, 2], Way::Silent);
-    let pops = ["BRPOP {a}jobs 0", "BLMPOP 0 1 {a}jobs LEFT", "BZPOPMIN {a}due 0"];
+    let mut workers = Vec::from_iter(pops.iter().map(|_| cluster.server(0).connect()));
     workers.iter_mut().zip(pops).for_each(|(worker, pop)| send(worker, &[pop]));
     assert_eq!(call(client, "INCR views"), "(integer) 1");
     cluster.between(&[0], &[1, 2], Way::Reset);
-    workers.iter_mut().for_each(|worker| assert_error(&reply(worker), "NOQUORUM"));
+    // On a slow machine a pop may come too late to be executed.
+    let got = workers.iter_mut().map(reply);
+    got.for_each(|got| assert!(got == "(closed)" || got.contains("NOQUORUM"), "{got}"));
+}
+
+#[test]
+fn what_a_primary_has_popped_while_it_was_cut_off_returns() {
+    let cluster = with_quorum();
+    let pops =
+        ["BRPOP {a}jobs 0", "BLMPOP 0 1 {a}jobs LEFT COUNT 2", "BZMPOP 0 1 {a}due MIN COUNT 2"];
+    pop_without_replies(&cluster, &pops);
+    let client = &mut cluster.server(1).connect();
+    let read = ["MULTI", "LRANGE {a}jobs 0 -1", "ZRANGE {a}due 0 -1 WITHSCORES", "EXEC"];
+    let expected = last(client, &read);
     await_online(cluster.heal());
     cluster.converge();
-    assert_eq!(pipeline(client, &["LLEN {a}jobs", "ZCARD {a}due"]), ["(integer) 3", "(integer) 1"]);
+    eventually("the elements are back", || last(client, &read) == expected);
+}
+
+#[test]
+fn what_the_successor_has_handed_out_does_not_return() {
+    let cluster = with_quorum();
+    pop_without_replies(
+        &cluster,
+        &["BLMPOP 0 1 {a}jobs LEFT COUNT 4", "BZMPOP 0 1 {a}due MIN COUNT 2"],
+    );
+    let client = &mut cluster.server(1).connect();
+    let pops =
+        ["LPOP {a}jobs", "BLPOP {a}jobs 0", "LMOVE {a}jobs {a}active LEFT LEFT", "ZPOPMIN {a}due"];
+    assert!(pipeline(client, &pops).iter().all(|got| !got.contains("error")));
+    await_online(cluster.heal());
+    cluster.converge();
+    eventually("only the others are back", || {
+        pipeline(client, &["LRANGE {a}jobs 0 -1", "ZRANGE {a}due 0 -1"])
+            == ["1) \"d\"\n2) \"e\"", "1) \"b\"\n2) \"c\""]
+    });
+}
+
+#[test]
+fn a_successor_returns_a_job_whose_reply_the_killed_primary_has_not_delivered() {
+    let mut cluster = with_quorum();
+    let [producer, worker] = &mut [0, 2].map(|node| cluster.server(node).connect());
+    send(worker, &["BRPOP {a}jobs 0"]);
+    await_blocked(&cluster, 0, 1);
+    cluster.between(&[0], &[2], Way::Silent);
+    assert_eq!(pipeline(producer, &["LPUSH {a}jobs job", "LLEN {a}jobs"])[1], "(integer) 0");
+    cluster.kill(0);
+    cluster.between(&[0], &[2], Way::Reset);
+    assert_eq!(reply(worker), "1) \"{a}jobs\"\n2) \"job\"");
+    assert_eq!(call(worker, "BRPOP {a}jobs 0.3"), "(nil)");
+}
+
+#[test]
+fn a_job_returns_if_its_worker_gives_up_before_the_majority_has_answered() {
+    let cluster = with_quorum();
+    let [mut producer, mut worker] = [0, 0].map(|node| cluster.server(node).connect());
+    call(&mut producer, "LPUSH {a}jobs job");
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    send(&mut worker, &["BRPOP {a}jobs 0"]);
+    drop(worker);
+    assert_eq!(call(&mut producer, "INCR views"), "(integer) 1");
+    cluster.heal();
+    eventually("the pop has run", || cluster.server(0).info("cmdstat_brpop").is_some());
+    eventually("the job is back", || call(&mut producer, "LRANGE {a}jobs 0 -1") == "1) \"job\"");
+}
+
+#[test]
+fn the_records_of_delivered_jobs_take_no_memory() {
+    let cluster = with_quorum();
+    let job = format!("LPUSH {{a}}jobs {}", "x".repeat(100_000));
+    let used = |node| cluster.server(node).info("used_memory")?.parse::<usize>().ok();
+    for mut worker in [0, 1].map(|node| cluster.server(node).connect()) {
+        (0..250).for_each(|_| _ = pipeline(&mut worker, &[&job, "BRPOP {a}jobs 0"]));
+    }
+    // The jobs of each worker have 25 MB. Buffers keep some of that.
+    eventually("the jobs are gone", || (0..3).all(|it| used(it).expect("a number") < 20_000_000));
 }
 
 #[test]

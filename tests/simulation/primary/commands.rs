@@ -7,7 +7,7 @@ pub use headcount_testkit::linearizability::one_server::{Command, Reply};
 /// All keys of the primary begin with this hash tag.
 pub const PREFIX: &str = "{p}";
 
-fn number(bytes: &[u8]) -> u64 {
+pub fn number(bytes: &[u8]) -> u64 {
     str::from_utf8(bytes).ok().and_then(|it| it.parse().ok()).expect("a number")
 }
 
@@ -17,8 +17,20 @@ pub fn execute(
     command: Command,
     now_ms: u64,
 ) -> Result<Reply, AccessError> {
+    execute_with_ticket(keyspace, name, command, None, now_ms)
+}
+
+pub fn execute_with_ticket(
+    keyspace: &Keyspace,
+    name: &str,
+    command: Command,
+    pop_ticket: Option<u64>,
+    now_ms: u64,
+) -> Result<Reply, AccessError> {
     let key = KeyRef::new(0, name.as_bytes());
     let mut keys = keyspace.open(key, Mode::Exclusive, now_ms);
+    let mut claimant = keys.claimant(key);
+    claimant.ticket = pop_ticket;
     let old = keys.string(key).ok().flatten().map(|value| number(&value));
     let mut set = |value: u64, deadline| {
         keys.set_string(key, value.to_string().as_bytes(), deadline);
@@ -39,7 +51,7 @@ pub fn execute(
             Some(1)
         }
         Command::Pop | Command::BlockingPop => keys
-            .edit_list(key, Missing::Skip, |it| it.pop(End::Left))?
+            .edit_list(key, Missing::Skip, |it| it.pop_claimed(End::Left, &claimant))?
             .flatten()
             .map(|it| number(&it)),
         Command::AddJob(value) => keys.edit_hash(key, Missing::Create, |jobs| {

@@ -1,7 +1,7 @@
 //! Carries requests, replies and the verdicts on pops between machines. What follows a failure is
 //! decided by `replication::forwarding`, as in the server.
 
-use super::commands::Command;
+use super::commands::{Command, number};
 use super::machine::State;
 use super::requests::{Caller, Outcome, Request, Stage};
 use super::world::{Way, World};
@@ -10,6 +10,8 @@ use headcount_replication::forwarding::{
     Unanswered, Verdict, Waiting, pause_before_hop_ms,
 };
 use headcount_replication::{Contact, PrimaryRoute, RosterEntry};
+use headcount_store::{PopSource, PoppedElement};
+use headcount_testkit::engines::Node;
 
 /// How long a node looks for a target.
 const SEARCH_MS: u64 = 8_000;
@@ -177,9 +179,36 @@ pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
         let undo = world.machines[at].pops.undo(ticket)?;
         world.machines[at].pops.release(ticket);
         let push = Command::Push(u64::from_le_bytes(undo.request.try_into().ok()?));
-        let request = Request::new(world, at, "queue", push);
-        let stage = undo.drain.map_or(Stage::Routing, |first| request.probe(world, first));
-        Some(Request { caller: Caller::Ledger, stage, ..request })
+        Some(Request { caller: Caller::Ledger, ..Request::new(world, at, "queue", push) })
     };
-    missed.filter_map(undo).collect()
+    let mut requests: Vec<Request> = missed.filter_map(undo).collect();
+    if world.machines[at].config.one_address.rules.quorum && role.serves(now_ms) {
+        requests.extend(reclaim_pops(world, at));
+    }
+    requests
+}
+
+/// Has a primary with a quorum act on the verdicts for its group.
+fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
+    let (now, machine) = (world.machines[at].now(world.now_ms), &mut world.machines[at]);
+    let Node { engine, keyspace } = machine.node.as_ref().expect("a node");
+    let (mut missed, delivered): (Vec<Verdict>, Vec<Verdict>) =
+        machine.pops.verdicts(&machine.group).into_iter().partition(|it| it.is_missed);
+    if !delivered.is_empty() {
+        let tickets = Vec::from_iter(delivered.iter().map(|it| it.ticket));
+        assert!(keyspace.drop_pop_records(&tickets, now.wall_ms));
+        machine.pops.confirm(&machine.group, &delivered);
+    }
+    if !missed.is_empty() {
+        keyspace.retain_recorded_pops(&mut missed, |it| it.ticket, now.wall_ms);
+    }
+    let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
+    let elements = engine.reclaim_pops(keyspace, &tickets, now).expect("a primary");
+    let request = |(element, verdict): (PoppedElement, Verdict)| {
+        let PopSource::List { value, .. } = element.source else { unreachable!("no sorted set") };
+        let stage = Stage::Reclaimed(world.machines[at].request_probe(), verdict);
+        let request = Request::new(world, at, "queue", Command::Push(number(&value)));
+        Request { caller: Caller::Records, stage, ..request }
+    };
+    elements.into_iter().zip(missed).map(request).collect()
 }

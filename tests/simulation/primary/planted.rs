@@ -1,6 +1,8 @@
 //! Tests the simulator itself: each planted defect has to fail a schedule that passes without it.
 
-use super::commands::Command::{Get, Incr};
+use super::commands::Command::{Get, Incr, Pop};
+use super::jobs::Case;
+use super::moves::{hand_over_with, lose_primary};
 use super::run::Fault::{self, Cut, Isolate, Join, Kill, Recover, SetClock};
 use super::schedules::Step::{Burst, On, OnId, Pass};
 use super::schedules::{Profile, Step};
@@ -79,4 +81,22 @@ fn stamps_below_those_of_the_old_primary_are_found() {
 fn a_majority_of_new_members_is_found() {
     let steps = [&[On(0, Isolate(Reset)), On(0, Join)][..], &after(0, Join, 7_000)];
     assert_found(Bug::MembersAreVoters, Profile::Durable, &steps);
+}
+
+#[test]
+fn a_job_that_returns_although_the_successor_has_handed_it_out_is_found() {
+    let (fault, meanwhile) = (Isolate(Silent), Some(Pop));
+    let case = Case { fault, workers_at: 0, delay_ms: 0, meanwhile, priority: "100" };
+    plant(Some(Bug::ReturnedTwice));
+    let verdict = case.play();
+    plant(None);
+    assert_eq!([verdict, case.play()], [Err("element 0 was delivered twice".into()), Ok(())]);
+}
+
+#[test]
+fn a_release_without_the_writes_of_an_earlier_primary_is_found() {
+    plant(Some(Bug::ReleaseOmitsFetched));
+    let verdict = hand_over_with(lose_primary);
+    plant(None);
+    assert!(verdict.is_err_and(|error| error.starts_with("id is not linearizable")));
 }

@@ -1,10 +1,12 @@
 //! Executes a request on the node that has it, or decides by the real routing where it goes.
 
-use super::commands::{Command, PREFIX, Reply, execute, return_element};
+use super::commands::{Command, PREFIX, Reply, execute_with_ticket, return_element};
 use super::forwarding::Hop;
 use super::world::World;
 use headcount_base::key_slot;
-use headcount_replication::forwarding::{Retries, RoutingFacts, Target, TargetSearch, Undo};
+use headcount_replication::forwarding::{
+    Retries, RoutingFacts, Target, TargetSearch, Undo, Verdict,
+};
 use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
 use headcount_testkit::engines::Node;
 
@@ -26,9 +28,8 @@ pub enum Outcome {
 pub enum Stage {
     #[default]
     Routing,
-    /// The command waits for a majority to confirm the drains from the first to the second.
-    Probing(u64, u64),
-    Probed,
+    /// A reclaimed element waits for a majority to confirm this drain, which ends its verdict.
+    Reclaimed(u64, Verdict),
     Blocked,
     /// The reply waits for this drain.
     Executed(u64),
@@ -44,8 +45,10 @@ pub enum Caller {
     Gone,
     /// Nobody waits, and the request was refused or sent again. It must have no effect.
     Withdrawn,
-    /// The primary returns a popped element.
+    /// A primary without a quorum returns a popped element.
     Ledger,
+    /// A primary with a quorum returns a popped element, through its successor if it has one.
+    Records,
 }
 
 #[derive(Clone, Debug)]
@@ -71,6 +74,8 @@ pub struct Request {
     /// The machines that have forwarded the request, beginning with the client's.
     pub path: Vec<Hop>,
     pub pop_ticket: Option<u64>,
+    /// Whether the process of the client's own node has ended while the request was in progress.
+    pub has_lost_home: bool,
 }
 
 impl Request {
@@ -91,6 +96,7 @@ impl Request {
             search: None,
             path: Vec::new(),
             pop_ticket: None,
+            has_lost_home: false,
         }
     }
 
@@ -114,6 +120,7 @@ impl Request {
     /// Takes all steps that are due. Returns the copy that goes on beyond a broken link, if any.
     pub fn advance(&mut self, world: &mut World) -> Option<Request> {
         let orphan = self.notice_broken_link(world);
+        self.has_lost_home = self.caller == Caller::Client && !world.runs(self.home());
         if !world.runs(if self.caller == Caller::Client { self.home() } else { self.at })
             || world.now_ms >= self.asked_ms + PATIENCE_MS
         {
@@ -133,10 +140,12 @@ impl Request {
         let closed = Some(Stage::Returning(Some(Outcome::Closed)));
         match self.stage {
             Stage::Returning(outcome) => self.send_back(world, outcome),
-            Stage::Probing(first, last) => match outcome(first, last)? {
-                QuorumOutcome::Confirmed => Some(Stage::Probed),
-                QuorumOutcome::Unknown if self.caller == Caller::Ledger => closed,
-                QuorumOutcome::Unknown => Some(Stage::Routing),
+            Stage::Reclaimed(drain, verdict) => match outcome(drain, drain)? {
+                QuorumOutcome::Confirmed => {
+                    machine.pops.confirm(&machine.group, &[verdict]);
+                    Some(Stage::Routing)
+                }
+                QuorumOutcome::Unknown => closed,
             },
             Stage::Executed(drain) if outcome(drain, drain)? == QuorumOutcome::Unknown => closed,
             Stage::Executed(drain) => {
@@ -147,7 +156,7 @@ impl Request {
                 Some(Stage::Returning(Some(Outcome::Answered(self.executed?.1))))
             }
             _ if !engine.readiness().is_ready() => closed,
-            Stage::Routing | Stage::Probed | Stage::Blocked => self.route(world),
+            Stage::Routing | Stage::Blocked => self.route(world),
         }
     }
 
@@ -164,14 +173,12 @@ impl Request {
         let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
         let is_online = |node: u32| roster.member(node).is_some_and(RosterEntry::is_online);
         let has_origin = self.path.last().is_none_or(|hop| is_online(hop.at.0 as u32 + 1));
-        let needs_probe = rules.quorum && self.command == Command::BlockingPop;
         match (self.stage, target) {
             (Stage::Blocked, _) if target != Target::Here || !has_origin => {
                 Some(Stage::Returning(None))
             }
-            (Stage::Routing, Target::Here) if needs_probe => Some(self.probe(world, u64::MAX)),
             (_, Target::Here) => self.run(world),
-            (Stage::Probed, _) => Some(Stage::Routing),
+            (_, Target::NoQuorum) if self.caller == Caller::Records => None,
             (_, Target::AfterRound | Target::AfterHandover) => None,
             (_, Target::Primary(node)) => {
                 self.forward(world, target, Some(node).filter(|it| is_online(*it)))
@@ -187,31 +194,30 @@ impl Request {
         }
     }
 
-    /// Asks for the outcome of the next drain, and of all since `first`.
-    pub fn probe(&self, world: &mut World, first: u64) -> Stage {
-        let drain = world.machines[self.at.0].request_probe();
-        Stage::Probing(first.min(drain), drain)
-    }
-
     fn run(&mut self, world: &mut World) -> Option<Stage> {
+        let has_quorum = world.machines[self.at.0].config.one_address.rules.quorum;
+        let is_own = has_quorum && self.path.is_empty() && self.command == Command::BlockingPop;
+        let ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
         let machine = &mut world.machines[self.at.0];
         let (now, Node { keyspace, .. }) = (machine.now(world.now_ms), machine.node.as_ref()?);
         keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
         let name = format!("{PREFIX}{}", self.key);
         let reply = match (self.caller, self.command) {
-            (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now.wall_ms),
-            (_, command) => execute(keyspace, &name, command, now.wall_ms),
+            (Caller::Ledger | Caller::Records, Command::Push(it)) => {
+                return_element(keyspace, &name, it, now.wall_ms)
+            }
+            (_, command) => execute_with_ticket(keyspace, &name, command, ticket, now.wall_ms),
         };
         let reply = reply.expect("the right type");
         if self.command == Command::BlockingPop && reply.is_none() {
             self.arrives_ms = world.now_ms + BLOCKED_MS;
             return Some(Stage::Blocked);
         }
-        world.executions += 1;
+        (world.executions, self.pop_ticket) = (world.executions + 1, ticket);
         (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
-        let drain = machine.config.one_address.rules.quorum.then(|| machine.request_probe());
-        if let Some((ticket, value)) = self.pop_ticket.zip(reply) {
-            let undo = Undo { db: 0, request: value.to_le_bytes().into(), drain };
+        let drain = has_quorum.then(|| machine.request_probe());
+        if let Some((ticket, value)) = ticket.zip(reply).filter(|_| !has_quorum) {
+            let undo = Undo { db: 0, request: value.to_le_bytes().into() };
             machine.pops.keep(ticket, undo, world.now_ms);
         }
         Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))

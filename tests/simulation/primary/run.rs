@@ -49,6 +49,8 @@ pub struct Run {
     pub ended: Vec<Request>,
     /// The mean time between two requests; `None` without random clients.
     pub pause_ms: Option<u64>,
+    /// Whether these clients only push jobs and wait for them, so that none may get lost.
+    pub has_only_jobs: bool,
     /// The lowest and the highest offset of any clock.
     offsets_ms: (i64, i64),
     next_ms: u64,
@@ -68,9 +70,17 @@ impl Run {
         world.delay_max_ms = delay_max_ms;
         let all: Vec<usize> = groups.iter().map(|group| world.add(group)).collect();
         all.into_iter().for_each(|at| world.start(at));
-        let (open, ended, offsets_ms) = Default::default();
-        let mut run =
-            Run { world, open, ended, pause_ms: None, offsets_ms, next_ms: 0, last_value: 100 };
+        let (open, ended, pause_ms, has_only_jobs, offsets_ms, next_ms) = Default::default();
+        let mut run = Run {
+            world,
+            open,
+            ended,
+            pause_ms,
+            has_only_jobs,
+            offsets_ms,
+            next_ms,
+            last_value: 100,
+        };
         run.settle().expect("a new cluster works");
         run.pass(20 * delay_max_ms + 100);
         if run.world.primary_at(0) != Some(0) {
@@ -165,6 +175,12 @@ impl Run {
 
     pub fn send_any(&mut self, at: usize) {
         self.last_value += 1;
+        if self.has_only_jobs {
+            let waiting = self.open.iter().filter(|it| it.home().0 == at).count();
+            let pops = waiting + 1 < CLIENTS && self.world.random.chance(550);
+            let command = if pops { Command::BlockingPop } else { Command::Push(self.last_value) };
+            return self.send(at, "queue", command);
+        }
         let is_grant =
             |it: &&Request| it.key == "lock" && matches!(it.executed, Some((_, Some(_))));
         let on_lock = match self.ended.iter().rfind(is_grant).map(|it| it.command) {
@@ -267,6 +283,9 @@ impl Run {
             self.insist(0, "jobs", Command::ReadJob(id))?;
         }
         self.ended.append(&mut self.open);
+        if self.has_only_jobs {
+            verdict::check_no_job_is_lost(&self.ended)?;
+        }
         verdict::check(&self.ended, self.offsets_ms.1.abs_diff(self.offsets_ms.0))
     }
 }

@@ -243,18 +243,6 @@ fn all_nodes_know_that_voters_are_missing_although_most_members_are_there() {
 }
 
 #[test]
-fn a_primary_that_is_cut_off_pops_nothing_for_its_workers() {
-    for way in [Way::Silent, Way::Reset] {
-        let mut run = three(QUORUM);
-        (0..9).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
-        run.apply(Fault::Isolate(way), 0);
-        (0..5).for_each(|_| run.send(0, "queue", Command::BlockingPop));
-        run.pass(10_000);
-        assert_eq!((run.finish(), delivered(&run.ended)), (Ok(()), Vec::from_iter(0..9)));
-    }
-}
-
-#[test]
 fn elements_for_a_follower_that_is_cut_off_return_to_their_list() {
     for (directives, outage_ms) in [("", 3_000), ("", 10_000), (QUORUM, 3_000), (QUORUM, 10_000)] {
         let mut run = three(directives);
@@ -277,6 +265,7 @@ fn commands_are_refused_while_most_disks_cannot_confirm_them() {
     for at in [0, 1, 2, 0] {
         assert_eq!(run.call(at, "id", Command::Get), NO_QUORUM);
         run.pass(9_000);
+        assert!(run.world.roster(at).is_some_and(|it| it.lacks_quorum));
     }
     assert_eq!(run.finish(), Ok(()));
 }

@@ -30,6 +30,8 @@ pub enum Profile {
     Members,
     /// As `Durable`, while the keys move between two groups.
     Moves,
+    /// `primary-quorum` and workers in BLPOP, which lose no job: one fault at a time.
+    Jobs,
     /// No `primary-quorum`: planned changes, short outages, and one broken link.
     Available,
 }
@@ -43,17 +45,19 @@ impl Profile {
         };
         let directives = match self {
             Profile::Available => "",
-            Profile::EverySecond => "primary-quorum yes cluster-node-timeout 3000",
+            Profile::EverySecond | Profile::Jobs => "primary-quorum yes cluster-node-timeout 3000",
             _ => "primary-quorum yes cluster-node-timeout 3000 appendfsync always",
         };
         let mut run = Run::start(seed, groups, directives, random.pick(&[1, 5, 40]));
-        run.pause_ms = Some(random.pick(&[40, 150]));
+        (run.pause_ms, run.has_only_jobs) = (Some(random.pick(&[40, 150])), self == Profile::Jobs);
         run
     }
 
     fn steps(self, seed: u64) -> Vec<Step> {
         let (random, mut steps) = (&mut Random::new(seed, 3), Vec::new());
-        for _ in 0..random.between(2, if self == Profile::Available { 4 } else { 10 }) {
+        for _ in 0..random
+            .between(2, if matches!(self, Profile::Available | Profile::Jobs) { 4 } else { 10 })
+        {
             let (at, fault) = (random.index(60), self.fault(random));
             let step =
                 if random.chance(600) { Step::OnPrimary(at, fault) } else { Step::On(at, fault) };
@@ -64,6 +68,7 @@ impl Profile {
             let (during, is_alone) = match (self, fault) {
                 (Profile::Available, Fault::Isolate(_) | Fault::Freeze) => (pass(&[3_000]), true),
                 (Profile::Available, _) => (pass(&[1_200, 9_000]), true),
+                (Profile::Jobs, _) => (pass(&[30, 1_000, 6_000]), true),
                 (Profile::EverySecond, Fault::Kill) => (pass(&[10, 1_000]), true),
                 // The next fault should often meet the hand-over.
                 (_, Fault::Move) => (pass(&[30, 1_000, 2_000, 2_500]), false),
@@ -148,7 +153,7 @@ impl Profile {
         failed.iter().for_each(|(seed, error)| println!("{self:?}, seed {seed}: {error}"));
         if let Some((seed, error)) = failed.first().cloned() {
             // In the other profiles, faults would overlap if the pauses between them were left out.
-            let may_shrink = !matches!(self, Profile::Available | Profile::EverySecond);
+            let may_shrink = matches!(self, Profile::Durable | Profile::Members | Profile::Moves);
             let fails = |steps: &[Step]| may_shrink.then(|| self.replay(seed, steps).err())?;
             let (steps, error) = shrinking::fewer(self.steps(seed), error, fails);
             panic!("{} schedules fail. HEADCOUNT_SEED={seed} {steps:?}: {error}", failed.len());

@@ -14,24 +14,33 @@ pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
         return Err(format!("element {} was delivered twice", twice[0]));
     }
     for key in ["id", "session", "lock", "queue", "jobs"] {
-        let is_seen =
-            |value| of(key).any(|it| it.answer().is_some_and(|(_, it)| it == Some(value)));
-        let call = |it: &Request| {
-            let operation = match (it.command, it.answer()) {
-                (Command::ReadJob(_), _) => return None,
-                (Command::Push(value), None) => {
-                    is_seen(value).then_some(Operation::LatePush(value))?
-                }
+        // An element whose push got no reply may arrive just before the pop that finds it. Trying
+        // all earlier moments would give the same verdict, after an endless search.
+        let late_push = |value: u64| {
+            let pushes =
+                of(key).filter(|it| it.command == Command::Push(value) && it.answer().is_none());
+            pushes.min_by_key(|it| it.ordinal)
+        };
+        let call_at = |it: &Request, time: fn(&Request) -> Option<u64>, answered: Option<_>| {
+            // A command cannot take effect before it is executed, which shortens the search.
+            let mut asked = time(it)?;
+            let operation = match (it.command, answered) {
+                (Command::ReadJob(_), _) | (Command::Push(_), None) => return None,
                 (Command::Pop | Command::BlockingPop, None) => Operation::LatePop(it.executed?.1?),
+                (Command::Pop | Command::BlockingPop, Some((at, Some(value)))) => {
+                    let pushed = late_push(value).and_then(time);
+                    let pushed = pushed.filter(|pushed| *pushed <= at);
+                    asked = asked.max(pushed.unwrap_or(0));
+                    pushed.map_or(Operation::Exact(it.command), |_| Operation::PopOfLatePush(value))
+                }
                 (command, _) => Operation::Exact(command),
             };
-            // A command cannot take effect before it is executed, which shortens the search.
-            Some(Call::<OneServer> { asked: it.executed?.0, operation, answered: it.answer() })
+            Some(Call::<OneServer> { asked, operation, answered })
         };
+        let call = |it: &Request| call_at(it, |it| Some(it.executed?.0), it.answer());
         // The order of execution is one that real time allows, and is quick to check.
         let as_executed = |it: &Request| {
-            let (asked, answered) = (it.ordinal, it.answer().map(|(_, reply)| (it.ordinal, reply)));
-            Some(Call::<OneServer> { asked, answered, operation: call(it)?.operation })
+            call_at(it, |it| Some(it.ordinal), it.answer().map(|(_, reply)| (it.ordinal, reply)))
         };
         if matches!(
             judge(&Vec::from_iter(of(key).filter_map(as_executed))),
@@ -56,6 +65,16 @@ pub fn delivered(requests: &[Request]) -> Vec<u64> {
     let mut values: Vec<u64> = pops.filter_map(|it| it.answer()?.1).collect();
     values.sort_unstable();
     values
+}
+
+/// Each acknowledged job reaches a worker, unless it was on its way to one whose own node has
+/// ended. One Redis loses such a job, too.
+pub fn check_no_job_is_lost(requests: &[Request]) -> Result<(), String> {
+    let mut taken = delivered(requests);
+    let is_cut_short = |it: &&Request| it.command == Command::BlockingPop && it.has_lost_home;
+    taken.extend(requests.iter().filter(is_cut_short).filter_map(|it| it.executed?.1));
+    let is_lost = |it: &&Request| matches!(it.command, Command::Push(job) if it.answer().is_some() && !taken.contains(&job));
+    requests.iter().find(is_lost).map_or(Ok(()), |it| Err(format!("{:?} is lost", it.command)))
 }
 
 /// No job replaces an acknowledged one.

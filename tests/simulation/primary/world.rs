@@ -6,7 +6,9 @@ use crate::life::network::Connection;
 use crate::life::process::address_of;
 use headcount_base::key_slot;
 use headcount_config::Config;
-use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES};
+use headcount_replication::message::{
+    ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, is_of_round,
+};
 use headcount_replication::{LinkId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
 use headcount_testkit::engines::Node;
 use headcount_testkit::random::Random;
@@ -37,6 +39,8 @@ pub struct World {
     pub delay_max_ms: u64,
     /// The frames that concern the primary, while they are traced.
     pub trace: Option<Vec<String>>,
+    /// Whether the messages of anti-entropy are lost.
+    pub drops_rounds: bool,
     ways: BTreeMap<(usize, usize), Way>,
     connections: BTreeMap<LinkId, Connection>,
     /// Connections that one machine has closed, and another has not heard of that.
@@ -58,6 +62,7 @@ impl World {
             config,
             delay_max_ms,
             trace: None,
+            drops_rounds: false,
             ways,
             connections,
             half_closed,
@@ -230,6 +235,9 @@ impl World {
                         describe(&frame)
                             .map(|text| format!("n{} → n{} {text}", it.from + 1, at + 1)),
                     );
+                }
+                if self.drops_rounds && is_of_round(&frame) {
+                    continue;
                 }
                 if engine.receive(keyspace, *link, frame.kind, &frame.payload, now).is_err() {
                     faulty.push(*link);

@@ -35,6 +35,8 @@ pub enum Operation {
     Exact(Command),
     /// An element whose push got no reply may show up anywhere in its list.
     LatePush(u64),
+    /// A [`Operation::LatePush`], and right after it the pop that gets its element.
+    PopOfLatePush(u64),
     /// A pop without a reply may remove the element that it found, and no other.
     LatePop(u64),
 }
@@ -56,6 +58,7 @@ impl Model for OneServer {
             Operation::LatePush(value) => {
                 return ([value].into_iter().chain(all()).collect(), None);
             }
+            Operation::PopOfLatePush(value) => return (state.clone(), Some(value)),
             Operation::LatePop(value) => {
                 return (all().skip_while(|it| *it == value).collect(), None);
             }

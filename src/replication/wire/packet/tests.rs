@@ -212,8 +212,12 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 6] {
         ),
         (Packet::Quorum(QuorumMessage::Confirm { vote: 5, drain: 1 }), "f8f8f8f8f8 02 05 01"),
         (
-            Packet::Quorum(QuorumMessage::Release { slot_map: 5, fence_ms: 1 }),
-            "f8f8f8f8f8 03 05 01",
+            Packet::Quorum(QuorumMessage::Release {
+                slot_map: 5,
+                fence_ms: 1,
+                batches: Some(ReleasedBatches { copied_in: 7, seq: 2 }),
+            }),
+            "f8f8f8f8f8 03 05 01 01 07 02",
         ),
         (Packet::Appointment(()), "f7f7f7f7f7"),
     ]

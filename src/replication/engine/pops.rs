@@ -1,0 +1,34 @@
+//! Takes back the elements of blocking pops whose replies were missed (Q7).
+
+use super::ReplicationEngine;
+use crate::caller::Now;
+use crate::slot_map::SlotPhase;
+use headcount_base::key_slot;
+use headcount_store::{Keyspace, PoppedElement};
+
+impl ReplicationEngine {
+    /// Deletes the records of these tickets, and returns their elements with the last one popped
+    /// first. The caller returns them to their keys once a majority has confirmed the deletion.
+    /// Does nothing, and returns `None`, unless this node serves under `primary-quorum`. No script
+    /// may run.
+    pub fn reclaim_pops(
+        &self,
+        keyspace: &Keyspace,
+        tickets: &[u64],
+        now: Now,
+    ) -> Option<Vec<PoppedElement>> {
+        self.quorum.tenure.as_ref().filter(|_| self.primary_role().serves(now.mono_ms))?;
+        // Another group does not know which elements are in doubt here, and so marks none.
+        let has_stayed = |element: &PoppedElement| {
+            let assignment = self.view.slot_map().assignment(key_slot(&element.key));
+            assignment.owner() == self.settings().group
+                && (assignment.phase() == SlotPhase::Copying
+                    || assignment.requested().0 <= element.popped)
+        };
+        let reclaim = |ticket: &u64| keyspace.reclaim_pop(*ticket, has_stayed, now.wall_ms);
+        let mut elements: Vec<PoppedElement> = tickets.iter().flat_map(reclaim).collect();
+        elements.sort_by_key(|element| element.popped);
+        elements.reverse();
+        Some(elements)
+    }
+}

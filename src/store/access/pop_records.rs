@@ -1,0 +1,184 @@
+//! The records of blocking pops under `primary-quorum`, by which any later primary can return the
+//! elements whose reply has not arrived (Q7 in docs/design/quorum.md).
+//!
+//! Three hidden keys have them, and are replicated and stored like any key:
+//!
+//! - a hash with the elements of each pop under its ticket, until the verdict on that arrives;
+//! - a set with a mark for each element that a tenure has handed out and an earlier one may have
+//!   popped too;
+//! - a set of the tenures that have made marks.
+//!
+//! Commands only note what they pop. Each drain ends by writing that, so a pop costs no further
+//! lock, and no batch has a pop before its record.
+
+use super::Missing;
+use crate::key::{KeyRef, POP_MARKS, POP_RECORDS, POP_TENURES, TOKENS};
+use crate::scope::{Keys, Mode};
+use crate::table::{HandOutMark, Keyspace, MARKS_MS, POP_RECORD_MS, PopSource, PoppedElement};
+use headcount_base::{Stamp, is_planted};
+use headcount_crdt::MemberDeadline;
+use std::collections::BTreeSet;
+
+impl HandOutMark {
+    fn member(self) -> Vec<u8> {
+        [self.tenure.0.to_be_bytes(), self.fingerprint.to_be_bytes()].concat()
+    }
+}
+
+impl Keyspace {
+    /// Writes what commands have noted, and returns the lock numbers of the keys that it uses. Unless the
+    /// caller `is_blocking` scripts, this waits for no key, and leaves some work to the next call.
+    pub(crate) fn write_pop_records(&self, is_blocking: bool) -> Vec<u32> {
+        if !self.popped.take_flag() {
+            return Vec::new();
+        }
+        let now_ms = self.popped.last_ms();
+        let hidden = [POP_RECORDS, POP_MARKS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
+        let open = |key| {
+            let keys = match is_blocking {
+                true => Some(self.open_while_blocked(&[key], Mode::Exclusive, now_ms)),
+                false => self.open_nowait(key, Mode::Exclusive, now_ms),
+            };
+            if keys.is_none() {
+                self.popped.raise_flag();
+            }
+            keys
+        };
+        if let Some(mut keys) = open(hidden[0]) {
+            for (ticket, record) in self.popped.take_records() {
+                keys.extend_pop_record(hidden[0], ticket, record);
+            }
+        }
+        // Marks matter only to replies, which wait for a whole drain.
+        match is_blocking {
+            true => self.write_marks(&self.popped.take_marks(), now_ms),
+            false => self.popped.raise_flag(),
+        }
+        hidden.map(|key| self.lock_of(key)).into()
+    }
+
+    fn write_marks(&self, marks: &BTreeSet<HandOutMark>, now_ms: u64) {
+        let add = |name, members: &mut dyn Iterator<Item = (Vec<u8>, Stamp)>| {
+            let set = KeyRef::new(TOKENS, name);
+            let mut keys = self.open_while_blocked(&[set], Mode::Exclusive, now_ms);
+            for (member, tenure) in members {
+                if !keys.is_in_set(set, &member) {
+                    let deadline = MemberDeadline::Set(Some(tenure.ms() + MARKS_MS));
+                    _ = keys.edit_set(set, Missing::Create, |all| all.insert(&member, deadline));
+                }
+            }
+        };
+        if !marks.is_empty() {
+            add(POP_MARKS, &mut marks.iter().map(|it| (it.member(), it.tenure)));
+            add(
+                POP_TENURES,
+                &mut marks.iter().map(|it| (it.tenure.0.to_be_bytes().into(), it.tenure)),
+            );
+        }
+    }
+
+    /// Deletes the records of pops whose replies have arrived. Returns false if a long script holds
+    /// their key.
+    pub fn drop_pop_records(&self, tickets: &[u64], now_ms: u64) -> bool {
+        let hash = KeyRef::new(TOKENS, POP_RECORDS);
+        let Some(mut keys) = self.try_open(hash, Mode::Exclusive, now_ms) else { return false };
+        _ = keys.edit_hash(hash, Missing::Skip, |all| {
+            tickets.iter().for_each(|ticket| _ = all.remove(&ticket.to_be_bytes()));
+        });
+        true
+    }
+
+    /// Keeps those `pops` whose tickets have a record, or none if a long script holds the records.
+    pub fn retain_recorded_pops<P>(&self, pops: &mut Vec<P>, ticket: fn(&P) -> u64, now_ms: u64) {
+        let hash = KeyRef::new(TOKENS, POP_RECORDS);
+        let keys = self.try_open(hash, Mode::Exclusive, now_ms);
+        let all = keys.as_ref().and_then(|keys| keys.hash(hash).ok().flatten());
+        pops.retain(|pop| all.iter().any(|all| all.contains(&ticket(pop).to_be_bytes())));
+    }
+
+    /// Deletes the record of a pop whose reply was missed, and returns those of its elements that
+    /// no later tenure has handed out and that the caller `may_return`. None of them is in its key
+    /// afterwards. The caller blocks scripts and drains, and serves as the primary.
+    pub fn reclaim_pop(
+        &self,
+        ticket: u64,
+        may_return: impl Fn(&PoppedElement) -> bool,
+        now_ms: u64,
+    ) -> Vec<PoppedElement> {
+        let open = |key| self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+        let (hash, field) = (KeyRef::new(TOKENS, POP_RECORDS), ticket.to_be_bytes());
+        self.write_pop_records(true);
+        let record = open(hash).pop_record(hash, ticket);
+        _ = open(hash).edit_hash(hash, Missing::Skip, |all| all.remove(&field));
+        let mut elements = PoppedElement::decode_all(&record).unwrap_or_default();
+        elements.retain(|it| self.quorum_keys.contains(&it.key) && may_return(it));
+        // The record can arrive before the removal. Afterwards no command can pop the element.
+        for element in &elements {
+            let key = KeyRef::new(element.db, &element.key);
+            open(key).withdraw(key, element);
+        }
+        self.write_pop_records(true);
+        elements.retain(|it| is_planted!(ReturnedTwice) || !self.is_handed_out_since(it, now_ms));
+        // Another tenure may have popped the same elements without a reply.
+        let mark = |it: &PoppedElement| {
+            let tenure = self.quorum_keys.tenure_of(&it.key)?;
+            (it.tenure < tenure).then(|| HandOutMark { tenure, fingerprint: it.fingerprints()[0] })
+        };
+        self.write_marks(&elements.iter().filter_map(mark).collect(), now_ms);
+        elements
+    }
+
+    fn is_handed_out_since(&self, element: &PoppedElement, now_ms: u64) -> bool {
+        let open = |key| self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+        let [marks, tenures] = [POP_MARKS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
+        let stamp = |member: &[u8]| Some(Stamp(u64::from_be_bytes(member.try_into().ok()?)));
+        let later: Vec<Stamp> = match open(tenures).set(tenures) {
+            Ok(Some(all)) => {
+                all.iter().filter_map(stamp).filter(|it| *it > element.tenure).collect()
+            }
+            _ => Vec::new(),
+        };
+        let keys = open(marks);
+        let has_mark = |tenure, fingerprint| {
+            keys.is_in_set(marks, &HandOutMark { tenure, fingerprint }.member())
+        };
+        later.iter().any(|tenure| element.fingerprints().iter().any(|it| has_mark(*tenure, *it)))
+    }
+}
+
+impl Keys<'_> {
+    fn is_in_set(&self, set: KeyRef<'_>, member: &[u8]) -> bool {
+        matches!(self.set(set), Ok(Some(all)) if all.contains(member))
+    }
+
+    /// The record of a ticket, which is empty if there is none.
+    fn pop_record(&self, hash: KeyRef<'_>, ticket: u64) -> Vec<u8> {
+        let all = self.hash(hash).ok().flatten();
+        all.and_then(|all| Some(all.get(&ticket.to_be_bytes())?.to_vec())).unwrap_or_default()
+    }
+
+    /// A drain can come between two elements of one pop.
+    fn extend_pop_record(&mut self, hash: KeyRef<'_>, ticket: u64, more: Vec<u8>) {
+        let record = [self.pop_record(hash, ticket), more].concat();
+        let deadline = MemberDeadline::Set(Some(self.now_ms + POP_RECORD_MS));
+        _ = self.edit_hash(hash, Missing::Create, |all| {
+            all.set(&ticket.to_be_bytes(), &record, deadline)
+        });
+    }
+
+    /// Removes an element, if its key still has it.
+    fn withdraw(&mut self, key: KeyRef<'_>, element: &PoppedElement) {
+        match element.source {
+            PopSource::List { .. } => {
+                _ = self.edit_list(key, Missing::Skip, |list| list.remove_position(&element.name));
+            }
+            PopSource::Sorted { .. } => {
+                _ = self.edit_sorted(key, Missing::Skip, |set| {
+                    if set.latest_tag(&element.name).is_some_and(|it| it.stamp == element.written) {
+                        set.remove(&element.name);
+                    }
+                });
+            }
+        }
+    }
+}
