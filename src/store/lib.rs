@@ -31,7 +31,7 @@ pub use scope::{Keys, Mode, Scope};
 pub use table::{
     Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Keyspace,
     ListedKey, MERGING_MS, MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource,
-    PoppedElement, RECORD_HEAD_BYTES, RecordingStatus, SlotSet, use_few_shards,
+    PoppedElement, RECORD_HEAD_BYTES, RecordingStatus, ServedTenure, SlotSet, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

@@ -5,7 +5,8 @@ use crate::drains::Drains;
 use crate::store_replication::mesh::Mesh;
 use headcount_config::Config;
 use headcount_store::{
-    DrainExtent, End, KeyRef, Keys, ListEdit, Missing, Mode, POP_RECORD_MS, PopSource, Scope, Side,
+    DrainExtent, End, KeyRef, Keys, ListEdit, Missing, Mode, POP_RECORD_MS, PopSource, Scope,
+    ServedTenure, Side,
 };
 
 const TICKET: u64 = 7;
@@ -28,7 +29,8 @@ impl Mesh {
         let mut config = Config::default();
         config.apply("primary-prefix", &["*"]).expect("a directive");
         self.now_ms += 1_000;
-        let tenure = self.nodes[node].stamp(self.now_ms);
+        let first_stamp = self.nodes[node].stamp(self.now_ms);
+        let tenure = ServedTenure { first_stamp, is_in_doubt: true };
         self.nodes[node].quorum_keys.serve(&config.one_address.primary_prefixes, tenure);
     }
 
@@ -50,6 +52,15 @@ impl Mesh {
             PopSource::Sorted { .. } => panic!("no sorted set"),
         });
         String::from_utf8(values.collect()).expect("letters")
+    }
+
+    /// Drains a node, and counts the members of its sets.
+    fn drain_marks(&self, node: usize) -> usize {
+        let mut marks = 0;
+        self.nodes[node].drain_states(self.now_ms, &mut |it| {
+            marks += it.state.members::<()>(self.now_ms).map(|set| set.len()).sum::<usize>();
+        });
+        marks
     }
 
     fn listed_jobs(&self, node: usize) -> String {
@@ -136,11 +147,28 @@ fn the_marks_of_a_long_backlog_are_bounded_and_return_nothing_twice() {
     mesh.pop_jobs(0, End::Right, 1, Some(TICKET));
     mesh.begin_tenure(1);
     mesh.pop_jobs(1, End::Left, JOBS, None);
-    let mut marks = 0;
-    mesh.nodes[1].drain_states(mesh.now_ms, &mut |it| {
-        marks += it.state.members::<()>(mesh.now_ms).map(|set| set.len()).sum::<usize>();
-    });
-    assert!((1..JOBS * 3 / 4).contains(&marks), "{marks}");
+    assert!((1..JOBS * 3 / 4).contains(&mesh.drain_marks(1)));
+    mesh.drain(0);
+    mesh.deliver(0, 1, usize::MAX);
+    assert_eq!(mesh.returned(1), "");
+}
+
+#[test]
+fn the_marks_of_many_keys_are_bounded_and_return_nothing_twice() {
+    const KEYS: usize = 130_000;
+    let mut mesh = Mesh::with_jobs(five);
+    mesh.pop_jobs(0, End::Left, 1, Some(TICKET));
+    mesh.begin_tenure(1);
+    for name in (0..KEYS).map(|number| number.to_string()).chain(["jobs".to_owned()]) {
+        let key = KeyRef::new(0, name.as_bytes());
+        let mut keys = mesh.nodes[1].open(key, Mode::Exclusive, mesh.now_ms);
+        assert_eq!(
+            keys.edit_list(key, Missing::Create, |it| it.push(End::Left, b"x")),
+            Ok(Some(()))
+        );
+        assert!(keys.delete(key));
+    }
+    assert!((1..KEYS * 9 / 10).contains(&mesh.drain_marks(1)));
     mesh.drain(0);
     mesh.deliver(0, 1, usize::MAX);
     assert_eq!(mesh.returned(1), "");

@@ -4,7 +4,6 @@ use crate::Args;
 use crate::registry::{self, CommandEntry};
 use headcount_base::number::parse_i64;
 use headcount_resp::{Protocol, ReplyToken, ReplyWriter};
-use headcount_store::{End, PopSource, PoppedElement};
 
 /// Whether a command may block, and takes elements that only its reply has afterwards.
 pub fn is_blocking_pop(entry: &CommandEntry) -> bool {
@@ -26,33 +25,16 @@ pub fn undo_pop(args: Args<'_>, reply: &[u8]) -> Option<Vec<u8>> {
         }
         _ => "zadd",
     };
-    // Reversal restores the order of a list, and puts each score before its member.
-    Some(encode(name, key, popped.iter().rev().copied()))
-}
-
-/// Encodes the command that returns an element which the store has recorded.
-pub fn return_element(PoppedElement { key, name, source, .. }: &PoppedElement) -> Vec<u8> {
-    match source {
-        PopSource::List { end: End::Left, value } => encode("lpush", key, [&value[..]]),
-        PopSource::List { end: End::Right, value } => encode("rpush", key, [&value[..]]),
-        PopSource::Sorted { score } => encode("zadd", key, [format!("{score:e}").as_bytes(), name]),
-    }
-}
-
-fn encode<'w>(
-    name: &'static str,
-    key: &'w [u8],
-    rest: impl IntoIterator<Item = &'w [u8]>,
-) -> Vec<u8> {
     let mut words = vec![registry::called(name).as_bytes(), key];
     if name == "zadd" {
         // A member that was added again keeps its new score.
         words.push(b"NX");
     }
-    words.extend(rest);
+    // Reversal restores the order of a list, and puts each score before its member.
+    words.extend(popped.iter().rev());
     let mut request = Vec::new();
     ReplyWriter::new(&mut request, Protocol::Resp2).request(&words);
-    request
+    Some(request)
 }
 
 /// Returns the strings and scores of a reply, however they are nested.

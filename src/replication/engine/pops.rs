@@ -2,11 +2,26 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
+use crate::quorum::Barrier;
+use crate::roster::RosterEntry;
 use crate::slot_map::SlotPhase;
 use headcount_base::key_slot;
 use headcount_store::{Keyspace, PoppedElement};
 
 impl ReplicationEngine {
+    /// Lets this node stop marking removals once it has the pops of all its group's `peers`.
+    pub(super) fn end_doubt(&mut self, peers: &[&RosterEntry]) {
+        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| !it.has_fetched_all) else {
+            return;
+        };
+        let is_fetched = |it: &&RosterEntry| {
+            let compared_ms = self.peers.get(&it.node).and_then(|peer| peer.sync.compared_ms());
+            let is_passed = |data: &Barrier| data.is_passed(self.versions.holds(), compared_ms);
+            tenure.has_vote_of(it.node) && tenure.data_of(it.node).is_some_and(is_passed)
+        };
+        tenure.has_fetched_all = tenure.is_established() && peers.iter().all(is_fetched);
+    }
+
     /// Deletes the records of these tickets, and returns their elements with the last one popped
     /// first. The caller returns them to their keys once a majority has confirmed the deletion.
     /// Does nothing, and returns `None`, unless this node serves under `primary-quorum`. No script

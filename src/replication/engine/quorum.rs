@@ -11,7 +11,7 @@ use crate::wire::{
     Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote,
 };
 use headcount_base::{Stamp, is_planted};
-use headcount_store::Keyspace;
+use headcount_store::{Keyspace, ServedTenure};
 use rand::RngExt;
 
 /// Stamps follow the clock only up to this much below the ceiling, and then count.
@@ -74,6 +74,7 @@ impl ReplicationEngine {
             return false;
         }
         self.change_voters(peers);
+        self.end_doubt(peers);
         let (majorities, timeout_ms) = (self.majorities(), self.failover_ms());
         let is_overdue = self.is_tenure_overdue(peers, now);
         if let Some(tenure) = &mut self.quorum.tenure {
@@ -327,7 +328,10 @@ impl ReplicationEngine {
         let is_over = tenure.is_handed_over();
         if now.mono_ms < end_ms && keyspace.last_stamp().ms() <= cap_ms {
             keyspace.cap_stamps(cap_ms);
-            keyspace.quorum_keys.serve(&self.primary.prefixes, tenure.first_stamp);
+            let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
+            keyspace
+                .quorum_keys
+                .serve(&self.primary.prefixes, ServedTenure { first_stamp, is_in_doubt });
             role.set_lease(end_ms);
         } else {
             self.stop_commands(keyspace);

@@ -29,6 +29,8 @@ pub(crate) struct Tenure {
     base: Option<VersionVector>,
     /// A stamp above those of all earlier tenures, and below those of this one's commands.
     pub(crate) first_stamp: Stamp,
+    /// Whether this node has had the votes and the data of all members of its group (Q7).
+    pub(crate) has_fetched_all: bool,
     unconfirmed: VecDeque<SentProbe>,
     confirmed: SentProbe,
     round_trip_ms: u64,
@@ -206,6 +208,11 @@ impl Tenure {
         counted.for_each(|(_, supporter)| supporter.counts_from = 0);
         (self.base, self.needs_disk) = (Some(may.clone()), true);
         Some(self.supporters.values().map(|it| it.fence_ms).fold(0, u64::max))
+    }
+
+    /// The data that a node had when it voted.
+    pub(crate) fn data_of(&self, node: u32) -> Option<&Barrier> {
+        self.supporters.get(&node).map(|supporter| &supporter.data)
     }
 
     /// Records that replies may now show these writes of other replicas (Q3).

@@ -5,11 +5,10 @@ use super::frame::RoundContext;
 use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
-use headcount_command::request::undo::return_element;
 use headcount_node::{Account, Cluster, Node, OutcomeRelay};
 use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo, Verdict};
 use headcount_replication::{Owners, PrimaryRoute, QuorumOutcome};
-use headcount_store::{Mode, POP_RECORD_MS, Scope};
+use headcount_store::{Mode, Scope};
 use std::future::poll_fn;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -27,7 +26,7 @@ pub(crate) async fn settle_pops(node: &Node, links: &Links, outcomes: &OutcomeRe
         repeat(node, async || send_verdicts(node, cluster, links).await),
         repeat(node, async || undo_missed(node, cluster, links).await),
         repeat(node, async || drop_delivered(node, cluster)),
-        repeat(node, async || _ = reclaim_missed(node, cluster, links, outcomes).await),
+        repeat(node, async || _ = reclaim_missed(node, cluster, outcomes).await),
     );
 }
 
@@ -72,7 +71,7 @@ async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
             // The ledger keeps the pop while this node only bids for the role.
             let undo = node.pops.with(|ledger| ledger.undo(ticket));
             let Some(undo) = undo.filter(|_| cluster.is_primary()) else { return };
-            match execute(links, &undo, HOPS_MAX).await {
+            match execute(links, &undo).await {
                 true => node.pops.with(|ledger| ledger.release(ticket)),
                 false => is_any_refused = true,
             }
@@ -114,12 +113,7 @@ fn drop_delivered(node: &Node, cluster: &Cluster) {
 
 /// Returns the recorded elements of missed pops. A verdict without a record stays, because the
 /// record may still arrive from a former primary.
-async fn reclaim_missed(
-    node: &Node,
-    cluster: &Cluster,
-    links: &Links,
-    outcomes: &OutcomeRelay,
-) -> Option<()> {
+async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay) -> Option<()> {
     let (keyspace, now_ms) = (&node.keyspace, cluster.now().wall_ms);
     let mut verdicts = own_verdicts(node, cluster, true)?;
     keyspace.retain_recorded_pops(&mut verdicts, |verdict| verdict.ticket, now_ms);
@@ -132,19 +126,18 @@ async fn reclaim_missed(
     // Otherwise a successor may still have the records, and then gets the verdicts.
     (outcomes.since(cluster, first).await == QuorumOutcome::Confirmed).then_some(())?;
     node.pops.with(|ledger| ledger.confirm(&node.config().cluster_member.group, &verdicts));
-    let ends_at_ms = links.now_ms() + POP_RECORD_MS;
-    for element in &elements {
-        let undo = Undo { db: element.db, request: return_element(element) };
-        while !execute(links, &undo, 1).await && links.now_ms() < ends_at_ms {
-            sleep(REFUSAL_PAUSE).await;
+    for of_key in elements.chunk_by(|one, next| (one.db, &one.key) == (next.db, &next.key)) {
+        while !keyspace.return_popped(of_key, cluster.now().wall_ms) {
+            sleep(INTERVAL).await;
         }
     }
+    cluster.await_peers();
     Some(())
 }
 
-/// Executes a write as if it had been forwarded `hops` times, so that [`HOPS_MAX`] keeps it on this
-/// node. Returns false if it has certainly had no effect, and may succeed later.
-async fn execute(links: &Links, undo: &Undo, hops: u8) -> bool {
+/// Executes a write on this node, and never on another. Returns false if it has certainly had no
+/// effect, and may succeed later.
+async fn execute(links: &Links, undo: &Undo) -> bool {
     let link = links.own();
     link.settled().await;
     if !link.is_open() {
@@ -152,17 +145,13 @@ async fn execute(links: &Links, undo: &Undo, hops: u8) -> bool {
     }
     let (channel, mut reply) = (Channel::open(&link), Vec::new());
     channel.send_user(&Account::new(b"default", User::default_user(None)));
-    let context = RoundContext { db: undo.db, hops, ..RoundContext::default() };
+    let context = RoundContext { db: undo.db, hops: HOPS_MAX, ..RoundContext::default() };
     channel.send_round(&context, &[], &undo.request);
     loop {
         match channel.receive(&mut reply) {
             None => poll_fn(|context| channel.poll_more(context)).await,
             Some(ChannelEvent::Ended(ChannelEnd::Closed)) => return false,
-            Some(_) => {
-                let is_final = |code: &&[u8]| reply.starts_with(code);
-                return !reply.starts_with(b"-")
-                    || [&b"-WRONGTYPE"[..], b"-UNKNOWN"].iter().any(is_final);
-            }
+            Some(_) => return !reply.starts_with(b"-") || reply.starts_with(b"-WRONGTYPE"),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Records the claims of commands (see `table::claims`). A node without peers records none. Under
-//! `primary-quorum`, popped elements are also noted for `pop_records`.
+//! `primary-quorum`, the elements of blocking pops are also noted for `pop_records`.
 
 use super::members::{EditTarget, MembersEdit, MembersView};
 use crate::forms::Entry;
@@ -19,8 +19,6 @@ pub struct Claimant<'a> {
     keyspace: &'a Keyspace,
     key: KeyRef<'a>,
     now_ms: u64,
-    /// The first stamp of this node's tenure, if it serves the key under `primary-quorum`.
-    tenure: Option<Stamp>,
     /// The ticket of the command, if that is a blocking pop whose elements can be returned.
     pub ticket: Option<u64>,
 }
@@ -33,8 +31,7 @@ impl<'k> Keys<'k> {
         let claims = &*self.keyspace.claims;
         let claims =
             (self.keyspace.has_peers() && claims.is_sampling(self.now_ms)).then_some(claims);
-        let (keyspace, tenure) = (self.keyspace, self.keyspace.quorum_keys.tenure_of(key.name));
-        Claimant { claims, keyspace, key, now_ms: self.now_ms, tenure, ticket: None }
+        Claimant { claims, keyspace: self.keyspace, key, now_ms: self.now_ms, ticket: None }
     }
 
     /// Runs `set`, which writes a string because the key is missing, and claims the key.
@@ -69,7 +66,7 @@ impl Claimant<'_> {
 
     /// Whether the positions of popped elements are needed.
     pub(super) fn needs_positions(&self) -> bool {
-        self.claims.is_some() || self.tenure.is_some()
+        self.claims.is_some() || self.ticket.is_some()
     }
 
     /// Claims the list element at a position, which contains the tag of its write.
@@ -81,9 +78,11 @@ impl Claimant<'_> {
 
     fn note_popped(&self, written: Stamp, name: &[u8], source: impl FnOnce() -> PopSource) {
         let Claimant { keyspace, key, ticket, now_ms, .. } = *self;
-        if let Some(tenure) = self.tenure.filter(|tenure| ticket.is_some() || written < *tenure) {
+        if let Some(ticket) = ticket
+            && let Some(tenure) = keyspace.quorum_keys.tenure_of(key.name)
+        {
             let (db, key, name) = (key.db, Name::from_slice(key.name), Name::from_slice(name));
-            let (source, popped) = (source(), keyspace.last_stamp());
+            let (source, popped, tenure) = (source(), keyspace.last_stamp(), tenure.first_stamp);
             let element = PoppedElement { db, key, name, source, written, popped, tenure };
             keyspace.popped.note(&element, ticket, now_ms);
         }
@@ -133,7 +132,7 @@ impl<V: Value> MembersEdit<'_, V> {
 
     /// Like [`MembersEdit::pop`], for a member of a sorted set.
     pub fn pop_scored(&mut self, member: &[u8], score: f64, claimant: &Claimant<'_>) {
-        if let Some(tag) = claimant.tenure.and_then(|_| self.latest_tag(member)) {
+        if let Some(tag) = claimant.ticket.and_then(|_| self.latest_tag(member)) {
             claimant.note_popped(tag.stamp, member, || PopSource::Sorted { score });
         }
         self.pop(member, claimant);

@@ -9,9 +9,11 @@ use super::value_snapshot::Value;
 use crate::forms::{AccessError, Entry, State};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
+use crate::table::RemovalMarker;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
     Compact, End, Kind, ListElement, ListWriter, Ordered, Sequence, Side, Tombstones,
+    position_stamp,
 };
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -22,6 +24,7 @@ pub struct ListEdit<'e> {
     writer: ListWriter,
     changed: bool,
     removals: &'e mut LoggedRemovals,
+    marker: Option<RemovalMarker<'e>>,
 }
 
 impl Keys<'_> {
@@ -41,9 +44,15 @@ impl Keys<'_> {
         fn list_in(state: &mut State) -> Option<&mut State> {
             ListView::of(state).is_some().then_some(state)
         }
+        let marker = self.keyspace.removal_marker(&key);
         self.edit_or_create(key, Kind::List, missing, list_in, |target, write, removals| {
-            let mut list =
-                ListEdit { target, writer: ListWriter::new(*write), changed: false, removals };
+            let mut list = ListEdit {
+                target,
+                writer: ListWriter::new(*write),
+                changed: false,
+                removals,
+                marker,
+            };
             if let (false, EditTarget::Members(state)) =
                 (list.needs_no_tombstones(), &mut list.target)
             {
@@ -174,6 +183,9 @@ impl ListEdit<'_> {
         let view = self.view();
         let names: Vec<Name> = indexes.iter().filter_map(|index| view.name_at(*index)).collect();
         for name in &names {
+            if let Some(marker) = self.marker.filter(|it| position_stamp(name) < it.tenure) {
+                marker.mark(Some(name), write.now_ms);
+            }
             self.changed |= match &mut self.target {
                 EditTarget::Members(State::List(list)) => {
                     self.removals.remove(list, name, write.tombstones)

@@ -3,7 +3,7 @@
 use crate::forms::{AccessError, Entry, State, StoredType};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals};
-use crate::table::Recording;
+use crate::table::{Recording, RemovalMarker};
 use either::{Either, Left, Right, for_both as either};
 use headcount_base::Replica;
 use headcount_crdt::{
@@ -36,6 +36,7 @@ pub struct MembersEdit<'e, V: Value> {
     removals: &'e mut LoggedRemovals,
     /// The key, if the edit tells the recorder which members appear and disappear.
     recorded: Option<(&'e Recording, &'e KeyRef<'e>)>,
+    marker: Option<RemovalMarker<'e>>,
 }
 
 pub(crate) enum EditTarget<'e, T> {
@@ -67,11 +68,19 @@ impl Keys<'_> {
             && !matches!((V::KIND, key.name), (Kind::Hash, [b'h', b'c', b':', ..]))
             && !self.skips_recorder;
         let recorded = if names_members { Some((&self.keyspace.recording, &key)) } else { None };
+        let marker =
+            if V::KIND == Kind::SortedSet { self.keyspace.removal_marker(&key) } else { None };
         self.skips_recorder |= names_members;
         let result =
             self.edit_or_create(key, V::KIND, missing, V::of_mut, |target, write, removals| {
-                let mut members =
-                    MembersEdit { target, write: *write, changed: false, removals, recorded };
+                let mut members = MembersEdit {
+                    target,
+                    write: *write,
+                    changed: false,
+                    removals,
+                    recorded,
+                    marker,
+                };
                 let result = edit(&mut members);
                 Edited { result, changed: members.changed }
             });
@@ -335,6 +344,10 @@ impl<V: Value> MembersEdit<'_, V> {
             }
             EditTarget::Whole(key) => key.remove_member::<V>(&self.write, member),
         };
+        // A new score hides how old a member is, so all are marked.
+        if let Some(marker) = self.marker.filter(|_| was_in) {
+            marker.mark(Some(member), self.write.now_ms);
+        }
         self.changed |= was_in;
         self.note_if(was_in, member)
     }

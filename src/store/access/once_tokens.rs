@@ -44,6 +44,11 @@ pub fn is_derived(db: u16, name: &[u8]) -> bool {
     (db, name) == (TOKENS, REPEATS)
 }
 
+/// Whether the key has records of blocking pops.
+pub fn is_of_pops(db: u16, name: &[u8]) -> bool {
+    db == TOKENS && !may_have_tokens(db, name)
+}
+
 /// Whether the key belongs to ONCE. Archives of tombstones and the records of pops share its
 /// database.
 pub fn is_of_once(db: u16, name: &[u8]) -> bool {

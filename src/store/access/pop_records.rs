@@ -4,22 +4,25 @@
 //! Three hidden keys have them, and are replicated and stored like any key:
 //!
 //! - a hash with the elements of each pop under its ticket, until the verdict on that arrives;
-//! - a set with a mark for each element that a tenure has handed out and an earlier one may have
+//! - a set with a mark for each element that a tenure has removed and an earlier one may have
 //!   popped too;
 //! - a set of the tenures that have made marks.
 //!
 //! Commands only note what they pop. Each drain ends by writing that, so a pop costs no further
 //! lock, and no batch has a pop before its record.
 
-use super::Missing;
+use super::{Missing, SortedEdit};
 use crate::key::{KeyRef, POP_MARKS, POP_RECORDS, POP_TENURES, TOKENS};
 use crate::scope::{Keys, Mode};
-use crate::table::{HandOutMark, Keyspace, MARKS_MS, POP_RECORD_MS, PopSource, PoppedElement};
+use crate::table::{
+    Keyspace, MARKS_MS, POP_RECORD_MS, PopSource, PoppedElement, RemovalMark, mark_fingerprints,
+};
 use headcount_base::{Stamp, is_planted};
-use headcount_crdt::MemberDeadline;
+use headcount_config::EventClasses;
+use headcount_crdt::{End, MemberDeadline};
 use std::collections::BTreeSet;
 
-impl HandOutMark {
+impl RemovalMark {
     fn member(self) -> Vec<u8> {
         [self.tenure.0.to_be_bytes(), self.fingerprint.to_be_bytes()].concat()
     }
@@ -57,7 +60,7 @@ impl Keyspace {
         hidden.map(|key| self.lock_of(key)).into()
     }
 
-    fn write_marks(&self, marks: &BTreeSet<HandOutMark>, now_ms: u64) {
+    fn write_marks(&self, marks: &BTreeSet<RemovalMark>, now_ms: u64) {
         let add = |name, members: &mut dyn Iterator<Item = (Vec<u8>, Stamp)>| {
             let set = KeyRef::new(TOKENS, name);
             let mut keys = self.open_while_blocked(&[set], Mode::Exclusive, now_ms);
@@ -97,7 +100,7 @@ impl Keyspace {
     }
 
     /// Deletes the record of a pop whose reply was missed, and returns those of its elements that
-    /// no later tenure has handed out and that the caller `may_return`. None of them is in its key
+    /// no later tenure has removed and that the caller `may_return`. None of them is in its key
     /// afterwards. The caller blocks scripts and drains, and serves as the primary.
     pub fn reclaim_pop(
         &self,
@@ -112,23 +115,36 @@ impl Keyspace {
         _ = open(hash).edit_hash(hash, Missing::Skip, |all| all.remove(&field));
         let mut elements = PoppedElement::decode_all(&record).unwrap_or_default();
         elements.retain(|it| self.quorum_keys.contains(&it.key) && may_return(it));
-        // The record can arrive before the removal. Afterwards no command can pop the element.
-        for element in &elements {
+        let is_wanted =
+            |it: &PoppedElement| is_planted!(ReturnedTwice) || !self.is_marked_since(it, now_ms);
+        // The record can arrive before the removal. While the key is locked, no command can pop the
+        // element between the search for its marks and its withdrawal.
+        elements.retain(|element| {
             let key = KeyRef::new(element.db, &element.key);
-            open(key).withdraw(key, element);
-        }
-        self.write_pop_records(true);
-        elements.retain(|it| is_planted!(ReturnedTwice) || !self.is_handed_out_since(it, now_ms));
+            let mut keys = self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+            self.write_pop_records(true);
+            is_wanted(element) && keys.withdraw(key, element)
+        });
         // Another tenure may have popped the same elements without a reply.
         let mark = |it: &PoppedElement| {
-            let tenure = self.quorum_keys.tenure_of(&it.key)?;
-            (it.tenure < tenure).then(|| HandOutMark { tenure, fingerprint: it.fingerprints()[0] })
+            let tenure = self.quorum_keys.tenure_of(&it.key)?.first_stamp;
+            let [fingerprint, ..] = mark_fingerprints(it.db, &it.key, &it.name);
+            (it.tenure < tenure).then_some(RemovalMark { tenure, fingerprint })
         };
         self.write_marks(&elements.iter().filter_map(mark).collect(), now_ms);
         elements
     }
 
-    fn is_handed_out_since(&self, element: &PoppedElement, now_ms: u64) -> bool {
+    /// Puts reclaimed elements of one key back, in this order. Any node may do that, whatever its
+    /// role and its memory, since no other has them. Returns false if a long script holds the key.
+    pub fn return_popped(&self, elements: &[PoppedElement], now_ms: u64) -> bool {
+        let Some(key) = elements.first().map(|it| KeyRef::new(it.db, &it.key)) else { return true };
+        let Some(mut keys) = self.try_open(key, Mode::Exclusive, now_ms) else { return false };
+        elements.iter().for_each(|element| keys.put_back(key, element));
+        true
+    }
+
+    fn is_marked_since(&self, element: &PoppedElement, now_ms: u64) -> bool {
         let open = |key| self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
         let [marks, tenures] = [POP_MARKS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
         let stamp = |member: &[u8]| Some(Stamp(u64::from_be_bytes(member.try_into().ok()?)));
@@ -140,9 +156,10 @@ impl Keyspace {
         };
         let keys = open(marks);
         let has_mark = |tenure, fingerprint| {
-            keys.is_in_set(marks, &HandOutMark { tenure, fingerprint }.member())
+            keys.is_in_set(marks, &RemovalMark { tenure, fingerprint }.member())
         };
-        later.iter().any(|tenure| element.fingerprints().iter().any(|it| has_mark(*tenure, *it)))
+        let fingerprints = mark_fingerprints(element.db, &element.key, &element.name);
+        later.iter().any(|tenure| fingerprints.iter().any(|it| has_mark(*tenure, *it)))
     }
 }
 
@@ -166,19 +183,37 @@ impl Keys<'_> {
         });
     }
 
-    /// Removes an element, if its key still has it.
-    fn withdraw(&mut self, key: KeyRef<'_>, element: &PoppedElement) {
-        match element.source {
-            PopSource::List { .. } => {
-                _ = self.edit_list(key, Missing::Skip, |list| list.remove_position(&element.name));
+    /// Does nothing if the key has another type. A member that was added again keeps its new score.
+    fn put_back(&mut self, key: KeyRef<'_>, PoppedElement { name, source, .. }: &PoppedElement) {
+        match source {
+            PopSource::List { end, value } => {
+                if self.edit_list(key, Missing::Create, |list| list.push(*end, value)).is_ok() {
+                    let event = if *end == End::Left { "lpush" } else { "rpush" };
+                    self.notify(EventClasses::LIST, event, key);
+                }
             }
-            PopSource::Sorted { .. } => {
-                _ = self.edit_sorted(key, Missing::Skip, |set| {
-                    if set.latest_tag(&element.name).is_some_and(|it| it.stamp == element.written) {
-                        set.remove(&element.name);
-                    }
-                });
+            PopSource::Sorted { score } => {
+                let add = |set: &mut SortedEdit<'_>| {
+                    set.score(name).is_none().then(|| set.write(name, *score))
+                };
+                if let Ok(Some(Some(()))) = self.edit_sorted(key, Missing::Create, add) {
+                    self.notify(EventClasses::SORTED_SET, "zadd", key);
+                }
             }
         }
+    }
+
+    /// Removes an element, if its key still has it. Returns false if it has been written again
+    /// since its pop, and so stays.
+    fn withdraw(&mut self, key: KeyRef<'_>, element: &PoppedElement) -> bool {
+        let name = &*element.name;
+        if let PopSource::List { .. } = element.source {
+            _ = self.edit_list(key, Missing::Skip, |list| list.remove_position(name));
+            return true;
+        }
+        let is_withdrawn = self.edit_sorted(key, Missing::Skip, |set| {
+            set.latest_tag(name).is_none_or(|tag| tag.stamp == element.written && set.remove(name))
+        });
+        is_withdrawn != Ok(Some(false))
     }
 }

@@ -207,6 +207,11 @@ impl<'k> Keys<'k> {
         if self.needs_no_tombstones() {
             return self.remove(key);
         }
+        if let Some(marker) = self.keyspace.removal_marker(&key)
+            && matches!(self.kind(key), Ok(Some(Kind::List | Kind::SortedSet)))
+        {
+            marker.mark(None, self.now_ms);
+        }
         let me = self.keyspace.me();
         let visible = self.change(key, |entry, write| {
             let visible = entry.kind(write.now_ms).is_some();

@@ -1,6 +1,8 @@
-//! The elements that a primary with a quorum has popped since the last drain, which writes them to
+//! The elements that a primary with a quorum has popped or removed since the last drain, which writes them to
 //! `access::pop_records`.
 
+use super::Keyspace;
+use crate::key::KeyRef;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_base::{Name, Stamp};
 use headcount_crdt::End;
@@ -14,8 +16,10 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub const POP_RECORD_MS: u64 = 3_600_000;
 /// How long a tenure's marks are needed: until the records of earlier tenures have expired.
 pub(crate) const MARKS_MS: u64 = 2 * POP_RECORD_MS;
-/// After so many elements, a tenure marks whole keys.
-const ELEMENT_MARKS_MAX: u64 = 100_000;
+/// After so many elements a tenure marks whole keys, and after so many keys all of them at once.
+const MARKS_MAX: usize = 100_000;
+/// The fingerprint that stands for all keys.
+const ALL_KEYS: u64 = 0;
 
 /// An element of a list or a member of a sorted set that a client was to get.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,11 +42,11 @@ pub enum PopSource {
     Sorted { score: f64 },
 }
 
-/// Says that a tenure has handed out an element from before its beginning.
+/// Says that a tenure has removed an element which an earlier one may have popped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct HandOutMark {
+pub(crate) struct RemovalMark {
     pub(crate) tenure: Stamp,
-    /// The fingerprint of the element, or that of its key.
+    /// One of the element's [`mark_fingerprints`].
     pub(crate) fingerprint: u64,
 }
 
@@ -50,7 +54,7 @@ pub(crate) struct HandOutMark {
 #[derive(Default)]
 pub(crate) struct PoppedElements {
     has_any: AtomicBool,
-    /// The time of the last pop, in Unix milliseconds.
+    /// The time of the last change, in Unix milliseconds.
     last_ms: AtomicU64,
     /// The encoded elements by the tickets of their pops.
     records: Mutex<BTreeMap<u64, Vec<u8>>>,
@@ -59,19 +63,64 @@ pub(crate) struct PoppedElements {
 
 #[derive(Default)]
 struct Marks {
-    waiting: BTreeSet<HandOutMark>,
-    /// The last tenure that has made a mark, and the number of its marks.
+    waiting: BTreeSet<RemovalMark>,
+    /// The last tenure that has made a mark, the number of its elements, and its keys.
     tenure: Stamp,
-    count: u64,
+    elements: usize,
+    keys: BTreeSet<u64>,
+}
+
+/// Marks what a command removes from one key.
+#[derive(Clone, Copy)]
+pub(crate) struct RemovalMarker<'a> {
+    popped: &'a PoppedElements,
+    key: &'a KeyRef<'a>,
+    pub(crate) tenure: Stamp,
+}
+
+/// The fingerprints of an element, of its key, and of all keys. They are stored, and sent to peers.
+pub(crate) fn mark_fingerprints(db: u16, key: &[u8], element: &[u8]) -> [u64; 3] {
+    let of_key = xxh3_64_with_seed(key, db.into());
+    [xxh3_64_with_seed(element, of_key), of_key, ALL_KEYS]
+}
+
+impl Keyspace {
+    /// Returns a marker if this node serves the key, and may lack pops of an earlier primary.
+    #[inline]
+    pub(crate) fn removal_marker<'a>(&'a self, key: &'a KeyRef<'a>) -> Option<RemovalMarker<'a>> {
+        let tenure = self.quorum_keys.tenure_of(key.name).filter(|it| it.is_in_doubt)?.first_stamp;
+        let is_needed = self.last_stamp().ms() < tenure.ms() + MARKS_MS;
+        is_needed.then_some(RemovalMarker { popped: &self.popped, key, tenure })
+    }
+}
+
+impl RemovalMarker<'_> {
+    /// Marks an element, or the whole key, while that is locked.
+    #[cold]
+    pub(crate) fn mark(&self, element: Option<&[u8]>, now_ms: u64) {
+        let RemovalMarker { popped, key, tenure } = *self;
+        let [of_element, of_key, of_all] =
+            mark_fingerprints(key.db, key.name, element.unwrap_or(b""));
+        let marks = &mut *popped.marks.lock();
+        if std::mem::replace(&mut marks.tenure, tenure) != tenure {
+            (marks.elements, marks.keys) = Default::default();
+        }
+        let fingerprint = if element.is_some() && marks.elements < MARKS_MAX {
+            marks.elements += 1;
+            of_element
+        } else if marks.keys.len() > MARKS_MAX || !marks.keys.insert(of_key) {
+            return;
+        } else if marks.keys.len() > MARKS_MAX {
+            of_all
+        } else {
+            of_key
+        };
+        marks.waiting.insert(RemovalMark { tenure, fingerprint });
+        popped.note_change(now_ms);
+    }
 }
 
 impl PoppedElement {
-    /// The fingerprints of the element and of its key. They are stored, and sent to peers.
-    pub(crate) fn fingerprints(&self) -> [u64; 2] {
-        let of_key = xxh3_64_with_seed(&self.key, self.db.into());
-        [xxh3_64_with_seed(&self.name, of_key ^ self.written.0), of_key]
-    }
-
     fn encode(&self, out: &mut Vec<u8>) {
         put_varint(out, self.db.into());
         put_bytes(out, &self.key);
@@ -108,28 +157,18 @@ impl PoppedElement {
         }
         Ok(elements)
     }
-
-    fn needs_mark(&self) -> bool {
-        self.written < self.tenure && self.popped.ms() < self.tenure.ms() + MARKS_MS
-    }
 }
 
 impl PoppedElements {
-    /// Notes an element while its key is locked. Only a blocking pop has a ticket.
-    pub(crate) fn note(&self, element: &PoppedElement, ticket: Option<u64>, now_ms: u64) {
+    /// Notes an element of a blocking pop, while its key is locked.
+    pub(crate) fn note(&self, element: &PoppedElement, ticket: u64, now_ms: u64) {
+        element.encode(self.records.lock().entry(ticket).or_default());
+        self.note_change(now_ms);
+    }
+
+    fn note_change(&self, now_ms: u64) {
         self.last_ms.store(now_ms, SeqCst);
-        if let Some(ticket) = ticket {
-            element.encode(self.records.lock().entry(ticket).or_default());
-            self.has_any.store(true, SeqCst);
-        }
-        if element.needs_mark() {
-            let (mut marks, tenure) = (self.marks.lock(), element.tenure);
-            marks.count = if marks.tenure == tenure { marks.count + 1 } else { 1 };
-            let fingerprint = element.fingerprints()[usize::from(marks.count > ELEMENT_MARKS_MAX)];
-            marks.tenure = tenure;
-            marks.waiting.insert(HandOutMark { tenure, fingerprint });
-            self.has_any.store(true, SeqCst);
-        }
+        self.raise_flag();
     }
 
     pub(crate) fn has_any(&self) -> bool {
@@ -153,7 +192,7 @@ impl PoppedElements {
         std::mem::take(&mut self.records.lock())
     }
 
-    pub(crate) fn take_marks(&self) -> BTreeSet<HandOutMark> {
+    pub(crate) fn take_marks(&self) -> BTreeSet<RemovalMark> {
         std::mem::take(&mut self.marks.lock().waiting)
     }
 }

@@ -7,16 +7,25 @@ use parking_lot::RwLock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The prefixes of these keys, and the first stamp of the tenure in which they are served.
+/// What the store needs to know of this node's tenure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServedTenure {
+    /// A stamp above those of all earlier tenures.
+    pub first_stamp: Stamp,
+    /// Whether an earlier primary may have popped elements without this node knowing.
+    pub is_in_doubt: bool,
+}
+
+/// The prefixes of these keys, and the tenure in which they are served.
 #[derive(Default)]
 pub struct QuorumKeys {
     /// Spares other nodes the lock.
     has_any: AtomicBool,
-    served: RwLock<Option<(Prefixes, Stamp)>>,
+    served: RwLock<Option<(Prefixes, ServedTenure)>>,
 }
 
 impl QuorumKeys {
-    pub fn serve(&self, prefixes: &Prefixes, tenure: Stamp) {
+    pub fn serve(&self, prefixes: &Prefixes, tenure: ServedTenure) {
         if self.served.read().as_ref().is_none_or(|it| it.1 != tenure || it.0 != *prefixes) {
             *self.served.write() = Some((prefixes.clone(), tenure));
             self.has_any.store(true, Relaxed);
@@ -34,9 +43,9 @@ impl QuorumKeys {
         self.tenure_of(name).is_some()
     }
 
-    /// The first stamp of the tenure, if this node serves the key.
+    /// This node's tenure, if it serves the key.
     #[inline]
-    pub(crate) fn tenure_of(&self, name: &[u8]) -> Option<Stamp> {
+    pub(crate) fn tenure_of(&self, name: &[u8]) -> Option<ServedTenure> {
         if !self.has_any.load(Relaxed) {
             return None;
         }

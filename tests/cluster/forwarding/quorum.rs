@@ -182,6 +182,24 @@ fn what_the_successor_has_handed_out_does_not_return() {
 }
 
 #[test]
+fn what_the_successor_has_removed_in_another_way_does_not_return() {
+    let cluster = with_quorum();
+    let pops = ["BLMPOP 0 1 {a}jobs LEFT COUNT 2", "BZMPOP 0 1 {a}due MIN COUNT 3"];
+    let client = &mut cluster.server(1).connect();
+    pop_without_replies(&cluster, &pops);
+    let removals =
+        ["RENAME {a}jobs {a}other", "ZADD {a}due 0 a", "ZPOPMIN {a}due", "ZREM {a}due b"];
+    assert!(pipeline(client, &removals).iter().all(|got| !got.contains("error")));
+    await_online(cluster.heal());
+    cluster.converge();
+    eventually("only the untouched member is back", || {
+        pipeline(client, &["EXISTS {a}jobs", "LLEN {a}other", "ZRANGE {a}due 0 -1"])
+            == ["(integer) 0", "(integer) 5", "1) \"c\""]
+    });
+    assert_eq!(call(client, "BLPOP {a}jobs 0.5"), "(nil)");
+}
+
+#[test]
 fn a_successor_returns_a_job_whose_reply_the_killed_primary_has_not_delivered() {
     let mut cluster = with_quorum();
     let [producer, worker] = &mut [0, 2].map(|node| cluster.server(node).connect());
@@ -207,6 +225,22 @@ fn a_job_returns_if_its_worker_gives_up_before_the_majority_has_answered() {
     cluster.heal();
     eventually("the pop has run", || cluster.server(0).info("cmdstat_brpop").is_some());
     eventually("the job is back", || call(&mut producer, "LRANGE {a}jobs 0 -1") == "1) \"job\"");
+}
+
+#[test]
+fn many_jobs_return_in_order_although_the_primary_is_out_of_memory() {
+    let cluster = with_quorum();
+    let [mut producer, mut worker] = [0, 0].map(|node| cluster.server(node).connect());
+    let jobs: String = (0..20_000).map(|job| format!(" {job}")).collect();
+    let expected = last(&mut producer, &[&format!("RPUSH {{a}}jobs{jobs}"), "LRANGE {a}jobs 0 -1"]);
+    assert_eq!(call(&mut producer, "CONFIG SET maxmemory 1"), "OK");
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    send(&mut worker, &["BLMPOP 0 1 {a}jobs LEFT COUNT 15000"]);
+    drop(worker);
+    assert_eq!(call(&mut producer, "GET views"), "(nil)");
+    cluster.heal();
+    eventually("the pop has run", || cluster.server(0).info("cmdstat_blmpop").is_some());
+    eventually("the jobs are back", || call(&mut producer, "LRANGE {a}jobs 0 -1") == expected);
 }
 
 #[test]

@@ -205,10 +205,10 @@ fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
     let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
     let elements = engine.reclaim_pops(keyspace, &tickets, now).expect("a primary");
     let request = |(element, verdict): (PoppedElement, Verdict)| {
-        let PopSource::List { value, .. } = element.source else { unreachable!("no sorted set") };
+        let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
         let stage = Stage::Reclaimed(world.machines[at].request_probe(), verdict);
-        let request = Request::new(world, at, "queue", Command::Push(number(&value)));
-        Request { caller: Caller::Records, stage, ..request }
+        let request = Request::new(world, at, "queue", Command::Push(number(value)));
+        Request { caller: Caller::Ledger, stage, reclaimed: vec![element], ..request }
     };
     elements.into_iter().zip(missed).map(request).collect()
 }

@@ -4,6 +4,7 @@ use super::commands::Command;
 use super::run::{Fault, Run};
 use super::verdict::delivered;
 use super::world::Way;
+use headcount_store::{KeyRef, Mode, TOKENS};
 
 const JOBS: u64 = 9;
 
@@ -85,4 +86,25 @@ fn a_job_that_two_primaries_have_popped_without_a_reply_returns_once() {
         run.pass(4_000);
         assert_eq!((run.finish(), delivered(&run.ended)), (Ok(()), Vec::from_iter(0..JOBS)));
     }
+}
+
+#[test]
+fn a_primary_marks_removals_only_while_it_lacks_a_member() {
+    let mut run = Run::start(1, &["main"; 3], "primary-quorum yes", 2);
+    run.pass(2_000);
+    (0..JOBS).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
+    let marks_after_pop = |run: &mut Run| {
+        run.pass(3_000);
+        run.call(1, "queue", Command::Pop);
+        run.pass(100);
+        let now_ms = run.world.machines[1].now(run.world.now_ms).wall_ms;
+        let keyspace = &run.world.machines[1].awake().expect("a node").keyspace;
+        let key = KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0pop marks");
+        let keys = keyspace.open(key, Mode::Exclusive, now_ms);
+        keys.set(key).expect("a set").map_or(0, |marks| marks.len())
+    };
+    run.apply(Fault::Kill, 0);
+    assert_eq!(marks_after_pop(&mut run), 1);
+    run.recover();
+    assert_eq!(marks_after_pop(&mut run), 1);
 }

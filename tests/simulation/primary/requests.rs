@@ -8,6 +8,7 @@ use headcount_replication::forwarding::{
     Retries, RoutingFacts, Target, TargetSearch, Undo, Verdict,
 };
 use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
+use headcount_store::PoppedElement;
 use headcount_testkit::engines::Node;
 
 /// A client gives up after this long.
@@ -45,10 +46,8 @@ pub enum Caller {
     Gone,
     /// Nobody waits, and the request was refused or sent again. It must have no effect.
     Withdrawn,
-    /// A primary without a quorum returns a popped element.
+    /// The primary returns a popped element.
     Ledger,
-    /// A primary with a quorum returns a popped element, through its successor if it has one.
-    Records,
 }
 
 #[derive(Clone, Debug)]
@@ -74,6 +73,8 @@ pub struct Request {
     /// The machines that have forwarded the request, beginning with the client's.
     pub path: Vec<Hop>,
     pub pop_ticket: Option<u64>,
+    /// What a primary with a quorum returns to the queue.
+    pub reclaimed: Vec<PoppedElement>,
     /// Whether the process of the client's own node has ended while the request was in progress.
     pub has_lost_home: bool,
 }
@@ -96,6 +97,7 @@ impl Request {
             search: None,
             path: Vec::new(),
             pop_ticket: None,
+            reclaimed: Vec::new(),
             has_lost_home: false,
         }
     }
@@ -143,7 +145,7 @@ impl Request {
             Stage::Reclaimed(drain, verdict) => match outcome(drain, drain)? {
                 QuorumOutcome::Confirmed => {
                     machine.pops.confirm(&machine.group, &[verdict]);
-                    Some(Stage::Routing)
+                    self.run(world)
                 }
                 QuorumOutcome::Unknown => closed,
             },
@@ -178,7 +180,6 @@ impl Request {
                 Some(Stage::Returning(None))
             }
             (_, Target::Here) => self.run(world),
-            (_, Target::NoQuorum) if self.caller == Caller::Records => None,
             (_, Target::AfterRound | Target::AfterHandover) => None,
             (_, Target::Primary(node)) => {
                 self.forward(world, target, Some(node).filter(|it| is_online(*it)))
@@ -203,9 +204,10 @@ impl Request {
         keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
         let name = format!("{PREFIX}{}", self.key);
         let reply = match (self.caller, self.command) {
-            (Caller::Ledger | Caller::Records, Command::Push(it)) => {
-                return_element(keyspace, &name, it, now.wall_ms)
+            _ if !self.reclaimed.is_empty() => {
+                Ok(keyspace.return_popped(&self.reclaimed, now.wall_ms).then_some(1))
             }
+            (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now.wall_ms),
             (_, command) => execute_with_ticket(keyspace, &name, command, ticket, now.wall_ms),
         };
         let reply = reply.expect("the right type");
