@@ -109,7 +109,7 @@ impl Connection<'_> {
         self.note_held(replies.len());
         let outcome = self.finish(flag::AWAITS_REPLY, outcome).await?;
         self.note_held(0);
-        if outcome == QuorumOutcome::Unknown || self.has_given_up_pop(&replies)? {
+        if outcome == QuorumOutcome::Unknown || self.has_given_up_pops(&replies)? {
             return Err(self.close().await);
         }
         self.give_verdicts(false);
@@ -117,12 +117,17 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Whether the client has closed its connection while it waited for a blocking pop. One that
-    /// has sent a pipeline may have closed only its own direction, and gets its replies.
-    fn has_given_up_pop(&mut self, replies: &[u8]) -> Result<bool, End> {
-        Ok(!self.session.forwarding.unanswered_pops.is_empty()
-            && self.read_ahead()? == Some(0)
-            && self.input.is_empty()
-            && ReplyScanner::default().find_end(replies) == Some(replies.len()))
+    /// Whether the client has closed its connection while it waited for nothing but blocking pops.
+    /// One that has sent other commands may have closed only its own direction, and gets its replies.
+    fn has_given_up_pops(&mut self, mut replies: &[u8]) -> Result<bool, End> {
+        let pops = self.session.forwarding.unanswered_pops.len();
+        if pops == 0 || self.read_ahead()? != Some(0) {
+            return Ok(false);
+        }
+        for _ in 0..pops {
+            let end = ReplyScanner::default().find_end(replies);
+            replies = end.and_then(|end| replies.get(end..)).unwrap_or_default();
+        }
+        Ok(replies.is_empty())
     }
 }

@@ -214,17 +214,17 @@ fn a_successor_returns_a_job_whose_reply_the_killed_primary_has_not_delivered() 
 }
 
 #[test]
-fn a_job_returns_if_its_worker_gives_up_before_the_majority_has_answered() {
+fn jobs_return_if_their_worker_gives_up_before_the_majority_has_answered() {
     let cluster = with_quorum();
     let [mut producer, mut worker] = [0, 0].map(|node| cluster.server(node).connect());
-    call(&mut producer, "LPUSH {a}jobs job");
+    call(&mut producer, "LPUSH {a}jobs a b");
     cluster.between(&[0], &[1, 2], Way::Silent);
-    send(&mut worker, &["BRPOP {a}jobs 0"]);
+    send(&mut worker, &["BRPOP {a}jobs 0"; 2]);
     drop(worker);
     assert_eq!(call(&mut producer, "INCR views"), "(integer) 1");
     cluster.heal();
     eventually("the pop has run", || cluster.server(0).info("cmdstat_brpop").is_some());
-    eventually("the job is back", || call(&mut producer, "LRANGE {a}jobs 0 -1") == "1) \"job\"");
+    eventually("the jobs are back", || call(&mut producer, "LLEN {a}jobs") == "(integer) 2");
 }
 
 #[test]
