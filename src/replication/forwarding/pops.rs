@@ -121,7 +121,8 @@ impl PopLedger {
         self.outgoing.get(group).into_iter().flatten().map(|(_, (verdict, _))| *verdict).collect()
     }
 
-    /// Drops verdicts that were acted on or that another node has taken over, unless they have come back since.
+    /// Drops verdicts that were acted on or that another node has taken over, unless they have come
+    /// back since.
     pub fn confirm(&mut self, group: &str, verdicts: &[Verdict]) {
         let Some(queue) = self.outgoing.get_mut(group) else { return };
         for verdict in verdicts {

@@ -118,7 +118,7 @@ impl Connection<'_> {
     }
 
     /// Whether the client has closed its connection while it waited for nothing but blocking pops.
-    /// One that has sent other commands may have closed only its own direction, and gets its replies.
+    /// One that has sent other commands may have closed only its direction, and gets its replies.
     fn has_given_up_pops(&mut self, mut replies: &[u8]) -> Result<bool, End> {
         let pops = self.session.forwarding.unanswered_pops.len();
         if pops == 0 || self.read_ahead()? != Some(0) {

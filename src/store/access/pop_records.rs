@@ -29,8 +29,9 @@ impl RemovalMark {
 }
 
 impl Keyspace {
-    /// Writes what commands have noted, and returns the lock numbers of the keys that it uses. Unless the
-    /// caller `is_blocking` scripts, this waits for no key, and leaves some work to the next call.
+    /// Writes what commands have noted, and returns the lock numbers of the keys that it uses.
+    /// Unless the caller `is_blocking` scripts, this waits for no key, and leaves some work to the
+    /// next call.
     pub(crate) fn write_pop_records(&self, is_blocking: bool) -> Vec<u32> {
         if !self.popped.take_flag() {
             return Vec::new();

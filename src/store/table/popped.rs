@@ -1,5 +1,5 @@
-//! The elements that a primary with a quorum has popped or removed since the last drain, which writes them to
-//! `access::pop_records`.
+//! The elements that a primary with a quorum has popped or removed since the last drain, which
+//! writes them to `access::pop_records`.
 
 use super::Keyspace;
 use crate::key::KeyRef;

@@ -73,7 +73,10 @@ pub fn check_no_job_is_lost(requests: &[Request]) -> Result<(), String> {
     let mut taken = delivered(requests);
     let is_cut_short = |it: &&Request| it.command == Command::BlockingPop && it.has_lost_home;
     taken.extend(requests.iter().filter(is_cut_short).filter_map(|it| it.executed?.1));
-    let is_lost = |it: &&Request| matches!(it.command, Command::Push(job) if it.answer().is_some() && !taken.contains(&job));
+    let is_lost = |it: &&Request| match it.command {
+        Command::Push(job) => it.answer().is_some() && !taken.contains(&job),
+        _ => false,
+    };
     requests.iter().find(is_lost).map_or(Ok(()), |it| Err(format!("{:?} is lost", it.command)))
 }
 
