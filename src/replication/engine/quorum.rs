@@ -276,6 +276,8 @@ impl ReplicationEngine {
         }
         quorum.tenure.iter_mut().for_each(|it| it.first_stamp = keyspace.stamp(now.wall_ms));
         self.moves.copy.note_fetched(self.view.hash());
+        // The notice with this node's claim has to precede its first probe.
+        self.review_roster(keyspace, now);
     }
 
     fn send_probes(&mut self, keyspace: &Keyspace, now: Now) {

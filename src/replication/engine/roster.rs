@@ -4,6 +4,7 @@ use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::peers::PeerState;
+use crate::quorum::Tenure;
 use crate::roster::{Election, NoSuccessor, Roster, RosterEntry};
 use crate::settings::PrimarySettings;
 use crate::wire::{Candidacy, Choice, Condition, Contact, Packet, Service};
@@ -121,7 +122,7 @@ impl ReplicationEngine {
         self.confirm_probes(now);
     }
 
-    fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
+    pub(super) fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
         let (me, others) = (self.settings().node, self.list_other_members(now));
         let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
         self.succession.has_earlier_release = peers.iter().any(|it| it.is_of_earlier_release());
@@ -148,7 +149,9 @@ impl ReplicationEngine {
         self.primary_role().set_followers(followers);
         let route = choice.map(|it| (it.node, Election::next_hop(it, &peers)));
         let group = self.advance_succession(route, now);
-        let serves = !self.primary.is_wanted || self.primary_role().is_held();
+        // Followers that did not know of a tenure could leave it before its replies are confirmed.
+        let is_established = self.quorum.tenure.as_ref().is_some_and(Tenure::is_established);
+        let serves = !self.primary.is_wanted || self.primary_role().is_held() || is_established;
         self.election.note(me, choice, serves, now.mono_ms);
         if is_me(choice) {
             choice = self.election.own(facts, &peers);

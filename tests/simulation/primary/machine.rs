@@ -37,6 +37,8 @@ pub struct Machine {
     pub is_disk_full: bool,
     /// Whether a firewall drops the connections that this machine opens.
     pub cannot_dial: bool,
+    /// Whether the process gets no tick once it has the role of the primary.
+    pub lags_as_primary: bool,
     /// The connections that have closed since the process last ran.
     pub closed: Vec<LinkId>,
     /// Whether another thread has asked for a tick.
@@ -113,6 +115,9 @@ impl Machine {
         let is_probe_due = std::mem::take(&mut self.is_probe_due);
         let (now, is_due, mut dials) = (self.now(now_ms), self.due_ms() <= now_ms, Vec::new());
         let Some(Node { engine, keyspace }) = &mut self.node else { return dials };
+        if self.lags_as_primary && engine.primary_role().is_held() {
+            return dials;
+        }
         if is_due {
             self.is_woken = false;
             engine.tick(keyspace, now);

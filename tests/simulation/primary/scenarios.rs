@@ -378,3 +378,29 @@ fn replies_do_not_wait_for_keys_that_are_still_being_copied() {
     assert_eq!(execute(keyspace, "x", Command::Push(1), now_ms), Ok(Some(1)));
     assert!((0..20).all(|_| run.pause_ms(0) <= usual_ms + 1));
 }
+
+#[test]
+fn a_primary_that_has_to_hand_over_at_once_loses_no_reply() {
+    for (seed, fault) in (0..60).zip([Fault::Stop, Fault::Failover].repeat(30)) {
+        let mut run = Run::start(seed, &["main"; 3], "primary-quorum yes appendfsync always", 20);
+        run.pass(2_000);
+        (1..3).for_each(|at| run.world.machines[at].lags_as_primary = true);
+        run.apply(Fault::Failover, 0);
+        let serves = |run: &Run, at: usize| {
+            let node = run.world.machines[at].node.as_ref().expect("a node");
+            node.engine.primary_role().is_held()
+        };
+        let successor = loop {
+            run.pass(1);
+            if let Some(at) = (1..3).find(|at| serves(&run, *at)) {
+                break at;
+            }
+        };
+        run.send(successor, "id", Command::Incr);
+        run.apply(fault, successor);
+        (1..3).for_each(|at| run.world.machines[at].lags_as_primary = false);
+        run.pass(2_000);
+        let last = run.ended.last().expect("a request");
+        assert!(last.answer().is_some(), "seed {seed}: {last:?}");
+    }
+}
