@@ -19,7 +19,10 @@ impl ReplicationEngine {
             let is_passed = |data: &Barrier| data.is_passed(self.versions.holds(), compared_ms);
             tenure.has_vote_of(it.node) && tenure.data_of(it.node).is_some_and(is_passed)
         };
-        tenure.has_fetched_all = tenure.is_established() && peers.iter().all(is_fetched);
+        // The pops of a removed node can still arrive through others, and it does not vote.
+        let is_none_removed = self.view.count_known() == self.view.members().count();
+        tenure.has_fetched_all =
+            tenure.is_established() && is_none_removed && peers.iter().all(is_fetched);
     }
 
     /// Deletes the records of these tickets, and returns their elements with the last one popped

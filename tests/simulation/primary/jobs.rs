@@ -2,6 +2,7 @@
 
 use super::commands::Command;
 use super::run::{Fault, Run};
+use super::schedules::Profile;
 use super::verdict::delivered;
 use super::world::Way;
 use headcount_store::{KeyRef, Mode, TOKENS};
@@ -107,4 +108,9 @@ fn a_primary_marks_removals_only_while_it_lacks_a_member() {
     assert_eq!(marks_after_pop(&mut run), 1);
     run.recover();
     assert_eq!(marks_after_pop(&mut run), 1);
+}
+
+#[test]
+fn a_job_that_a_removed_primary_has_popped_is_delivered_once() {
+    assert_eq!(Profile::Members.run(8_108_778), Ok(()));
 }
