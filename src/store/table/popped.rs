@@ -18,7 +18,7 @@ pub const POP_RECORD_MS: u64 = 3_600_000;
 pub(crate) const MARKS_MS: u64 = 2 * POP_RECORD_MS;
 /// After so many elements a tenure marks whole keys, and after so many keys all of them at once.
 const MARKS_MAX: usize = 100_000;
-/// The fingerprint that stands for all keys.
+/// The fingerprint of a mark that covers all keys.
 const ALL_KEYS: u64 = 0;
 
 /// An element of a list or a member of a sorted set that a client was to get.
