@@ -38,7 +38,7 @@ impl UnreplicatedKey {
     ) -> Option<UnreplicatedKey> {
         // This node drops the counts of other nodes, so it must not cancel a count in favour of one
         // of them. Members that have both counts cancel the earlier one themselves.
-        // While it was removed, no primary has marked what this node may have popped (Q7).
+        // The records of blocking pops are dropped too, so their elements stay popped (Q7).
         if once_tokens::is_derived(db, &name) || once_tokens::is_of_pops(db, &name) {
             return None;
         }
