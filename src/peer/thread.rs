@@ -23,6 +23,8 @@ use tokio::time::{Instant, timeout};
 
 /// How long the last frames have to leave, once the peers have confirmed all writes.
 const LEAVE: Duration = Duration::from_millis(500);
+/// How long the primary has to confirm the commands that need this node's vote.
+const VOTE: Duration = Duration::from_secs(2);
 
 /// Why the connections to peers cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -165,6 +167,7 @@ impl PeerTasks {
             // A script is still running, and the peers miss what it did.
             None => shared.tick(),
         }
+        shared.engine(ReplicationEngine::stop_voting);
         shared.wake_all();
         shared.cluster.await_peers();
         if !is_hurried {
@@ -191,7 +194,8 @@ impl PeerTasks {
             (false, true) => OwnData::Lacking,
         });
         let status = || shared.engine(|engine, now| engine.status_without_keys(now));
-        while wait.waits(&status(), began.elapsed()) {
+        let has_vote = || shared.engine(|engine, _| engine.has_vote());
+        while wait.waits(&status(), began.elapsed()) || has_vote() && began.elapsed() < VOTE {
             // A confirmation does not make a tick due.
             tokio::select! {
                 () = self.ticker.due() => yield_now().await,

@@ -82,9 +82,18 @@ impl ReplicationEngine {
             let follows = |node| peers.iter().any(|it| it.node == node && it.supports(me));
             let is_lost = tenure.is_established() && (is_overdue || !tenure.is_supported(follows))
                 || tenure.released_ms.is_some_and(|at_ms| now.mono_ms >= at_ms + timeout_ms);
-            if is_lost || !is_wanted && tenure.confirmed() == 0 {
+            let can_confirm = |node| follows(node) && is_connected(node, peers);
+            let has_to_end = !is_wanted || tenure.needs_stopping_nodes(can_confirm);
+            if is_lost || has_to_end && tenure.confirmed() == 0 {
                 self.abandon_tenure(keyspace);
-            } else if !is_wanted && tenure.released_ms.is_none() {
+            } else if !has_to_end {
+                for (node, vote) in tenure.drop_stopping() {
+                    let frame = Packet::Quorum(QuorumMessage::MayStop { vote }).to_frame();
+                    if let Some(peer) = self.peers.get_mut(&node) {
+                        peer.send(frame);
+                    }
+                }
+            } else if tenure.released_ms.is_none() {
                 tenure.released_ms = Some(now.mono_ms);
                 tenure.probe_now();
                 self.stop_commands(keyspace);
@@ -157,9 +166,7 @@ impl ReplicationEngine {
         wanted.push(me);
         wanted.sort_unstable();
         // A change that the new voters cannot confirm would leave the group without a primary.
-        let is_here = |node| {
-            node == me || peers.iter().any(|it| it.node == node && it.contact == Contact::Connected)
-        };
+        let is_here = |node| node == me || is_connected(node, peers);
         if Majorities(vec![wanted.clone()]).are_met_by(|it| is_here(it) && tenure.has_vote_of(it)) {
             tenure.change_voters(&mut self.quorum.voters, wanted, self.progress.ticket());
         }
@@ -346,6 +353,10 @@ impl ReplicationEngine {
             self.review_soon(now);
         }
     }
+}
+
+fn is_connected(node: u32, peers: &[&RosterEntry]) -> bool {
+    peers.iter().any(|it| it.node == node && it.contact == Contact::Connected)
 }
 
 /// The highest fence that is accepted. A wrong clock must not take all stamps into the future.

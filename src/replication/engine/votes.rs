@@ -2,7 +2,7 @@
 
 use super::ReplicationEngine;
 use crate::caller::{Affected, Now};
-use crate::peers::PeerTable;
+use crate::peers::{PeerState, PeerTable};
 use crate::quorum::{Barrier, Follower, LEASE_HEARTBEATS};
 use crate::versions::Versions;
 use crate::wire::{Packet, QuorumMessage, Vote, VoterRecord};
@@ -26,10 +26,15 @@ impl ReplicationEngine {
         let peer = followed.filter(|_| self.gate.is_open()).and_then(|it| self.peers.get(&it));
         let wanted = followed.zip(peer.and_then(|peer| peer.candidacy()?.tenure));
         let link = peer.and_then(|peer| peer.link_out());
-        if self.quorum.follower.as_ref().map(|it| (it.primary, it.tenure)) != wanted {
+        let up = link.filter(|_| peer.is_some_and(PeerState::is_up));
+        let is_unheard = |it: &Follower| up.is_none() || up != it.sent_on;
+        let is_over = |it: &Follower| {
+            Some((it.primary, it.tenure)) != wanted || self.quorum.is_stopping && is_unheard(it)
+        };
+        if self.quorum.follower.as_ref().is_some_and(is_over) {
             self.quorum.withdraw_vote();
         }
-        let Some((primary, tenure)) = wanted else { return };
+        let Some((primary, tenure)) = wanted.filter(|_| !self.quorum.is_stopping) else { return };
         let new = || Follower::new(primary, tenure, self.rng.random());
         let follower = self.quorum.follower.get_or_insert_with(new);
         if std::mem::replace(&mut follower.sent_on, link) == link || link.is_none() {
@@ -45,6 +50,24 @@ impl ReplicationEngine {
         if let Some(peer) = self.peers.get_mut(&primary) {
             peer.send_after(self.outbound.batch_log().last(), Packet::Quorum(vote).to_frame());
         }
+    }
+
+    /// Tells the primary that this node is about to end. It should stay as long as it
+    /// [`has_vote`](ReplicationEngine::has_vote), so that no reply is left in doubt (Q8).
+    pub fn stop_voting(&mut self, now: Now) {
+        if !std::mem::replace(&mut self.quorum.is_stopping, true)
+            && let Some(Follower { primary, vote, .. }) = self.quorum.follower
+            && let Some(peer) = self.peers.get_mut(&primary)
+        {
+            let packet = Packet::Quorum(QuorumMessage::Stopping { vote });
+            peer.send_after(self.outbound.batch_log().last(), packet.to_frame());
+            self.review_soon(now);
+        }
+    }
+
+    /// Whether a primary may count on this node to confirm its probes.
+    pub fn has_vote(&self) -> bool {
+        self.quorum.follower.is_some()
     }
 
     pub(super) fn receive_for_quorum(
@@ -72,6 +95,14 @@ impl ReplicationEngine {
             (QuorumMessage::Confirm { vote, drain }, _, Some(tenure)) => {
                 tenure.receive_confirm(node, vote, drain);
                 has_probed = self.advance_tenure(keyspace, now);
+            }
+            (QuorumMessage::Stopping { vote }, _, Some(tenure)) => {
+                tenure.receive_stop(node, vote);
+                self.review_soon(now);
+            }
+            (QuorumMessage::MayStop { vote }, Some(follower), _) if follower.vote == vote => {
+                self.quorum.withdraw_vote();
+                self.ticks.wake_now(now);
             }
             (QuorumMessage::Release { slot_map, fence_ms, batches }, ..)
                 if slot_map == self.view.slot_map().hash() =>

@@ -1,5 +1,5 @@
 //! `primary-quorum`: a primary replies only once a majority has confirmed that it still follows,
-//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q6.
+//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q8.
 
 mod barrier;
 mod follower;
@@ -19,6 +19,8 @@ pub(crate) struct Quorum {
     pub(crate) voters: VoterRecord,
     pub(crate) tenure: Option<Tenure>,
     pub(crate) follower: Option<Follower>,
+    /// Whether this node is about to end, and so gives no further vote (Q8).
+    pub(crate) is_stopping: bool,
     /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
     fence_ms: u64,
     /// When the clock will have passed all ceilings that an earlier boot has confirmed (monotonic

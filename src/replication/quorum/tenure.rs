@@ -63,6 +63,7 @@ struct Supporter {
     /// The vote counts once a majority without it has confirmed this drain (Q2).
     counts_from: u64,
     confirmed: u64,
+    is_stopping: bool,
     /// Whether the node was in the last majority, and whether it was sent the last probe.
     is_fast: bool,
     is_probed: bool,
@@ -175,6 +176,7 @@ impl Tenure {
                 fence_ms: vote.fence_ms,
                 counts_from: ticket,
                 confirmed: 0,
+                is_stopping: false,
                 is_fast: false,
                 is_probed: false,
                 link: None,
@@ -183,6 +185,27 @@ impl Tenure {
             };
             self.supporters.insert(node, supporter);
         }
+    }
+
+    pub(crate) fn receive_stop(&mut self, node: u32, vote: u64) {
+        if let Some(supporter) = self.supporters.get_mut(&node).filter(|it| it.vote == vote) {
+            (supporter.is_stopping, self.regular_ms) = (true, 0);
+        }
+    }
+
+    /// Whether nodes are about to end, and the others that `can_confirm` are no majority (Q8).
+    pub(crate) fn needs_stopping_nodes(&self, can_confirm: impl Fn(u32) -> bool) -> bool {
+        self.is_established()
+            && self.supporters.values().any(|it| it.is_stopping)
+            && !self.is_majority(|node, it| self.counts(it) && can_confirm(node) && !it.is_stopping)
+    }
+
+    /// Drops the votes of the nodes that are about to end, and returns them by node.
+    pub(crate) fn drop_stopping(&mut self) -> Vec<(u32, u64)> {
+        let stopping = self.supporters.iter().filter(|(_, it)| it.is_stopping);
+        let votes = stopping.map(|(node, it)| (*node, it.vote)).collect();
+        self.supporters.retain(|_, it| !it.is_stopping);
+        votes
     }
 
     /// Establishes the tenure if this node `has_fetched` from a majority (Q2). `may` is the upper

@@ -23,6 +23,14 @@ pub enum QuorumMessage {
         /// Spares the receiver a round, if the sender can vouch for it.
         batches: Option<ReleasedBatches>,
     },
+    /// The node of this vote is about to end, and waits for [`QuorumMessage::MayStop`].
+    Stopping {
+        vote: u64,
+    },
+    /// No reply depends on this vote any more.
+    MayStop {
+        vote: u64,
+    },
 }
 
 /// Says that a copy of the slots and the sender's own batches together have all that it releases.

@@ -92,6 +92,25 @@ fn ids_are_unique_and_all_answered_through_failovers_on_request() {
 }
 
 #[test]
+fn a_shutdown_that_ends_the_majority_leaves_no_command_unanswered() {
+    let mut cluster = with_quorum();
+    let mut clients = [(); 8].map(|()| cluster.server(0).connect());
+    let observer = &mut cluster.server(0).connect();
+    cluster.kill(2);
+    std::thread::scope(|scope| {
+        for client in &mut clients {
+            scope.spawn(|| {
+                let mut replies = std::iter::repeat_with(|| call(client, "INCR {a}id"));
+                let end = replies.find(|got| !got.starts_with("(integer)"));
+                assert_error(&end.expect("a reply"), "NOQUORUM");
+            });
+        }
+        eventually("ids are drawn", || call(observer, "EXISTS {a}id") == "(integer) 1");
+        cluster.stop(1);
+    });
+}
+
+#[test]
 fn ids_are_unique_while_their_slot_moves_between_quorums() {
     draw_ids_during(&mut start(&["main", "b", "main", "b"], "--primary-quorum yes"), |cluster| {
         for node in [1, 0] {

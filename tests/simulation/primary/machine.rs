@@ -13,6 +13,8 @@ const START_MS: u64 = 1_800_000_000_000;
 /// The time that a sync of the disk takes if somebody waits, and the interval of other syncs.
 const SYNC_MS: u64 = 3;
 const EVERY_MS: u64 = 1_000;
+/// How long a node that shuts down waits for the end of its vote.
+const VOTE_MS: u64 = 2_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum State {
@@ -21,7 +23,7 @@ pub enum State {
     Frozen,
     /// The process sends nothing but keepalives.
     Busy,
-    /// The process shuts down, and ends at this time.
+    /// The process shuts down. It ends at this time, or when its vote is needed no more.
     StopsAt(u64),
 }
 
@@ -67,6 +69,16 @@ impl Machine {
     pub fn awake(&mut self) -> Option<&mut Node> {
         let is_awake = self.is_awake();
         self.node.as_mut().filter(|_| is_awake)
+    }
+
+    /// Ends the vote of a node that shuts down. Returns whether the process may end.
+    pub fn may_stop(&mut self, now_ms: u64) -> bool {
+        let now = self.now(now_ms);
+        let is_overdue = matches!(self.state, State::StopsAt(at_ms) if now_ms >= at_ms + VOTE_MS);
+        self.node.as_mut().is_none_or(|node| {
+            node.engine.stop_voting(now);
+            !node.engine.has_vote() || is_overdue
+        })
     }
 
     pub fn start(&mut self, seeds: &[u32], epoch: u32, now_ms: u64) {

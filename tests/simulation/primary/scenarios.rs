@@ -404,3 +404,25 @@ fn a_primary_that_has_to_hand_over_at_once_loses_no_reply() {
         assert!(last.answer().is_some(), "seed {seed}: {last:?}");
     }
 }
+
+/// The third node is killed, or its vote for the successor is late.
+#[test]
+fn a_voter_that_stops_while_the_majority_needs_it_leaves_no_command_unanswered() {
+    let cases = [(Fault::Kill, 1), (Fault::Isolate(Way::Silent), 0)];
+    for (seed, (fault, stopped)) in (0..40).zip(cases.repeat(20)) {
+        let mut run = Run::start(seed, &["main"; 3], "primary-quorum yes appendfsync always", 5);
+        run.world.machines[2].configure("replica-priority", "0");
+        run.pass(2_000);
+        run.suffer(fault, 2, 100);
+        run.apply(Fault::Stop, stopped);
+        for _ in 0..300 {
+            run.send(1 - stopped, "id", Command::Incr);
+            run.pass(1);
+        }
+        assert!(run.world.machines[stopped].node.is_none(), "seed {seed}: the node stays");
+        run.recover();
+        run.pass(8_000);
+        let unanswered = run.ended.iter().find(|it| it.executed.is_some() && it.answer().is_none());
+        assert!(unanswered.is_none(), "seed {seed}: {unanswered:?}");
+    }
+}

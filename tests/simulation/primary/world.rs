@@ -180,9 +180,10 @@ impl World {
 
     fn run(&mut self, at: usize) {
         let now_ms = self.now_ms;
-        match self.machines[at].state {
+        let state = self.machines[at].state;
+        match state {
             State::Busy => return self.send_keepalives(at),
-            State::StopsAt(end_ms) if end_ms <= now_ms => {
+            State::StopsAt(end_ms) if end_ms <= now_ms && self.machines[at].may_stop(now_ms) => {
                 self.machines[at].node.iter_mut().for_each(|node| node.engine.close_epoch());
                 self.machines[at].sync(now_ms);
                 return self.kill(at);

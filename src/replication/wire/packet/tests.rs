@@ -219,6 +219,8 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 6] {
             }),
             "f8f8f8f8f8 03 05 01 01 07 02",
         ),
+        (Packet::Quorum(QuorumMessage::Stopping { vote: 5 }), "f8f8f8f8f8 04 05"),
+        (Packet::Quorum(QuorumMessage::MayStop { vote: 5 }), "f8f8f8f8f8 05 05"),
         (Packet::Appointment(()), "f7f7f7f7f7"),
     ]
 }
