@@ -10,6 +10,7 @@ use std::io;
 use std::time::Duration;
 
 const KEY: &str = "key:#";
+const QUEUE: &str = "key:jobs";
 const KEYS_MAX: usize = 100_000;
 /// The loop makes the script run on the script thread, as those of BullMQ do.
 const SCRIPT: &str = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end";
@@ -28,21 +29,25 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
         return Err(io::Error::other("the script was not loaded"));
     };
     let sha = String::from_utf8_lossy(&sha);
-    let cases: [(&str, &[&str], usize, usize); 5] = [
+    let cases: [(&str, &[&str], usize, usize); 6] = [
         ("INCR", &["INCR", KEY], keys, PRIMARY),
         ("INCR of one key", &["INCR", KEY], 1, PRIMARY),
         ("INCR through a follower", &["INCR", KEY], keys, FOLLOWER),
         ("GET", &["GET", KEY], keys, PRIMARY),
         ("a script with a loop", &["EVALSHA", &sha, "1", KEY], keys, PRIMARY),
+        ("BRPOP of 200 bytes", &["BRPOP", QUEUE, "0"], 1, PRIMARY),
     ];
     let mut rows = Vec::new();
     for (name, words, bound, node) in cases {
         for pipeline in [1, 16] {
-            let is_slow = pipeline == 1 || words[0] == "EVALSHA";
+            let is_slow = pipeline == 1 || ["EVALSHA", "BRPOP"].contains(&words[0]);
             let requests = extent.turn_ms * if is_slow { 20 } else { 150 };
             let (request, numbers) = (&Request::new(words), Numbers::Below { bound, seed: 0 });
             let load = Load { request, numbers, pipeline, requests };
-            rows.push(row(&nodes, (name, node), &load, extent.turns)?);
+            let push = Request::new(&["LPUSH", QUEUE, &"j".repeat(200)]);
+            let fill = Load { request: &push, pipeline: 16, ..load };
+            let fill = (words[0] == "BRPOP").then_some(&fill);
+            rows.push(row(&nodes, (name, node), (fill, &load), extent.turns)?);
         }
     }
     Ok(format!(
@@ -55,16 +60,18 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     ))
 }
 
+/// Each turn begins with `fill`, which is not measured.
 fn row(
     nodes: &Group,
     (name, node): (&str, usize),
-    load: &Load<'_>,
+    (fill, load): (Option<&Load<'_>>, &Load<'_>),
     turns: usize,
 ) -> io::Result<Vec<String>> {
     let mut costs = [Vec::new(), Vec::new()];
     // The order alternates, so that no side benefits from it.
     for side in (0..turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
         set_quorum(nodes, side == 1)?;
+        fill.map(|fill| fill.run(&[nodes.servers[node].address()])).transpose()?;
         costs[side].push(nodes.cost_us(node, load)?);
     }
     let ratios = Vec::from_iter(costs[1].iter().zip(&costs[0]).map(|(on, off)| on / off));

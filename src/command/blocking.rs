@@ -53,7 +53,7 @@ pub(crate) fn pop_or_wait<'a, 'k>(
     let has_ticket = session.drains.as_primary.get().is_some() && !session.execution.in_exec;
     let ticket = has_ticket.then(|| session.forwarding.pop_ticket.unwrap_or_else(rand::random));
     match pop(call, ticket)? {
-        true => call.session.forwarding.note_pop(ticket),
+        true => call.session.forwarding.note_pop(&call.node.keyspace, ticket),
         false => wait_with_ticket(call, names.iter(), operation, timeout_ms, ticket),
     }
     Ok(())

@@ -82,6 +82,26 @@ fn five(keys: &mut Keys<'_>) {
 }
 
 #[test]
+fn pops_share_a_record_only_within_a_drain() {
+    let mut mesh = Mesh::with_jobs(five);
+    let pop_and_join = |mesh: &Mesh, ticket| {
+        mesh.pop_jobs(0, End::Left, 1, Some(ticket));
+        mesh.nodes[0].join_pop_records(TICKET, ticket)
+    };
+    mesh.pop_jobs(0, End::Left, 2, Some(TICKET));
+    assert!(pop_and_join(&mesh, TICKET + 1));
+    mesh.spread();
+    assert!(!pop_and_join(&mesh, TICKET + 2));
+    mesh.spread();
+    mesh.begin_tenure(1);
+    assert_eq!(mesh.returned(1), "abc");
+    assert_eq!(
+        [1, 2].map(|it| mesh.nodes[1].reclaim_pop(TICKET + it, |_| true, mesh.now_ms).len()),
+        [0, 1]
+    );
+}
+
+#[test]
 fn only_what_the_successor_has_not_handed_out_returns() {
     for handed_out in 0..=5 {
         let mut mesh = Mesh::with_jobs(five);

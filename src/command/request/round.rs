@@ -11,6 +11,7 @@ use crate::table::Flags;
 use headcount_replication::{Owner, Owners, Sender, SlotTable};
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_script::Script;
+use headcount_store::Keyspace;
 use std::sync::{Arc, LazyLock};
 
 /// The name by which MULTI is called, which `rename-command` may have changed.
@@ -46,15 +47,19 @@ pub struct Forwarding {
     pub hops: u8,
     /// The ticket that the client's node has given to the blocking pop which ends the requests.
     pub pop_ticket: Option<u64>,
-    /// The tickets of the blocking pops that this node has executed for its own client under
+    /// The ticket of each blocking pop that this node has executed for its own client under
     /// `primary-quorum`, until their replies are sent.
     pub unanswered_pops: Vec<u64>,
 }
 
 impl Forwarding {
     /// Notes that a blocking pop has taken something, unless another node gives the verdict on it.
-    pub fn note_pop(&mut self, ticket: Option<u64>) {
-        self.unanswered_pops.extend(ticket.filter(|_| self.pop_ticket.is_none()));
+    /// The replies of a pipeline get one verdict, so its pops can share a ticket.
+    pub fn note_pop(&mut self, keyspace: &Keyspace, ticket: Option<u64>) {
+        let Some(ticket) = ticket.filter(|_| self.pop_ticket.is_none()) else { return };
+        let shared = self.unanswered_pops.last().copied();
+        let shared = shared.filter(|earlier| keyspace.join_pop_records(*earlier, ticket));
+        self.unanswered_pops.push(shared.unwrap_or(ticket));
     }
 
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.

@@ -69,7 +69,10 @@ impl Connection<'_> {
         let waiter = waiter.clone();
         let served = self.session.stop_waiting(&self.shared.node.keyspace)?;
         match (served.as_primary, self.stream.channel()) {
-            (Some(_), _) => self.session.forwarding.note_pop(waiter.requester.pop_ticket),
+            (Some(_), _) => {
+                let (keyspace, ticket) = (&self.shared.node.keyspace, waiter.requester.pop_ticket);
+                self.session.forwarding.note_pop(keyspace, ticket);
+            }
             (None, Some(channel)) => {
                 channel.keep_pop(
                     self.session.db,
@@ -87,6 +90,7 @@ impl Connection<'_> {
         let (node, tickets) = (&self.shared.node, &mut self.session.forwarding.unanswered_pops);
         let Some(cluster) = node.cluster.as_ref().filter(|_| !tickets.is_empty()) else { return };
         let (config, now_ms) = (node.config(), cluster.now().mono_ms);
+        tickets.dedup();
         node.pops.with(|ledger| {
             for ticket in tickets.drain(..) {
                 let verdict = Verdict { ticket, is_missed, hops: 0 };

@@ -236,14 +236,18 @@ fn a_successor_returns_a_job_whose_reply_the_killed_primary_has_not_delivered() 
 fn jobs_return_if_their_worker_gives_up_before_the_majority_has_answered() {
     let cluster = with_quorum();
     let [mut producer, mut worker] = [0, 0].map(|node| cluster.server(node).connect());
-    call(&mut producer, "LPUSH {a}jobs a b");
+    let fill = ["LPUSH {a}jobs a b c d", "ZADD {a}due 1 a"];
+    let read = ["LRANGE {a}jobs 0 -1", "ZRANGE {a}due 0 -1"];
+    pipeline(&mut producer, &fill);
+    let expected = pipeline(&mut producer, &read);
     cluster.between(&[0], &[1, 2], Way::Silent);
-    send(&mut worker, &["BRPOP {a}jobs 0"; 2]);
+    let pop = "BRPOP {a}jobs 0";
+    send(&mut worker, &[pop, "BZPOPMIN {a}due 0", pop, "BLPOP {a}jobs 0", pop]);
     drop(worker);
     assert_eq!(call(&mut producer, "INCR views"), "(integer) 1");
     cluster.heal();
     eventually("the pop has run", || cluster.server(0).info("cmdstat_brpop").is_some());
-    eventually("the jobs are back", || call(&mut producer, "LLEN {a}jobs") == "(integer) 2");
+    eventually("the jobs are back", || pipeline(&mut producer, &read) == expected);
 }
 
 #[test]
