@@ -180,7 +180,7 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
     }
 }
 
-fn of_the_primary() -> [(Packet<'static>, &'static str); 6] {
+fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
     let choice =
         Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
