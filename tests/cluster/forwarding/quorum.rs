@@ -70,6 +70,30 @@ fn no_kind_of_request_is_answered_without_a_majority() {
 }
 
 #[test]
+fn replies_that_wait_for_a_majority_count_as_memory_of_their_client() {
+    let cluster = with_quorum();
+    let admin = &mut cluster.server(0).connect();
+    let is_large = |word: &str| word.strip_prefix("tot-mem=").is_some_and(|it| it.len() >= 7);
+    let mut readers = Vec::new();
+    call(admin, "SETRANGE {a}page 3000000 x");
+    // A command is executed only in the first moments of an outage, which a slow machine may miss.
+    eventually("a reply is held", || {
+        cluster.heal();
+        call(admin, "EXISTS {a}page");
+        let mut reader = cluster.server(0).connect();
+        call(&mut reader, &format!("CLIENT SETNAME reader{}", readers.len()));
+        cluster.between(&[0], &[1, 2], Way::Silent);
+        send(&mut reader, &["GET {a}page"]);
+        let name = format!("name=reader{} ", readers.len());
+        readers.push(reader);
+        (0..100).any(|_| {
+            let list = call(admin, "CLIENT LIST");
+            list.split("id=").any(|it| it.contains(&name) && it.split(' ').any(is_large))
+        })
+    });
+}
+
+#[test]
 fn ids_are_unique_and_all_answered_through_failovers_on_request() {
     draw_ids_during(&mut with_quorum(), |cluster| {
         let to = format!("FAILOVER TO 127.0.0.1 {} TIMEOUT 50", cluster.server(2).address().port());
