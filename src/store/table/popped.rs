@@ -86,8 +86,8 @@ pub(crate) fn mark_fingerprints(db: u16, key: &[u8], element: &[u8]) -> [u64; 3]
 
 impl Keyspace {
     /// Makes the record of the `later` ticket a part of the `earlier` one's, which costs much less
-    /// than one of its own. Does nothing, and returns false, once a drain has taken the earlier one:
-    /// a successor might otherwise act on its verdict with only a part of the elements.
+    /// than one of its own. Does nothing, and returns false, once a drain has taken the earlier
+    /// one: a successor might otherwise act on its verdict with only a part of the elements.
     pub fn join_pop_records(&self, earlier: u64, later: u64) -> bool {
         let records = &mut *self.popped.records.lock();
         let more = records.contains_key(&earlier).then(|| records.remove(&later)).flatten();
