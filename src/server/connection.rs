@@ -125,6 +125,8 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
     let Err(end) = connection.run().await;
     if let Transport::Channel(channel) = &mut connection.stream {
         channel.is_clean = matches!(end, End::Idle);
+    } else if matches!(end, End::Ended | End::Idle) && connection.events.is_stopping() {
+        connection.send_last().await;
     }
     let is_unauthenticated = !connection.session.authenticated;
     match end {
@@ -201,10 +203,21 @@ impl Connection<'_> {
                 if self.session.client.killed() {
                     return Err(End::Ended);
                 }
+                if self.shared.is_too_late() && self.stream.channel().is_none() {
+                    return Box::pin(self.end_pipeline()).await;
+                }
                 stop = self.execute_kept();
             }
             self.check_input()?;
         }
+    }
+
+    /// Answers the requests that have been executed, and leaves the others undone.
+    async fn end_pipeline(&mut self) -> Result<std::convert::Infallible, End> {
+        self.put_back_deferred();
+        self.await_disk().await?;
+        self.send().await?;
+        Err(End::Ended)
     }
 
     /// Waits for input in the thread's input buffer, and returns its length. Meanwhile sends unsent

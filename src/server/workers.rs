@@ -3,7 +3,7 @@
 
 use super::connection;
 use super::io_buffers::IoBuffers;
-use super::link::{Executor, Links, ServedChannel, settle_pops};
+use super::link::{Executor, Links, ServedChannel, send_last_verdicts, settle_pops};
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
@@ -11,14 +11,14 @@ use headcount_config::Config;
 use headcount_net::{Socket, Stream};
 use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, Recorder};
 use rustls::ServerConfig;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::{self, LocalOptions};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -30,6 +30,8 @@ const INBOX_MAX: usize = 256;
 const STACK_BYTES: usize = 16 << 20;
 /// Time that connections have to finish their current work when the server stops.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
+/// The part of that time in which they go on with their pipelines. The rest is for the replies.
+const LAST_BATCH: Duration = Duration::from_secs(1);
 
 /// Time that a client has for its TLS handshake.
 const TLS_HANDSHAKE: Duration = Duration::from_secs(10);
@@ -103,6 +105,7 @@ pub(crate) struct WorkerState {
     pub(crate) scripts: ScriptRunner,
     pub(crate) links: Links,
     pub(crate) outcomes: OutcomeRelay,
+    stopping_since: Cell<Option<Instant>>,
 }
 
 impl WorkerState {
@@ -110,9 +113,23 @@ impl WorkerState {
         Rc::new_cyclic(|shared| {
             let (recorder, links) =
                 (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
-            let (config, io_buffers, outcomes) = Default::default();
-            WorkerState { node, recorder, config, io_buffers, scripts, links, outcomes }
+            let (config, io_buffers, outcomes, stopping_since) = Default::default();
+            WorkerState {
+                node,
+                recorder,
+                config,
+                io_buffers,
+                scripts,
+                links,
+                outcomes,
+                stopping_since,
+            }
         })
+    }
+
+    /// Whether the server stops so soon that a further batch might not be answered.
+    pub(crate) fn is_too_late(&self) -> bool {
+        self.stopping_since.get().is_some_and(|since| since.elapsed() >= LAST_BATCH)
     }
 
     /// Calls `read` with the current configuration, from the thread's cached copy.
@@ -237,6 +254,7 @@ async fn serve(
             Some(ended) = connections.join_next() => report(ended),
         }
     }
+    shared.stopping_since.set(Some(Instant::now()));
     let drained = tokio::time::timeout(SHUTDOWN_GRACE, async {
         while let Some(ended) = connections.join_next().await {
             report(ended);
@@ -246,6 +264,7 @@ async fn serve(
         tracing::warn!("Closing {} clients that did not finish in time", connections.len());
         connections.shutdown().await;
     }
+    send_last_verdicts(&node, &shared.links).await;
 }
 
 async fn serve_client(shared: Rc<WorkerState>, accepted: AcceptedClient, _load: LoadGuard) {

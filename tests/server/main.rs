@@ -40,6 +40,7 @@ mod spop;
 mod startup;
 mod status;
 mod stock_configuration;
+mod stopping;
 mod streams;
 mod tls;
 mod tombstones;

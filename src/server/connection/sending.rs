@@ -9,6 +9,7 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
+use tokio::io::ReadBuf;
 
 /// Unread output above which a client must read before the server reads on. Below it the server
 /// keeps reading, or a client that writes its whole pipeline before it reads would deadlock.
@@ -134,6 +135,29 @@ impl Connection<'_> {
             _ => self.events.poll_end(context).map(|()| End::Ended),
         })
         .await
+    }
+
+    /// Sends all unsent output while the server stops, which limits the time for that.
+    pub(super) async fn send_last(&mut self) {
+        // The connection ends in any case.
+        let _ = poll_fn(|context| {
+            let sent = self.poll_send(context);
+            self.discard_input(context);
+            sent
+        })
+        .await;
+    }
+
+    /// Empties the socket. Closing it with unread input would reset the connection, and drop the
+    /// replies that the system has yet to send.
+    fn discard_input(&mut self, context: &mut Context<'_>) {
+        let input = &mut self.shared.io_buffers.borrow_mut().input;
+        let mut buffer = ReadBuf::new(input);
+        while let Poll::Ready(Ok(())) = self.stream.poll_read(context, &mut buffer)
+            && !buffer.filled().is_empty()
+        {
+            buffer.clear();
+        }
     }
 
     /// Sends all unsent output, then ends the connection.

@@ -25,5 +25,5 @@ mod target;
 pub(crate) use frame::{ChannelTracking, RoundContext};
 pub(crate) use links::{Links, TARGET_TIMEOUT};
 pub(crate) use origin::{Channel, ChannelEvent, ForwardingLink};
-pub(crate) use pops::settle_pops;
+pub(crate) use pops::{send_last_verdicts, settle_pops};
 pub(crate) use target::{Executor, ServedChannel};

@@ -18,6 +18,8 @@ use tokio::time::{sleep, timeout};
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Pause after this node has refused to undo a pop, for example because it is out of memory.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+/// How long a node that stops tries to pass its verdicts on.
+const LAST_TRY: Duration = Duration::from_secs(1);
 
 /// Serves the ledger for as long as the thread runs. Only one thread of a node may call this.
 pub(crate) async fn settle_pops(node: &Node, links: &Links, outcomes: &OutcomeRelay) {
@@ -28,6 +30,15 @@ pub(crate) async fn settle_pops(node: &Node, links: &Links, outcomes: &OutcomeRe
         repeat(node, async || drop_delivered(node, cluster)),
         repeat(node, async || _ = reclaim_missed(node, cluster, outcomes).await),
     );
+}
+
+/// Sends the verdicts that would otherwise end with this node.
+pub(crate) async fn send_last_verdicts(node: &Node, links: &Links) {
+    let Some(cluster) = &node.cluster else { return };
+    let is_hurried = node.shutdown.requested().is_some_and(|request| request.now);
+    if !is_hurried && timeout(LAST_TRY, send_verdicts(node, cluster, links)).await.is_err() {
+        tracing::debug!("Stopping before a primary has heard which blocking pops were answered");
+    }
 }
 
 async fn repeat(node: &Node, work: impl AsyncFn()) {

@@ -257,6 +257,37 @@ fn a_successor_returns_a_job_whose_reply_the_killed_primary_has_not_delivered() 
 }
 
 #[test]
+fn a_shutdown_loses_no_job_of_a_pipeline_that_outlasts_it() {
+    const JOBS: usize = 30_000;
+    let mut cluster = with_quorum();
+    let [producer, worker] = &mut [0, 2].map(|node| cluster.server(node).connect());
+    // The first pop waits, so the node reads the whole pipeline.
+    send(worker, &vec!["BRPOP {a}jobs 0"; JOBS]);
+    await_blocked(&cluster, 0, 1);
+    call(producer, &format!("LPUSH {{a}}jobs{}", " job".repeat(JOBS)));
+    cluster.stop(2);
+    let replies = std::iter::repeat_with(|| reply(worker));
+    let delivered = replies.take_while(|got| got.ends_with("\"job\"")).count();
+    let left = format!("(integer) {}", JOBS - delivered);
+    eventually("the others are in the queue", || call(producer, "LLEN {a}jobs") == left);
+}
+
+#[test]
+fn a_job_returns_if_the_node_of_its_worker_stops_right_after_the_worker() {
+    let mut cluster = with_quorum();
+    let [producer, worker, operator] = &mut [0, 2, 2].map(|node| cluster.server(node).connect());
+    send(worker, &["BRPOP {a}jobs 0"]);
+    await_blocked(&cluster, 0, 1);
+    cluster.between(&[0], &[2], Way::Silent);
+    assert_eq!(pipeline(producer, &["LPUSH {a}jobs job", "LLEN {a}jobs"])[1], "(integer) 0");
+    call(operator, "CLIENT KILL TYPE normal");
+    assert_eq!(reply(worker), "(closed)");
+    cluster.heal();
+    cluster.stop(2);
+    eventually("the job is back", || call(producer, "LLEN {a}jobs") == "(integer) 1");
+}
+
+#[test]
 fn jobs_return_if_their_worker_gives_up_before_the_majority_has_answered() {
     let cluster = with_quorum();
     let [mut producer, mut worker] = [0, 0].map(|node| cluster.server(node).connect());
