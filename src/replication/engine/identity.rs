@@ -109,6 +109,10 @@ impl ReplicationEngine {
         if !is_about_me || self.departure.is_some() {
             return;
         }
+        let is_voter = self.needs_quorum() && !self.identity.is_outdated();
+        if is_voter && self.rejoining.awaits_majority(&self.view, refusal, away) {
+            return;
+        }
         // If the connected members lack batches that all had confirmed, only an absent member knows
         // what became of those writes.
         let is_lacking = |known: &KnownBatchLog| known.upto < self.confirmed(known.epoch).last();

@@ -324,6 +324,19 @@ fn a_removed_voter_forms_no_majority_with_a_node_that_lags() {
 }
 
 #[test]
+fn a_node_that_a_minority_has_removed_keeps_the_writes_of_the_majority() {
+    assert_eq!(super::Profile::Members.run(8_213_023), Ok(()));
+    for (delay_ms, (first, second)) in (0..200).step_by(10).zip([(1, 2), (2, 1)].repeat(10)) {
+        let mut run = three(QUORUM);
+        run.suffer(Fault::Isolate(Way::Silent), 0, 7_000);
+        assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
+        run.apply(Fault::Forget(first), 0);
+        run.suffer(Fault::Forget(second), first, delay_ms);
+        assert_eq!(run.finish(), Ok(()), "{delay_ms}");
+    }
+}
+
+#[test]
 fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
     let faults = [Fault::Kill, Fault::Isolate(Way::Reset), Fault::Cut(3, Way::Reset)];
     for (seed, delay_ms) in (0..).zip([0, 15, 40, 150, 400].repeat(6)) {
