@@ -132,11 +132,7 @@ impl ReplicationEngine {
                      data, and adds what only it had written"
                 );
                 self.gate.close(LocalData::Lacking, now);
-                let members = refusal.members.iter().filter(|entry| entry.is_member()).count();
-                let known = match away.is_empty() || 2 * away.len() < members {
-                    true => refusal.batch_logs.clone(),
-                    false => self.confirmed_by_all(&refusal.batch_logs),
-                };
+                let known = self.held_by_members(refusal, away);
                 self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
             }
             RejoinMode::WithData => {
@@ -160,15 +156,18 @@ impl ReplicationEngine {
         self.admit_all(&refusal.members, now);
     }
 
-    /// Lowers what the members claim to hold of this node's batch logs to what all had confirmed.
-    /// This is for a minority of the members, which the unreachable majority may have removed as
-    /// well.
-    fn confirmed_by_all(&self, known: &[KnownBatchLog]) -> Vec<KnownBatchLog> {
+    /// What the members hold of this node's batch logs. Of a minority, which the unreachable
+    /// majority may have removed as well, only what all had confirmed counts.
+    fn held_by_members(&self, refusal: &RemovalNotice, away: &[Away]) -> Vec<KnownBatchLog> {
+        let members = refusal.members.iter().filter(|entry| entry.is_member()).count();
+        if away.is_empty() || 2 * away.len() < members {
+            return refusal.batch_logs.clone();
+        }
         let limited = |known: &KnownBatchLog| KnownBatchLog {
             held: known.held.min(self.confirmed(known.epoch).last()),
             ..*known
         };
-        known.iter().map(limited).collect()
+        refusal.batch_logs.iter().map(limited).collect()
     }
 
     /// The prefix of this node's batch log in an epoch that all members have confirmed.
