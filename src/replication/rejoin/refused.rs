@@ -65,24 +65,6 @@ impl Rejoining {
     /// refusal is settled in that case, but these nodes may be gone for good, so this node must not
     /// wait for ever.
     ///
-    /// Whether half of the members of this node's group are `away`, and so have to be awaited under
-    /// `primary-quorum`. The others may lack acknowledged writes, or have been removed themselves.
-    pub(crate) fn awaits_majority(
-        &mut self,
-        view: &MembershipView,
-        refusal: &RemovalNotice,
-        away: &[Away],
-    ) -> bool {
-        let is_peer = |it: &&ViewEntry| it.is_member() && view.is_in_my_group(it.node);
-        let members = refusal.members.iter().filter(is_peer).count();
-        let absent = away.iter().filter(|it| view.is_in_my_group(it.node)).count();
-        let waits = absent > 0 && 2 * absent >= members;
-        if waits {
-            self.wait_for(away);
-        }
-        waits
-    }
-
     /// The node drops its data only if the refusing node knows all members that last agreed with it
     /// on the view. Otherwise the data may be that of another cluster, which nobody else has.
     fn despite_unknown_nodes(
@@ -112,6 +94,24 @@ impl Rejoining {
         );
         self.refused_since_ms = None;
         None
+    }
+
+    /// Whether half of the members of this node's group are `away`, and so have to be awaited under
+    /// `primary-quorum`. The others may lack acknowledged writes, or have been removed themselves.
+    pub(crate) fn awaits_majority(
+        &mut self,
+        view: &MembershipView,
+        refusal: &RemovalNotice,
+        away: &[Away],
+    ) -> bool {
+        let is_peer = |it: &&ViewEntry| it.is_member() && view.is_in_my_group(it.node);
+        let members = refusal.members.iter().filter(is_peer).count();
+        let absent = away.iter().filter(|it| view.is_in_my_group(it.node)).count();
+        let waits = absent > 0 && 2 * absent >= members;
+        if waits {
+            self.wait_for(away);
+        }
+        waits
     }
 
     /// Records and logs that this node cannot rejoin before these members are back.
