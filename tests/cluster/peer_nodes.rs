@@ -141,6 +141,8 @@ fn a_node_whose_script_runs_on_stays_in_touch() {
     let busy = node(ports[1], &[format!("127.0.0.1:{}", ports[0])], &soon);
     wait_for_links(&[&watching, &busy]);
     let (mut client, mut script) = (busy.connect(), busy.connect());
+    // In one database, the two keys could share a shard.
+    assert_eq!(show(&script.call(&["SELECT", "1"])), "OK");
     let endless = "redis.call('get', 'held') while true do end";
     script.send(&[&["EVAL", endless, "0"]]).expect("sent");
     // Together the rounds take longer than a node may be silent.

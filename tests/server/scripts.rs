@@ -83,6 +83,8 @@ fn who_waits_for_a_key_of_a_script_does_not_delay_others() {
     let script = run_on(&server, endless);
     listener.receive().expect("the script holds the key");
     waiter.send(&[&["SET", "k", "x"]]).expect("a request");
+    // In one database, the two keys could share a shard.
+    assert_eq!(call(&mut other, "SELECT 1"), "OK");
     assert_eq!(call(&mut other, "INCR other"), "(integer) 1");
     assert_eq!(call(&mut other, "SCRIPT KILL"), "OK");
     script.join().expect("it was killed");
