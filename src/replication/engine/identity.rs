@@ -8,8 +8,9 @@ use crate::identity::Decision;
 use crate::journal::FreshState;
 use crate::members::{FailureDetector, MembershipView};
 use crate::outbound::{BatchContext, ConfirmedPrefix};
+use crate::peers::PeerState;
 use crate::quorum::Quorum;
-use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode};
+use crate::rejoin::{Fetched, OwnBatchLogs, RejoinMode, has_met};
 use crate::service::LocalData;
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
@@ -133,7 +134,10 @@ impl ReplicationEngine {
                 );
                 self.gate.close(LocalData::Lacking, now);
                 let known = self.held_by_members(refusal, away);
+                let has_voted = self.quorum.voters.sets.iter().any(|set| set.contains(&node));
+                let was_voter = is_voter && has_voted && has_met(&self.view, refusal);
                 self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
+                self.rejoining.was_voter = was_voter;
             }
             RejoinMode::WithData => {
                 tracing::warn!(
@@ -242,6 +246,11 @@ impl ReplicationEngine {
     pub(super) fn merge_undelivered(&mut self, keyspace: &Keyspace, now: Now) {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
+        }
+        let is_led =
+            |it: &PeerState| it.is_up() && it.candidacy().is_some_and(|it| it.is_in_tenure);
+        if !self.has_vote() && self.group_peers().any(is_led) {
+            self.rejoining.note_successor(&self.primary.prefixes);
         }
         let ReplicationEngine {
             identity, versions, view, peers, moves, rejoining, outbound, ..

@@ -157,7 +157,9 @@ impl ReplicationEngine {
             choice = self.election.own(facts, &peers);
         }
         let tenure = self.quorum.tenure.as_ref().map(|tenure| tenure.id);
-        let candidacy = Candidacy { merit, choice, tenure, served_ms: 0 };
+        let vote_counts = self.quorum.follower.as_ref().is_some_and(|it| it.counts_from.is_some());
+        let is_in_tenure = is_established || vote_counts;
+        let candidacy = Candidacy { merit, choice, tenure, is_in_tenure, served_ms: 0 };
         self.notices.set_candidacy(candidacy);
         self.send_notice(now);
         group.iter().for_each(|group| self.send_standings(keyspace, group, now));

@@ -17,14 +17,15 @@ use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{BootId, VersionVector, vector};
 use headcount_base::{Name, Replica, key_slot};
-use headcount_crdt::{Key, MissingWrites};
+use headcount_config::Prefixes;
+use headcount_crdt::{Key, Kind, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::{BTreeMap, BTreeSet};
 use unreplicated::UnreplicatedKey;
 
 pub(crate) use own_logs::OwnBatchLogs;
 pub(crate) use refusal::check;
-pub(crate) use refused::RejoinMode;
+pub(crate) use refused::{RejoinMode, has_met};
 pub(crate) use replayed_batches::ReplayedBatches;
 pub(crate) use unreplicated::UnreplicatedKeys;
 
@@ -47,6 +48,10 @@ pub(crate) struct Rejoining {
     /// The members of other groups that were asked for keys, each with its boot id.
     asked: BTreeMap<u32, BootId>,
     replayed: ReplayedBatches,
+    /// Whether this node was a voter of the cluster that has removed it.
+    pub(crate) was_voter: bool,
+    /// The keys of which the members are known to have all writes that this node has acknowledged.
+    superseded: Option<Prefixes>,
 }
 
 /// How much of the members' data a rejoining node has fetched, beyond a finished round with its own
@@ -155,6 +160,13 @@ impl Rejoining {
         deltas
     }
 
+    /// Notes that a member has begun a tenure for these keys without this node's vote.
+    pub(crate) fn note_successor(&mut self, prefixes: &Prefixes) {
+        if self.was_voter {
+            self.superseded.get_or_insert_with(|| prefixes.clone());
+        }
+    }
+
     /// Asks the members of other groups for the waiting keys that have moved or are moving, and
     /// returns whether all have answered. Rounds bring only the keys that this node keeps.
     pub(crate) fn fetch_remote(
@@ -197,7 +209,12 @@ impl Rejoining {
             let theirs = keyspace.state(key.db, &key.name).unwrap_or_default();
             let archived = archived.get(&(key.db, key.name.clone()));
             let part = key.part(&theirs, archived, missing, now.wall_ms);
-            if part == Key::default() {
+            // Such a string was never acknowledged, or a successor has deleted it since.
+            let would_revive = self.superseded.as_ref().is_some_and(|it| it.matches(&key.name))
+                && !is_hidden(key.db)
+                && part.kind(now.wall_ms) == Some(Kind::String)
+                && theirs.kind(now.wall_ms).is_none();
+            if part == Key::default() || would_revive {
                 return false;
             }
             keyspace.merge_delta(key.db, &key.name, &part, now.wall_ms);

@@ -124,9 +124,8 @@ impl Rejoining {
         let names = names.join(", ");
         tracing::error!(
             "The cluster has removed this node. The node cannot rejoin while {names} is away, which \
-             may have data of this node that no other has. Until then \
-             this node and the others count apart. Start {names}, or run CLUSTER FORGET {names} on a \
-             member"
+             may have writes that the others lack. Until then this node and the others count \
+             apart. Start {names}, or run CLUSTER FORGET {names} on a member"
         );
         self.awaited = nodes;
     }
@@ -170,7 +169,7 @@ fn has_received_nothing(view: &MembershipView, refusal: &RemovalNotice) -> bool 
 }
 
 /// Whether the refusing side has been connected with this node.
-fn has_met(view: &MembershipView, refusal: &RemovalNotice) -> bool {
+pub(crate) fn has_met(view: &MembershipView, refusal: &RemovalNotice) -> bool {
     let mine = refusal.members.iter().find(|entry| entry.node == view.me());
     // If the members know a later incarnation, it is this node that runs on an old copy.
     let is_met = |entry: &ViewEntry| {

@@ -184,7 +184,8 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
     let choice =
         Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
-    let candidacy = Some(Candidacy { merit, choice, tenure: Some(6), served_ms: 8 });
+    let candidacy =
+        Some(Candidacy { merit, choice, tenure: Some(6), is_in_tenure: true, served_ms: 8 });
     let voters =
         VoterRecord { promised: 3, ballot: 2, step: 1, sets: vec![vec![7]], lacks_writes: false };
     let vote = Vote { tenure: 6, id: 5, may: vector(9), fence_ms: 4, voters: voters.clone() };
@@ -200,7 +201,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     [
         (
             Packet::Notice(Notice { candidacy, ..notice(Service::Loading, 0) }),
-            "ffffffffff 00 0168 eb31 00 07 010101010101010101 02 020304 0107020203040501 0106 08",
+            "ffffffffff 00 0168 eb31 00 07 010101010101010101 02 020304 0107020203040501 0106 01 08",
         ),
         (
             Packet::Quorum(QuorumMessage::Vote(vote.into())),
