@@ -37,7 +37,10 @@ pub(crate) async fn send_last_verdicts(node: &Node, links: &Links) {
     let Some(cluster) = &node.cluster else { return };
     let is_hurried = node.shutdown.requested().is_some_and(|request| request.now);
     if !is_hurried && timeout(LAST_TRY, send_verdicts(node, cluster, links)).await.is_err() {
-        tracing::debug!("Stopping before a primary has heard which blocking pops were answered");
+        tracing::warn!(
+            "This node stops before a primary has heard which of its blocking pops were answered. \
+             A job whose reply was not sent stays popped. To avoid that, stop the workers first"
+        );
     }
 }
 
