@@ -337,6 +337,59 @@ fn a_node_that_a_minority_has_removed_keeps_the_writes_of_the_majority() {
 }
 
 #[test]
+fn a_lock_that_two_deposed_primaries_have_taken_is_granted_to_nobody() {
+    let mut run = three(QUORUM);
+    run.world.machines[2].configure("replica-priority", "200");
+    for at in [0, 1] {
+        run.apply(Fault::Isolate(Way::Silent), at);
+        assert_eq!(run.call(at, "lock", Command::Lock(at as u64)), Outcome::Closed);
+        run.pass(3_000);
+    }
+    for holder in [0, 1] {
+        run.world.set_way(holder, 2, Way::Open);
+        run.pass(8_000);
+        assert_eq!(run.call(2, "lock", Command::Lock(2)), Outcome::Answered(None));
+        assert_eq!(run.call(2, "lock", Command::Get), Outcome::Answered(Some(holder as u64)));
+    }
+    assert_eq!(run.finish(), Ok(()));
+}
+
+#[test]
+fn a_removed_primary_undoes_no_logout() {
+    for (restarts, is_linked) in [(false, true), (true, true), (false, false)] {
+        let mut run = three("primary-quorum yes appendfsync always");
+        run.call(0, "session", Command::Set(1));
+        run.apply(Fault::Isolate(Way::Silent), 0);
+        assert_eq!(run.call(0, "session", Command::Set(2)), Outcome::Closed);
+        if restarts {
+            run.apply(Fault::Kill, 0);
+        }
+        run.pass(3_000);
+        assert_eq!(run.call(1, "session", Command::Del), Outcome::Answered(Some(1)));
+        run.suffer(Fault::Forget(0), 1, 30_000);
+        let primary = run.world.primary_at(1).expect("a primary");
+        run.recover();
+        run.world.set_way(0, primary, if is_linked { Way::Open } else { Way::Silent });
+        run.pass(10_000);
+        let session = run.call(primary, "session", Command::Get);
+        assert_eq!(session, Outcome::Answered(None), "{restarts}, {is_linked}");
+    }
+    assert_eq!(super::Profile::Members.run(8_222_573), Ok(()));
+}
+
+#[test]
+fn a_majority_that_a_minority_has_removed_brings_its_sessions_back() {
+    for (cut_off, delay_ms) in [0, 2].repeat(4).into_iter().zip((0..).step_by(40)) {
+        let mut run = three(QUORUM);
+        run.suffer(Fault::Isolate(Way::Silent), cut_off, 7_000);
+        assert_eq!(run.call(1, "session", Command::Set(1)), Outcome::Answered(Some(1)));
+        run.apply(Fault::Forget(1), cut_off);
+        run.suffer(Fault::Forget(2 - cut_off), cut_off, delay_ms);
+        assert_eq!(run.finish(), Ok(()), "{cut_off}, {delay_ms}");
+    }
+}
+
+#[test]
 fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
     let faults = [Fault::Kill, Fault::Isolate(Way::Reset), Fault::Cut(3, Way::Reset)];
     for (seed, delay_ms) in (0..).zip([0, 15, 40, 150, 400].repeat(6)) {

@@ -33,6 +33,9 @@ pub fn check(requests: &[Request], skew_ms: u64) -> Result<(), String> {
                     asked = asked.max(pushed.unwrap_or(0));
                     pushed.map_or(Operation::Exact(it.command), |_| Operation::PopOfLatePush(value))
                 }
+                (Command::Lock(_) | Command::Unlock(_), None) if it.executed?.1.is_some() => {
+                    Operation::LateLocking(it.command, it.ordinal)
+                }
                 (command, _) => Operation::Exact(command),
             };
             Some(Call::<OneServer> { asked, operation, answered })
