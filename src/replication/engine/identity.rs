@@ -110,8 +110,7 @@ impl ReplicationEngine {
         if !is_about_me || self.departure.is_some() {
             return;
         }
-        let is_voter = self.needs_quorum() && !self.identity.is_outdated();
-        if is_voter && self.rejoining.awaits_majority(&self.view, refusal, away) {
+        if self.can_vote() && self.rejoining.awaits_majority(&self.view, refusal, away) {
             return;
         }
         // If the connected members lack batches that all had confirmed, only an absent member knows
@@ -124,7 +123,7 @@ impl ReplicationEngine {
         let Some(how) = rejoining.may_rejoin(reports, address, refusal, away, now) else {
             return;
         };
-        let (node, slot_map) = (self.settings().node, self.view.slot_map().clone());
+        let slot_map = self.view.slot_map().clone();
         let latest = now.wall_ms.max(refusal.latest.saturating_add(1));
         match how {
             RejoinMode::FromScratch => {
@@ -132,12 +131,7 @@ impl ReplicationEngine {
                     "The cluster had removed this node. The node rejoins: it fetches the others' \
                      data, and adds what only it had written"
                 );
-                self.gate.close(LocalData::Lacking, now);
-                let known = self.held_by_members(refusal, away);
-                let has_voted = self.quorum.voters.sets.iter().any(|set| set.contains(&node));
-                let was_voter = is_voter && has_voted && has_met(&self.view, refusal);
-                self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
-                self.rejoining.was_voter = was_voter;
+                self.rejoin_from_scratch(keyspace, refusal, away, latest, now);
             }
             RejoinMode::WithData => {
                 tracing::warn!(
@@ -158,6 +152,28 @@ impl ReplicationEngine {
         self.assert_new_identity(refusal, how);
         self.learn_slot_map(keyspace, &slot_map);
         self.admit_all(&refusal.members, now);
+    }
+
+    /// Whether a majority may count on this node's data.
+    fn can_vote(&self) -> bool {
+        self.needs_quorum() && !self.identity.is_outdated()
+    }
+
+    /// Drops this node's data, except for the writes that the members may lack.
+    fn rejoin_from_scratch(
+        &mut self,
+        keyspace: &Keyspace,
+        refusal: &RemovalNotice,
+        away: &[Away],
+        latest: u64,
+        now: Now,
+    ) {
+        self.gate.close(LocalData::Lacking, now);
+        let (node, known) = (self.settings().node, self.held_by_members(refusal, away));
+        let is_listed = self.quorum.voters.sets.iter().any(|set| set.contains(&node));
+        let was_voter = self.can_vote() && is_listed && has_met(&self.view, refusal);
+        self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
+        self.rejoining.was_voter = was_voter;
     }
 
     /// What the members hold of this node's batch logs. Of a minority, which the unreachable
