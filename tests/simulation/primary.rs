@@ -5,6 +5,7 @@ mod commands;
 mod forwarding;
 mod jobs;
 mod machine;
+mod members;
 mod moves;
 #[cfg(debug_assertions)]
 mod planted;

@@ -336,7 +336,11 @@ impl ReplicationEngine {
         );
         self.identity.continue_count(&before.identity);
         (self.notices, self.succession) = (before.notices.unconnected(), before.succession);
-        self.configure_primary(before.primary);
+        // Before the directives are first applied, all prefixes would count as removed.
+        if before.primary != self.primary {
+            self.configure_primary(before.primary);
+        }
+        self.review.is_due = true;
         before.stalls.set_addresses(self.stalls.addresses());
         self.stalls = before.stalls;
         self.peers.publish_capabilities_to(before.peers.capabilities());

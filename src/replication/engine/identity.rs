@@ -173,7 +173,8 @@ impl ReplicationEngine {
         let is_listed = self.quorum.voters.sets.iter().any(|set| set.contains(&node));
         let was_voter = self.can_vote() && is_listed && has_met(&self.view, refusal);
         self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
-        self.rejoining.was_voter = was_voter;
+        let served = std::mem::take(&mut self.quorum.voters.served);
+        self.rejoining.served = if was_voter { served } else { Vec::new() };
     }
 
     /// What the members hold of this node's batch logs. Of a minority, which the unreachable
@@ -263,11 +264,12 @@ impl ReplicationEngine {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
         }
-        let is_led =
-            |it: &PeerState| it.is_up() && it.candidacy().is_some_and(|it| it.is_in_tenure);
-        if !self.has_vote() && self.group_peers().any(is_led) {
-            self.rejoining.note_successor(&self.primary.prefixes);
-        }
+        // After a takeover, a tenure may lack writes that this node has acknowledged.
+        let takeovers = Some(self.quorum.voters.takeovers());
+        let is_led = |it: &PeerState| {
+            it.is_up() && it.candidacy().is_some_and(|it| it.takeovers == takeovers)
+        };
+        self.rejoining.has_successor |= !self.has_vote() && self.group_peers().any(is_led);
         let ReplicationEngine {
             identity, versions, view, peers, moves, rejoining, outbound, ..
         } = self;

@@ -329,6 +329,13 @@ impl ReplicationEngine {
             tracing::info!("This node is the primary of its group");
             self.quorum.voters.lacks_writes = false;
         }
+        let (served, prefixes) = (&mut self.quorum.voters.served, &*self.primary.prefixes);
+        if tenure.confirmed() >= self.quorum.configured_drain.max(1)
+            && self.primary.needs_quorum
+            && served != prefixes
+        {
+            *served = prefixes.to_vec();
+        }
         role.confirmations.confirm(tenure.confirmed());
         let clients = tenure.clients_for_probe(self.identity.settings().tick_ms, now.mono_ms);
         role.confirmations.wake_at_count(if tenure.is_handed_over() { 1 } else { clients });

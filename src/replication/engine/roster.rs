@@ -55,6 +55,9 @@ impl ReplicationEngine {
             (settings.is_wanted, settings.is_wanted);
         (self.primary, self.review.is_due) = (settings, true);
         self.merger.quorum_prefixes = self.needs_quorum().then(|| self.primary.prefixes.clone());
+        let prefixes = self.merger.quorum_prefixes.as_deref().unwrap_or_default();
+        self.quorum.voters.served.retain(|prefix| prefixes.contains(prefix));
+        self.quorum.configured_drain = self.progress.ticket();
     }
 
     /// Says whether this node refuses writes because of its disk.
@@ -158,8 +161,8 @@ impl ReplicationEngine {
         }
         let tenure = self.quorum.tenure.as_ref().map(|tenure| tenure.id);
         let vote_counts = self.quorum.follower.as_ref().is_some_and(|it| it.counts_from.is_some());
-        let is_in_tenure = is_established || vote_counts;
-        let candidacy = Candidacy { merit, choice, tenure, is_in_tenure, served_ms: 0 };
+        let takeovers = (is_established || vote_counts).then(|| self.quorum.voters.takeovers());
+        let candidacy = Candidacy { merit, choice, tenure, takeovers, served_ms: 0 };
         self.notices.set_candidacy(candidacy);
         self.send_notice(now);
         group.iter().for_each(|group| self.send_standings(keyspace, group, now));

@@ -166,7 +166,8 @@ impl ReplicaState {
             payload.extend(restored_ms.into_iter().flat_map(u64::to_le_bytes));
             payload.extend((has_unlisted || has_voters).then_some(u8::from(has_unlisted)));
             if has_voters {
-                payload.extend(postcard::to_stdvec(&self.voters).unwrap_or_default());
+                let voters = (&self.voters, &self.voters.served);
+                payload.extend(postcard::to_stdvec(&voters).unwrap_or_default());
             }
         } else if self.unfetched != Unfetched::default() {
             payload.extend(
@@ -225,7 +226,8 @@ impl ReplicaState {
         if let [_, voters @ ..] = rest
             && !voters.is_empty()
         {
-            state.voters = postcard::from_bytes(voters).ok()?;
+            (state.voters, rest) = postcard::take_from_bytes(voters).ok()?;
+            state.voters.served = postcard::from_bytes(rest).unwrap_or_default();
         }
         Some(state)
     }
@@ -334,6 +336,7 @@ mod tests {
                 state.epochs.has_unlisted = has_unlisted;
                 if has_voters {
                     state.voters.force(vec![1, 2]);
+                    state.voters.served.push(b"lock:".to_vec());
                 }
                 let JournalRecord { kind, payload } = state.record();
                 assert_eq!(ReplicaState::read(kind, &payload), Some(state));

@@ -28,6 +28,8 @@ pub(crate) struct Quorum {
     pub(crate) boot_fence_ms: u64,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
+    /// The first drain after the directives were last set.
+    pub(crate) configured_drain: u64,
     /// When the next probe stops waiting for more clients (monotonic ms).
     pub(crate) probe_ms: Option<u64>,
     /// The drain that has to be on disk before this node lets a hand-over end. A restart would

@@ -27,7 +27,8 @@ impl VoterRecord {
         let is_later =
             (other.ballot, other.step, &other.sets) > (self.ballot, self.step, &self.sets);
         if is_later {
-            *self = VoterRecord { lacks_writes: self.lacks_writes, ..other.clone() };
+            (self.ballot, self.step) = (other.ballot, other.step);
+            self.sets.clone_from(&other.sets);
         }
         self.promised = promised;
         is_later
@@ -41,6 +42,10 @@ impl VoterRecord {
         current: &Majorities,
         wanted: Vec<u32>,
     ) {
+        // A node that starts alone takes no ballot, so the record of any group that it meets wins.
+        if self.promised == 0 && wanted.len() == 1 && current.0 == [&*wanted] {
+            return self.sets = vec![wanted];
+        }
         let Some(ballot) = *ballot else {
             self.promised = self.promised.saturating_add(1);
             return *ballot = Some(self.promised);
@@ -61,6 +66,11 @@ impl VoterRecord {
         if !std::mem::take(&mut self.sets).is_empty() {
             (self.step, self.lacks_writes) = (self.step.saturating_add(1), false);
         }
+    }
+
+    /// How often the voters were replaced without being asked.
+    pub(crate) fn takeovers(&self) -> u64 {
+        self.ballot / FORCED_BALLOTS
     }
 
     /// Replaces the voters without asking them.

@@ -17,7 +17,6 @@ use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{BootId, VersionVector, vector};
 use headcount_base::{Name, Replica, key_slot};
-use headcount_config::Prefixes;
 use headcount_crdt::{Key, Kind, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,10 +47,10 @@ pub(crate) struct Rejoining {
     /// The members of other groups that were asked for keys, each with its boot id.
     asked: BTreeMap<u32, BootId>,
     replayed: ReplayedBatches,
-    /// Whether this node was a voter of the cluster that has removed it.
-    pub(crate) was_voter: bool,
-    /// The keys of which the members are known to have all writes that this node has acknowledged.
-    superseded: Option<Prefixes>,
+    /// The prefixes that this node has served with a quorum of the cluster that has removed it.
+    pub(crate) served: Vec<Vec<u8>>,
+    /// Whether a tenure has begun without this node, and so has all that it acknowledged there.
+    pub(crate) has_successor: bool,
 }
 
 /// How much of the members' data a rejoining node has fetched, beyond a finished round with its own
@@ -160,13 +159,6 @@ impl Rejoining {
         deltas
     }
 
-    /// Notes that a member has begun a tenure for these keys without this node's vote.
-    pub(crate) fn note_successor(&mut self, prefixes: &Prefixes) {
-        if self.was_voter {
-            self.superseded.get_or_insert_with(|| prefixes.clone());
-        }
-    }
-
     /// Asks the members of other groups for the waiting keys that have moved or are moving, and
     /// returns whether all have answered. Rounds bring only the keys that this node keeps.
     pub(crate) fn fetch_remote(
@@ -210,7 +202,8 @@ impl Rejoining {
             let archived = archived.get(&(key.db, key.name.clone()));
             let part = key.part(&theirs, archived, missing, now.wall_ms);
             // Such a string was never acknowledged, or a successor has deleted it since.
-            let would_revive = self.superseded.as_ref().is_some_and(|it| it.matches(&key.name))
+            let would_revive = self.has_successor
+                && self.served.iter().any(|prefix| key.name.starts_with(prefix))
                 && !is_hidden(key.db)
                 && part.kind(now.wall_ms) == Some(Kind::String)
                 && theirs.kind(now.wall_ms).is_none();

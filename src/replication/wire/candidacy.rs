@@ -10,8 +10,9 @@ pub(crate) struct Candidacy {
     pub(crate) choice: Option<Choice>,
     /// The tenure for which the sender collects votes, under `primary-quorum`.
     pub(crate) tenure: Option<u64>,
-    /// Whether the sender leads or supports a tenure that has fetched from a majority (Q2).
-    pub(crate) is_in_tenure: bool,
+    /// How often the voters were replaced by force. It is `None` unless the sender leads or
+    /// supports a tenure that has fetched from a majority (Q2).
+    pub(crate) takeovers: Option<u64>,
     /// How long the sender has had its seniority, by its monotonic clock.
     pub(crate) served_ms: u64,
 }

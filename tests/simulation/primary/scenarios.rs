@@ -8,10 +8,10 @@ use super::world::Way;
 use headcount_base::key_slot;
 use headcount_replication::forwarding::Target;
 
-const QUORUM: &str = "primary-quorum yes";
-const NO_QUORUM: Outcome = Outcome::Refused(Target::NoQuorum);
+pub(super) const QUORUM: &str = "primary-quorum yes";
+pub(super) const NO_QUORUM: Outcome = Outcome::Refused(Target::NoQuorum);
 
-fn three(directives: &str) -> Run {
+pub(super) fn three(directives: &str) -> Run {
     let mut run = Run::start(1, &["main"; 3], directives, 2);
     run.pass(2_000);
     run
@@ -49,7 +49,7 @@ impl Run {
         self.world.now_ms - began_ms
     }
 
-    fn suffer(&mut self, fault: Fault, at: usize, ms: u64) {
+    pub(super) fn suffer(&mut self, fault: Fault, at: usize, ms: u64) {
         self.apply(fault, at);
         self.pass(ms);
     }
@@ -310,33 +310,6 @@ fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
 }
 
 #[test]
-fn a_removed_voter_forms_no_majority_with_a_node_that_lags() {
-    let mut run = three(QUORUM);
-    run.suffer(Fault::Cut(2, Way::Reset), 0, 100);
-    assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(1)));
-    for (fault, at) in
-        [(Fault::Forget(1), 0), (Fault::Kill, 0), (Fault::Kill, 1), (Fault::Recover, 1)]
-    {
-        run.suffer(fault, at, 1_500);
-        assert_ne!(run.call(2, "id", Command::Get), Outcome::Answered(None), "{fault:?}");
-    }
-    assert_eq!(run.finish(), Ok(()));
-}
-
-#[test]
-fn a_node_that_a_minority_has_removed_keeps_the_writes_of_the_majority() {
-    assert_eq!(super::Profile::Members.run(8_213_023), Ok(()));
-    for (delay_ms, (first, second)) in (0..200).step_by(10).zip([(1, 2), (2, 1)].repeat(10)) {
-        let mut run = three(QUORUM);
-        run.suffer(Fault::Isolate(Way::Silent), 0, 7_000);
-        assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
-        run.apply(Fault::Forget(first), 0);
-        run.suffer(Fault::Forget(second), first, delay_ms);
-        assert_eq!(run.finish(), Ok(()), "{delay_ms}");
-    }
-}
-
-#[test]
 fn a_lock_that_two_deposed_primaries_have_taken_is_granted_to_nobody() {
     let mut run = three(QUORUM);
     run.world.machines[2].configure("replica-priority", "200");
@@ -352,41 +325,6 @@ fn a_lock_that_two_deposed_primaries_have_taken_is_granted_to_nobody() {
         assert_eq!(run.call(2, "lock", Command::Get), Outcome::Answered(Some(holder as u64)));
     }
     assert_eq!(run.finish(), Ok(()));
-}
-
-#[test]
-fn a_removed_primary_undoes_no_logout() {
-    for (restarts, is_linked) in [(false, true), (true, true), (false, false)] {
-        let mut run = three("primary-quorum yes appendfsync always");
-        run.call(0, "session", Command::Set(1));
-        run.apply(Fault::Isolate(Way::Silent), 0);
-        assert_eq!(run.call(0, "session", Command::Set(2)), Outcome::Closed);
-        if restarts {
-            run.apply(Fault::Kill, 0);
-        }
-        run.pass(3_000);
-        assert_eq!(run.call(1, "session", Command::Del), Outcome::Answered(Some(1)));
-        run.suffer(Fault::Forget(0), 1, 30_000);
-        let primary = run.world.primary_at(1).expect("a primary");
-        run.recover();
-        run.world.set_way(0, primary, if is_linked { Way::Open } else { Way::Silent });
-        run.pass(10_000);
-        let session = run.call(primary, "session", Command::Get);
-        assert_eq!(session, Outcome::Answered(None), "{restarts}, {is_linked}");
-    }
-    assert_eq!(super::Profile::Members.run(8_222_573), Ok(()));
-}
-
-#[test]
-fn a_majority_that_a_minority_has_removed_brings_its_sessions_back() {
-    for (cut_off, delay_ms) in [0, 2].repeat(4).into_iter().zip((0..).step_by(40)) {
-        let mut run = three(QUORUM);
-        run.suffer(Fault::Isolate(Way::Silent), cut_off, 7_000);
-        assert_eq!(run.call(1, "session", Command::Set(1)), Outcome::Answered(Some(1)));
-        run.apply(Fault::Forget(1), cut_off);
-        run.suffer(Fault::Forget(2 - cut_off), cut_off, delay_ms);
-        assert_eq!(run.finish(), Ok(()), "{cut_off}, {delay_ms}");
-    }
 }
 
 #[test]

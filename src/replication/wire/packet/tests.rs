@@ -185,9 +185,14 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     let choice =
         Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
     let candidacy =
-        Some(Candidacy { merit, choice, tenure: Some(6), is_in_tenure: true, served_ms: 8 });
-    let voters =
-        VoterRecord { promised: 3, ballot: 2, step: 1, sets: vec![vec![7]], lacks_writes: false };
+        Some(Candidacy { merit, choice, tenure: Some(6), takeovers: Some(9), served_ms: 8 });
+    let voters = VoterRecord {
+        promised: 3,
+        ballot: 2,
+        step: 1,
+        sets: vec![vec![7]],
+        ..VoterRecord::default()
+    };
     let vote = Vote { tenure: 6, id: 5, may: vector(9), fence_ms: 4, voters: voters.clone() };
     let probe = Probe {
         vote: 5,
@@ -201,7 +206,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     [
         (
             Packet::Notice(Notice { candidacy, ..notice(Service::Loading, 0) }),
-            "ffffffffff 00 0168 eb31 00 07 010101010101010101 02 020304 0107020203040501 0106 01 08",
+            "ffffffffff 00 0168 eb31 00 07 010101010101010101 02 020304 0107020203040501 0106 0109 08",
         ),
         (
             Packet::Quorum(QuorumMessage::Vote(vote.into())),
