@@ -154,7 +154,7 @@ impl ReplicationEngine {
         self.admit_all(&refusal.members, now);
     }
 
-    /// Whether a majority may count on this node's data.
+    /// Whether `primary-quorum` is set, and this node's data is not out of date.
     fn can_vote(&self) -> bool {
         self.needs_quorum() && !self.identity.is_outdated()
     }

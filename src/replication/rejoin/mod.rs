@@ -49,7 +49,7 @@ pub(crate) struct Rejoining {
     replayed: ReplayedBatches,
     /// The prefixes that this node has served with a quorum of the cluster that has removed it.
     pub(crate) served: Vec<Vec<u8>>,
-    /// Whether a tenure has begun without this node, and so has all that it acknowledged there.
+    /// Whether a later primary has all writes that this node has acknowledged under `served`.
     pub(crate) has_successor: bool,
 }
 
