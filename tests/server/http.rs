@@ -335,12 +335,15 @@ const WITHOUT_METRIC: &str = "redis_git_sha1 redis_git_dirty redis_build_id arch
     io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands connected_slaves master_replid2 \
     master_repl_offset second_repl_offset repl_backlog_active repl_backlog_size repl_backlog_first_byte_offset \
     repl_backlog_histlen node_id node_epoch node_incarnation linearizable_enabled used_cpu_sys_children \
-    used_cpu_user_children cluster_enabled";
+    used_cpu_user_children cluster_enabled primary_node";
 
 #[test]
 fn every_number_of_info_has_its_metric() {
     let cluster_port = free_port().to_string();
-    let (server, port) = server(&["--cluster-port", &cluster_port, "--appendonly", "yes"]);
+    // Some random node ids look like numbers, so this one always does.
+    let flags =
+        format!("--cluster-port {cluster_port} --cluster-node-id 12345678 --appendonly yes");
+    let (server, port) = server(&Vec::from_iter(flags.split(' ')));
     let mut client = server.connect();
     assert!(client.call(&["INCR", "a"]).is_ok());
     let info = crate::support::print::text(&client.call(&["INFO", "everything"]).expect("INFO"));
