@@ -96,6 +96,10 @@ impl Machine {
         self.sync(now_ms);
     }
 
+    pub fn erase_disk(&mut self) {
+        self.log.clear();
+    }
+
     /// Runs CONFIG SET.
     pub fn configure(&mut self, name: &str, value: &str) {
         self.config.apply(name, &[value]).expect("a directive");

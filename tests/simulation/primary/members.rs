@@ -125,3 +125,19 @@ fn a_primary_that_was_removed_after_a_takeover_brings_back_what_it_has_acknowled
     run.pass(15_000);
     assert_eq!(run.call(2, "session", Command::Get), Outcome::Answered(Some(1)));
 }
+
+#[test]
+fn a_minority_that_has_removed_its_majority_and_was_removed_by_it_can_be_given_up() {
+    let mut run = three(QUORUM);
+    run.suffer(Fault::Isolate(Way::Silent), 0, 7_000);
+    assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
+    for (other, at) in [(1, 0), (2, 0), (0, 1)] {
+        run.suffer(Fault::Forget(other), at, 1_000);
+    }
+    run.recover();
+    run.pass(15_000);
+    assert_eq!(run.call(0, "id", Command::Incr), NO_QUORUM);
+    assert_eq!(run.finish(), Ok(()));
+    assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(2)));
+    assert_eq!(super::Profile::Members.run(8_251_883), Ok(()));
+}

@@ -264,8 +264,32 @@ impl Run {
     }
 
     fn settle(&mut self) -> Result<(), String> {
+        for at in 0..self.world.machines.len() {
+            match self.insist(at, "id", Command::Get) {
+                // Two sides that were each told to remove the other stay apart, and the manual has
+                // the operator give up the one without a majority.
+                Err(_) if self.is_kept_apart(at) => {
+                    self.world.kill(at);
+                    self.world.machines[at].erase_disk();
+                    self.insist(at, "id", Command::Get)?
+                }
+                outcome => outcome?,
+            };
+        }
+        Ok(())
+    }
+
+    /// Whether a machine and the primary of a majority have removed each other.
+    fn is_kept_apart(&self, at: usize) -> bool {
+        let has_removed = |by: usize, other: usize| {
+            self.world.roster(by).is_some_and(|it| it.member(other as u32 + 1).is_none())
+        };
+        let serves = |at: usize| {
+            let node = self.world.machines[at].node.as_ref();
+            node.is_some_and(|it| it.engine.primary_role().serves(self.world.now_ms))
+        };
         (0..self.world.machines.len())
-            .try_for_each(|at| self.insist(at, "id", Command::Get).map(drop))
+            .any(|other| serves(other) && has_removed(at, other) && has_removed(other, at))
     }
 
     /// Ends all faults, reads all that is left, and judges the history.
