@@ -156,6 +156,19 @@ impl<'a> StringParts<'a> {
         ranks.max().map(|rank| rank.max(below)).filter(|_| !self.hides_registers())
     }
 
+    /// Whether there are increments or registers that the value does not show.
+    pub(crate) fn hides_counts(&self) -> bool {
+        let is_text = |(_, base)| matches!(ParsedBase::parse(base), ParsedBase::NotANumber);
+        self.counted && self.base.is_some_and(is_text)
+            || !self.registers.is_empty() && self.ranks().is_none()
+    }
+
+    /// The value, if it has increments or registers, and shows them.
+    pub(crate) fn counted_value(self) -> Option<Vec<u8>> {
+        let shows_counts = (self.counted || !self.registers.is_empty()) && !self.hides_counts();
+        shows_counts.then(|| self.value())?.map(Visible::into_bytes)
+    }
+
     /// Whether increments or bits hide the registers.
     fn hides_registers(&self) -> bool {
         self.counted || !self.bits.is_empty()

@@ -4,6 +4,7 @@
 mod commands;
 mod forwarding;
 mod jobs;
+mod late_writes;
 mod machine;
 mod members;
 mod moves;

@@ -121,6 +121,10 @@ impl Key {
 
     /// The visible value of a hash field.
     pub fn field(&self, now_ms: u64, name: &[u8]) -> Option<Visible<'_>> {
+        self.field_parts(now_ms, name).value()
+    }
+
+    pub(super) fn field_parts(&self, now_ms: u64, name: &[u8]) -> StringParts<'_> {
         let mut reading = StringParts::default();
         for field in self.members::<Field>(now_ms).filter_map(|hash| hash.unpacker(name)) {
             match field {
@@ -128,7 +132,7 @@ impl Key {
                 Right(field) => field.add_to(&mut reading),
             }
         }
-        reading.value()
+        reading
     }
 
     /// Writes a hash field (HSET). Like SET, this resets all increments that the node has seen.

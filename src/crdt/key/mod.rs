@@ -7,6 +7,7 @@ mod dropped;
 mod external;
 mod fingerprint;
 mod late_creation;
+mod late_writes;
 mod members;
 mod offers;
 mod overlays;

@@ -51,6 +51,9 @@ pub enum Readers {
     /// Clients may have read the key, so a stream records the entries that arrive after ones with
     /// higher ids.
     Possible,
+    /// As `Possible`, and this node serves the key under `primary-quorum`. So no write that is new
+    /// here was acknowledged.
+    OfQuorum,
     /// The key is being copied from another group. A delta can overtake the rest of the key then,
     /// which must not change the order in which a stream is read.
     None,
@@ -89,6 +92,8 @@ impl Keyspace {
             // Opening the key deletes what preceded the flush.
             self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
         }
+        let is_served = readers == Readers::Possible && self.quorum_keys.contains(key.name);
+        let readers = if is_served { Readers::OfQuorum } else { readers };
         let in_place = || {
             let mut shard = self.shard(self.lock_of(key)).write();
             self.merge_in_place(&mut shard, key, theirs, now_ms)
@@ -327,11 +332,15 @@ impl Keyspace {
         ended.retain(|id| key.has_any_present(&[*id], now_ms));
         let lacks_string = key.lacks_omitted_string(theirs, now_ms);
         let is_contradicted = key.has_bits_contradicted_by(theirs);
+        let served = (readers == Readers::OfQuorum).then(|| key.served_value(theirs, now_ms));
         let whole = key.merge(theirs, tombstones);
+        let has_overruled =
+            served.flatten().is_some_and(|it| key.overrule_late_writes(&self.write(now_ms), &it));
         let has_ended =
             is_contradicted || ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
         let needs_forwarding = self.has_peers()
-            && (key.remove_repeated_entries(theirs, tombstones) || key.needs_forwarding());
+            && (key.remove_repeated_entries(theirs, tombstones) || key.needs_forwarding())
+            || has_overruled;
         if readers == Readers::None {
             key.clear_arrival_order();
         }

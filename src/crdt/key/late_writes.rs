@@ -1,0 +1,98 @@
+//! Keeps the value that a primary serves from being hidden by a deposed primary's writes (Q9 in
+//! docs/design/quorum.md).
+//!
+//! A write that replaces a value resets all that it has seen. What is live after its merge was
+//! therefore written concurrently, and may have been acknowledged.
+
+use super::{Deadline, Key};
+use crate::{Field, Incarnation, Kind, MemberDeadline, StringParts, Write};
+use headcount_base::{Name, Tag};
+use smallvec::SmallVec;
+
+/// What a key has shown before a merge, as far as that merge can hide it.
+#[derive(Debug)]
+pub struct ServedValue {
+    kind: Kind,
+    at_ms: Option<u64>,
+    /// The incarnations that had not expired.
+    ids: SmallVec<[Tag; 1]>,
+    /// The string, if it has increments or registers.
+    counted: Option<Vec<u8>>,
+    /// The fields with increments that the other state has, with their values and deadlines.
+    fields: Vec<(Name, Vec<u8>, Option<u64>)>,
+}
+
+impl Incarnation {
+    /// Deletes the values of all types but `kept`. Returns whether there were any.
+    fn delete_other_types(&mut self, write: &Write, kept: Kind) -> bool {
+        let has_others = self.live_types().any(|(_, kind)| kind != kept);
+        if has_others && kept != Kind::String {
+            self.counter.reset_with_overlays(write.tombstones);
+        }
+        for members in self.collections.each_mut() {
+            if members.kind() != kept && !members.is_empty() {
+                members.reset_if_large(write);
+                members.reset(write.tombstones);
+            }
+        }
+        has_others
+    }
+}
+
+impl Key {
+    /// Notes what the merge of `theirs` can hide. Returns `None` if the key does not exist.
+    pub fn served_value(&self, theirs: &Key, now_ms: u64) -> Option<ServedValue> {
+        let (kind, mut fields) = (self.kind(now_ms)?, Vec::new());
+        if kind == Kind::Hash {
+            theirs.for_each_member_name(&mut |name| {
+                let at_ms = self.member_deadline_ms::<Field>(now_ms, name);
+                let value = self.field_parts(now_ms, name).counted_value();
+                fields.extend(value.zip(at_ms).map(|it| (Name::from_slice(name), it.0, it.1)));
+            });
+        }
+        Some(ServedValue {
+            kind,
+            at_ms: self.deadline_ms(now_ms),
+            ids: self.present(now_ms).map(Incarnation::id).collect(),
+            counted: self.reading(now_ms).and_then(StringParts::counted_value),
+            fields,
+        })
+    }
+
+    /// Overrules what a merge has put over the rest of the `served` value: another type, or a
+    /// string that hides increments or registers. Returns whether peers have to receive a change.
+    pub fn overrule_late_writes(&mut self, write: &Write, served: &ServedValue) -> bool {
+        let is_served = |it: &Incarnation| served.ids.contains(&it.id);
+        let is_left =
+            |it: &Incarnation| is_served(it) && it.live_types().any(|it| it.1 == served.kind);
+        if !self.incarnations.iter().any(is_left) {
+            return false;
+        }
+        // The late write may have brought a deadline that has passed.
+        let matters = |it: &Incarnation| is_served(it) || !it.is_past(write.now_ms);
+        let hidden = served.counted.as_ref().filter(|_| {
+            let (all, mut parts) = (self.incarnations.iter(), StringParts::default());
+            all.filter(|it| matters(it)).for_each(|it| parts.include(&it.counter));
+            parts.hides_counts()
+        });
+        let mut has_changed = hidden.is_some();
+        for incarnation in self.incarnations.iter_mut().filter(|it| matters(it)) {
+            has_changed |= incarnation.delete_other_types(write, served.kind);
+        }
+        if has_changed {
+            let all = self.incarnations.iter_mut().filter(|it| is_served(it));
+            all.for_each(|it| it.deadline.write(write.tag, served.at_ms));
+            self.set_deadline(write, served.at_ms);
+        }
+        if let Some(value) = hidden {
+            self.set_string(write, value, Deadline::Keep);
+        }
+        for (name, value, at_ms) in &served.fields {
+            if self.field_parts(write.now_ms, name).hides_counts() {
+                self.write_field(write, name, value, MemberDeadline::Set(*at_ms));
+                has_changed = true;
+            }
+        }
+        has_changed
+    }
+}
