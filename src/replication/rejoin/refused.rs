@@ -146,8 +146,7 @@ fn should_yield(view: &MembershipView, address: &str, refusal: &RemovalNotice) -
     if known.was_connected() && theirs(view.me()).is_none_or(ViewEntry::was_connected) {
         tracing::error!(
             "This node and the one at {address} have removed each other, and stay apart. Choose one \
-             to give up, and run FLUSHALL and CLUSTER RESET there. If FLUSHALL gets NOQUORUM, start \
-             that node with an empty directory"
+             side to give up: stop all its nodes, and then start them with empty directories"
         );
         return false;
     }
