@@ -159,7 +159,7 @@ impl<'a> StringParts<'a> {
     /// Whether there are increments or registers that the value does not show.
     pub(crate) fn hides_counts(&self) -> bool {
         let is_text = |(_, base)| matches!(ParsedBase::parse(base), ParsedBase::NotANumber);
-        self.counted && self.base.is_some_and(is_text)
+        self.counted && (self.base.is_some_and(is_text) || !self.bits.is_empty())
             || !self.registers.is_empty() && self.ranks().is_none()
     }
 

@@ -5,7 +5,7 @@
 //! therefore written concurrently, and may have been acknowledged.
 
 use super::{Deadline, Key};
-use crate::{Field, Incarnation, Kind, MemberDeadline, StringParts, Write};
+use crate::{DeadlineRegister, Field, Incarnation, Kind, MemberDeadline, StringParts, Write};
 use headcount_base::{Name, Tag};
 use smallvec::SmallVec;
 
@@ -14,6 +14,8 @@ use smallvec::SmallVec;
 pub struct ServedValue {
     kind: Kind,
     at_ms: Option<u64>,
+    /// Whether the other state has a deadline from before the key's creation that can win.
+    meets_earlier_deadline: bool,
     /// The incarnations that had not expired.
     ids: SmallVec<[Tag; 1]>,
     /// The string, if it has increments or registers.
@@ -42,7 +44,11 @@ impl Incarnation {
 impl Key {
     /// Notes what the merge of `theirs` can hide. Returns `None` if the key does not exist.
     pub fn served_value(&self, theirs: &Key, now_ms: u64) -> Option<ServedValue> {
-        let (kind, mut fields) = (self.kind(now_ms)?, Vec::new());
+        let (created, kind) = self.present(now_ms).flat_map(Incarnation::live_types).max()?;
+        let (deadline, mut fields) = (self.deadline(now_ms)?, Vec::new());
+        let is_earlier = |it: &DeadlineRegister| {
+            it.at_ms().is_some() && it.tag() > deadline.tag() && it.tag().stamp < created
+        };
         if kind == Kind::Hash {
             theirs.for_each_member_name(&mut |name| {
                 let at_ms = self.member_deadline_ms::<Field>(now_ms, name);
@@ -52,15 +58,17 @@ impl Key {
         }
         Some(ServedValue {
             kind,
-            at_ms: self.deadline_ms(now_ms),
+            at_ms: deadline.at_ms(),
+            meets_earlier_deadline: theirs.incarnations.iter().any(|it| is_earlier(&it.deadline)),
             ids: self.present(now_ms).map(Incarnation::id).collect(),
             counted: self.reading(now_ms).and_then(StringParts::counted_value),
             fields,
         })
     }
 
-    /// Overrules what a merge has put over the rest of the `served` value: another type, or a
-    /// string that hides increments or registers. Returns whether peers have to receive a change.
+    /// Overrules what a merge has put over the rest of the `served` value: another type, a string
+    /// that hides increments or registers, or a deadline from before its creation. Returns whether
+    /// peers have to receive a change.
     pub fn overrule_late_writes(&mut self, write: &Write, served: &ServedValue) -> bool {
         let is_served = |it: &Incarnation| served.ids.contains(&it.id);
         let is_left =
@@ -75,7 +83,7 @@ impl Key {
             all.filter(|it| matters(it)).for_each(|it| parts.include(&it.counter));
             parts.hides_counts()
         });
-        let mut has_changed = hidden.is_some();
+        let mut has_changed = hidden.is_some() || served.meets_earlier_deadline;
         for incarnation in self.incarnations.iter_mut().filter(|it| matters(it)) {
             has_changed |= incarnation.delete_other_types(write, served.kind);
         }

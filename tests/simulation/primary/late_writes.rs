@@ -8,7 +8,7 @@ use headcount_store::{KeyRef, Keys, Missing, Mode};
 use headcount_testkit::{random::Random, seeds::seeds};
 
 /// The writes before the failover, those without a reply, the successor's, and the result.
-const CASES: [[&str; 4]; 18] = [
+const CASES: [[&str; 4]; 25] = [
     ["", "SET lost", "INCR", "1"],
     ["SET 10", "SET lost", "INCR", "11"],
     ["INCR; INCR", "SET lost; EXPIRE 900", "INCR", "3"],
@@ -22,10 +22,17 @@ const CASES: [[&str; 4]; 18] = [
     ["INCR", "DEL; HSET lost", "INCR", "1"],
     ["", "SET lost; EXPIRE 900", "RPUSH job", "list job"],
     ["", "SET lost; EXPIRE 7", "HSET new", "field new"],
+    ["SET old", "SET lost; EXPIRE 900", "DEL; RPUSH job", "list job"],
+    ["SET old", "SET lost; EXPIRE 7", "DEL; INCR", "1"],
+    ["SET old; EXPIRE 4", "SET lost; EXPIRE 7", "RPUSH job", "list job"],
+    ["", "HSET lost; EXPIRE 900", "HINCRBY", "field 1"],
+    ["SET 20", "SETBIT 1", "INCR", "21"],
     ["RPUSH old", "RPUSH lost", "SET new", "new"],
     ["INCR", "INCR", "SET new", "new"],
     // These hide nothing, and so take effect.
     ["RPUSH old", "SET late; EXPIRE 900", "", "late, expires"],
+    ["SET old", "SET late; EXPIRE 900", "", "late, expires"],
+    ["INCR", "EXPIRE 900", "INCR", "2, expires"],
     ["INCR", "SET late", "", "late"],
     ["INCR", "SET 100", "INCR", "101"],
 ];
@@ -40,6 +47,7 @@ fn write(keys: &mut Keys<'_>, key: KeyRef<'_>, command: &str) {
         "DEL" => _ = keys.delete(key),
         "EXPIRE" => _ = keys.set_deadline(key, Some(keys.now_ms() + 1_000 * u64::from(number))),
         "INCR" => _ = keys.add(key, 1),
+        "SETBIT" => _ = keys.put_bits(key, [(number.into(), true)].into_iter()),
         "PFADD" => keys.raise_registers(key, &[(number, 1)]),
         "HSET" => _ = keys.edit_hash(key, create, |it| it.set(b"field", bytes, no_deadline)),
         "HINCRBY" => _ = keys.edit_hash(key, create, |it| it.add(b"field", 1)),
