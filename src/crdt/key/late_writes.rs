@@ -46,8 +46,10 @@ impl Key {
     pub fn served_value(&self, theirs: &Key, now_ms: u64) -> Option<ServedValue> {
         let (created, kind) = self.present(now_ms).flat_map(Incarnation::live_types).max()?;
         let (deadline, mut fields) = (self.deadline(now_ms)?, Vec::new());
+        // A limit has no stamp of its creation, but any deadline is that of another key.
         let is_earlier = |it: &DeadlineRegister| {
-            it.at_ms().is_some() && it.tag() > deadline.tag() && it.tag().stamp < created
+            let is_foreign = it.tag().stamp < created || !kind.rules().takes_deadline;
+            it.at_ms().is_some() && it.tag() > deadline.tag() && is_foreign
         };
         if kind == Kind::Hash {
             theirs.for_each_member_name(&mut |name| {

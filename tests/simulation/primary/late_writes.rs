@@ -3,12 +3,13 @@
 use super::commands::{Command, PREFIX};
 use super::run::{Fault, Run};
 use super::world::Way;
+use headcount_base::limit::LimitRequest;
 use headcount_crdt::{Deadline, End, Kind, MemberDeadline};
 use headcount_store::{KeyRef, Keys, Missing, Mode};
 use headcount_testkit::{random::Random, seeds::seeds};
 
 /// The writes before the failover, those without a reply, the successor's, and the result.
-const CASES: [[&str; 4]; 25] = [
+const CASES: [[&str; 4]; 26] = [
     ["", "SET lost", "INCR", "1"],
     ["SET 10", "SET lost", "INCR", "11"],
     ["INCR; INCR", "SET lost; EXPIRE 900", "INCR", "3"],
@@ -26,6 +27,7 @@ const CASES: [[&str; 4]; 25] = [
     ["SET old", "SET lost; EXPIRE 7", "DEL; INCR", "1"],
     ["SET old; EXPIRE 4", "SET lost; EXPIRE 7", "RPUSH job", "list job"],
     ["", "HSET lost; EXPIRE 900", "HINCRBY", "field 1"],
+    ["SET old", "SET lost; EXPIRE 7", "DEL; LIMIT", "limit 1"],
     ["SET 20", "SETBIT 1", "INCR", "21"],
     ["RPUSH old", "RPUSH lost", "SET new", "new"],
     ["INCR", "INCR", "SET new", "new"],
@@ -48,6 +50,11 @@ fn write(keys: &mut Keys<'_>, key: KeyRef<'_>, command: &str) {
         "EXPIRE" => _ = keys.set_deadline(key, Some(keys.now_ms() + 1_000 * u64::from(number))),
         "INCR" => _ = keys.add(key, 1),
         "SETBIT" => _ = keys.put_bits(key, [(number.into(), true)].into_iter()),
+        "LIMIT" => {
+            let request = LimitRequest { max: 9, period_ms: 900_000, amount: 1, is_forced: false };
+            let usage = keys.limit_usage(key, None).expect("a limit");
+            _ = keys.take_from_limit(key, &request, None, &usage);
+        }
         "PFADD" => keys.raise_registers(key, &[(number, 1)]),
         "HSET" => _ = keys.edit_hash(key, create, |it| it.set(b"field", bytes, no_deadline)),
         "HINCRBY" => _ = keys.edit_hash(key, create, |it| it.add(b"field", 1)),
@@ -60,6 +67,7 @@ fn read(keys: &Keys<'_>, key: KeyRef<'_>) -> Option<String> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let value = match keys.kind(key).ok()?? {
         Kind::Hash => format!("field {}", text(&keys.hash(key).ok()??.get(b"field")?)),
+        Kind::Limit => return Some(format!("limit {}", keys.limit_usage(key, None).ok()?.others)),
         Kind::List => {
             let list = keys.list(key).ok()??;
             list.iter().fold("list".to_owned(), |all, it| format!("{all} {}", text(it)))
