@@ -51,7 +51,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
         }
     }
     Ok(format!(
-        "## A primary with a quorum\n\nThree nodes without a log, with and without [`primary-quorum`](../cluster/quorum.md). \
+        "## A primary with a quorum\n\nThree nodes without a log, with and without [`primary-quorum`](../concepts/quorum.md). \
          {CONNECTIONS} clients use {} keys of the primary. CPU time of all nodes, in µs per command. The sides took turns {} \
          times; a ratio is the median (least–most) of the turns.\n\n{}",
         short(keys),

@@ -116,4 +116,4 @@ tests:
           - exp_labels: { job: headcount, severity: critical }
             exp_annotations:
               summary: No node of a group in headcount can be reached
-              description: Commands on its keys fail with CLUSTERDOWN. Start one of its nodes. If their data is lost, follow docs/recovery.md.
+              description: Commands on its keys fail with CLUSTERDOWN. Start one of its nodes. If their data is lost, follow docs/operate/recovery.md.

@@ -1,4 +1,4 @@
-# Alerts for Prometheus, to be named in its rule_files. docs/alerts.md lists them.
+# Alerts for Prometheus, to be named in its rule_files. docs/operate/alerts.md lists them.
 #
 # A node or a group that is away fires one alert. So the reports of all nodes are combined first, and an alert leaves out
 # what a graver one explains. The labels job, namespace and app_kubernetes_io_instance tell clusters apart; only the first
@@ -58,7 +58,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No node of {{ with $labels.group }}the group {{ . }}{{ else }}a group{{ end }} in {{ $labels.job }} can be reached"
-          description: "Commands on its keys fail with CLUSTERDOWN. Start one of its nodes. If their data is lost, follow docs/recovery.md."
+          description: "Commands on its keys fail with CLUSTERDOWN. Start one of its nodes. If their data is lost, follow docs/operate/recovery.md."
       # Other nodes serve the keys of this one.
       - alert: HeadcountDown
         expr: |
@@ -132,7 +132,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The group {{ $labels.group }} in {{ $labels.job }} has started again without its data"
-          description: "Its counts have begun again at 0. Restore a backup with `headcount restore --group`, as docs/recovery.md says."
+          description: "Its counts have begun again at 0. Restore a backup with `headcount restore --group`, as docs/operate/recovery.md says."
       # A node that is down is still a member, and has an alert of its own.
       - alert: HeadcountSingleCopy
         expr: |

@@ -1,5 +1,5 @@
-//! Generates redis.conf.example, docs/configuration.md and the flags of `--help` from the table of
-//! directives.
+//! Generates redis.conf.example, docs/reference/configuration.md and the flags of `--help` from the
+//! table of directives.
 
 use std::fmt::Write;
 
@@ -82,7 +82,7 @@ At run time, `CONFIG GET pattern â€¦` shows values, and `CONFIG SET name value â
 none of them. `CONFIG REWRITE` writes the changes to the file, and keeps its comments and the order of its lines. It does
 not change included files. So put `include` lines first, and do not set directives there that you change by CONFIG SET.
 
-[`redis.conf.example`](../redis.conf.example) has every directive with its default.
+[`redis.conf.example`](../../redis.conf.example) has every directive with its default.
 ";
 
 const WITHOUT_EFFECT_HEAD: &str = "\
@@ -90,7 +90,7 @@ So that existing configuration files work, Headcount accepts these directives of
 values, but they have no effect. With their defaults:
 ";
 
-/// Returns the text of docs/configuration.md, which describes every directive.
+/// Returns the text of docs/reference/configuration.md, which describes every directive.
 pub fn reference() -> String {
     let default = Config::default();
     let mut text = REFERENCE_HEAD.to_owned();

@@ -1,7 +1,8 @@
 //! Parses and formats the configuration, without any file access.
 //!
 //! The module `table` defines every directive once. The parser of redis.conf, the flags, CONFIG
-//! GET, SET and REWRITE, redis.conf.example and docs/configuration.md are all derived from it.
+//! GET, SET and REWRITE, redis.conf.example and docs/reference/configuration.md are all derived
+//! from it.
 #![warn(unreachable_pub)]
 
 mod backups;

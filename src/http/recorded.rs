@@ -1,4 +1,4 @@
-//! Reads the joins and leaves that the server has recorded (docs/events.md).
+//! Reads the joins and leaves that the server has recorded (docs/concepts/events.md).
 //!
 //! Clients can write these keys too, so whatever is not an event is skipped.
 

@@ -1,5 +1,5 @@
-//! What replication does only for earlier releases, which docs/upgrading.md lists. The rest of the
-//! crate asks for a [`Capability`], never for a release.
+//! What replication does only for earlier releases, which docs/operate/upgrading.md lists. The rest
+//! of the crate asks for a [`Capability`], never for a release.
 
 use crate::capabilities::{Capabilities, Capability};
 use headcount_base::Replica;

@@ -1,5 +1,5 @@
-//! Each disaster of docs/recovery.md happens to a cluster with three groups, and is mended by the
-//! shell commands of that page. `headcount status` is asked before, during and after it.
+//! Each disaster of docs/operate/recovery.md happens to a cluster with three groups, and is mended
+//! by the shell commands of that page. `headcount status` is asked before, during and after it.
 
 mod site;
 
@@ -243,7 +243,7 @@ fn a_loss_that_a_restart_has_hidden_is_stated() {
         expect_well(&site, port, KEYS);
     }
     let said = site.fail("headcount restore counts.hcb --group b --port 7001");
-    assert!(said.contains("docs/recovery.md#a-group-is-lost"), "{said}");
+    assert!(said.contains("docs/operate/recovery.md#a-group-is-lost"), "{said}");
     site.run("headcount restore counts.hcb --group b --lost --port 7001");
     expect(&site, 7001, |_| 1_007);
 }

@@ -103,7 +103,7 @@ fn a_cluster_changes_to_tls_without_an_interruption() {
     }
 }
 
-/// Without `port`, as docs/production.md recommends, all clients use TLS.
+/// Without `port`, as docs/operate/production.md recommends, all clients use TLS.
 #[test]
 fn cluster_clients_get_the_ports_by_which_they_connect() {
     let authority = Authority::new();

@@ -101,8 +101,8 @@ impl Run {
     }
 }
 
-/// The formula of docs/limits.md: what passes is at most the maximum and, for each node but the one
-/// that decided last, the most that it let pass while a change was under way.
+/// The formula of docs/reference/limits.md: what passes is at most the maximum and, for each node
+/// but the one that decided last, the most that it let pass while a change was under way.
 #[test]
 fn a_limit_is_overrun_by_what_is_under_way_at_most() {
     let mut overruns = 0;

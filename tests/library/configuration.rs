@@ -380,7 +380,7 @@ fn generated_files_are_up_to_date() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     for (name, text) in [
         ("redis.conf.example", headcount_config::example()),
-        ("docs/configuration.md", headcount_config::reference()),
+        ("docs/reference/configuration.md", headcount_config::reference()),
         ("packaging/helm/headcount/directives.yaml", chart::directives()),
     ] {
         let path = root.join(name);

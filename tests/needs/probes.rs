@@ -14,7 +14,7 @@ const PROBES: &[(&str, &str)] = &[
     // Only root may create a network namespace outside a user namespace.
     ("root", "unshare --net sh -c 'ip link add lan type bridge && ip link add type veth'"),
     ("netem", "unshare --net tc qdisc add dev lo root netem delay 1ms"),
-    // docs/upgrading.md says which release has which directive.
+    // docs/operate/upgrading.md says which release has which directive.
     ("release", r#"test -n "$HEADCOUNT_TESTS_RELEASE""#),
     ("release-before-groups", "release_has port && ! release_has cluster-group"),
     ("release-with-groups", "release_has cluster-group"),

@@ -1,4 +1,4 @@
-//! The HTTP server: its paths, who may use them, and the examples in docs/http.md.
+//! The HTTP server: its paths, who may use them, and the examples in docs/reference/http.md.
 
 mod connections;
 mod expiry;
@@ -88,7 +88,8 @@ fn status(port: u16, line: &str, headers: &[&str]) -> u16 {
 #[test]
 fn examples_run_as_printed() {
     let (_server, port) = server(&[]);
-    let text = std::fs::read_to_string(Path::new(ROOT).join("docs/http.md")).expect("a document");
+    let text = std::fs::read_to_string(Path::new(ROOT).join("docs/reference/http.md"))
+        .expect("a document");
     let mut lines = text.lines().peekable();
     let mut count = 0;
     while let Some(line) = lines.next() {

@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 /// The documents whose sessions are run, relative to the package's root.
 const WITH_SESSIONS: &[&str] = &[
     "README.md",
-    "docs/limits.md",
-    "docs/recipes.md",
-    "docs/semantics/expiry.md",
-    "docs/semantics/increx.md",
-    "docs/semantics/once.md",
+    "docs/reference/limits.md",
+    "docs/guides/recipes.md",
+    "docs/concepts/expiry.md",
+    "docs/reference/increx.md",
+    "docs/reference/once.md",
 ];
 
 #[test]
@@ -126,7 +126,7 @@ fn read(path: &str) -> String {
 #[test]
 fn limits_md_can_be_typed_from_top_to_bottom() {
     let server = Server::headcount(&[]);
-    let (mut client, text) = (server.connect(), read("docs/limits.md"));
+    let (mut client, text) = (server.connect(), read("docs/reference/limits.md"));
     let mut run =
         |command: &str| print::redis_cli(&client.call(&words::split(command)).expect("a reply"));
     let sessions = session::sessions(&text);

@@ -19,7 +19,7 @@ pub const FAR: usize = 1;
 /// The `cluster-node-timeout` while no node is frozen. A busy machine does not reach it.
 const LONG_TIMEOUT_MS: &str = "20000";
 
-/// The numbers are those in `exceptions.txt` and docs/testing.md.
+/// The numbers are those in `exceptions.txt` and docs/design/testing.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topology {
     OneNode = 1,

@@ -1,4 +1,4 @@
-# docs/kubernetes.md is the manual of this chart.
+# docs/operate/kubernetes.md is the manual of this chart.
 image: headcount:0.5.0
 imagePullPolicy: IfNotPresent
 # Number of nodes in the group `main`. The nodes of a group hold the same keys.
@@ -15,7 +15,7 @@ password: ""
 # it before you change the password there.
 clusterSecret: ""
 # More directives, such as maxmemory: 2gb. Unless the application only counts, begin with these three, which make the pods
-# behind the Service act as one Redis (docs/cluster/primary.md):
+# behind the Service act as one Redis (docs/concepts/primary.md):
 #   primary-prefix: "*"
 #   primary-quorum: yes
 #   single-server-view: yes

@@ -1,5 +1,5 @@
 //! The command table, with one row for each command. Everything else about commands is derived from
-//! it: dispatch, locking, COMMAND, COMMAND DOCS, ACL categories and docs/commands.md.
+//! it: dispatch, locking, COMMAND, COMMAND DOCS, ACL categories and docs/reference/commands.md.
 
 pub mod categories;
 pub(crate) mod common;

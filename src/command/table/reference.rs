@@ -1,4 +1,4 @@
-//! Generates docs/commands.md from the command table.
+//! Generates docs/reference/commands.md from the command table.
 
 use crate::registry::{self, CommandEntry};
 use crate::table::{CommandGroup, Flags};
@@ -35,7 +35,7 @@ const GROUPS: &[(CommandGroup, &str)] = &[
     (CommandGroup::PubSub, "Pub/Sub"),
 ];
 
-/// Returns the text of docs/commands.md.
+/// Returns the text of docs/reference/commands.md.
 pub fn markdown() -> String {
     let mut text = HEAD.to_owned();
     for (group, title) in GROUPS {

@@ -93,7 +93,7 @@ Redis has left it. `headcount export` writes such a file at any time.",
             "Whether a server without data imports the files that Redis or Valkey has left in `dir`.
 With appendonly yes it prefers the append-only file, otherwise dbfilename; if that one is missing,
 it imports the other. Clients get LOADING until the import is complete. Nodes of a cluster do not
-import: see docs/migrate.md.",
+import: see docs/operate/migrate.md.",
         ),
         Directive::new(
             "save",

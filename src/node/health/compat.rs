@@ -1,4 +1,4 @@
-//! How the checks treat nodes of earlier releases, which docs/upgrading.md lists.
+//! How the checks treat nodes of earlier releases, which docs/operate/upgrading.md lists.
 //!
 //! f80affc and 7d72417 send no health reports. 4b6f60f8 sends them only if it has an `http-port`,
 //! and without statistics, remedy or settings.

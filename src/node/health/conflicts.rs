@@ -18,7 +18,7 @@ const NAMESPACE_BYTES: usize = 20;
 const SHOWN_BYTES: usize = 4;
 /// Number of prefixes up to which they are advised one by one.
 const ADVISED_PREFIXES: usize = 8;
-const DOCS: &str = "monitoring.md#conflicts";
+const DOCS: &str = "operate/monitoring.md#conflicts";
 
 fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
     facts.conflicts.iter().filter(|it| facts.now_ms.saturating_sub(it.noticed_ms) <= RECENT_MS)

@@ -47,7 +47,7 @@ fn data_lost(facts: &Facts, _: &Rises) -> Option<Problem> {
              the loss, which keeps what was counted since:",
         )
         .command(restore(&groups))
-        .docs("recovery.md#a-group-is-lost");
+        .docs("operate/recovery.md#a-group-is-lost");
     Some(problem.since(*since_ms))
 }
 
@@ -66,7 +66,7 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
              `cluster-group {group}`, and run:"
         ))
         .command(restore(&groups))
-        .docs("recovery.md#a-group-is-lost");
+        .docs("operate/recovery.md#a-group-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -90,7 +90,7 @@ fn single_copy(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "single-copy", title)
         .effect("If that node fails, its keys are unavailable. If its disk fails, they are lost.")
         .advice(advice.join(" "))
-        .docs("recovery.md#a-node-is-lost");
+        .docs("operate/recovery.md#a-node-is-lost");
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -126,7 +126,7 @@ fn only_node(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Start another node with `cluster-peer {}` and `cluster-group {}`.",
             status.address, status.group
         ))
-        .docs("cluster.md");
+        .docs("operate/cluster.md");
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -140,7 +140,7 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
              memory.",
             stall.cause()
         ))
-        .docs("cluster/groups.md")
+        .docs("concepts/groups.md")
         .after(RECONNECT_MS);
     let status = facts.cluster.as_ref()?;
     let is_source = |group: &GroupStatus<'_>| facts.moves.iter().any(|it| it.from == group.name);
@@ -153,7 +153,7 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
                  before you remove any node, and move slots only after the restore:",
             )
             .command("CLUSTER CANCELSLOTMIGRATIONS")
-            .docs("recovery.md#a-group-is-lost"),
+            .docs("operate/recovery.md#a-group-is-lost"),
         Stall::Away(_) => problem.advice(
             "A move needs every node. Start those that are away, or remove those that are gone for \
              good by CLUSTER FORGET. It then goes on by itself.",

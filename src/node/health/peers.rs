@@ -42,7 +42,7 @@ fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Until it has rejoined, clients see other counts here than on the other nodes.")
         .advice(format!("Start {names}. For each that is gone for good, run this on another node:"))
         .command(format!("CLUSTER FORGET {}", names.split(',').next().unwrap_or_default()))
-        .docs("cluster/failures.md#nodes-that-stop-or-fail");
+        .docs("concepts/failures.md#nodes-that-stop-or-fail");
     (!awaited.is_empty()).then_some(problem)
 }
 
@@ -88,7 +88,7 @@ fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
         }
         None => problem
             .advice("The dashboard there, or GET /problems, says what to do.")
-            .docs("monitoring.md#problems"),
+            .docs("operate/monitoring.md#problems"),
     })
 }
 
@@ -101,7 +101,7 @@ fn loading_peers(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "peer-loading", title)
         .effect(format!("Clients there get LOADING errors.{}", listed(&loading, peers.len())))
         .advice("Wait. `headcount status` on such a node says how far it has come.")
-        .docs("cluster/joining.md#a-node-that-starts")
+        .docs("operate/joining.md#a-node-that-starts")
         .after(RECONNECT_MS);
     (!loading.is_empty()).then_some(problem)
 }
@@ -123,7 +123,7 @@ fn lagging(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("Clients there see older counts.{}", listed(&late, peers.len())))
             .advice("Look for a busy CPU, a slow disk or a slow network there.")
             .command("INFO replication")
-            .docs("cluster/info.md#peers")
+            .docs("reference/info.md#peers")
             .since(facts.now_ms.saturating_sub(lag_ms)),
     )
 }
@@ -154,7 +154,7 @@ fn clocks(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("{effect}{}", listed(&off, peers.len())))
             .advice("Set the clocks by NTP on all machines.")
             .command("timedatectl")
-            .docs("cluster/failures.md#clocks")
+            .docs("concepts/failures.md#clocks")
             // Nodes that have just met accept each other's writes once they have compared clocks.
             .after(RECONNECT_MS),
     )
@@ -172,7 +172,7 @@ fn views(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("Counts are right, but deleted keys keep taking memory.")
     .advice("Compare the members that each node knows, and remove those that are gone.")
     .command("CLUSTER NODES")
-    .docs("cluster/failures.md#nodes-that-stop-or-fail")
+    .docs("concepts/failures.md#nodes-that-stop-or-fail")
     .after(AGREEMENT_MS);
     (disagrees && !is_known).then_some(problem)
 }
@@ -196,7 +196,7 @@ fn no_quorum(facts: &Facts, rises: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors. All other keys work.")
         .advice("See which voters are missing, and start them.")
         .command("CLUSTER VOTER LIST")
-        .docs("linearizable.md#voters")
+        .docs("concepts/linearizable.md#voters")
         .after(RECONNECT_MS);
     Some(match failed {
         Some(failed) => problem.since(failed.first_ms),
@@ -219,7 +219,7 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors until all voters have met once.")
         .advice(format!("Start these voters: {missing}."))
         .command("INFO linearizable")
-        .docs("linearizable.md#voters")
+        .docs("concepts/linearizable.md#voters")
         .after(RECONNECT_MS),
     )
 }
@@ -234,7 +234,7 @@ fn voter_log(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("If a majority of the voters fails, linearizable keys are unavailable.")
     .advice("Free or repair the disk, then restart this node.")
     .command(format!("df -h {}", facts.config.dir.display()))
-    .docs("linearizable.md#a-damaged-log");
+    .docs("concepts/linearizable.md#a-damaged-log");
     has_failed.then_some(problem)
 }
 
@@ -248,7 +248,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("The two nodes cannot serve these keys together.")
     .advice("Give all nodes the same linearizable-prefix and linearizable-voter.")
     .command("CONFIG GET linearizable-*")
-    .docs("linearizable.md#voters")
+    .docs("concepts/linearizable.md#voters")
     .after(RECONNECT_MS);
     Some(problem)
 }

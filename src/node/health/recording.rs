@@ -13,7 +13,7 @@ pub(crate) const CHECKS: &[Check] = &[full, waiting, unread];
 const WAIT_MS: u64 = 10_000;
 /// Time for which lost events and increments are reported.
 const RECENT_MS: u64 = 600_000;
-const DOCS: &str = "monitoring.md#events-and-history";
+const DOCS: &str = "operate/monitoring.md#events-and-history";
 
 fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     let limit_bytes = facts.config.recording_limit_bytes();

@@ -27,7 +27,7 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
-        .docs("cluster/joining.md#a-node-that-starts")
+        .docs("operate/joining.md#a-node-that-starts")
         .since(facts.started_ms);
     facts.is_loading.then_some(problem)
 }
@@ -37,7 +37,7 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "data-partial", title)
         .effect("It lost contact while it was catching up. Keys may be missing or out of date.")
         .advice("Bring another node of its group back. This one then fetches the rest by itself.")
-        .docs("cluster/joining.md#a-node-that-starts");
+        .docs("operate/joining.md#a-node-that-starts");
     (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
 }
 
@@ -58,7 +58,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "primary-no-quorum", title)
         .effect(effect)
         .advice("Start the other nodes of the group, or repair the network between them.")
-        .docs("cluster/quorum.md");
+        .docs("concepts/quorum.md");
     Some(problem)
 }
 
@@ -70,7 +70,7 @@ fn busy_script(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect("Other clients get BUSY errors.")
             .advice("End the script. If it has written already, only SHUTDOWN NOSAVE ends it.")
             .command(command)
-            .docs("commands.md#script-kill")
+            .docs("reference/commands.md#script-kill")
             .since(facts.now_ms.saturating_sub(time.as_millis() as u64)),
     )
 }
@@ -92,7 +92,7 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
         return None;
     };
     let advice = "Find out who has so many connections (CLIENT LIST), or allow more.";
-    Some(problem.advice(advice).command(command).docs("operations.md#limits"))
+    Some(problem.advice(advice).command(command).docs("operate/operations.md#limits"))
 }
 
 fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -127,6 +127,6 @@ fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
         problem
             .advice(advice)
             .command(format!("CONFIG SET tls-cert-file {}", file.unwrap_or_default()))
-            .docs("tls.md#renew-certificates"),
+            .docs("operate/tls.md#renew-certificates"),
     )
 }

@@ -17,7 +17,7 @@ pub(crate) const CHECKS: &[Check] = &[directives, users];
 
 /// Time that a change of all nodes has to show in their health reports.
 const AGREEMENT_MS: u64 = 3_000;
-const DOCS: &str = "monitoring.md#nodes-that-disagree";
+const DOCS: &str = "operate/monitoring.md#nodes-that-disagree";
 
 static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> =
     LazyLock::new(|| named_directives(&Config::default()).collect());

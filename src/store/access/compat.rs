@@ -1,4 +1,4 @@
-//! What ONCE does for nodes of earlier releases, which docs/upgrading.md lists.
+//! What ONCE does for nodes of earlier releases, which docs/operate/upgrading.md lists.
 //!
 //! - f80affc and 7d72417 know only the shared record of a token (`once_tokens`). It is written
 //!   whenever it is free, so that they recognise a command that a client retries on them.

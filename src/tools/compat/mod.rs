@@ -1,4 +1,5 @@
-//! What the subcommands do only for servers of earlier releases, which docs/upgrading.md lists.
+//! What the subcommands do only for servers of earlier releases, which docs/operate/upgrading.md
+//! lists.
 
 mod overview;
 

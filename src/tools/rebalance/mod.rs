@@ -33,7 +33,7 @@ pub enum RebalanceError {
     NoNode(String),
     #[error(
         "No slots move while the data of group '{0}' is lost, because a backup could not be merged afterwards. \
-         Restore it or give it up first: see docs/recovery.md#the-problem-data-lost"
+         Restore it or give it up first: see docs/operate/recovery.md#the-problem-data-lost"
     )]
     DataLost(String),
     #[error("Cannot write the output: {0}")]

@@ -7,7 +7,7 @@ const port = Number(process.argv[2]);
 const PATIENCE_MS = 20_000 * Number(process.env.HEADCOUNT_TESTS_SLOWNESS ?? 1);
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
-// The calls of docs/history.md. Each key is written once, so a minute may end at any point.
+// The calls of docs/reference/history.md. Each key is written once, so a minute may end at any point.
 async function readHistory(client) {
   await client.configSet("history-prefix", "recorded:");
   const begun = Date.now();

@@ -1,4 +1,4 @@
-"""Reads sums and peaks with the time-series calls of redis-py, as docs/history.md shows them."""
+"""Reads sums and peaks with the time-series calls of redis-py, as docs/reference/history.md shows them."""
 
 import os
 import time

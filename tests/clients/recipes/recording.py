@@ -1,4 +1,4 @@
-"""Runs the Python code of docs/recipes.md, and the workers of docs/recipes on one node and on three that fail."""
+"""Runs the Python code of docs/guides/recipes.md, and the workers of docs/recipes on one node and on three that fail."""
 
 import contextlib
 import pathlib
@@ -11,7 +11,7 @@ from unittest import mock
 from nodes import Nodes, eventually
 
 DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs"
-PAGE = (DOCS / "recipes.md").read_text()
+PAGE = (DOCS / "guides/recipes.md").read_text()
 FLAGS = re.search(r"^headcount (--events-prefix .*)", PAGE, re.MULTILINE)[1].split()
 EVENTS, FEED = "hc:events:{online}", "hc:feed:room:"
 

@@ -123,7 +123,7 @@ impl Site {
         self.info(port, "process_id").parse().ok().and_then(Pid::from_raw).expect("a process id")
     }
 
-    /// Runs the first shell commands after a heading of docs/recovery.md, with `$lost` set.
+    /// Runs the first shell commands after a heading of docs/operate/recovery.md, with `$lost` set.
     pub fn follow(&mut self, heading: &str, lost: &str) -> String {
         self.follow_and_check(heading, lost, "", |_| {})
     }
@@ -136,7 +136,7 @@ impl Site {
         pause: &str,
         check: impl FnOnce(&Site),
     ) -> String {
-        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/recovery.md");
+        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operate/recovery.md");
         let page = fs::read_to_string(page).expect("the page");
         let (_, section) = page.split_once(&format!("{heading}\n")).expect("the heading");
         let (_, block) = section.split_once("```sh\n").expect("shell commands");

@@ -1,4 +1,4 @@
-//! Tests the table of concurrent writes in docs/semantics/merging.md: two nodes write without
+//! Tests the table of concurrent writes in docs/concepts/merging.md: two nodes write without
 //! having seen each other's writes, and then exchange their states.
 
 use crate::laws::node::{Node, START_MS, string_at};

@@ -1,5 +1,5 @@
 //! Headcount imports the data that Redis has left in the directory, at its first start only
-//! (docs/migrate.md).
+//! (docs/operate/migrate.md).
 
 use headcount_needs::needs;
 use std::fs;

@@ -35,7 +35,7 @@ fn start(nodes: &[Vec<String>]) -> BTreeMap<u16, Server> {
 
 #[test]
 fn sessions_of_several_nodes_run_as_printed() {
-    let text = read("docs/cluster.md");
+    let text = read("docs/operate/cluster.md");
     let mut sessions = session::sessions(&text);
     sessions.retain(|session| session.steps.iter().any(|step| step.port != PORT));
     assert!(!sessions.is_empty());

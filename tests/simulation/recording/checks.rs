@@ -1,4 +1,4 @@
-//! The promises of docs/events.md and docs/history.md.
+//! The promises of docs/concepts/events.md and docs/reference/history.md.
 
 use super::clients::{COUNTER, CROWD, Clients, FEED, ROOMS, key, open, room_of, servers};
 use super::episodes::Trouble;

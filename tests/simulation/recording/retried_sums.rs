@@ -18,7 +18,7 @@ use headcount_store::{Increment, Mode, Scope, once_tokens};
 /// The first counter gets no command with ONCE.
 const COUNTERS: [&str; 3] = ["views:plain", "views:1", "views:2"];
 /// The default of `cluster-window`. If a node has missed more than that when another one crashes,
-/// a counter and its sums can differ (docs/history.md).
+/// a counter and its sums can differ (docs/reference/history.md).
 const WINDOW_BYTES: usize = 64 << 20;
 /// The time after which no further fault begins.
 const LOAD_MS: u64 = 16_000;

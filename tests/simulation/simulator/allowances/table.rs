@@ -65,13 +65,13 @@ macro_rules! allowances {
     };
 }
 
-const BITMAPS: &str = "semantics/merging.md#bitmaps-and-hyperloglogs";
-const COMES_BACK: &str = "cluster/removed-nodes.md#what-can-come-back";
-const DEADLINES: &str = "semantics/merging.md#deadlines-and-removals";
-const FAILURES: &str = "cluster/failures.md#failures";
-const LOST: &str = "cluster/removed-nodes.md#writes-that-can-be-lost";
-const RETRIES: &str = "semantics/once.md#retries-on-another-node";
-const SEVERAL_KEYS: &str = "cluster/failures.md#writes-to-several-keys";
+const BITMAPS: &str = "concepts/merging.md#bitmaps-and-hyperloglogs";
+const COMES_BACK: &str = "operate/removed-nodes.md#what-can-come-back";
+const DEADLINES: &str = "concepts/merging.md#deadlines-and-removals";
+const FAILURES: &str = "concepts/failures.md#failures";
+const LOST: &str = "operate/removed-nodes.md#writes-that-can-be-lost";
+const RETRIES: &str = "reference/once.md#retries-on-another-node";
+const SEVERAL_KEYS: &str = "concepts/failures.md#writes-to-several-keys";
 const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 
 // The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
@@ -99,15 +99,15 @@ allowances! {
     /// The last writes of a node are lost with its data.
     LostWrites: Inherent, FAILURES, [0, 16, 370];
     /// Writes are lost, even confirmed ones, after all nodes of a group have lost data.
-    LostGroup: Inherent, "recovery.md#a-group-is-lost", [0, 16, 50];
+    LostGroup: Inherent, "operate/recovery.md#a-group-is-lost", [0, 16, 50];
     /// After a crash, the sums of a counter are not what clients have added (for each episode).
     LostSums: Inherent, FAILURES, [0, 3, 300];
     /// A peak that the recorder had noted is lost in a crash (for each episode).
     LostPeaks: Inherent, FAILURES, [0, 3, 30];
     /// A join or leave is announced twice (for each episode).
-    RepeatedEvent: Inherent, "events.md#what-is-promised", [0, 3, 450];
+    RepeatedEvent: Inherent, "concepts/events.md#what-is-promised", [0, 3, 450];
     /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
-    StampAhead: Inherent, "cluster/failures.md#clocks", [0, 1, 50];
+    StampAhead: Inherent, "concepts/failures.md#clocks", [0, 1, 50];
     /// An element ends with a key whose deadline had passed, but had not reached its writer.
     MissedDeadline: Deadlines, DEADLINES, [0, 3, 60];
     /// A write is lost or late although a later one of its node has arrived.
@@ -117,11 +117,11 @@ allowances! {
     /// ONCE counts twice or never, because only its count or its record has survived.
     CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];
     /// A value that was written and deleted on one side hides no earlier one of the other side.
-    EndedOnOneSide: Absence, "semantics/merging.md#after-a-long-absence", [0, 2, 5];
+    EndedOnOneSide: Absence, "concepts/merging.md#after-a-long-absence", [0, 2, 5];
     /// XREAD repeats or misses an entry after a restart, rejoin or move (for each reader).
-    LostOrder: Streams, "semantics/streams.md#reading", [0, 4, 220];
+    LostOrder: Streams, "reference/streams.md#reading", [0, 4, 220];
     /// XREAD repeats or misses an entry after a trimmed one has come back (for each reader).
-    ReturnedEntry: Streams, "semantics/streams.md#reading", [0, 4, 10];
+    ReturnedEntry: Streams, "reference/streams.md#reading", [0, 4, 10];
     /// A consumer group skips an entry whose trimming was lost or undone.
     UndoneTrim: Streams, COMES_BACK, [0, 1, 10];
 
@@ -154,7 +154,7 @@ allowances! {
     /// A removed node's DEL or SET of a bitmap or HyperLogLog removes nothing.
     BitsNotDeleted: Removal, LOST, [0, 3, 25];
     /// A removed node does not rejoin until an operator runs CLUSTER MEET (once in a run).
-    Introduced: Removal, "cluster/removed-nodes.md#the-rejoin-itself", [0, 1, 5];
+    Introduced: Removal, "operate/removed-nodes.md#the-rejoin-itself", [0, 1, 5];
 
     /// An acknowledged write could be missing or late unnoticed (for each write).
     Open: Oracle, UNKNOWN, [30, 180, 240];
