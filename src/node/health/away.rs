@@ -115,7 +115,7 @@ impl Absent<'_> {
         if let Some(reason) = self.peers.iter().find_map(|peer| facts.refusals.get(&peer.address)) {
             return problem
                 .advice(format!("The connection fails: {reason}."))
-                .docs("operate/joining.md#how-nodes-find-each-other");
+                .docs("operate/nodes.md#how-nodes-find-each-other");
         }
         let address = self.peers.first().map_or("", |peer| &peer.address);
         let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
@@ -182,7 +182,7 @@ fn stopped(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "peer-stopped", title)
         .effect("The other nodes keep counting. It catches up when it is back.")
         .advice("Start it again. If it is gone for good, remove it by CLUSTER FORGET.")
-        .docs("operate/operations.md#replace-or-add-a-node");
+        .docs("operate/nodes.md#add-remove-or-replace-a-node");
     Some(away.complete(facts, problem))
 }
 
@@ -222,7 +222,7 @@ fn refused(facts: &Facts, _: &Rises) -> Option<Problem> {
         Problem::new(Severity::Critical, "peer-refused", format!("Cannot join with {address}"))
             .effect("This node and that one do not exchange their counts.")
             .advice(format!("The connection fails: {reason}."))
-            .docs("operate/joining.md#how-nodes-find-each-other")
+            .docs("operate/nodes.md#how-nodes-find-each-other")
             .after(RECONNECT_MS),
     )
 }

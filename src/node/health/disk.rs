@@ -15,7 +15,7 @@ const RECENT_MS: u64 = 60_000;
 const STUCK_MS: u64 = 3_000;
 /// Free space that other files may need beside the next snapshot.
 const MARGIN_BYTES: u64 = 64 << 20;
-const DOCS: &str = "operate/operations.md#persistence";
+const DOCS: &str = "operate/persistence.md";
 
 fn show_space(facts: &Facts) -> String {
     format!("df -h {}", facts.config.dir.display())
@@ -31,7 +31,7 @@ fn log(facts: &Facts, _: &Rises) -> Option<Problem> {
             )
             .advice("Free or repair the disk. The node tries again by itself.")
             .command(show_space(facts))
-            .docs("operate/operations.md#the-log"),
+            .docs("operate/persistence.md#the-log"),
     )
 }
 
@@ -96,7 +96,7 @@ fn backups_failing(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Nothing is lost yet, but a restore would bring back older data.")
         .advice(format!("The server's log says why. It tries again every minute, in {folder}."))
         .command(show_space(facts))
-        .docs("operate/operations.md#on-a-schedule");
+        .docs("operate/backups.md#on-a-schedule");
     facts.has_backup_failed.then_some(problem)
 }
 
@@ -113,7 +113,7 @@ fn backups_missing(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect("A restore would bring back older data than backup-interval promises.")
             .advice("The server's log says why. Meanwhile, write one by hand.")
             .command("headcount dump > counts.hcb")
-            .docs("operate/operations.md#on-a-schedule")
+            .docs("operate/backups.md#on-a-schedule")
             .since((last_s + interval_s) * 1000),
     )
 }
@@ -125,7 +125,7 @@ fn slow(facts: &Facts, rises: &Rises) -> Option<Problem> {
             .effect("Some writes take seconds. Otherwise a crash could lose more than two seconds.")
             .advice("Find out what else uses the disk, or set appendfsync no.")
             .command("iostat -x 1 5")
-            .docs("operate/operations.md#the-log")
+            .docs("operate/persistence.md#the-log")
             .since(slow.first_ms),
     )
 }

@@ -50,6 +50,6 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
                 true => "Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.",
                 false => "Nodes without a log confirm deletions by snapshots. Save more often, or set appendonly yes.",
             })
-            .docs("operate/absence.md"),
+            .docs("operate/memory.md#while-a-node-is-away"),
     )
 }

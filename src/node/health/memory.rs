@@ -13,7 +13,7 @@ pub(crate) const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full]
 /// a moment, because a key has expired.
 const REFUSED_MS: u64 = 15_000;
 const EVICTED_MS: u64 = 60_000;
-const DOCS: &str = "operate/operations.md#memory";
+const DOCS: &str = "operate/memory.md";
 
 /// Memory that counts towards the limit, and the limit, if there is one.
 fn use_and_limit(facts: &Facts) -> Option<(u64, u64)> {

@@ -101,7 +101,7 @@ fn loading_peers(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "peer-loading", title)
         .effect(format!("Clients there get LOADING errors.{}", listed(&loading, peers.len())))
         .advice("Wait. `headcount status` on such a node says how far it has come.")
-        .docs("operate/joining.md#a-node-that-starts")
+        .docs("operate/nodes.md#a-node-that-starts")
         .after(RECONNECT_MS);
     (!loading.is_empty()).then_some(problem)
 }
@@ -196,7 +196,7 @@ fn no_quorum(facts: &Facts, rises: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors. All other keys work.")
         .advice("See which voters are missing, and start them.")
         .command("CLUSTER VOTER LIST")
-        .docs("concepts/linearizable.md#voters")
+        .docs("operate/voters.md#change-the-voters")
         .after(RECONNECT_MS);
     Some(match failed {
         Some(failed) => problem.since(failed.first_ms),
@@ -219,7 +219,7 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors until all voters have met once.")
         .advice(format!("Start these voters: {missing}."))
         .command("INFO linearizable")
-        .docs("concepts/linearizable.md#voters")
+        .docs("operate/voters.md#change-the-voters")
         .after(RECONNECT_MS),
     )
 }
@@ -234,7 +234,7 @@ fn voter_log(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("If a majority of the voters fails, linearizable keys are unavailable.")
     .advice("Free or repair the disk, then restart this node.")
     .command(format!("df -h {}", facts.config.dir.display()))
-    .docs("concepts/linearizable.md#a-damaged-log");
+    .docs("operate/voters.md#a-damaged-log");
     has_failed.then_some(problem)
 }
 
@@ -248,7 +248,7 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("The two nodes cannot serve these keys together.")
     .advice("Give all nodes the same linearizable-prefix and linearizable-voter.")
     .command("CONFIG GET linearizable-*")
-    .docs("concepts/linearizable.md#voters")
+    .docs("operate/voters.md#change-the-voters")
     .after(RECONNECT_MS);
     Some(problem)
 }

@@ -27,7 +27,7 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
-        .docs("operate/joining.md#a-node-that-starts")
+        .docs("operate/nodes.md#a-node-that-starts")
         .since(facts.started_ms);
     facts.is_loading.then_some(problem)
 }
@@ -37,7 +37,7 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "data-partial", title)
         .effect("It lost contact while it was catching up. Keys may be missing or out of date.")
         .advice("Bring another node of its group back. This one then fetches the rest by itself.")
-        .docs("operate/joining.md#a-node-that-starts");
+        .docs("operate/nodes.md#a-node-that-starts");
     (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
 }
 
@@ -92,7 +92,7 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
         return None;
     };
     let advice = "Find out who has so many connections (CLIENT LIST), or allow more.";
-    Some(problem.advice(advice).command(command).docs("operate/operations.md#limits"))
+    Some(problem.advice(advice).command(command).docs("operate/service.md#maximum-sizes"))
 }
 
 fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {

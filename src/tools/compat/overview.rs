@@ -75,7 +75,7 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
     let problem = Problem::new(Severity::Warning, "earlier-release", title)
         .effect("It knows neither the statistics of the other nodes nor the progress of moves.")
         .advice("Ask an upgraded node by its own address, or GET /problems on an http-port.")
-        .docs("operate/monitoring.md#earlier-releases")
+        .docs("operate/upgrading.md#monitoring")
         .since(time_ms);
     let mut problems = Problems::default();
     problems.replace(vec![problem], time_ms);
