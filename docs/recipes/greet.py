@@ -1,4 +1,4 @@
-"""Greets everybody who joins: `python3 greet.py 'hc:events:{online}' [HOST:PORT ...]`."""
+"""Greets everybody who joins: `python3 greet.py 'hc:events:{online}' [ADDRESS ...]`."""
 
 import redis
 import worker
@@ -6,7 +6,7 @@ import worker
 
 def greet(r: redis.Redis, event: worker.Event) -> None:
     if event["event"] == "join":
-        print(f"Welcome to {event['key']}, {event['member']}!", flush=True)
+        print(worker.printable(f"Welcome to {event['key']}, {event['member']}!"), flush=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Adds up the milliseconds of each member's visits: `python3 time_spent.py 'hc:events:{online}' [HOST:PORT ...]`."""
+"""Adds up the milliseconds of each member's visits: `python3 time_spent.py 'hc:events:{online}' [ADDRESS ...]`."""
 
 import hashlib
 import json
