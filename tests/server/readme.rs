@@ -2,7 +2,7 @@
 //! they name exist, and the package can be installed from its repository.
 
 mod cluster;
-mod session;
+pub mod session;
 
 use crate::support::{Server, patience, print, words};
 use headcount_client::Client;
@@ -13,15 +13,24 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// The documents whose sessions are run, relative to the package's root.
-const WITH_SESSIONS: &[&str] = &[
-    "README.md",
-    "docs/reference/limits.md",
-    "docs/guides/recipes.md",
-    "docs/concepts/expiry.md",
-    "docs/reference/increx.md",
-    "docs/reference/once.md",
-];
+/// Returns the pages of concepts and reference that have sessions. Other tests type commands.md,
+/// the pages that name their nodes in a comment, and the guides.
+fn pages_with_sessions() -> Vec<String> {
+    let mut pages = Vec::new();
+    for folder in ["docs/concepts", "docs/reference"] {
+        for entry in fs::read_dir(root().join(folder)).expect("a folder") {
+            let name = entry.expect("an entry").file_name();
+            if Path::new(&name).extension() == Some("md".as_ref()) && name != "commands.md" {
+                pages.push(format!("{folder}/{}", name.display()));
+            }
+        }
+    }
+    pages.retain(|page| !session::sessions(&read(page)).is_empty());
+    pages.retain(|page| !read(page).contains("<!-- nodes:"));
+    pages.sort();
+    assert!(!pages.is_empty(), "no page has a session");
+    pages
+}
 
 #[test]
 fn sessions_run_as_printed() {
@@ -47,22 +56,21 @@ fn sessions_run_in_redis_cli_as_printed() {
     });
 }
 
-/// Passes the commands of all sessions to `run`. Each session starts with empty databases, on a
-/// server that records what its document says.
+/// Passes the commands of all sessions to `run`. Each document is typed from top to bottom, on a
+/// fresh server that records what it says. Pages that start several nodes are left to [`cluster`].
 fn for_each_session(mut run: impl FnMut(&Server, &mut Client, &str) -> String) {
-    for document in WITH_SESSIONS {
-        let text = read(document);
+    let mut documents = pages_with_sessions();
+    documents.retain(|page| session::nodes(&read(page)).is_empty());
+    documents.push("README.md".to_owned());
+    for document in documents {
+        let text = read(&document);
         let flags = [vec!["--appendonly", "yes"], session::recording_flags(&text)].concat();
         let server = Server::headcount(&flags);
         let mut client = server.connect();
-        let mut sessions = session::sessions(&text);
-        sessions.retain(|session| session.steps.iter().all(|step| step.port == session::PORT));
+        let sessions = session::sessions(&text);
         assert!(!sessions.is_empty(), "{document} has no session");
         for Session { line, continues_after, steps } in sessions {
-            match continues_after {
-                Some(pause) => std::thread::sleep(pause),
-                None => drop(client.call(&["FLUSHALL"]).expect("a reply")),
-            }
+            std::thread::sleep(continues_after.unwrap_or_default());
             for step in steps {
                 let (command, expected) = (&step.command, step.comparable(&step.expected));
                 let mut ask = || step.comparable(&run(&server, &mut client, command));

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use headcount_client::Client;
 
-use crate::readme::read;
 use crate::readme::session::{self, PORT, Session};
+use crate::readme::{pages_with_sessions, read};
 use crate::support::{Server, free_port, patience, print, words};
 
 /// Starts the nodes and returns them by the ports that the document names. They really listen on
@@ -35,7 +35,16 @@ fn start(nodes: &[Vec<String>]) -> BTreeMap<u16, Server> {
 
 #[test]
 fn sessions_of_several_nodes_run_as_printed() {
-    let text = read("docs/operate/cluster.md");
+    let mut pages = pages_with_sessions();
+    pages.retain(|page| !session::nodes(&read(page)).is_empty());
+    pages.push("docs/operate/cluster.md".to_owned());
+    for page in pages {
+        type_page(&page);
+    }
+}
+
+fn type_page(page: &str) {
+    let text = read(page);
     let mut sessions = session::sessions(&text);
     sessions.retain(|session| session.steps.iter().any(|step| step.port != PORT));
     assert!(!sessions.is_empty());
@@ -48,7 +57,7 @@ fn sessions_of_several_nodes_run_as_printed() {
         for step in steps {
             let client = clients.get_mut(&step.port).expect("a node at this port");
             let printed = ask(client, &step.command, &step.expected);
-            assert_eq!(printed, step.expected, "line {line}: {}", step.command);
+            assert_eq!(printed, step.expected, "{page}, line {line}: {}", step.command);
         }
     }
 }

@@ -13,7 +13,7 @@ const UNIX_MS_DIGITS: usize = 13;
 pub struct Session {
     /// The line at which the block starts.
     pub line: usize,
-    /// The delay after the previous session, or `None` if a new session starts.
+    /// The delay after the previous session, if the document names one.
     pub continues_after: Option<Duration>,
     pub steps: Vec<Step>,
 }
@@ -99,10 +99,13 @@ pub fn nodes(text: &str) -> Vec<Vec<String>> {
     nodes.filter(|flags| flags.iter().any(|flag| flag == "--cluster-port")).collect()
 }
 
-/// Returns the flags of the document's `headcount --events-prefix …`, if it has that command.
+/// Returns the server's flags in the document's first command that records events or history.
 pub fn recording_flags(text: &str) -> Vec<&str> {
-    let command = text.lines().find(|line| line.starts_with("headcount --events-prefix "));
-    command.unwrap_or_default().split_whitespace().skip(1).take_while(|word| *word != "#").collect()
+    let commands = text.lines().filter_map(|line| line.strip_prefix("headcount "));
+    let flags = commands
+        .map(|flags| flags.trim_start_matches("demo -- "))
+        .find(|it| it.starts_with("--events-prefix ") || it.starts_with("--history-prefix "));
+    flags.unwrap_or_default().split_whitespace().take_while(|word| *word != "#").collect()
 }
 
 fn pause(line: &str) -> Option<Duration> {
