@@ -19,7 +19,8 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use headcount_config::Config;
-use headcount_node::{Account, system};
+use headcount_node::Account;
+use headcount_system as system;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 

@@ -5,12 +5,11 @@ use super::routes::{App, HttpClient};
 use super::thread::HttpListeners;
 use axum::Router;
 use axum::body::Body;
-use headcount_net::{HTTP2, Stream, tcp};
+use headcount_net::{HTTP2, Stream};
 use hyper::rt::Executor;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use socket2::SockRef;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
@@ -55,7 +54,7 @@ pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) 
                     if app.node.log_limits.clients.admits("accept HTTP") {
                         tracing::warn!("Error accepting an HTTP connection: {error}");
                     }
-                    if tcp::is_exhausted(&error) {
+                    if headcount_system::is_exhausted(&error) {
                         sleep(EXHAUSTED_PAUSE).await;
                     }
                 }
@@ -151,7 +150,7 @@ fn log_panic<T>(ended: Result<T, JoinError>) {
 
 async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<Stream> {
     stream.set_nodelay(true)?;
-    SockRef::from(&stream).set_tcp_user_timeout(Some(UNREAD_MAX))?;
+    headcount_system::set_user_timeout(&stream, UNREAD_MAX)?;
     let stream = Stream::Tcp(stream);
     match app.node.tls.contexts().filter(|_| peer.uses_tls) {
         Some(contexts) => timeout(PATIENCE, stream.accept_tls(contexts.http.clone())).await?,

@@ -1,9 +1,10 @@
 //! The load of the server between two moments.
 
 use headcount_base::Latencies;
+use headcount_node::Node;
 use headcount_node::clock::unix_ms;
-use headcount_node::{Node, system};
 use headcount_store::allocator;
+use headcount_system as system;
 use serde_json::{Value, json};
 use std::time::Instant;
 

@@ -10,7 +10,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use headcount_command::server::info::durability;
 use headcount_node::clock::unix_ms;
-use headcount_node::health::free_bytes;
+use headcount_system::free_disk_bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -99,7 +99,7 @@ fn disk(app: &App) -> Value {
         "log_bytes": disk.map(|disk| disk.stats.log_bytes.load(Relaxed)),
         "snapshot_bytes": snapshot.map(|last| last.bytes),
         "snapshot_ms": snapshot.filter(|last| last.saved > 0).map(|last| last.saved_s * 1000),
-        "free_bytes": disk.and_then(|_| free_bytes(&config.dir)),
+        "free_bytes": disk.and_then(|_| free_disk_bytes(&config.dir)),
         "backup_ms": app.node.last_backup_s.load(Relaxed) * 1000,
         "backup_interval_s": config.backups.interval_s,
     })

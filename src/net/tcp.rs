@@ -55,7 +55,7 @@ pub fn listen_on_all(addresses: &[Address], backlog: u32) -> Result<Vec<TcpListe
     for &Address { socket, may_fail } in addresses {
         match listen(socket, backlog) {
             Ok(listener) => listeners.push(listener),
-            Err(error) if may_fail && is_absent(&error) => {
+            Err(error) if may_fail && headcount_system::is_address_absent(&error) => {
                 tracing::debug!("Not listening on {socket}, which this machine lacks: {error}");
             }
             Err(error) => return Err(BindError { address: socket.to_string(), error }),
@@ -76,19 +76,4 @@ pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     socket.set_nonblocking(true)?;
     socket.listen(i32::try_from(backlog).unwrap_or(i32::MAX))?;
     TcpListener::from_std(socket.into())
-}
-
-/// Whether the error means that the machine lacks the address.
-fn is_absent(error: &io::Error) -> bool {
-    // EAFNOSUPPORT has no `ErrorKind` in the standard library.
-    const EAFNOSUPPORT: i32 = 97;
-    matches!(error.kind(), io::ErrorKind::AddrNotAvailable | io::ErrorKind::Unsupported)
-        || error.raw_os_error() == Some(EAFNOSUPPORT)
-}
-
-/// Whether accepting failed because file descriptors or memory are exhausted. The caller has to
-/// pause before it accepts again, or it would spin.
-pub fn is_exhausted(error: &io::Error) -> bool {
-    // ENFILE, EMFILE, ENOBUFS, ENOMEM: the standard library has an `ErrorKind` for few of them.
-    matches!(error.raw_os_error(), Some(23 | 24 | 105 | 12))
 }

@@ -1,7 +1,7 @@
-//! The wall clock, and a clock that never jumps.
+//! The wall clock, checked against those of the other nodes.
 
 use headcount_base::clock::{CheckedClock, MedianClock};
-use rustix::time::{ClockId, clock_gettime};
+use headcount_system::since_boot;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The check of the machine's clock against those of the other nodes. A process has one wall clock,
@@ -44,11 +44,4 @@ fn system_time() -> Duration {
 
 fn as_ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// The time since the machine started, including the time that it was suspended (`CLOCK_BOOTTIME`).
-/// This clock never goes back.
-pub fn since_boot() -> Duration {
-    let since_boot = clock_gettime(ClockId::Boottime);
-    Duration::try_from(since_boot).unwrap_or_default()
 }

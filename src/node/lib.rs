@@ -21,7 +21,6 @@ mod lifecycle;
 mod pubsub;
 pub mod scripts;
 pub mod stats;
-pub mod system;
 mod tracking;
 mod view;
 

@@ -7,6 +7,7 @@ use headcount_config::{Config, TlsCluster};
 use headcount_net::Stream;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
 use headcount_replication::{BUSY_TIMEOUTS, PeerRefusal};
+use headcount_system::{limit_unsent_bytes, set_user_timeout};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -249,7 +250,7 @@ pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()>
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new().with_time(idle).with_interval(Duration::from_secs(1));
     socket.set_tcp_keepalive(&keepalive)?;
-    socket.set_tcp_user_timeout(Some(silence))
+    set_user_timeout(stream, silence)
 }
 
 /// Sets the options of a connection that carries batches or commands. It has to outlast the longest
@@ -257,9 +258,9 @@ pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()>
 /// buffer.
 pub(crate) fn set_sending_options(stream: &Stream, node_timeout_ms: u64) {
     let limit = Duration::from_millis(((BUSY_TIMEOUTS + 1) * node_timeout_ms).min(i32::MAX as u64));
-    if let Some(socket) = stream.tcp().map(SockRef::from)
+    if let Some(socket) = stream.tcp()
         && let Err(error) =
-            socket.set_tcp_user_timeout(Some(limit)).and(socket.set_tcp_notsent_lowat(UNSENT_BYTES))
+            set_user_timeout(socket, limit).and(limit_unsent_bytes(socket, UNSENT_BYTES))
     {
         tracing::debug!("Cannot set the options of a connection to a peer: {error}");
     }

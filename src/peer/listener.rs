@@ -75,7 +75,7 @@ impl PeerListener {
         if shared.repeated_errors.borrow_mut().is_new("the listener", &error.to_string()) {
             tracing::warn!("Error accepting a peer's connection: {error}");
         }
-        if tcp::is_exhausted(error) {
+        if headcount_system::is_exhausted(error) {
             self.paused_until = Instant::now() + EXHAUSTED_PAUSE;
         }
     }

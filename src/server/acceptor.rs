@@ -11,7 +11,7 @@ use super::listeners::Arrival;
 use super::listening::Listening;
 use super::workers::{AcceptedClient, ClientRegistration, ConnectionKind, Workers};
 use headcount_config::Config;
-use headcount_net::{Stream, tcp};
+use headcount_net::Stream;
 use headcount_node::clients::flag;
 use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, Recorder};
@@ -58,7 +58,7 @@ impl Acceptor {
                 if self.node.log_limits.clients.admits("accept") {
                     tracing::warn!("Error accepting a client connection: {error}");
                 }
-                if tcp::is_exhausted(&error) {
+                if headcount_system::is_exhausted(&error) {
                     tokio::time::sleep(EXHAUSTED_PAUSE).await;
                 }
             }

@@ -6,7 +6,6 @@
 use super::workers::thread_count;
 use headcount_config::Config;
 use headcount_http::{CONNECTIONS_MAX, PERMITS_MAX};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors for listeners, the log and snapshots.
 const RESERVED: u64 = 48;
@@ -28,24 +27,6 @@ pub struct TooFewFiles {
     limit: u64,
     max_clients: u32,
     wanted: u64,
-}
-
-/// Raises the soft limit of this process to its hard limit.
-///
-/// Shells and service managers start programs with a soft limit of 1,024, for the sake of those
-/// that use `select`.
-pub fn raise_limit() {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum {
-        // If the system refuses, the lower limit remains, and `maxclients` is reduced to fit.
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    }
-}
-
-/// The current limit of open files.
-pub fn limit() -> u64 {
-    // `None` is unlimited.
-    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
 /// The highest `maxclients` that a limit of open files allows.

@@ -47,7 +47,7 @@ impl<F: Fn(&LogOutput) + Send + Sync> Reconfigure for Server<F> {
     }
 
     fn max_possible_clients(&self, config: &Config) -> u32 {
-        open_files::max_possible_clients(config, open_files::limit())
+        open_files::max_possible_clients(config, headcount_system::open_files_limit())
     }
 
     fn change_log(&self, log: &LogOutput) {

@@ -57,7 +57,7 @@ struct Surplus {
 
 impl Surplus {
     fn bytes() -> u64 {
-        allocator::resident_bytes().saturating_sub(allocator::used_bytes())
+        headcount_system::resident_bytes().saturating_sub(allocator::used_bytes())
     }
 
     /// The time until the next check.

@@ -38,14 +38,6 @@ pub fn peak_bytes() -> u64 {
     u64::try_from(PEAK.load(Ordering::Relaxed)).unwrap_or(0).max(used_bytes())
 }
 
-/// Resident set size of the process in bytes; 0 if the system does not report it.
-pub fn resident_bytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.unwrap_or(0) * 1024
-}
-
 /// Returns unused memory of the allocator to the system: memory that the calling thread has freed,
 /// and memory that it allocated and other threads have freed.
 pub fn purge() {

@@ -10,6 +10,7 @@ const PROBES: &[(&str, &str)] = &[
     ("helm", "command -v helm"),
     ("promtool", "command -v promtool"),
     ("libfaketime", "ls /usr/lib/*/faketime/libfaketimeMT.so.1"),
+    ("linux", "uname | grep Linux"),
     ("user-namespaces", "unshare --map-root-user --net --mount ip link set lo up"),
     // Only root may create a network namespace outside a user namespace.
     ("root", "unshare --net sh -c 'ip link add lan type bridge && ip link add type veth'"),

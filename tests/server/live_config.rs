@@ -4,6 +4,7 @@
 use crate::support::{CONFIG_FILE, Kind, Server, against_both, eventually, free_port, print};
 use headcount_client::{Client, Reply};
 use headcount_config::{Config, lines};
+use headcount_needs::needs;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
@@ -327,6 +328,7 @@ fn slowlog_and_latency_thresholds_can_change() {
     });
 }
 
+#[needs("linux")]
 #[test]
 fn the_working_directory_can_change() {
     against_both(&["--enable-protected-configs", "yes"], |server| {

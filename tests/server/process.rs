@@ -42,7 +42,14 @@ fn signals_that_are_no_request_to_end_leave_it_running() {
 
 #[test]
 fn signals_that_ask_it_to_end_keep_the_data() {
-    for signal in [Signal::TERM, Signal::INT, Signal::QUIT, Signal::POWER, Signal::XCPU] {
+    for signal in [
+        Signal::TERM,
+        Signal::INT,
+        Signal::QUIT,
+        #[cfg(target_os = "linux")]
+        Signal::POWER,
+        Signal::XCPU,
+    ] {
         let folder = tempfile::TempDir::new().expect("a folder");
         let dir = folder.path().to_str().expect("a path");
         let flags = ["--appendonly", "yes", "--appendfsync", "no", "--dir", dir];

@@ -9,7 +9,6 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
 
 /// The first port in use. The range lies below the kernel's ephemeral ports, so no outgoing
@@ -26,8 +25,7 @@ static TRIED: AtomicU32 = AtomicU32::new(0);
 pub fn free_port() -> u16 {
     // Each reservation is an open file, and the usual soft limit of 1,024 is too low for all tests
     // of one program. Where the limit cannot be raised, it may still be enough.
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    headcount_system::raise_open_files_limit();
     // Processes that start together begin at distant ports.
     let start = std::process::id().wrapping_mul(7919);
     let mut ports = (0..COUNT).map(|_| {

@@ -1,6 +1,6 @@
 //! Replaces a configuration file, for CONFIG REWRITE and ACL SAVE.
 
-use headcount_node::system;
+use headcount_system as system;
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

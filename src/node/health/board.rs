@@ -1,6 +1,6 @@
 //! The current problems, when each began, and what else has to be remembered between two checks.
 
-use super::facts::{Facts, Measured, free_bytes};
+use super::facts::{Facts, Measured};
 use super::moves::Tracker;
 use super::overview::Overview;
 use super::problem::{Problems, Severity};
@@ -13,6 +13,7 @@ use super::{
 use crate::Node;
 use headcount_acl::Catalog;
 use headcount_replication::{HealthReport, Remedy, WorstProblem};
+use headcount_system::free_disk_bytes;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -66,7 +67,7 @@ impl Board {
             let mut state = self.0.lock();
             (state.user_digests, state.measured.users) = (cache, Some(users));
         }
-        let free_bytes = node.disk().and_then(|_| free_bytes(&node.config().dir));
+        let free_bytes = node.disk().and_then(|_| free_disk_bytes(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
         let report = self.0.lock().next_report(&facts);

@@ -5,15 +5,15 @@ use super::moves::{Move, Stall};
 use super::rises::Event;
 use super::settings::changed_directives;
 use crate::clock::unix_ms;
-use crate::{ConsensusStats, Node, ScriptKind, system};
+use crate::{ConsensusStats, Node, ScriptKind};
 use headcount_config::{Config, MaxmemoryPolicy};
 use headcount_replication::message::TrailingField;
 use headcount_replication::{
     HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
 };
 use headcount_store::{Conflict, RecordingStatus, allocator};
+use headcount_system as system;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -79,7 +79,7 @@ pub(crate) struct Facts {
     /// Memory that waits to be written to disk, which does not count towards `maxmemory`.
     pub(crate) uncounted_bytes: u64,
     pub(crate) resident_bytes: u64,
-    pub(crate) system_bytes: u64,
+    pub(crate) total_memory: system::TotalMemory,
     pub(crate) has_disk: bool,
     /// Why the log cannot be written, which makes the node refuse writes.
     pub(crate) log_failure: Option<String>,
@@ -146,8 +146,8 @@ impl Facts {
             certificate_expires_s: node.tls.contexts().and_then(|contexts| contexts.expires_s),
             used_bytes: allocator::used_bytes(),
             uncounted_bytes: node.uncounted_bytes(),
-            resident_bytes: allocator::resident_bytes(),
-            system_bytes: system::total_memory_bytes(),
+            resident_bytes: system::resident_bytes(),
+            total_memory: system::total_memory(),
             has_disk: disk.is_some(),
             log_failure: disk.and_then(|disk| disk.refusal()),
             disk_failure: disk.and_then(|disk| disk.failure()),
@@ -221,7 +221,7 @@ impl Facts {
             used_bytes: 1 << 20,
             uncounted_bytes: 0,
             resident_bytes: 1 << 20,
-            system_bytes: 1 << 30,
+            total_memory: system::TotalMemory { bytes: 1 << 30, is_cgroup_limit: false },
             has_disk: true,
             log_failure: None,
             disk_failure: None,
@@ -280,12 +280,6 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
 fn busy_script(node: &Node) -> Option<(ScriptKind, Duration)> {
     let running = &node.scripts.running;
     Some((running.kind(), running.busy_for()?))
-}
-
-/// Free space for this process in a folder's file system.
-pub fn free_bytes(folder: &Path) -> Option<u64> {
-    let system = rustix::fs::statvfs(folder).ok()?;
-    Some(system.f_bavail.saturating_mul(system.f_frsize))
 }
 
 fn events(

@@ -6,6 +6,7 @@ use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
 use headcount_config::MaxmemoryPolicy;
+use headcount_system::TotalMemory;
 
 pub(crate) const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full];
 
@@ -82,19 +83,29 @@ fn nearly_full(facts: &Facts, rises: &Rises) -> Option<Problem> {
 }
 
 fn machine_full(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let (resident_bytes, system_bytes) = (facts.resident_bytes, facts.system_bytes);
-    if system_bytes == 0 || resident_bytes < system_bytes / 10 * 9 {
+    let TotalMemory { bytes: total_bytes, is_cgroup_limit } = facts.total_memory;
+    if total_bytes == 0 || facts.resident_bytes < total_bytes / 10 * 9 {
         return None;
     }
-    let (resident, system) = (size(resident_bytes), size(system_bytes));
-    let title = format!("This node uses {resident} of the machine's {system} of memory");
-    Some(
-        Problem::new(Severity::Critical, "machine-full", title)
-            .effect("If it needs more, the system may kill it.")
+    let (resident, total) = (size(facts.resident_bytes), size(total_bytes));
+    let title = match is_cgroup_limit {
+        true => format!(
+            "This node uses {resident} of the {total} that its container or service may use"
+        ),
+        false => format!("This node uses {resident} of the machine's {total} of memory"),
+    };
+    let problem = Problem::new(Severity::Critical, "machine-full", title)
+        .effect("If it needs more, the system may kill it.")
+        .docs(DOCS);
+    let safe_bytes = total_bytes / 10 * 8;
+    // The command must not raise a limit that has proved too high.
+    Some(if (1..=safe_bytes).contains(&facts.config.maxmemory_bytes) {
+        problem.advice("Give it more memory, or lower maxmemory and delete keys.")
+    } else {
+        problem
             .advice("Set a limit at which writes are refused instead, and free memory.")
-            .command(format!("CONFIG SET maxmemory {}mb", (system_bytes / 10 * 8) >> 20))
-            .docs(DOCS),
-    )
+            .command(format!("CONFIG SET maxmemory {}mb", (safe_bytes >> 20).max(1)))
+    })
 }
 
 #[cfg(test)]
@@ -124,5 +135,21 @@ mod tests {
         assert_eq!(found(101, 100, NoEviction, 0), "memory-full");
         assert_eq!(found(101, 100, AllkeysLru, 0), "", "a moment later there is room");
         assert_eq!(found(101, 100, AllkeysLru, 7000), "memory-full", "cluster nodes evict nothing");
+    }
+
+    #[test]
+    fn a_full_container_is_never_told_to_raise_maxmemory() {
+        let found = |resident_mb: u64, maxmemory_mb: u64| {
+            let facts = Facts {
+                config: Config { maxmemory_bytes: maxmemory_mb << 20, ..Config::default() }.into(),
+                resident_bytes: resident_mb << 20,
+                total_memory: TotalMemory { bytes: 100 << 20, is_cgroup_limit: true },
+                ..Facts::healthy()
+            };
+            let problem = machine_full(&facts, &Rises::default());
+            problem.map(|problem| format!("{problem:?}").contains("CONFIG SET maxmemory 80mb"))
+        };
+        assert_eq!(found(89, 0), None);
+        assert_eq!([0, 200, 70].map(|limit| found(90, limit)), [true, true, false].map(Some));
     }
 }

@@ -4,7 +4,7 @@
 //! number of keys, and a new key replaces the one with the least weight, whose weight it takes
 //! over. So a key with a large part of the total is never missed.
 
-use crate::system::{CpuTimes, cpu_times};
+use headcount_system::{CpuTimes, cpu_times};
 use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::HashMap;

@@ -25,7 +25,7 @@ impl Node {
             used_bytes: allocator::used_bytes(),
             peak_bytes: allocator::peak_bytes(),
             startup_bytes: self.startup_bytes,
-            resident_bytes: allocator::resident_bytes(),
+            resident_bytes: headcount_system::resident_bytes(),
             clients_bytes: clients.iter().map(|client| client.memory_bytes() as u64).sum(),
         }
     }

@@ -130,6 +130,8 @@ fn compile(sources: &Path) -> Result<()> {
     build.define("luaall_c", None).define("LUA_USE_POSIX", None);
     // No other library replaces Lua's functions, so calls to them may be inlined too.
     build.flag_if_supported("-fno-semantic-interposition");
+    // On arm64, a fused multiplication would give `a % b` other results than on x86-64.
+    build.flag_if_supported("-ffp-contract=off");
     build.file(unit_path).warnings(false).cargo_metadata(false);
     Ok(build.try_compile("headcount_lua")?)
 }

@@ -8,7 +8,7 @@ use envelope_batch::EnvelopeBatch;
 use headcount_base::Name;
 use headcount_config::Config;
 use headcount_consensus::{FOLDER, Runtime, VoterLog, run_effects};
-use headcount_node::clock::{since_boot, unix_ms};
+use headcount_node::clock::unix_ms;
 use headcount_node::{Consensus, ConsensusStats, RequestedMembershipChange, SubmittedOperations};
 use headcount_paxos::envelope::Envelope;
 use headcount_paxos::message::VoterRecord;
@@ -17,6 +17,7 @@ use headcount_paxos::router::{
 };
 use headcount_paxos::settings::{Now, PaxosSettings, TokenLimits};
 use headcount_paxos::{NodeId, Outcome, ProcessId, Range};
+use headcount_system::since_boot;
 use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use crate::cli::ServerAddress;
 use headcount_net::failure_text;
-use headcount_node::system::error_text;
+use headcount_system::error_text;
 
 /// Reason why a server cannot be used. The text is shown to the user.
 #[derive(Debug, Error)]

@@ -42,6 +42,12 @@ const IMPURE: &[&[&str]] = &[
     &["std", "sync", "mpsc"],
 ];
 
+/// Beginnings of names and paths that Linux and macOS do not share, or that behave differently.
+const SYSTEM_SPECIFIC: &str = r#"target_os target_vendor os::linux os::macos libc:: nix:: "/proc"
+    "/proc/ "/sys/ "/dev/log "/dev/shm set_tcp_user_timeout set_tcp_notsent_lowat fallocate statvfs
+    setrlimit prlimit pidfd set_parent_process_death_signal ClockId::Boottime ClockId::Monotonic
+    Signal::POWER Signal::STKFLT fs::fsync fs::fdatasync raw_os_error()== raw_os_error(),"#;
+
 /// Folders that exist to be used by their siblings.
 const SHARED: &[&str] = &[
     "command/request",
@@ -119,6 +125,22 @@ pub fn unsafe_code(allowed: &[&str], files: &[File]) -> Vec<String> {
         let first =
             words.iter().find(|token| matches!(token.kind, Kind::Word("unsafe" | "unsafe_code")));
         wrong.extend(first.map(|token| format!("src/{}:{}: unsafe", file.path, token.line)));
+    }
+    wrong
+}
+
+/// Returns the lines outside the folder `allowed` that depend on the operating system.
+pub fn system_dependencies(allowed: &str, files: &[File]) -> Vec<String> {
+    let mut wrong = Vec::new();
+    for file in files.iter().filter(|file| !file.path.starts_with(allowed)) {
+        let text = file.text.replace(" ==", "==");
+        for (at, name) in SYSTEM_SPECIFIC.split_whitespace().flat_map(|it| text.match_indices(it)) {
+            let before = text[..at].rsplit('\n').next().unwrap_or_default();
+            if !before.ends_with(char::is_alphanumeric) && !before.trim().starts_with("//") {
+                let (path, line) = (&file.path, text[..=at].lines().count());
+                wrong.push(format!("src/{path}:{line}: {name} belongs in src/{allowed}"));
+            }
+        }
     }
     wrong
 }

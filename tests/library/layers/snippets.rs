@@ -136,6 +136,17 @@ fn unsafe_is_found_where_it_is_not_allowed() {
 }
 
 #[test]
+fn what_depends_on_the_system_is_found_outside_its_crate() {
+    let found = |path, text| rules::system_dependencies("low/", &tree(path, text)).len();
+    for text in
+        ["nix::unistd::daemon()", r#"read("/proc/meminfo")"#, "e.raw_os_error() == Some(97)"]
+    {
+        assert_eq!((found("high/lib.rs", text), found("low/part.rs", text)), (1, 0), "{text}");
+    }
+    assert_eq!(found("high/lib.rs", "use std::os::unix::fs;\n// Linux has fallocate."), 0);
+}
+
+#[test]
 fn what_is_too_long_is_found() {
     let text = "trait T {\n    fn declared(&self) -> [u8; 4];\n}\n\nfn long(a: [u8; 2]) {\n    if a {\n\
                     b('}')\n    }\n}\n\nfn short() {}\n";

@@ -2,6 +2,7 @@
 
 use crate::durability::server::DurableServer;
 use crate::support::{eventually, print};
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::io::Read;
 use std::time::Duration;
@@ -14,6 +15,7 @@ fn status(durable: &DurableServer) -> String {
     field.expect("the field").trim().to_owned()
 }
 
+#[needs("linux")]
 #[test]
 fn writes_are_refused_while_the_disk_is_full_and_reads_go_on() {
     for policy in ["always", "everysec"] {
@@ -46,6 +48,7 @@ fn writes_are_refused_while_the_disk_is_full_and_reads_go_on() {
     }
 }
 
+#[needs("linux")]
 #[test]
 fn who_stops_while_the_disk_is_full_is_told_that_something_is_lost() {
     let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);

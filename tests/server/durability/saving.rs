@@ -2,6 +2,7 @@
 
 use crate::durability::server::DurableServer;
 use crate::support::{eventually, print};
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::fs;
 
@@ -157,6 +158,7 @@ fn a_crash_during_a_snapshot_leaves_the_one_before() {
     }
 }
 
+#[needs("linux")]
 #[test]
 fn a_full_disk_stops_snapshots_and_not_reads() {
     let mut durable = DurableServer::new(&RARELY);
@@ -183,6 +185,7 @@ fn a_full_disk_stops_snapshots_and_not_reads() {
     assert_eq!(durable.ask(&["GET", "n"]), "\"2\"");
 }
 
+#[needs("linux")]
 #[test]
 fn who_forces_a_stop_loses_what_cannot_be_saved() {
     let mut durable = DurableServer::new(&RARELY);

@@ -2,6 +2,7 @@
 
 use crate::durability::server::DurableServer;
 use crate::support::{eventually, print};
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -128,6 +129,7 @@ fn flushall_saves_where_there_are_save_points() {
 
 /// As in Redis, a failed snapshot stops writes if save points are configured, unless
 /// `stop-writes-on-bgsave-error` is off.
+#[needs("linux")]
 #[test]
 fn a_snapshot_that_fails_stops_writes_where_it_was_asked_for() {
     let mut durable = DurableServer::new(&["--save", "3600", "1000000"]);

@@ -1,8 +1,8 @@
 //! A node that refuses writes is not ready, unless its clients only read.
 
 use super::{get, server};
-use crate::support::{Server, eventually, show};
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use crate::support::{eventually, show};
+use headcount_needs::needs;
 
 fn assert_refusing(port: u16, reason: &str) {
     eventually("the node is not ready", || get(port, "/ready").0 == 503);
@@ -33,18 +33,14 @@ fn a_node_without_memory_is_not_ready() {
     assert!(text.starts_with("{\"error\":"), "{text}");
 }
 
-fn limit_files(server: &Server, bytes: Option<u64>) {
-    let pid = i32::try_from(server.pid()).ok().and_then(Pid::from_raw);
-    prlimit(pid, Resource::Fsize, Rlimit { current: bytes, maximum: None }).expect("a limit");
-}
-
+#[needs("linux")]
 #[test]
 fn a_node_whose_disk_is_full_is_not_ready() {
     let (server, port) = server(&["--appendonly", "yes"]);
     let mut client = server.connect();
-    limit_files(&server, Some(0));
+    server.limit_files(Some(0));
     assert_eq!(show(&client.call(&["INCR", "a"])), "(integer) 1");
     assert_refusing(port, "MISCONF Errors writing");
-    limit_files(&server, None);
+    server.limit_files(None);
     eventually("the node is ready again", || get(port, "/ready").0 == 200);
 }

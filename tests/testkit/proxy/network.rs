@@ -55,5 +55,8 @@ impl Network {
 /// Returns the address from which a node has to dial.
 pub fn source(node: usize) -> IpAddr {
     let last = u8::try_from(node + 2).expect("few nodes");
-    IpAddr::V4(Ipv4Addr::new(127, 0, 0, last))
+    let address = IpAddr::V4(Ipv4Addr::new(127, 0, 0, last));
+    let exists = std::net::UdpSocket::bind((address, 0)).is_ok();
+    assert!(exists, "loopback lacks {address}, as on macOS: CONTRIBUTING.md says how to add it");
+    address
 }

@@ -138,6 +138,12 @@ impl Server {
         prlimit(Some(Pid::from_child(&self.process.0)), Resource::Fsize, limit).expect("a limit");
     }
 
+    /// Only Linux can change the limits of another process.
+    #[cfg(not(target_os = "linux"))]
+    pub fn limit_files(&self, _: Option<u64>) {
+        panic!(r#"this test lacks #[needs("linux")]"#);
+    }
+
     /// Waits for the process to end, and starts it again with the same ports and directory.
     pub fn start_again(&mut self) {
         self.process.end();

@@ -4,8 +4,9 @@ use super::is_local;
 use crate::request::redaction::hide;
 use crate::{Call, CommandError};
 use headcount_config::{Config, SetError, table};
+use headcount_node::Node;
 use headcount_node::clock::unix_ms;
-use headcount_node::{Node, system};
+use headcount_system as system;
 use std::env;
 
 /// Error for a change of `dir` that would separate the log from a rewritten configuration file, so

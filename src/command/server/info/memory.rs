@@ -1,7 +1,8 @@
 //! The memory section of INFO.
 
 use super::report::{InfoReport, human};
-use headcount_node::{Node, system};
+use headcount_node::Node;
+use headcount_system as system;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) fn memory(node: &Node, report: &mut InfoReport) {
@@ -22,7 +23,7 @@ pub(crate) fn memory(node: &Node, report: &mut InfoReport) {
     // The allocator's unused memory is unknown, so the memory of the whole process is reported.
     report.field("allocator_active", memory.resident_bytes);
     report.field("allocator_resident", memory.resident_bytes);
-    report.bytes("total_system_memory", system::total_memory_bytes());
+    report.bytes("total_system_memory", system::total_memory().bytes);
     scripts(node, report);
     report.bytes("maxmemory", config.maxmemory_bytes);
     report.field("maxmemory_policy", config.maxmemory_policy.name());

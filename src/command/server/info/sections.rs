@@ -3,7 +3,8 @@
 use super::report::{InfoReport, InfoValue};
 use headcount_config::Config;
 use headcount_node::clients::flag;
-use headcount_node::{Node, REDIS_VERSION, clock, system};
+use headcount_node::{Node, REDIS_VERSION, clock};
+use headcount_system as system;
 use std::sync::atomic::Ordering::Relaxed;
 
 const SECONDS_PER_DAY: u64 = 86_400;

@@ -3,7 +3,6 @@
 
 use crate::follow::checkpoint::ReplicationOffset;
 use parking_lot::{Condvar, Mutex};
-use rustix::fs::{FallocateFlags, fallocate};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::FileExt;
@@ -121,11 +120,7 @@ impl SpoolSegment {
 
     /// Frees the disk space of the content before an offset.
     pub(crate) fn free(&self, offset: u64) -> io::Result<()> {
-        if offset > 0 {
-            let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            fallocate(&self.file, hole, self.head_bytes, offset)?;
-        }
-        Ok(())
+        headcount_system::punch_hole(&self.file, self.head_bytes..self.head_bytes + offset)
     }
 
     /// Tells readers whether more content may follow.
