@@ -13,10 +13,11 @@ mod watchers;
 
 pub use access::{
     Aggregation, AnySet, Claimant, ComparisonCursor, DIRECT_MAX_KEYS, Difference, Digest,
-    DirectAccess, DirectKey, EntryIds, ExternalChange, ExternalWriter, HashEdit, HashView,
-    Increment, LimitReport, ListEdit, ListView, MemberDeadlines, MemberExpiry, MembersView,
-    Missing, RecordedKeys, Retries, Room, SCAN_CURSOR_BITS, SetEdit, SetView, SortedEdit,
-    SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
+    DirectAccess, DirectKey, EntryIds, ExternalChange, ExternalWriter, FeedVerdict, HashEdit,
+    HashView, Increment, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEvent,
+    MemberExpiry, MembersView, Missing, RecordedKeys, Retries, Room, SCAN_CURSOR_BITS, SetEdit,
+    SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value,
+    once_tokens,
 };
 pub use changes::{
     BackupState, Baseline, CollectionId, CollectionStep, ConfirmedGarbage, DrainExtent,

@@ -9,6 +9,7 @@
 mod checks;
 mod clients;
 mod episodes;
+mod lost_group;
 mod retried_sums;
 
 use crate::seeds::seeds;
@@ -83,6 +84,11 @@ fn nobody_leaves_at_the_end_of_an_interrupted_hand_over() {
 #[test]
 fn events_go_on_while_a_hand_over_waits_for_a_node() {
     explore("events_go_on", &[AwayInHandOver]);
+}
+
+#[test]
+fn the_feed_agrees_with_its_keys_after_a_group_is_lost() {
+    for_all_seeds("group_is_lost", lost_group::play);
 }
 
 #[test]

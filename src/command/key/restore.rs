@@ -120,7 +120,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     note();
     let result = restore_key(call, options);
     note();
-    result
+    result.inspect(|()| recording.note_restored_key(name, unix_ms()))
 }
 
 fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<(), CommandError> {

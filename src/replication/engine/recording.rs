@@ -53,8 +53,13 @@ impl ReplicationEngine {
             RecorderMessage::Question(round) => {
                 return self.answer_round(keyspace, node, round, now);
             }
-            RecorderMessage::Answer(_) | RecorderMessage::Parcel(_) => self.ticks.wake_now(now),
-            RecorderMessage::Fitness(_) | RecorderMessage::Receipt(_) => {}
+            RecorderMessage::Answer(_)
+            | RecorderMessage::Parcel(_)
+            | RecorderMessage::FeedQuery(_) => self.ticks.wake_now(now),
+            RecorderMessage::Fitness(_)
+            | RecorderMessage::Receipt(_)
+            | RecorderMessage::Restored(_)
+            | RecorderMessage::FeedPage(_) => {}
         }
         self.with_recorder(now, |recorder, facts| recorder.receive(keyspace, node, message, facts));
     }
@@ -97,6 +102,7 @@ impl ReplicationEngine {
                 peer.send_after(self.outbound.batch_log().last(), frame(message));
             }
             RecorderMessage::Parcel(_) => peer.send_latest(QueuedKind::Parcel, frame(message)),
+            RecorderMessage::FeedPage(_) => peer.send_latest(QueuedKind::FeedPage, frame(message)),
             _ => peer.send_if_room(frame(message)),
         }
     }
@@ -123,6 +129,7 @@ impl ReplicationEngine {
             let is_member = |(node, _): &(u32, _)| self.slot_map().group_of(*node) == group;
             self.other_members().filter(is_member).map(facts_of).collect()
         });
+        let joined_ms = self.view.members().map(|entry| entry.incarnation).max();
         let settings = self.identity.settings();
         let facts = RecorderFacts {
             node: settings.node,
@@ -133,6 +140,7 @@ impl ReplicationEngine {
             slot_map: self.view.slot_map(),
             undelivered_slots,
             old_groups: old_groups.collect(),
+            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

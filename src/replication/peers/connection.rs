@@ -91,6 +91,7 @@ pub(crate) enum QueuedKind {
     SlotMap,
     Claims,
     Parcel,
+    FeedPage,
     Other,
 }
 

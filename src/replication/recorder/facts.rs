@@ -4,8 +4,10 @@ use crate::caller::Now;
 use crate::groups::{SlotMap, SlotPhase};
 use crate::roster::Roster;
 use crate::wire::{Parcel, RecorderMessage, Service, VersionVector};
+use headcount_base::derived_key::FEED;
 use headcount_base::{Replica, is_planted, key_slot};
-use headcount_store::SlotSet;
+use headcount_config::RecordingRules;
+use headcount_store::{Keyspace, SlotSet};
 
 /// The state of this node and its group.
 pub(crate) struct RecorderFacts<'a> {
@@ -20,6 +22,9 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) undelivered_slots: Option<&'a SlotSet>,
     /// The members of each group that may still write to slots which this group gets or has got.
     pub(crate) old_groups: Vec<Vec<GroupPeer>>,
+    /// When a member last started without data (Unix ms). `None` in a cluster without groups,
+    /// where a feed is lost only with its keys.
+    pub(crate) joined_ms: Option<u64>,
     pub(crate) holds: &'a VersionVector,
     /// Why replication lets this node write nothing.
     pub(crate) hold: Option<String>,
@@ -116,7 +121,19 @@ impl RecorderFacts<'_> {
         (!is_arriving || self.awaited_node().is_none()).then_some(group)
     }
 
-    pub(super) fn is_moving(&self, name: &[u8]) -> bool {
+    /// The feed of a key, if this node may write both at once.
+    pub(super) fn writable_feed(&self, name: &[u8], rules: &RecordingRules) -> Option<Vec<u8>> {
+        let feed = rules.feed_of(name).filter(|feed| self.owns(feed));
+        // A group that copies one of the keys could keep half of a write that a crash loses.
+        feed.filter(|feed| !self.is_moving(feed) && !self.is_moving(name))
+    }
+
+    /// Whether a key that another node names is a feed of this group.
+    pub(super) fn owns_feed(&self, db: u16, name: &[u8], keyspace: &Keyspace) -> bool {
+        name.starts_with(FEED) && db < keyspace.databases() && self.owns(name)
+    }
+
+    fn is_moving(&self, name: &[u8]) -> bool {
         self.slot_map.assignment(key_slot(name)).is_moving()
     }
 

@@ -8,9 +8,12 @@
 //! This is a state machine without I/O or clocks. The replication engine runs it on a node that may
 //! have peers, and a timer of the server on any other.
 
+mod audit;
+mod auditor;
 mod backlog;
 mod election;
 mod facts;
+mod horizon;
 mod key_queue;
 mod relay;
 mod round;
@@ -28,6 +31,7 @@ use crate::wire::{Fitness, RecorderMessage, Service, VersionVector};
 use election::Election;
 use headcount_base::{FIRST_GROUP, is_planted};
 use headcount_store::{Allowance, Keyspace, RecordedKeys};
+use horizon::Restores;
 use round::{BatchId, Obstacle};
 use survey::Survey;
 use term::Term;
@@ -37,6 +41,7 @@ use term::Term;
 pub struct EventRecorder {
     election: Election,
     survey: Survey,
+    restores: Restores,
     /// `Some` while this node is the recorder.
     term: Option<Term>,
     /// The number of the last step. It follows the wall clock, so that no boot repeats one.
@@ -72,6 +77,7 @@ impl EventRecorder {
             slot_map: &SlotMap::default(),
             undelivered_slots: None,
             old_groups: Vec::new(),
+            joined_ms: None,
             holds: &VersionVector::new(),
             hold: None,
             clock_slack_ms: 0,
@@ -138,8 +144,10 @@ impl EventRecorder {
         self.term.iter_mut().for_each(|term| term.advance_comparisons(keys));
         self.survey.advance(keys, facts, self.term.as_mut());
         let has_more_room = recording.allowance() > least;
+        self.restores.tell(keys, facts, effects);
         if let Some(term) = &mut self.term {
             self.step = (self.step + 1).max(now.wall_ms << 10);
+            term.auditor.follow(self.restores.horizon(facts), self.step, keys, facts);
             let hold = recording.status.lock().hold.map(str::to_owned);
             let restore =
                 || recording.is_restoring(now.wall_ms).then(|| Obstacle::Restore.describe());
@@ -147,6 +155,7 @@ impl EventRecorder {
                 Some(reason) => term.fail(reason, now.mono_ms),
                 None => term.advance(self.step, keys, facts, effects),
             }
+            term.auditor.ask(facts, effects);
             if has_more_room || !term.is_stuck() && std::mem::take(&mut term.has_missed_keys) {
                 self.survey.compare_everything();
             }
@@ -189,6 +198,11 @@ impl EventRecorder {
             (RecorderMessage::Receipt(number), Some((term, keys))) => {
                 term.relay.receive_receipt(facts.slot_map.group_of(node), number, &keys);
             }
+            (RecorderMessage::Restored(ended_ms), _) => _ = self.restores.note(node, ended_ms),
+            (RecorderMessage::FeedQuery(query), Some((term, keys))) => {
+                term.auditor.receive_query(node, query, &keys, facts);
+            }
+            (RecorderMessage::FeedPage(page), Some((term, _))) => term.auditor.receive_page(page),
             _ => {}
         }
     }

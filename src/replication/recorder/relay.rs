@@ -10,7 +10,6 @@ use super::key_queue::KeyQueue;
 use super::round::{BatchId, Round};
 use crate::wire::batch::DbKey;
 use crate::wire::{FeedEntries, Parcel, RecorderMessage};
-use headcount_base::derived_key::FEED;
 use headcount_base::{EntryId, is_planted};
 use headcount_store::{KeyRef, RecordedKeys};
 use std::collections::BTreeMap;
@@ -155,11 +154,7 @@ impl Relay {
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
     ) {
-        let is_own = |feed: &FeedEntries| {
-            feed.name.starts_with(FEED)
-                && feed.db < keys.keyspace.databases()
-                && facts.owns(&feed.name)
-        };
+        let is_own = |feed: &FeedEntries| facts.owns_feed(feed.db, &feed.name, keys.keyspace);
         match self.incoming.get_mut(&node).filter(|known| known.parcel.number == parcel.number) {
             Some(known) => known.needs_receipt = true,
             None if parcel.feeds.iter().all(is_own) => {

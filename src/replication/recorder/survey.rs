@@ -68,7 +68,7 @@ impl Survey {
         {
             let shard = keys.survey(pass.position, &mut |db, name, finding| {
                 let is_wanted = match finding {
-                    SurveyFinding::Members => pass.compares,
+                    SurveyFinding::Members | SurveyFinding::Seen => pass.compares,
                     SurveyFinding::Size => pass.notes_peaks,
                     SurveyFinding::History => pass.trims_histories,
                     SurveyFinding::Outbox | SurveyFinding::Overdue => true,

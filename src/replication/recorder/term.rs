@@ -1,6 +1,7 @@
 //! A term is the time for which a node is the recorder, under one set of rules and one slot map.
 //! All of its state can be rebuilt from the store, so the next term begins without any.
 
+use super::auditor::Auditor;
 use super::backlog::{Backlog, Noted};
 use super::facts::{RecorderEffect, RecorderFacts};
 use super::relay::Relay;
@@ -23,6 +24,7 @@ pub(super) struct Term {
     undelivered_ms: Option<u64>,
     backlog: Backlog,
     pub(super) relay: Relay,
+    pub(super) auditor: Auditor,
     /// The round in progress, with the members that it may announce.
     round: Option<(Round, Noted)>,
     /// Whether that round only catches up, for another one that follows at once.
@@ -48,6 +50,7 @@ impl Term {
             undelivered_ms: facts.awaited_node().map(|_| facts.now.mono_ms),
             backlog: Backlog::default(),
             relay: Relay::default(),
+            auditor: Auditor::default(),
             round: None,
             is_preliminary: false,
             succeeded_ms: None,
@@ -91,7 +94,7 @@ impl Term {
         keys: &RecordedKeys<'_>,
     ) {
         match finding {
-            SurveyFinding::Members => self.backlog.compare_all(key),
+            SurveyFinding::Members | SurveyFinding::Seen => self.backlog.compare_all(key),
             SurveyFinding::Size => _ = self.backlog.peaks.push(key),
             SurveyFinding::Overdue => _ = self.backlog.overdue_streams.push(key),
             SurveyFinding::History => _ = self.backlog.histories.push(key),
@@ -136,7 +139,8 @@ impl Term {
     }
 
     fn round_due_ms(&self) -> u64 {
-        let is_urgent = self.backlog.fills_round() || self.relay.is_awaited();
+        let is_urgent =
+            self.backlog.fills_round() || self.relay.is_awaited() || self.auditor.is_awaited();
         if is_urgent && !self.is_stuck() { 0 } else { self.next_round_ms }
     }
 
@@ -186,7 +190,8 @@ impl Term {
         let follows = self.succeeded_ms.is_some_and(|ms| now.mono_ms <= ms + FOLLOWS_MS);
         self.is_preliminary = !follows && !noted.is_empty() && facts.asked().next().is_some();
         self.relay.pack(number, keys, facts);
-        if !noted.is_empty() || self.backlog.needs_round() || self.relay.needs_round(now.mono_ms) {
+        let has_work = self.backlog.needs_round() || self.auditor.needs_round();
+        if !noted.is_empty() || has_work || self.relay.needs_round(now.mono_ms) {
             self.round = Some((Round::new(number, now), noted));
         } else {
             self.stuck = None;
@@ -203,15 +208,14 @@ impl Term {
         (self.stuck, self.succeeded_ms) = (None, Some(facts.now.mono_ms));
         let Some((round, noted)) = self.round.take() else { return };
         for (key, differences) in noted {
-            let feed = keys.rules.feed_of(&key.1).filter(|feed| facts.owns(feed));
-            // A group that copies one of the keys could keep half of a write that a crash loses.
-            let feed = feed.filter(|feed| !facts.is_moving(feed) && !facts.is_moving(&key.1));
+            let feed = facts.writable_feed(&key.1, keys.rules);
             if keys.announce(KeyRef::new(key.0, &key.1), &differences, feed.as_deref()) {
                 self.relay.note_outbox(key, keys);
             }
         }
         self.backlog.write_peaks_and_trim(keys);
         self.relay.advance(&round, keys, facts, effects);
+        self.auditor.advance(keys, facts, &mut self.relay, effects);
         if self.backlog.needs_round() {
             self.next_round_ms = 0;
         }

@@ -5,7 +5,9 @@ use super::*;
 use crate::wire::{FeedEntries, Parcel, RoundAnswer};
 use headcount_base::{Replica, Stamp, key_slot};
 use headcount_config::Config;
-use headcount_store::{Aggregation, ChangeHistory, KeyRef, Keys, MINUTE_MS, Mode, SlotSet};
+use headcount_store::{
+    Aggregation, ChangeHistory, KeyRef, Keys, MINUTE_MS, Missing, Mode, SlotSet,
+};
 
 const ME: Replica = Replica { node: 1, epoch: 1 };
 const FEED: &[u8] = b"hc:feed:k";
@@ -69,6 +71,7 @@ impl Recorder {
                 .iter()
                 .map(|_| vec![GroupPeer { is_up: false, ..peer(7) }])
                 .collect(),
+            joined_ms: None,
             holds: &[(ME, u64::MAX)].into(),
             hold: None,
             clock_slack_ms: 500,
@@ -232,6 +235,56 @@ fn events_wait_for_the_end_of_a_restore() {
         node.run_from(ms);
         assert_eq!(node.events(), events);
     }
+}
+
+#[test]
+fn an_audit_of_a_long_feed_corrects_each_member_once_in_small_steps() {
+    const MEMBERS: u64 = 5_000;
+    let (mut node, feed) = (Recorder::new(0), KeyRef::new(0, FEED));
+    let entry = |member: u64, event: &str, id: &str| {
+        let text = format!("key k1 member {member} event {event} previous  id {id}");
+        headcount_crdt::put_fields(text.split(' ').map(str::as_bytes))
+    };
+    let joins = (0..2 * MEMBERS).map(|member| entry(member, "join", "1-0"));
+    let leaves = (0..MEMBERS).map(|member| entry(member, "leave", "2-0"));
+    let lost: Vec<_> = joins.chain(leaves).chain([entry(0, "no-event", "3-0")]).collect();
+    node.at(3, |_, keyspace, facts| {
+        recorded_keys(keyspace, facts).expect("rules").add_to_feed(feed, &lost)
+    });
+    node.run_from(3);
+    let length = |node: &Recorder| {
+        let keys = node.keyspace.open(feed, Mode::Exclusive, 3);
+        keys.stream(feed).expect("a stream").map_or(0, |it| it.length())
+    };
+    assert_eq!(length(&node), lost.len(), "nothing was restored, so nothing is audited");
+    for begin_ms in [1_000, 3_000] {
+        node.keyspace.recording.note_restored_key(FEED, begin_ms);
+        for ms in (begin_ms..begin_ms + 2_000).step_by(50) {
+            let before = node.events();
+            node.at(ms, EventRecorder::advance);
+            assert!(node.events() - before <= 2_048);
+        }
+        assert_eq!(length(&node), lost.len() + MEMBERS as usize);
+    }
+}
+
+#[test]
+fn an_audit_does_not_deliver_again_what_was_trimmed() {
+    let (mut node, room, feed) = (Recorder::new(0), KeyRef::new(0, b"k1"), KeyRef::new(0, FEED));
+    let trim = |node: &Recorder| {
+        let mut keys = node.keyspace.open(feed, Mode::Exclusive, 400);
+        keys.edit_stream(feed, Missing::Skip, |stream| {
+            let first = stream.view().all().ids().next();
+            stream.delete(first.into_iter(), false);
+            stream.view().length()
+        })
+    };
+    node.keyspace.open(room, Mode::Exclusive, 1).replace_set(room, [&b"bob"[..], b"eve"]);
+    node.run_from(1);
+    assert_eq!(trim(&node).expect("a stream"), Some(1));
+    node.keyspace.recording.note_restored_key(FEED, 500);
+    node.run_from(500);
+    assert_eq!(trim(&node).expect("a stream"), Some(0));
 }
 
 #[test]

@@ -47,7 +47,9 @@ pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use post::Post;
 pub use quorum_message::QuorumMessage;
 pub(crate) use quorum_message::{Probe, ReleasedBatches, Vote, VoterRecord};
-pub(crate) use recorder_message::{FeedEntries, Fitness, Parcel, RecorderMessage, RoundAnswer};
+pub(crate) use recorder_message::{
+    FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, RecorderMessage, RoundAnswer,
+};
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use short_frames::FrameWriter;
 pub(crate) use standing::{Consent, Standing};

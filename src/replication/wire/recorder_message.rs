@@ -2,6 +2,7 @@
 
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
+use headcount_base::EntryId;
 use serde::{Deserialize, Serialize};
 
 /// What the recorder of a group and the other nodes tell each other.
@@ -16,6 +17,10 @@ pub enum RecorderMessage {
     Parcel(Parcel),
     /// Says that a majority of the sender's group has the events of the parcel with this number.
     Receipt(u64),
+    /// Says when the sender last restored events from a backup (Unix ms).
+    Restored(u64),
+    FeedQuery(FeedQuery),
+    FeedPage(FeedPage),
 }
 
 /// Whether a node could be the recorder, the best first.
@@ -55,6 +60,41 @@ pub(crate) struct FeedEntries {
     pub(crate) db: u16,
     pub(crate) name: Vec<u8>,
     pub(crate) bodies: Vec<Vec<u8>>,
+}
+
+/// Asks the recorder of a feed's group for a page of the feed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FeedQuery {
+    /// The number of the audit that asks.
+    pub(crate) audit: u64,
+    pub(crate) feed: Vec<u8>,
+    pub(crate) from: FeedCursor,
+}
+
+/// A database, and the highest entry id of a page in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FeedCursor {
+    pub(crate) db: u16,
+    pub(crate) ms: u64,
+    pub(crate) seq: u64,
+}
+
+impl FeedCursor {
+    pub(crate) fn at(db: u16, EntryId { ms, seq }: EntryId) -> FeedCursor {
+        FeedCursor { db, ms, seq }
+    }
+}
+
+/// The answer to a [`FeedQuery`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FeedPage {
+    pub(crate) query: FeedQuery,
+    /// The encoded entries, the newest first.
+    pub(crate) bodies: Vec<Vec<u8>>,
+    /// The time up to which entries may have been trimmed or deleted (Unix ms).
+    pub(crate) trimmed_ms: u64,
+    /// `None` after the oldest entry of the last database.
+    pub(crate) next: Option<FeedCursor>,
 }
 
 impl PlainBody for RecorderMessage {}

@@ -11,7 +11,7 @@ use headcount_crdt::{EntryId, Kind, MemberDeadline, put_fields};
 use smallvec::SmallVec;
 
 /// Number of entries that are written under one lock. Twice as many may be removed.
-const AT_ONCE: usize = 64;
+pub(super) const AT_ONCE: usize = 64;
 /// The estimated memory of an entry or a field beyond the names in it, and that of a new key.
 const ENTRY_BYTES: usize = 30;
 const KEY_BYTES: usize = 200;
@@ -23,11 +23,88 @@ pub struct OutboxEntry {
     pub body: Vec<u8>,
 }
 
+/// A recorded key, and the keys to which its events are written.
+pub(super) struct EventKeys<'n> {
+    key: KeyRef<'n>,
+    pub(super) seen: KeyRef<'n>,
+    pub(super) events: KeyRef<'n>,
+    /// The feed or the outbox, if the key has a feed.
+    pub(super) copy: Option<KeyRef<'n>>,
+}
+
+impl<'n> EventKeys<'n> {
+    /// The names that [`RecordedKeys::event_keys`] borrows.
+    pub(super) fn names(key: KeyRef<'_>) -> [Vec<u8>; 3] {
+        [Derived::Seen, Derived::Events, Derived::Outbox].map(|it| it.name(key.name))
+    }
+
+    pub(super) fn streams(&self) -> impl Iterator<Item = KeyRef<'n>> {
+        [self.events].into_iter().chain(self.copy)
+    }
+
+    pub(super) fn written(&self) -> Vec<(KeyRef<'n>, Kind)> {
+        let streams = self.streams().map(|stream| (stream, Kind::Stream));
+        [(self.seen, Kind::Hash)].into_iter().chain(streams).collect()
+    }
+}
+
+impl Difference {
+    fn event(&self) -> &'static [u8] {
+        if self.has_joined { b"join" } else { b"leave" }
+    }
+
+    /// The fields of the event's entry in a feed. The key's own stream lacks the last one.
+    pub(super) fn fields<'a>(
+        &'a self,
+        key: KeyRef<'a>,
+        previous: &'a [u8],
+        id: &'a [u8],
+    ) -> [[&'a [u8]; 2]; 5] {
+        [
+            [b"key", key.name],
+            [b"member", &self.member],
+            [b"event", self.event()],
+            [b"previous", previous],
+            [b"id", id],
+        ]
+    }
+}
+
 impl<'k> RecordedKeys<'k> {
     /// Writes the events of those members that still differ (E5). `feed` is the key's feed, if this
     /// node may write that. Returns whether events were left in the key's outbox instead.
     pub fn announce(&self, key: KeyRef<'_>, noted: &[Difference], feed: Option<&[u8]>) -> bool {
-        let names = [Derived::Seen, Derived::Events, Derived::Outbox].map(|it| it.name(key.name));
+        let names = EventKeys::names(key);
+        let targets = self.event_keys(key, &names, feed);
+        let written = targets.written();
+        let mut count = 0;
+        for noted in noted.chunks(AT_ONCE) {
+            let mut keys = self.open_to_write(key, &written);
+            for difference in noted {
+                let sides = Sides::of(&keys, key, targets.seen);
+                let event = match is_planted!(EventNotCheckedAgain) {
+                    true => Some(!sides.is_announced(&difference.member)),
+                    false => sides.event_for(&difference.member),
+                };
+                drop(sides);
+                if event == Some(difference.has_joined) {
+                    self.write_event(&mut keys, &targets, difference, None);
+                    count += 1;
+                }
+            }
+            targets.streams().for_each(|stream| self.limit_length(&mut keys, stream));
+        }
+        self.keyspace.recording.status.lock().events += count;
+        targets.copy.is_some_and(|copy| Some(copy.name) != feed)
+    }
+
+    /// Chooses the keys to which the events of `key` are written.
+    pub(super) fn event_keys<'n>(
+        &self,
+        key: KeyRef<'n>,
+        names: &'n [Vec<u8>; 3],
+        feed: Option<&'n [u8]>,
+    ) -> EventKeys<'n> {
         let [seen, events, outbox] = names.each_ref().map(|name| KeyRef::new(key.db, name));
         // Events must not overtake those that have waited since before the feed came here.
         let is_empty =
@@ -36,39 +113,21 @@ impl<'k> RecordedKeys<'k> {
             Some(feed) if is_empty() => Some(KeyRef::new(key.db, feed)),
             _ => self.rules.feed_of(key.name).map(|_| outbox),
         };
-        let mut written = vec![(seen, Kind::Hash), (events, Kind::Stream)];
-        written.extend(copy.map(|copy| (copy, Kind::Stream)));
-        let mut count = 0;
-        for noted in noted.chunks(AT_ONCE) {
-            let mut keys = self.open_to_write(key, &written);
-            for difference in noted {
-                let sides = Sides::of(&keys, key, seen);
-                let event = match is_planted!(EventNotCheckedAgain) {
-                    true => Some(!sides.is_announced(&difference.member)),
-                    false => sides.event_for(&difference.member),
-                };
-                drop(sides);
-                if event == Some(difference.has_joined) {
-                    self.write_event(&mut keys, [key, seen, events], copy, difference);
-                    count += 1;
-                }
-            }
-            written[1..].iter().for_each(|(stream, _)| self.limit_length(&mut keys, *stream));
-        }
-        self.keyspace.recording.status.lock().events += count;
-        copy == Some(outbox)
+        EventKeys { key, seen, events, copy }
     }
 
     /// Writes the field and the entries of an event. Its id is made from the field's stamp, so the
     /// event with the highest id is the one that remains in the hash (E2).
-    fn write_event(
+    /// `lost` is the id of the member's previous event, if only the feed still has that.
+    pub(super) fn write_event(
         &self,
         keys: &mut Keys<'_>,
-        [key, seen, events]: [KeyRef<'_>; 3],
-        copy: Option<KeyRef<'_>>,
-        Difference { member, has_joined }: &Difference,
+        targets: &EventKeys<'_>,
+        change: &Difference,
+        lost: Option<EntryId>,
     ) {
-        let event: &[u8] = if *has_joined { b"join" } else { b"leave" };
+        let EventKeys { key, seen, events, copy } = *targets;
+        let (Difference { member, has_joined }, event) = (change, change.event());
         let expires_at_ms = (!has_joined).then(|| self.now_ms + self.retention_ms());
         let written = keys.edit_hash(seen, Missing::Create, |hash| {
             let id = self.id_of(hash.write.tag);
@@ -80,13 +139,8 @@ impl<'k> RecordedKeys<'k> {
             (id, text, previous, new_bytes)
         });
         let Ok(Some((id, text, previous, new_bytes))) = written else { return };
-        let fields: [[&[u8]; 2]; 5] = [
-            [b"key", key.name],
-            [b"member", member],
-            [b"event", event],
-            [b"previous", &previous],
-            [b"id", &text],
-        ];
+        let previous = lost.map_or(previous, |id| id.to_string().into_bytes());
+        let fields = change.fields(key, &previous, &text);
         let body = |count: usize| put_fields(fields[..count].as_flattened().iter().copied());
         append(keys, events, id, &body(4));
         copy.into_iter().for_each(|copy| append(keys, copy, id, &body(5)));
@@ -104,7 +158,11 @@ impl<'k> RecordedKeys<'k> {
     }
 
     /// Locks `key` and the keys to be written, and renames those of them that cannot be written.
-    fn open_to_write(&self, key: KeyRef<'_>, written: &[(KeyRef<'_>, Kind)]) -> Keys<'k> {
+    pub(super) fn open_to_write(
+        &self,
+        key: KeyRef<'_>,
+        written: &[(KeyRef<'_>, Kind)],
+    ) -> Keys<'k> {
         let is_in_the_way = |keys: &Keys<'_>, (key, kind): &(KeyRef<'_>, Kind)| {
             keys.kind(*key).ok().flatten().is_some_and(|found| found != *kind)
                 || matches!(keys.stream(*key), Ok(Some(it)) if it.last_id().ms >= u64::MAX - 1)
@@ -151,7 +209,7 @@ impl<'k> RecordedKeys<'k> {
         }
     }
 
-    /// Adds events of other node groups to a feed.
+    /// Adds events that were written earlier to a feed or an outbox, under new entry ids.
     pub fn add_to_feed(&self, feed: KeyRef<'_>, bodies: &[Vec<u8>]) {
         for bodies in bodies.chunks(AT_ONCE) {
             let mut keys = self.open_to_write(feed, &[(feed, Kind::Stream)]);
@@ -177,7 +235,7 @@ impl<'k> RecordedKeys<'k> {
         is_unused(stream) || self.surplus(stream).next().is_some()
     }
 
-    fn limit_length(&self, keys: &mut Keys<'_>, key: KeyRef<'_>) {
+    pub(super) fn limit_length(&self, keys: &mut Keys<'_>, key: KeyRef<'_>) {
         let max = self.rules.events_max_entries as usize;
         if matches!(keys.stream(key), Ok(Some(stream)) if stream.length() > max) {
             self.remove_surplus(keys, key);
@@ -209,9 +267,14 @@ impl<'k> RecordedKeys<'k> {
     /// The ids of the entries that are too old or too many.
     fn surplus(&self, stream: &StreamView<'_>) -> impl Iterator<Item = EntryId> {
         let excess = stream.length().saturating_sub(self.rules.events_max_entries as usize);
-        let oldest_ms = self.now_ms.saturating_sub(self.retention_ms());
+        let oldest_ms = self.oldest_ms();
         let ids = stream.all().ids().enumerate();
         ids.map_while(move |(rank, id)| (rank < excess || id.ms < oldest_ms).then_some(id))
+    }
+
+    /// The time of the oldest events that are still kept (Unix ms).
+    pub fn oldest_ms(&self) -> u64 {
+        self.now_ms.saturating_sub(self.retention_ms())
     }
 
     fn retention_ms(&self) -> u64 {

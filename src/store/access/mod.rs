@@ -2,7 +2,7 @@
 //! implements the trait of `data_type`, and all collections share `members`. `databases` works on
 //! all keys of a database, `eviction` frees memory, `external` merges the changes of a followed
 //! Redis, and `direct` serves the short commands of a pipeline without opening a scope.
-//! `recorded`, `event_streams` and `buckets` read and write events and history.
+//! `recorded`, `event_streams`, `feed_repair` and `buckets` read and write events and history.
 
 mod age;
 mod archives;
@@ -20,6 +20,7 @@ mod eviction;
 mod external;
 mod external_lists;
 mod external_names;
+mod feed_repair;
 mod flushing;
 mod hash;
 mod key_deadlines;
@@ -56,6 +57,7 @@ pub use digest::Digest;
 pub use direct::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 pub use eviction::Room;
 pub use external::{ExternalChange, ExternalWriter, StringWriters};
+pub use feed_repair::{FeedVerdict, MemberEvent};
 pub use hash::{HashEdit, HashView};
 pub use limit::LimitReport;
 pub use list::ListEdit;

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Number of members that are compared under one lock. A packed collection has fewer, so a scan
 /// never continues in one.
-const PAGE: usize = 256;
+pub(super) const PAGE: usize = 256;
 
 /// The keyspace as the recorder uses it. The caller blocks scripts, and holds no key.
 #[derive(Clone, Copy)]
@@ -53,8 +53,10 @@ pub struct ComparedPage {
 /// What a survey has found out about a recorded key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SurveyFinding {
-    /// The key has members, or has had some.
+    /// The key has members.
     Members,
+    /// The key has a hash `hc:seen`.
+    Seen,
     /// The key has a size whose peaks are recorded.
     Size,
     /// The key has events for a feed in another node group.
@@ -125,7 +127,7 @@ impl<'k> RecordedKeys<'k> {
         })
     }
 
-    fn with_sides<R>(&self, key: KeyRef<'_>, read: impl FnOnce(&Sides<'_>) -> R) -> R {
+    pub(super) fn with_sides<R>(&self, key: KeyRef<'_>, read: impl FnOnce(&Sides<'_>) -> R) -> R {
         let name = Derived::Seen.name(key.name);
         let seen = KeyRef::new(key.db, &name);
         read(&Sides::of(&self.open(&[key, seen]), key, seen))
@@ -167,7 +169,7 @@ impl<'k> RecordedKeys<'k> {
             return 0;
         }
         match rules.derivation(name) {
-            Some((Derived::Seen, source)) => found(source, SurveyFinding::Members),
+            Some((Derived::Seen, source)) => found(source, SurveyFinding::Seen),
             Some((Derived::History, _)) => found(name, SurveyFinding::History),
             other => {
                 if let Some((Derived::Outbox, source)) = other {
@@ -185,7 +187,7 @@ impl<'k> RecordedKeys<'k> {
 /// A key's members, and what was last announced of them.
 pub(super) struct Sides<'a> {
     pub(super) roster: Roster<'a>,
-    seen: Option<HashView<'a>>,
+    pub(super) seen: Option<HashView<'a>>,
     admits_joins: bool,
 }
 

@@ -6,7 +6,7 @@ use crossbeam::atomic::AtomicCell;
 use crossbeam::utils::CachePadded;
 use hashbrown::HashTable;
 use headcount_base::Name;
-use headcount_base::derived_key::Derived;
+use headcount_base::derived_key::{Derived, FEED};
 use headcount_config::{Config, RecordingRules};
 use parking_lot::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,6 +34,8 @@ pub struct Recording {
     pub(crate) has_sums: AtomicBool,
     /// When the restore for which events wait counts as over (Unix ms).
     restoring_until_ms: AtomicU64,
+    /// When a feed or a hash `hc:seen` was last restored (Unix ms); 0 if none was.
+    events_restored_ms: AtomicU64,
     limit_bytes: AtomicU64,
     used_bytes: CachePadded<AtomicU64>,
     changes: CachePadded<Mutex<NotedChanges>>,
@@ -139,6 +141,20 @@ impl Recording {
 
     pub fn note_restore(&self, now_ms: u64) {
         self.restoring_until_ms.store(now_ms + RESTORE_GAP_MS, Relaxed);
+    }
+
+    /// Notes that RESTORE has written a key. The rules do not matter, because operators may unset
+    /// them for the time of a restore.
+    pub fn note_restored_key(&self, name: &[u8], now_ms: u64) {
+        if name.starts_with(FEED) || Derived::Seen.source(name).is_some() {
+            self.events_restored_ms.store(now_ms, Relaxed);
+        }
+    }
+
+    /// When events were last restored on this node, once that restore is over (Unix ms).
+    pub fn events_restored_ms(&self, now_ms: u64) -> Option<u64> {
+        Some(self.events_restored_ms.load(Relaxed))
+            .filter(|ms| *ms != 0 && !self.is_restoring(now_ms))
     }
 
     pub fn is_restoring(&self, now_ms: u64) -> bool {

@@ -102,6 +102,21 @@ impl Checks {
         Ok(())
     }
 
+    /// Checks that the last event of each user in the feed is right.
+    pub fn are_in_feed(world: &World<'_>, clients: &Clients) -> Result<(), String> {
+        require!(!servers(world, FEED).is_empty(), "nobody serves the feed");
+        for feed in servers(world, FEED).iter().map(|it| events(world, *it, FEED.as_bytes())) {
+            for (user, state) in clients.users.iter().enumerate() {
+                let last = feed.iter().rfind(|it| it.user == user);
+                require!(
+                    last.is_some_and(|it| it.is_join) == state.is_on,
+                    "user {user} ends with {last:?}"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Checks what has to hold some time after a fault.
     pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {

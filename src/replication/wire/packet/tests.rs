@@ -81,11 +81,15 @@ fn standings() -> [((Standing, VersionVector), &'static str); 2] {
     ]
 }
 
-fn recorder_messages() -> [(RecorderMessage, &'static str); 7] {
+fn recorder_messages() -> [(RecorderMessage, &'static str); 10] {
     let (holds, may) = (vector(8), vector(9));
     let answer =
         RoundAnswer { round: 4, is_yes: true, is_restoring: false, wall_ms: 5, holds, may };
     let feeds = vec![FeedEntries { db: 2, name: b"f".into(), bodies: vec![b"e".into()] }];
+    let from = FeedCursor { db: 2, ms: 3, seq: 4 };
+    let query = FeedQuery { audit: 6, feed: b"f".into(), from };
+    let (bodies, next) = (vec![b"e".into()], Some(from));
+    let page = FeedPage { query: query.clone(), bodies, trimmed_ms: 5, next };
     [
         (RecorderMessage::Fitness(Fitness::Fit), "f9f9f9f9f9 00 00"),
         (RecorderMessage::Fitness(Fitness::WasAhead), "f9f9f9f9f9 00 01"),
@@ -97,6 +101,9 @@ fn recorder_messages() -> [(RecorderMessage, &'static str); 7] {
             "f9f9f9f9f9 03 06 01 02 0166 010165",
         ),
         (RecorderMessage::Receipt(6), "f9f9f9f9f9 04 06"),
+        (RecorderMessage::Restored(300), "f9f9f9f9f9 05 ac02"),
+        (RecorderMessage::FeedQuery(query), "f9f9f9f9f9 06 06 0166 020304"),
+        (RecorderMessage::FeedPage(page), "f9f9f9f9f9 07 06 0166 020304 010165 05 01020304"),
     ]
 }
 

@@ -1,0 +1,68 @@
+//! The horizon is the last time at which a feed or its keys may have lost events: a node has
+//! started without data, or a backup was restored (rule A3 of docs/design/recording.md).
+
+use super::facts::{RecorderEffect, RecorderFacts};
+use crate::wire::RecorderMessage;
+use headcount_store::RecordedKeys;
+use std::collections::BTreeMap;
+
+/// Interval at which a node repeats that it has restored events, for members that were away.
+const REPEAT_MS: u64 = 5_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Horizon {
+    /// [`RecorderFacts::joined_ms`].
+    joined_ms: Option<u64>,
+    /// When the latest restore ended (Unix ms).
+    restored_ms: Option<u64>,
+    /// The number of restores. It changes even if the clock of an earlier one was ahead.
+    restores: u64,
+}
+
+impl Horizon {
+    pub(super) fn latest_ms(self) -> Option<u64> {
+        self.joined_ms.max(self.restored_ms)
+    }
+}
+
+/// What this node knows of the restores on all members.
+#[derive(Debug, Default)]
+pub(super) struct Restores {
+    /// When each node last restored events (Unix ms).
+    ended_ms: BTreeMap<u32, u64>,
+    count: u64,
+    /// When the members were last told of this node's restore (monotonic ms).
+    told_ms: u64,
+}
+
+impl Restores {
+    /// Notes a node's restore, and returns whether it is new.
+    pub(super) fn note(&mut self, node: u32, ended_ms: u64) -> bool {
+        let is_new = self.ended_ms.insert(node, ended_ms) != Some(ended_ms);
+        self.count += u64::from(is_new);
+        is_new
+    }
+
+    /// Tells all members of this node's restore, from its end until its events have expired.
+    pub(super) fn tell(
+        &mut self,
+        keys: &RecordedKeys<'_>,
+        facts: &RecorderFacts<'_>,
+        effects: &mut Vec<RecorderEffect>,
+    ) {
+        let ended_ms = keys.keyspace.recording.events_restored_ms(keys.now_ms);
+        if let Some(ended_ms) = ended_ms.filter(|ms| *ms >= keys.oldest_ms())
+            && (self.note(facts.node, ended_ms) || facts.now.mono_ms >= self.told_ms + REPEAT_MS)
+        {
+            self.told_ms = facts.now.mono_ms;
+            let others = facts.roster.entries.iter().filter(|it| it.node != facts.node);
+            let message = RecorderMessage::Restored(ended_ms);
+            effects.extend(others.map(|it| RecorderEffect::Send(it.node, message.clone())));
+        }
+    }
+
+    pub(super) fn horizon(&self, facts: &RecorderFacts<'_>) -> Horizon {
+        let restored_ms = self.ended_ms.values().copied().max();
+        Horizon { joined_ms: facts.joined_ms, restored_ms, restores: self.count }
+    }
+}
