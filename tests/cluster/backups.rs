@@ -1,6 +1,8 @@
 //! A backup of one node is restored into a cluster: all nodes get it, and keep what they count
 //! meanwhile.
 
+mod lost_group;
+
 use std::fs::File;
 use std::process::{Command, Output, Stdio};
 

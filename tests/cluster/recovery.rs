@@ -211,7 +211,8 @@ fn a_loss_outlasts_a_later_backup_and_a_move_and_ends_with_a_restart() {
     site.start_node(7009, "b");
     count(&site, 7001, 1_000);
     site.run("headcount dump --port 7001 > later.hcb");
-    site.run("headcount restore later.hcb --group b --port 7001");
+    let said = site.fail("headcount restore later.hcb --group b --port 7001");
+    assert!(said.contains("the data of group 'b' is still lost"), "{said}");
     let said = site.fail("headcount rebalance --drain b --port 7001");
     assert!(said.contains("No slots move while the data of group 'b' is lost"), "{said}");
     let new = site.info(7008, "node_id");

@@ -1,5 +1,7 @@
 //! `headcount dump`, `headcount restore` and `headcount check` of a backup, on real servers.
 
+mod shared_folder;
+
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -387,6 +389,32 @@ fn a_key_whose_members_have_all_expired_is_no_failure() {
     for flags in [&[][..], &["--new"]] {
         restored(&start_with_log(), &backup(&folder), flags);
     }
+}
+
+#[test]
+fn restoring_a_backup_without_keys_fails() {
+    let (server, folder) = (start_with_log(), TempDir::new().expect("a folder"));
+    dump(&server, &backup(&folder));
+    for flags in [&[][..], &["--new"], &["--lost"]] {
+        let output = restore(&server, &backup(&folder), flags);
+        assert!(!output.status.success() && output_text(&output).contains("has no keys"));
+    }
+}
+
+#[test]
+fn a_feed_that_is_overwritten_gets_the_last_events_of_later_keys_again() {
+    let (server, folder) =
+        (Server::headcount(&["--events-prefix", "k"]), TempDir::new().expect("a folder"));
+    let client = &mut server.connect();
+    ask(client, "SELECT 2");
+    for (key, length) in [("k1", "(integer) 1"), ("k2", "(integer) 2")] {
+        dump(&server, &backup(&folder));
+        ask(client, &format!("SADD {key} ann"));
+        eventually("ann has joined", || ask(client, "XLEN hc:feed:k") == length);
+    }
+    restored(&server, &backup(&folder), &["--new"]);
+    eventually("the feed has k2", || ask(client, "XRANGE hc:feed:k - +").contains("k2"));
+    assert_eq!(ask(client, "XLEN hc:feed:k"), "(integer) 2");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::error::BackupError;
 use super::file::{BackupInput, BackupReader};
+use super::scope::describe_origin;
 use crate::remote::{grouped, shown};
 use headcount_replication::Payload;
 
@@ -24,12 +25,13 @@ pub fn check(path: &Path) -> Result<String, BackupError> {
     })?;
     let header = reader.header();
     Ok(format!(
-        "{}: {} bytes: a backup of {} keys in {} blocks, begun at {} ms on node {:08x}\n{unreadable}",
+        "{}: {} bytes: a backup of {} keys in {} blocks, begun at {} ms on node {:08x}\n{}\n{unreadable}",
         input.name,
         reader.offset(),
         grouped(totals.entries),
         totals.blocks,
         header.number,
-        header.identity.node
+        header.identity.node,
+        describe_origin(&header)
     ))
 }

@@ -47,6 +47,17 @@ pub enum BackupError {
         keys(*count)
     )]
     Interrupted { error: Box<BackupError>, count: u64 },
+    #[error("Nothing was restored, because the backup has no keys")]
+    Empty,
+    #[error(
+        "Nothing was restored in group '{group}', because the backup has none of its keys. {origin}"
+    )]
+    OtherGroup { group: String, origin: String },
+    #[error(
+        "No key has come back, and the data of group '{group}' is still lost. The backup is not one of that group from \
+         before the loss. {origin}"
+    )]
+    StillLost { group: String, origin: String },
     /// The restore ran to its end, but the server refused `count` keys.
     #[error("{} not restored; see above", keys(*count))]
     KeysRefused { count: u64 },

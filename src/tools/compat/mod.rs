@@ -3,6 +3,8 @@
 
 mod overview;
 
+use std::path::Path;
+
 pub(crate) use overview::overview;
 #[cfg(test)]
 pub(crate) use overview::parse;
@@ -10,3 +12,10 @@ pub(crate) use overview::parse;
 /// Why `restore --lost` fails on nodes up to 4b6f60f8, whose RESTORE lacks the option LOST.
 pub(crate) const CANNOT_RESTORE_LOST: &str = "the group's nodes run an earlier release, which \
     cannot restore a lost group. Upgrade them, and restore again";
+
+/// Whether a file is named as a partial one of `export-redis-data` was up to 795faf89. Redis uses
+/// these names too.
+pub(crate) fn is_partial_rdb(path: &Path) -> bool {
+    let pid = || path.file_name()?.to_str()?.strip_prefix("temp-")?.strip_suffix(".rdb");
+    pid().is_some_and(|pid| pid.parse::<u32>().is_ok())
+}

@@ -1,6 +1,7 @@
 //! Writes all keys of a running server or cluster to a backup: `headcount dump` to standard output.
 
 mod schedule;
+mod series;
 
 pub use schedule::Schedule;
 
@@ -8,7 +9,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
 
 use crate::backup::BackupError;
-use crate::backup::{BackupKey, BackupWriter};
+use crate::backup::{BackupKey, BackupScope, BackupWriter};
 use crate::cli::Login;
 use crate::remote::{self, AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, grouped, receive};
 use headcount_client::Reply;
@@ -29,9 +30,11 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
         return Err(BackupError::OutputIsTerminal);
     }
     let mut all = AllKeys::connect(login)?;
+    let node = node_id(all.link())?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
-    let result = write_backup(&mut all, out, |bytes, keys| progress.show(bytes, keys));
+    let show = |bytes, keys| progress.show(bytes, keys);
+    let result = write_backup(&mut all, node, &BackupScope::Dump, out, show);
     progress.end();
     let (totals, bytes) = result?;
     let (megabytes, seconds) = (bytes as f64 / 1e6, begun.elapsed().as_secs_f64());
@@ -45,11 +48,13 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
 /// footer.
 pub(crate) fn write_backup<W: Write>(
     all: &mut AllKeys,
+    node: u32,
+    scope: &BackupScope,
     out: W,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<(SnapshotTotals, u64), BackupError> {
     let header = FileHeader {
-        identity: LogIdentity { node: node_id(all.link())?, incarnation: 0 },
+        identity: LogIdentity { node, incarnation: scope.encode() },
         number: unix_ms(),
         salt: rand::random(),
     };

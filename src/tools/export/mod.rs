@@ -3,11 +3,12 @@
 mod rdb_writer;
 
 use crate::cli::ExportOptions;
+use crate::compat;
 use crate::remote::{
     AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, RemoteError, grouped, keys, libraries,
     receive, unexpected,
 };
-use crate::transfer::{is_checkpoint, write_atomically};
+use crate::transfer::{is_abandoned, is_checkpoint, remove_files, write_atomically};
 use headcount_client::Reply;
 use headcount_command::LocalClient;
 use headcount_node::Node;
@@ -17,7 +18,7 @@ use headcount_store::{Kind, Value};
 use rdb_writer::{RdbVersion, RdbWriter};
 use std::fmt::Write as _;
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 /// Why a server cannot be exported. The text is shown to the user.
@@ -37,6 +38,8 @@ pub enum ExportError {
 
 /// Number of keys that are requested at once.
 const AT_ONCE: usize = 256;
+/// The name of the file of `export-redis-data` while it is written.
+const PARTIAL_RDB: &str = "headcount-export.part";
 /// How to load the file. Redis reads it only at its start, and writes its own when it stops.
 const HOW_TO_LOAD: &str = "\
 To load the file: stop Redis, store the file in its `dir` under its `dbfilename` (dump.rdb), and start Redis.
@@ -65,12 +68,19 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
 /// Writes the RDB file `path` of a running node, for `export-redis-data`. As in Redis, the old file
 /// stays until the new one is complete and on disk.
 pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
-    let temporary = PathBuf::from(format!("temp-{}.rdb", std::process::id()));
-    let written = write_atomically(&temporary, path, ExportError::Write, |out| {
+    let written = write_atomically(Path::new(PARTIAL_RDB), path, ExportError::Write, |out| {
         write_rdb(&mut AllKeys::of(LocalClient::running(node.clone())), out, false, |_, _| {})
             .map(drop)
     });
     written.map_err(|error| error.to_string())
+}
+
+/// Removes what a server has left that was killed in [`save_rdb`]. The caller has locked `dir`.
+pub fn remove_partial_rdb(node: &Node) {
+    let exports = node.config().redis_files.are_exported;
+    remove_files(Path::new("."), |path| {
+        path.ends_with(PARTIAL_RDB) || exports && compat::is_partial_rdb(path) && is_abandoned(path)
+    });
 }
 
 /// Writes everything to `out`, and returns a summary for the user. `progress` gets the bytes and

@@ -7,19 +7,18 @@ use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use crate::backup::BackupError;
-use crate::backup::{BackupInput, BackupKey, BackupReader};
+use crate::backup::{BackupInput, BackupKey, BackupReader, describe_origin};
 use crate::cli::RestoreOptions;
 use crate::compat;
 use crate::remote::{
     self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
 };
-use headcount_base::key_slot;
+use groups::TargetGroups;
 use headcount_client::{Client, Reply};
 use headcount_crdt::Tombstones;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
-use headcount_store::SlotSet;
 use summary::{DELETED, RestoreSummary};
 
 /// Time after which retries are given up, because the server's peers seem to be unreachable.
@@ -38,8 +37,8 @@ const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot mer
 /// Runs `headcount restore`. Progress goes to standard error, the summary to standard output.
 ///
 /// # Errors
-/// Fails if the file or the server ended the restore, or if the server refused some keys. The
-/// summary still lists what was restored.
+/// Fails if the file or the server ended the restore, if the server refused some keys, or if the
+/// backup had nothing to restore. The summary still lists what was restored.
 pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     if options.file.is_none() && io::stdin().is_terminal() {
         return Err(BackupError::NoBackup);
@@ -48,14 +47,13 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     input.verify()?;
     let mut client = remote::connect(&options.login)?;
     let argument_bytes_max = longest_argument(&mut client)?;
-    let is_selective = !options.groups.is_empty();
-    let named = is_selective.then(|| groups::look_up(&mut client, &options.groups)).transpose()?;
+    let groups = TargetGroups::look_up(&mut client, &options.groups)?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let mut restore = Restore {
         client,
         is_new: options.new,
-        is_lost: options.lost || named.as_ref().is_some_and(|named| named.are_lost),
-        slots: named.map(|named| named.slots),
+        is_lost: options.lost || groups.are_lost(),
+        groups,
         argument_bytes_max,
         database: None,
         pipeline: Pipeline::default(),
@@ -77,7 +75,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         Ok(_) => restore.finish(),
     };
     progress.end();
-    let summary = restore.summary;
+    let summary = &restore.summary;
     write!(io::stdout(), "{}", summary.report(reader.offset(), begun.elapsed())).ok();
     match result {
         Err(error) => {
@@ -86,7 +84,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         Ok(()) if summary.refusals() > 0 => {
             Err(BackupError::KeysRefused { count: summary.refusals() })
         }
-        Ok(()) => Ok(()),
+        Ok(()) => restore.check_effect(describe_origin(&reader.header())),
     }
 }
 
@@ -96,8 +94,7 @@ struct Restore {
     is_new: bool,
     /// Whether the keys' groups had lost their data when the restore began.
     is_lost: bool,
-    /// The slots of the groups that the user has named; `None` if all keys are restored.
-    slots: Option<SlotSet>,
+    groups: TargetGroups,
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
     database: Option<(u64, bool)>,
@@ -121,8 +118,28 @@ fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
 }
 
 impl Restore {
+    /// Fails if the backup was the wrong one, although no key was refused. A repeated restore
+    /// succeeds, because the keys are as they should be.
+    fn check_effect(&mut self, origin: String) -> Result<(), BackupError> {
+        let RestoreSummary { added, changed, expired, skipped, .. } = self.summary;
+        if added + changed + expired + skipped == 0 {
+            return Err(BackupError::Empty);
+        }
+        if let Some(group) = self.groups.without_keys() {
+            return Err(BackupError::OtherGroup { group, origin });
+        }
+        // `--new` has had its effect on keys that existed, too.
+        if added == 0
+            && !self.is_new
+            && let Some(group) = self.groups.still_lost(&mut self.client)?
+        {
+            return Err(BackupError::StillLost { group, origin });
+        }
+        Ok(())
+    }
+
     fn key(&mut self, key: BackupKey<'_>) -> Result<(), BackupError> {
-        if self.slots.as_ref().is_some_and(|slots| !slots.contains(key_slot(key.name))) {
+        if !self.groups.take(key.name) {
             self.summary.skipped += 1;
         } else if !self.select(key.db)? {
             self.summary.refuse(key.name, NO_DATABASE);
@@ -237,7 +254,7 @@ impl Restore {
         match ErrorCode::of(error) {
             Some(ErrorCode::TryAgain) => true,
             Some(ErrorCode::Loading | ErrorCode::ClusterDown | ErrorCode::Unavailable) => {
-                self.slots.is_some() || self.is_lost
+                self.groups.are_named || self.is_lost
             }
             _ => false,
         }

@@ -12,7 +12,7 @@ mod value_encoder;
 mod value_reader;
 
 pub(crate) use absolute_expiry::with_absolute_deadline;
-pub(crate) use atomic_file::write_atomically;
+pub(crate) use atomic_file::{is_abandoned, modified_s, remove_files, write_atomically};
 pub(crate) use digest::{KeyDigest, digests, expire_together};
 pub(crate) use replicated_command::{concerns, copy_database, key_names, run_on, run_replicated};
 pub(crate) use stream_commands::{reference_command, return_command, stream_commands};
