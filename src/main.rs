@@ -9,10 +9,10 @@ use headcount_server::open_files;
 use headcount_store::allocator::Counting;
 use headcount_store::{ChangeHistory, Keyspace};
 use headcount_tools::cli::{self, Invocation};
-use headcount_tools::data_directory;
 use headcount_tools::import::{self, Importing, StartImport};
 use headcount_tools::remote::{self, RemoteError};
 use headcount_tools::{backup, compare, dump, export, follow, rebalance, restore, scale, status};
+use headcount_tools::{container, data_directory, demo};
 use mimalloc::MiMalloc;
 use std::error::Error;
 use std::fs::File;
@@ -33,7 +33,8 @@ const LOADING: u8 = 3;
 struct NotWell;
 
 fn main() -> ExitCode {
-    match run() {
+    let invocation = cli::parse(std::env::args_os().skip(1), io::stdin());
+    match invocation.map_err(Box::from).and_then(run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if error.is::<NotWell>() => ExitCode::FAILURE,
         Err(error) => {
@@ -47,9 +48,12 @@ fn main() -> ExitCode {
     }
 }
 
-fn run() -> Result<(), Box<dyn Error>> {
-    match cli::parse(std::env::args_os().skip(1), io::stdin())? {
+fn run(invocation: Invocation) -> Result<(), Box<dyn Error>> {
+    match invocation {
         Invocation::Serve(config, file) => serve(*config, file),
+        Invocation::Demo(options) => Ok(demo::run(&options)?),
+        Invocation::Container(options) => run(container::enter(&options)?),
+        Invocation::Healthcheck(directory) => Ok(container::check_health(&directory)?),
         Invocation::Ping(login) => {
             remote::ping(&login)?;
             Ok(writeln!(io::stdout(), "PONG")?)
@@ -78,10 +82,7 @@ fn run() -> Result<(), Box<dyn Error>> {
 }
 
 fn serve(mut config: Config, file: Option<PathBuf>) -> Result<(), Box<dyn Error>> {
-    // With transparent huge pages, memory becomes resident in steps of 2 MB, and 12 MB or more of
-    // it stay unused. Redis turns them off too. A kernel that refuses this only costs memory.
-    #[cfg(target_os = "linux")]
-    let _ = nix::sys::prctl::set_thp_disable(true);
+    headcount_system::disable_huge_pages();
     headcount_command::registry::rename(&config.renamed_commands)?;
     let started_in = std::env::current_dir()?;
     enter_folder(&mut config)?;
@@ -101,8 +102,8 @@ fn run_node(
     started_in: &Path,
     change_log: impl Fn(&LogOutput) + Send + Sync + 'static,
 ) -> Result<(), Box<dyn Error>> {
-    open_files::raise_limit();
-    open_files::fit_clients(&mut config, open_files::limit())?;
+    headcount_system::raise_open_files_limit();
+    open_files::fit_clients(&mut config, headcount_system::open_files_limit())?;
     let databases = u16::try_from(config.databases).unwrap_or(u16::MAX);
     let files = headcount_disk::DataFiles::open(&config)?;
     let has_data = files.as_ref().is_some_and(DataFiles::exist);
@@ -124,6 +125,7 @@ fn run_node(
     let mut node = Node::new(config, keyspace, headcount_command::registry::all().len());
     if let Some(cluster) = cluster.map(Arc::new) {
         if files.is_some() {
+            export::remove_partial_rdb(&node);
             node.set_disk(Arc::new(Disk::new(cluster.clone())));
         }
         // Without peers, only the disk uses the replication engine.
@@ -151,6 +153,9 @@ fn run_node(
 /// This happens before any thread starts, because threads do not survive the fork, and after all
 /// warnings are logged, because it closes standard output.
 fn detach(config: &Config) -> Result<(), Box<dyn Error>> {
+    for (directive, prefixes) in config.prefixes() {
+        tracing::info!("{directive}: {}", prefixes.join(" "));
+    }
     for warning in config.warnings() {
         tracing::warn!("{warning}");
     }
@@ -163,7 +168,7 @@ fn detach(config: &Config) -> Result<(), Box<dyn Error>> {
         );
     }
     if daemonize && !is_supervised {
-        nix::unistd::daemon(true, false)?;
+        headcount_system::daemonize()?;
     }
     Ok(())
 }

@@ -22,6 +22,12 @@ _headcount() {
             headcount,compare)
                 cmd="headcount__subcmd__compare"
                 ;;
+            headcount,container)
+                cmd="headcount__subcmd__container"
+                ;;
+            headcount,demo)
+                cmd="headcount__subcmd__demo"
+                ;;
             headcount,dump)
                 cmd="headcount__subcmd__dump"
                 ;;
@@ -30,6 +36,9 @@ _headcount() {
                 ;;
             headcount,follow)
                 cmd="headcount__subcmd__follow"
+                ;;
+            headcount,healthcheck)
+                cmd="headcount__subcmd__healthcheck"
                 ;;
             headcount,help)
                 cmd="headcount__subcmd__help"
@@ -61,6 +70,12 @@ _headcount() {
             headcount__subcmd__help,compare)
                 cmd="headcount__subcmd__help__subcmd__compare"
                 ;;
+            headcount__subcmd__help,container)
+                cmd="headcount__subcmd__help__subcmd__container"
+                ;;
+            headcount__subcmd__help,demo)
+                cmd="headcount__subcmd__help__subcmd__demo"
+                ;;
             headcount__subcmd__help,dump)
                 cmd="headcount__subcmd__help__subcmd__dump"
                 ;;
@@ -69,6 +84,9 @@ _headcount() {
                 ;;
             headcount__subcmd__help,follow)
                 cmd="headcount__subcmd__help__subcmd__follow"
+                ;;
+            headcount__subcmd__help,healthcheck)
+                cmd="headcount__subcmd__help__subcmd__healthcheck"
                 ;;
             headcount__subcmd__help,help)
                 cmd="headcount__subcmd__help__subcmd__help"
@@ -101,7 +119,7 @@ _headcount() {
 
     case "${cmd}" in
         headcount)
-            opts="status ping import follow compare export dump restore rebalance scale check repair help"
+            opts="demo status ping import follow compare export dump restore rebalance scale check repair container healthcheck help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -230,6 +248,42 @@ _headcount() {
                     return 0
                     ;;
                 --sni)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__container)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__demo)
+            opts="--port --http-port --no-traffic"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                --port)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --http-port)
                     mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;
@@ -505,8 +559,22 @@ _headcount() {
             mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
+        headcount__subcmd__healthcheck)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
         headcount__subcmd__help)
-            opts="status ping import follow compare export dump restore rebalance scale check repair help"
+            opts="demo status ping import follow compare export dump restore rebalance scale check repair container healthcheck help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -534,6 +602,34 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__help__subcmd__compare)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__help__subcmd__container)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__help__subcmd__demo)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
@@ -576,6 +672,20 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__help__subcmd__follow)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__help__subcmd__healthcheck)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")

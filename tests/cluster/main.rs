@@ -24,6 +24,7 @@ mod cluster_commands;
 mod conflicts;
 mod crashes;
 mod cuts;
+mod demo;
 mod expiry;
 mod external_writers;
 mod forwarding;

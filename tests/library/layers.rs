@@ -54,12 +54,15 @@ const INSIDES: &[Inside] = &[
             &["backup", "compat", "transfer"],
             &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
             &["follow", "scale"],
+            &["container", "demo"],
         ],
     },
 ];
 
-/// The files that may contain `unsafe`: smaller boxes, Lua's stack, and the counting allocator.
-const UNSAFE: &[&str] = &["base/slim.rs", "script/stack.rs", "store/allocator.rs"];
+/// The files that may contain `unsafe`: smaller boxes, Lua's stack, the counting allocator, and the
+/// system calls of macOS.
+const UNSAFE: &[&str] =
+    &["base/slim.rs", "script/stack.rs", "store/allocator.rs", "system/macos.rs"];
 
 const FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 60;
@@ -98,6 +101,12 @@ fn the_store_and_replication_read_no_clock_and_do_not_sleep() {
 #[test]
 fn unsafe_code_stands_where_it_is_allowed() {
     holds(&rules::unsafe_code(UNSAFE, &files("src")));
+}
+
+/// `.ci/soak macos` finds all that does not compile there, but takes minutes.
+#[test]
+fn only_one_crate_depends_on_the_system() {
+    holds(&rules::system_dependencies("system/", &files("src")));
 }
 
 /// With `cfg!` the compiler and Clippy see both branches, so a debug build checks the code of a

@@ -14,6 +14,7 @@ mod redis_url;
 mod subcommands;
 mod syntax;
 mod values;
+mod wildcards;
 
 use std::ffi::OsString;
 use std::io::{self, Read};
@@ -26,8 +27,8 @@ pub(crate) use key_map::KeyMap;
 pub(crate) use login::PASSWORD_VARIABLE;
 pub use login::{Login, ServerAddress};
 pub(crate) use options::{
-    ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
-    ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExportOptions, ImportOptions, MigrateOptions, PlannedNode,
+    RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
 };
 pub use syntax::command;
 
@@ -41,6 +42,12 @@ use subcommands::Subcommand;
 pub enum Invocation {
     /// Run the server. The path is the absolute path of its configuration file, for CONFIG REWRITE.
     Serve(Box<Config>, Option<PathBuf>),
+    /// Run three nodes to try out.
+    Demo(DemoOptions),
+    /// Run the command of a container.
+    Container(ContainerOptions),
+    /// Check the server of the container that has this volume.
+    Healthcheck(PathBuf),
     /// Check that a running server serves clients.
     Ping(Login),
     /// Show the problems, nodes and moves of a cluster.
@@ -81,7 +88,15 @@ pub fn parse(
     arguments: impl IntoIterator<Item = OsString>,
     stdin: impl Read,
 ) -> Result<Invocation, CliError> {
-    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    parse_with_defaults(&arguments.into_iter().collect::<Vec<_>>(), "", stdin)
+}
+
+/// Like [`parse`], but a server reads the lines of `defaults` before all other configuration.
+pub(crate) fn parse_with_defaults(
+    arguments: &[OsString],
+    defaults: &str,
+    stdin: impl Read,
+) -> Result<Invocation, CliError> {
     let words: Vec<&[u8]> = arguments.iter().map(|argument| argument.as_bytes()).collect();
     let first = arguments.first().and_then(|word| word.to_str());
     let subcommand = first.filter(|word| Subcommand::has_subcommand(word));
@@ -93,13 +108,14 @@ pub fn parse(
         }
         ([b"help", words @ ..], _) => syntax::help(words),
         ([_, words @ ..], Some(name)) => syntax::parse(name, words),
-        (words, _) => serve(words, stdin),
+        (words, _) => serve(words, defaults, stdin),
     }
 }
 
-fn serve(words: &[&[u8]], mut stdin: impl Read) -> Result<Invocation, CliError> {
+fn serve(words: &[&[u8]], defaults: &str, mut stdin: impl Read) -> Result<Invocation, CliError> {
     let server = flags::interpret(words);
     let mut loader = Loader::default();
+    loader.load_text(defaults.as_bytes(), &ConfigSource::Flags)?;
     let file = server.file.map(absolute).transpose()?;
     if let Some(path) = &file {
         loader.load_file(path)?;
@@ -109,8 +125,9 @@ fn serve(words: &[&[u8]], mut stdin: impl Read) -> Result<Invocation, CliError> 
         stdin.read_to_end(&mut text).map_err(CliError::Stdin)?;
         loader.load_text(&plain_text(text), &ConfigSource::Stdin)?;
     }
+    let flag_warnings = wildcards::check(&server.lines)?;
     loader.load_text(server.lines.as_bytes(), &ConfigSource::Flags)?;
-    Ok(Invocation::Serve(Box::new(loader.finish()?), file))
+    Ok(Invocation::Serve(Box::new(Config { flag_warnings, ..loader.finish()? }), file))
 }
 
 /// Makes a path absolute, because CONFIG REWRITE needs the file after the working directory has

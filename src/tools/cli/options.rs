@@ -2,8 +2,28 @@
 
 use super::key_map::KeyMap;
 use super::login::Login;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// Options of `headcount demo`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DemoOptions {
+    /// The first client port, if the user has chosen one. 0 stands for free ports.
+    pub(crate) port: Option<u16>,
+    pub(crate) http_port: Option<u16>,
+    pub(crate) has_traffic: bool,
+    pub(crate) server_flags: Vec<OsString>,
+}
+
+/// Options of `headcount container`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContainerOptions {
+    /// The image's volume.
+    pub directory: PathBuf,
+    /// The arguments that follow the image's name in `docker run`.
+    pub(crate) command: Vec<OsString>,
+}
 
 /// Options of `headcount status`.
 #[derive(Clone, Debug, PartialEq, Eq)]

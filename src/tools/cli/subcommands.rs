@@ -5,14 +5,15 @@ use super::Invocation;
 use super::key_map::KeyMapArgs;
 use super::login::LoginArgs;
 use super::options::{
-    ExportOptions, ImportOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions,
-    ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExportOptions, ImportOptions, MigrateOptions, PlannedNode,
+    RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
 };
 use super::redis_url::SourceArgs;
 use super::values;
 use clap::builder::NonEmptyStringValueParser as NonEmpty;
 use clap::{Args, Parser, ValueEnum, ValueHint};
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -35,6 +36,30 @@ headcount [/path/to/redis.conf] [--directive value …] [-]
     term_width = 100
 )]
 pub(super) enum Subcommand {
+    /// Run three nodes on this machine, with some traffic; keys stop them or cut them off
+    #[command(after_help = "\
+The keys 1, 2 and 3 kill or start a node. The keys a, b and c cut it off or reconnect it, and p \
+pauses the traffic. The key q or Ctrl-C ends the demo, and removes all its data.
+
+Examples:
+  headcount demo
+  headcount demo --no-traffic -- --events-prefix online")]
+    Demo {
+        /// The first of three client ports, or 0 for free ones. The default is 6379, if these
+        /// ports are free
+        #[arg(long, value_parser = values::port_or_zero)]
+        port: Option<u16>,
+        /// The first of three ports for the dashboard, likewise. The default is 8080
+        #[arg(long, value_name = "PORT", value_parser = values::port_or_zero)]
+        http_port: Option<u16>,
+        /// Start with the traffic paused, and so without any keys
+        #[arg(long)]
+        no_traffic: bool,
+        /// Flags of the server, for all three nodes. With --linearizable-prefix, all are voters
+        #[arg(last = true, value_name = "FLAGS")]
+        server_flags: Vec<OsString>,
+    },
+
     /// Show the whole cluster: its problems and what to do, its groups, nodes and moves
     #[command(after_help = "\
 Any one node can be asked, by a user who may run INFO. The exit code is 0 only if all is well.
@@ -213,12 +238,46 @@ Example:
         #[arg(value_name = "NEW-DIRECTORY", value_hint = ValueHint::DirPath)]
         into: PathBuf,
     },
+
+    /// Run the command of a container: the entry point of the image
+    #[command(after_help = "\
+A server listens on all addresses, with HTTP on port 6380, unless its configuration says otherwise.
+
+Example:
+  headcount container /data /etc/headcount.conf --maxmemory 1gb")]
+    Container {
+        /// The default of `dir`
+        #[arg(value_hint = ValueHint::DirPath)]
+        directory: PathBuf,
+        /// Any arguments of headcount, or another program with its arguments
+        command: Vec<OsString>,
+    },
+
+    /// Check the server of a container, without its password: the health check of the image
+    #[command(after_help = "\
+The exit code is 0 if the server is ready, and otherwise 1.
+
+Example:
+  headcount healthcheck /data")]
+    Healthcheck {
+        /// The directory that `headcount container` was given
+        #[arg(value_hint = ValueHint::DirPath)]
+        directory: PathBuf,
+    },
 }
 
 impl Subcommand {
     /// Checks how the options combine, and converts them. Fails if options contradict each other.
     pub(crate) fn into_invocation(self) -> Result<Invocation, String> {
         Ok(match self {
+            Subcommand::Demo { port, http_port, no_traffic, server_flags } => {
+                let has_traffic = !no_traffic;
+                Invocation::Demo(DemoOptions { port, http_port, has_traffic, server_flags })
+            }
+            Subcommand::Container { directory, command } => {
+                Invocation::Container(ContainerOptions { directory, command })
+            }
+            Subcommand::Healthcheck { directory } => Invocation::Healthcheck(directory),
             Subcommand::Status { watch, json, login } => {
                 Invocation::Status(Box::new(StatusOptions { login: login.check()?, watch, json }))
             }

@@ -31,12 +31,14 @@ pub(crate) fn help(words: &[&[u8]]) -> Result<Invocation, CliError> {
 pub(crate) fn parse(name: &str, words: &[&[u8]]) -> Result<Invocation, CliError> {
     let mut command = command();
     let subcommand = command.find_subcommand_mut(name);
+    let (words, verbatim) = split_verbatim(name, words);
     // With a value, `-h` names a host.
     let is_help = words.contains(&&b"--help"[..]) || words == [b"-h"];
     let Some(subcommand) = subcommand.filter(|_| !is_help) else { return help(&[name.as_bytes()]) };
     let usage = subcommand.render_usage();
     let invocation = disambiguate(subcommand, words).and_then(|words| {
-        let words = words.into_iter().map(OsString::from_vec);
+        let words = words.into_iter().chain(verbatim.iter().map(|word| word.to_vec()));
+        let words = words.map(OsString::from_vec);
         command
             .try_get_matches_from_mut(
                 ["headcount", name].map(OsString::from).into_iter().chain(words),
@@ -48,6 +50,17 @@ pub(crate) fn parse(name: &str, words: &[&[u8]]) -> Result<Invocation, CliError>
     invocation.map_err(|problem| {
         CliError::Usage(format!("{problem}\n{usage}\n`headcount help {name}` explains the options"))
     })
+}
+
+type Words<'a> = &'a [&'a [u8]];
+
+/// Splits the subcommand's own arguments from those that it hands to a server or another program.
+fn split_verbatim<'a>(name: &str, words: Words<'a>) -> (Words<'a>, Words<'a>) {
+    match (name, words.iter().position(|word| *word == b"--")) {
+        ("container", _) => words.split_at(words.len().min(1)),
+        ("demo", Some(at)) => (&words[..at], &words[at + 1..]),
+        _ => (words, &[]),
+    }
 }
 
 /// Rewrites the arguments as `--option=value … -- operand …`, which clap can read in one way only.

@@ -12,6 +12,10 @@ pub(crate) fn port(value: &str) -> Result<u16, &'static str> {
     value.parse().ok().filter(|port| *port != 0).ok_or("--port takes a number from 1 to 65535")
 }
 
+pub(crate) fn port_or_zero(value: &str) -> Result<u16, &'static str> {
+    value.parse().map_err(|_| "--port and --http-port take a number from 0 to 65535")
+}
+
 pub(crate) fn memory(value: &str) -> Result<u64, &'static str> {
     parse_memory(value.as_bytes()).ok_or("--memory takes a size such as 500mb")
 }

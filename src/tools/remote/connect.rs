@@ -67,7 +67,10 @@ fn log_in(login: &Login, probe: &[&[u8]]) -> Result<(Client, Option<String>), Re
         }
         ServerAddress::Unix(path) => Client::connect_unix(path),
     };
-    let broken = |error| RemoteError::Connect { target: target.clone(), error };
+    let broken = |error| match needs_certificate(&error) {
+        true => RemoteError::NoCertificate(target.clone()),
+        false => RemoteError::Connect { target: target.clone(), error },
+    };
     let mut client = connected.map_err(broken)?;
     client.set_timeout(Some(PING_TIMEOUT)).map_err(broken)?;
     let from_environment = || std::env::var_os(PASSWORD_VARIABLE).map(OsStringExt::into_vec);
@@ -101,11 +104,13 @@ fn ask(
         Ok(Reply::Error(text)) => Ok(Some(String::from_utf8_lossy(&text).into_owned())),
         Ok(_) => Ok(None),
         // With TLS 1.3 the server says so only after the handshake.
-        Err(error) if error.to_string().contains("CertificateRequired") => {
-            Err(RemoteError::NoCertificate(target.clone()))
-        }
+        Err(error) if needs_certificate(&error) => Err(RemoteError::NoCertificate(target.clone())),
         Err(error) => Err(RemoteError::NoAnswer { target: target.clone(), error }),
     }
+}
+
+fn needs_certificate(error: &io::Error) -> bool {
+    error.to_string().contains("CertificateRequired")
 }
 
 fn refused(target: ServerAddress, reason: String) -> RemoteError {
