@@ -27,7 +27,7 @@ const fn case(
     Case { before, on_node_0, by_external, question, answer }
 }
 
-/// By the rules between nodes in docs/concepts/merging.md.
+/// By the rules between nodes in docs/reference/merge-rules.md.
 const CASES: &[Case] = &[
     case("incrby 5", "INCRBY key 1000", "incrby 1", "GET key", "\"1006\""),
     case("incrby 5", "SET key 100", "incrby 1", "GET key", "\"101\""),

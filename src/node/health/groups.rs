@@ -140,7 +140,7 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
              memory.",
             stall.cause()
         ))
-        .docs("concepts/groups.md")
+        .docs("operate/rebalancing.md#a-move-that-waits")
         .after(RECONNECT_MS);
     let status = facts.cluster.as_ref()?;
     let is_source = |group: &GroupStatus<'_>| facts.moves.iter().any(|it| it.from == group.name);

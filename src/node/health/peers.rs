@@ -219,7 +219,7 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors until all voters have met once.")
         .advice(format!("Start these voters: {missing}."))
         .command("INFO linearizable")
-        .docs("operate/voters.md#change-the-voters")
+        .docs("operate/voters.md#set-them-up")
         .after(RECONNECT_MS),
     )
 }
@@ -246,9 +246,9 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         format!("{} has other settings for linearizable keys", foreign.first()?),
     )
     .effect("The two nodes cannot serve these keys together.")
-    .advice("Give all nodes the same linearizable-prefix and linearizable-voter.")
+    .advice("Give all nodes the same linearizable-prefix and linearizable-voters.")
     .command("CONFIG GET linearizable-*")
-    .docs("operate/voters.md#change-the-voters")
+    .docs("operate/voters.md#set-them-up")
     .after(RECONNECT_MS);
     Some(problem)
 }

@@ -1,5 +1,5 @@
-//! Tests the table of concurrent writes in docs/concepts/merging.md: two nodes write without
-//! having seen each other's writes, and then exchange their states.
+//! Tests the table of concurrent writes in docs/reference/merge-rules.md: two nodes write
+//! without having seen each other's writes, and then exchange their states.
 
 use crate::laws::node::{Node, START_MS, string_at};
 use headcount_crdt::{Deadline, Key, Kind, MemberDeadline, Score, Tombstones};

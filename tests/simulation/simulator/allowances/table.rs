@@ -65,10 +65,10 @@ macro_rules! allowances {
     };
 }
 
-const BITMAPS: &str = "concepts/merging.md#bitmaps-and-hyperloglogs";
+const BITMAPS: &str = "reference/merge-rules.md#bitmaps-and-hyperloglogs";
 const COMES_BACK: &str = "operate/removed-nodes.md#what-can-come-back";
-const DEADLINES: &str = "concepts/merging.md#deadlines-and-removals";
-const FAILURES: &str = "concepts/failures.md#failures";
+const DEADLINES: &str = "reference/merge-rules.md#deadlines-and-removals";
+const FAILURES: &str = "concepts/guarantees.md#under-each-fault";
 const LOST: &str = "operate/removed-nodes.md#writes-that-can-be-lost";
 const RETRIES: &str = "reference/once.md#retries-on-another-node";
 const SEVERAL_KEYS: &str = "concepts/failures.md#writes-to-several-keys";
@@ -117,7 +117,7 @@ allowances! {
     /// ONCE counts twice or never, because only its count or its record has survived.
     CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];
     /// A value that was written and deleted on one side hides no earlier one of the other side.
-    EndedOnOneSide: Absence, "concepts/merging.md#after-a-long-absence", [0, 2, 5];
+    EndedOnOneSide: Absence, "reference/merge-rules.md#after-a-long-absence", [0, 2, 5];
     /// XREAD repeats or misses an entry after a restart, rejoin or move (for each reader).
     LostOrder: Streams, "reference/streams.md#reading", [0, 4, 220];
     /// XREAD repeats or misses an entry after a trimmed one has come back (for each reader).
