@@ -26,7 +26,7 @@ pub(crate) const EACH: Command = Command {
     name: "each",
     arity: -4,
     flags: ADMINISTRATION.or(Flags::NOSCRIPT).or(Flags::NO_MULTI),
-    since: "0.1.0",
+    since: "headcount 0.1",
     summary: "Runs a command that changes the configuration or the users on every node.",
     complexity: "O(N) for N nodes",
     syntax: "command subcommand [arg [arg ...]]",

@@ -16,7 +16,7 @@ pub(crate) const MIGRATESLOTS: Command = Command {
     name: "migrateslots",
     arity: -4,
     flags: ADMINISTRATION,
-    since: "9.0.0",
+    since: "valkey 9.0",
     summary: "Moves slots to the group of a node.",
     complexity: "O(N) for N slots",
     syntax: "<SLOTSRANGE start end [start end ...] NODE node-id [SLOTSRANGE start end [start end ...] \

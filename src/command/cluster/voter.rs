@@ -15,7 +15,7 @@ pub(crate) const VOTER: Command = Command {
     name: "voter",
     arity: -3,
     flags: ADMINISTRATION.or(Flags::NOSCRIPT).or(Flags::NO_MULTI),
-    since: "0.1.0",
+    since: "headcount 0.1",
     summary: "Lists, adds or removes the voters for linearizable keys.",
     complexity: "O(N) for N linearizable keys",
     syntax: "LIST | ADD host:port | REMOVE host:port | REMOVE voter-id",

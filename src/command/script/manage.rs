@@ -91,7 +91,7 @@ const LOAD: Command = Command {
 const SHOW: Command = Command {
     name: "show",
     arity: 3,
-    since: "8.0.0",
+    since: "valkey 8.0",
     summary: "Replies with the source of a cached script.",
     syntax: "sha1",
     run: show,

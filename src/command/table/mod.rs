@@ -6,6 +6,7 @@ pub(crate) mod common;
 pub(crate) mod help;
 pub mod key_range;
 pub mod reference;
+mod reference_links;
 pub mod registry;
 mod route;
 
