@@ -18,6 +18,9 @@ const TO_JSON: &str = r#"{{- $all := list }}
 objects: {{ toJson $all | b64enc }}
 "#;
 
+/// The namespace in which the pods run.
+pub const NAMESPACE: &str = "db";
+
 /// The environment variables of a container.
 pub type Environment = BTreeMap<String, String>;
 
@@ -51,6 +54,9 @@ impl Objects {
             let value = match variable["value"].as_str() {
                 Some(value) => Some(expand(value, &environment)),
                 None if source["fieldRef"]["fieldPath"] == "metadata.name" => Some(pod.to_owned()),
+                None if source["fieldRef"]["fieldPath"] == "metadata.namespace" => {
+                    Some(NAMESPACE.to_owned())
+                }
                 None if source["secretKeyRef"].is_object() => {
                     self.value_in("Secret", "stringData", &source["secretKeyRef"])
                 }

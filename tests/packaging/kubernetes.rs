@@ -2,7 +2,9 @@
 //! of StatefulSets. Each pod is a real process with the rendered arguments, environment, volumes
 //! and probes. It gets a new loopback address at each start, and keeps its volume.
 
-use crate::helm::{Objects, command_line, container_of, items, name_of, selects, string};
+use crate::helm::{
+    NAMESPACE, Objects, command_line, container_of, items, name_of, selects, string,
+};
 use crate::network::Network;
 use crate::output_of;
 use crate::support::certificates::Authority;
@@ -146,6 +148,7 @@ impl Kubernetes {
         for (name, Pod { address, template, .. }) in &self.pods {
             if selects(&service["spec"]["selector"], template) {
                 hosts += &format!("{address} {name}.{domain}\n{address} {domain}\n");
+                hosts += &format!("{address} {name}.{domain}.{NAMESPACE}.svc\n");
             }
         }
         self.network.set_names(&hosts);
@@ -163,6 +166,7 @@ impl Kubernetes {
                 Some(volume) => self.path(string(&volume["secret"]["secretName"])),
                 None => self.path(&format!("{}-{pod}", string(&mount["name"]))),
             };
+            fs::create_dir_all(&folder).expect("a folder");
             for word in &mut words {
                 if let Some(rest) = word.strip_prefix(string(&mount["mountPath"])) {
                     *word = format!("{}{rest}", folder.display());

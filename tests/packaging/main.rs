@@ -1,15 +1,19 @@
 //! The Helm chart and the alerts, checked with `helm` and `promtool`.
 //!
-//! - `helm` renders a chart, and `values` checks what becomes of its values.
+//! - `helm` renders a chart. `values`, `pods` and `subchart` check what becomes of its values.
 //! - `kubernetes` runs what was rendered, with real nodes, and `scaling` changes such clusters.
 //! - `alerts` inflicts faults on the metrics of a cluster.
+//! - `image` runs the commands of the Dockerfile.
 
 mod helm;
 mod kubernetes;
 mod network;
 
 mod alerts;
+mod image;
+mod pods;
 mod scaling;
+mod subchart;
 mod values;
 
 use headcount_testkit as support;

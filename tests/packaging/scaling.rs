@@ -93,6 +93,11 @@ fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
     assert_eq!(release.members(), members);
     release.await_counts(&["hc-0", "hc-1"], KEYS, "1");
     assert_eq!(release.ask("hc-0", "CONFIG GET maxclients"), "maxclients\n500\n");
+    for pod in ["hc-0", "hc-1"] {
+        eventually("clients get names that resolve in other namespaces", || {
+            release.ask(pod, "CLUSTER NODES").matches(".hc-nodes.db.svc:6379@").count() == 2
+        });
+    }
 
     let smaller = rendered(&values.replace("replicas: 2", "replicas: 1"));
     let refusal = release.kubernetes.run_hook(&smaller, "pre-upgrade").expect_err("a refusal");

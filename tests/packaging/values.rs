@@ -18,7 +18,7 @@ const GROUPS: &str =
     "groups: { b: { replicas: 2, storage: 1Gi, resources: { limits: { cpu: 2 } } } }";
 
 /// Renders the chart with a Secret that exists, which spares the slow derivation of its own.
-fn rendered(values: &str) -> Result<Objects, String> {
+pub fn rendered(values: &str) -> Result<Objects, String> {
     let mut objects = render(&chart(), values, &["--set", "existingSecret=mine"])?;
     let data = json!({ "password": "p", "cluster-secret": "s" });
     objects.0.push(json!({ "kind": "Secret", "metadata": { "name": "mine" }, "stringData": data }));
@@ -26,16 +26,21 @@ fn rendered(values: &str) -> Result<Objects, String> {
 }
 
 /// Returns the configuration that the server reads in the first pod of a StatefulSet.
-fn config_of(objects: &Objects, set: &str) -> Config {
+pub fn config_of(objects: &Objects, set: &str) -> Config {
     let container = container_of(objects.find("StatefulSet", set).expect(set));
-    let words = command_line(container, &objects.environment(container, &format!("{set}-0")));
-    match cli::parse(words[1..].iter().map(Into::into), std::io::empty()) {
-        Ok(Invocation::Serve(config, None)) => *config,
+    let mut words = command_line(container, &objects.environment(container, &format!("{set}-0")));
+    // The entry point writes to its directory.
+    let volume = TempDir::new().expect("a folder");
+    let dir = std::mem::replace(&mut words[2], volume.path().display().to_string()).into();
+    let parsed = cli::parse(words[1..].iter().map(Into::into), std::io::empty());
+    let Ok(Invocation::Container(options)) = parsed else { panic!("{words:?}: {parsed:?}") };
+    match headcount_tools::container::enter(&options) {
+        Ok(Invocation::Serve(config, None)) => Config { dir, ..*config },
         other => panic!("{words:?}: {other:?}"),
     }
 }
 
-fn value(config: &Config, name: &str) -> String {
+pub fn value(config: &Config, name: &str) -> String {
     let found = config.get(&[name.as_bytes()], |pattern, name| glob::matches(pattern, name, true));
     String::from_utf8_lossy(&found.first().expect(name).1).into_owned()
 }
@@ -107,7 +112,9 @@ config:
     ] {
         let [old, new] =
             [released_chart(), chart()].map(|it| render(&it, values, &[]).expect(values));
-        assert_eq!(config_of(&old, "hc"), config_of(&new, "hc"), "{values}");
+        let mut expected = config_of(&old, "hc");
+        expected.cluster_announce.host.get_or_insert_with(|| "hc-0.hc-nodes.db.svc".to_owned());
+        assert_eq!(expected, config_of(&new, "hc"), "{values}");
         let [old, new] = [&old, &new].map(|it| &it.find("StatefulSet", "hc").expect("hc")["spec"]);
         for field in IMMUTABLE_FIELDS.into_iter().chain(["replicas"]) {
             assert_eq!(old[field], new[field], "{values}");
@@ -145,6 +152,10 @@ fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
         ("storage: 10 GB", "storage"),
         ("resources: { request: { cpu: 1 } }", "request"),
         ("groups: { b: { replicas: 1, size: 1 } }", "size"),
+        ("resources: { limits: { memory: 512m } }", "512m is less than a megabyte"),
+        ("podLabels: { app.kubernetes.io/instance: a }", "podLabels"),
+        ("podAnnotations: { a: true }", "podAnnotations"),
+        ("jobs: { toleration: [] }", "toleration"),
         ("groups: { b: {} }", "replicas"),
         ("groups: { B_: { replicas: 1 } }", "B_"),
         ("groups: { main: { replicas: 1 } }", "groups.main"),

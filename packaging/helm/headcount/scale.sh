@@ -4,6 +4,12 @@
 set -eu
 
 if [ "$1" = prepare ]; then
+    # Argo CD renders each upgrade as an installation, and hides from the chart under which name it is installed.
+    if [ -z "${NODES_BEFORE-}" ] && [ -n "${EARLIER_NAME-}" ] && getent hosts "$EARLIER_NAME-0.$EARLIER_NAME-nodes" >/dev/null; then
+        echo "The cluster $EARLIER_NAME would be renamed, and start without its volumes. Set fullnameOverride: $EARLIER_NAME," \
+            'or another name if this is a second cluster' >&2
+        exit 1
+    fi
     # Nothing is known to run at the first installation, or after all nodes were stopped.
     [ -n "${NODES_BEFORE-}" ] || exit 0
     set -- "$@" --from "$NODES_BEFORE"

@@ -48,6 +48,13 @@ which says what else it takes:
 {{- end }}
 {{- end }}
 
+{{- /* Whether `config` has a directive. It takes a list of the root and a regular expression for the name. */}}
+{{- define "headcount.hasDirective" -}}
+{{- range $name, $_ := (first .).Values.config }}
+{{- if regexMatch (printf "(?i)^%s( |$)" (last $)) $name }}yes{{ end }}
+{{- end }}
+{{- end }}
+
 {{- /* Returns `value` as a string, or fails if that might not be what was meant by the value `name` of this `kind`. */}}
 {{- define "headcount.asWritten" -}}
 {{- $type := kindOf .value }}

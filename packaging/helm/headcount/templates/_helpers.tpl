@@ -22,11 +22,12 @@ give their own default to each value that version 0.1.0 lacks.
 
 {{- /* Returns all groups as a JSON array, `main` first. Each has its name, its StatefulSet's name, and all its settings. */}}
 {{- define "headcount.groups" -}}
+{{- $cluster := include "headcount.cluster" . }}
 {{- $shared := pick .Values "replicas" "storage" "storageClassName" "resources" }}
-{{- $groups := list (merge (dict "name" "main" "set" .Release.Name) $shared) }}
+{{- $groups := list (merge (dict "name" "main" "set" $cluster) $shared) }}
 {{- range $name, $own := .Values.groups }}
 {{- if $own }}
-{{- $set := printf "%s-%s" $.Release.Name $name }}
+{{- $set := printf "%s-%s" $cluster $name }}
 {{- if eq $name "main" }}
 {{- fail "groups.main: the values at the top, such as `replicas`, describe this group" }}
 {{- end }}
@@ -49,10 +50,11 @@ give their own default to each value that version 0.1.0 lacks.
 
 {{- /* Lists all nodes for `headcount scale`. The list is empty if there are no jobs. */}}
 {{- define "headcount.nodes" -}}
+{{- $cluster := include "headcount.cluster" . }}
 {{- $nodes := list }}
 {{- range $group := include "headcount.groups" . | fromJsonArray }}
 {{- range until (int $group.replicas) }}
-{{- $nodes = append $nodes (printf "%s=%s-%d.%s-nodes:7379" $group.name $group.set . $.Release.Name) }}
+{{- $nodes = append $nodes (printf "%s=%s-%d.%s-nodes:7379" $group.name $group.set . $cluster) }}
 {{- end }}
 {{- end }}
 {{- if not (include "headcount.overrides" .) }}{{ join "," $nodes }}{{ end }}
@@ -92,15 +94,22 @@ give their own default to each value that version 0.1.0 lacks.
 {{- toJson $ports }}
 {{- end }}
 
-{{- /* Writes the labels that select the pods of a group. It takes a list of the root and the group. */}}
-{{- define "headcount.groupLabels" -}}
-{{ toJson (dict "app.kubernetes.io/instance" (first .).Release.Name "headcount/group" (last .).name) }}
+{{- /* Merges a list of maps into JSON. A later value replaces an earlier one, even if it is false or 0, and null removes it. */}}
+{{- define "headcount.overlay" -}}
+{{- $merged := dict }}
+{{- range compact . }}
+{{- range $key, $value := . }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $merged $key }}{{ else }}{{ $_ := set $merged $key $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toJson $merged }}
 {{- end }}
 
-{{- define "headcount.containerSecurity" -}}
-{ allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+{{- /* Writes each entry of a map that is not empty on a new line. */}}
+{{- define "headcount.fields" -}}
+{{- range $key, $value := . }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
 {{- end }}
-
-{{- define "headcount.podSecurity" -}}
-{ runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001 }
+{{- end }}
 {{- end }}

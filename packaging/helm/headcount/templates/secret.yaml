@@ -1,8 +1,7 @@
 {{- if not .Values.existingSecret }}
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ .Release.Name | quote }}
+{{ include "headcount.metadata" (dict "root" . "name" (include "headcount.passwordSecret" .)) }}
 stringData:
   {{- range $key, $value := include "headcount.secret" . | fromJson }}
   {{ $key }}: {{ include "headcount.string" $value }}

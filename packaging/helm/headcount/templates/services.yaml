@@ -1,23 +1,33 @@
+{{- $cluster := include "headcount.cluster" . }}
+{{- $service := .Values.service | default dict }}
+{{- $name := include "headcount.clientService" . }}
+{{- $owner := dict "headcount/chart" (dir .Template.BasePath) }}
+{{- $ports := include "headcount.ports" . | fromJson -}}
 # Clients connect to this one. Any node of any group serves all keys.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ .Release.Name | quote }}
+{{ include "headcount.metadata" (dict "root" . "name" $name "labels" $service.labels "annotations" $service.annotations) }}
 spec:
-  selector: { app.kubernetes.io/instance: {{ .Release.Name | quote }} }
+  type: {{ $service.type | default "ClusterIP" }}
+  {{- include "headcount.fields" (omit $service "name" "type" "labels" "annotations" "nodePorts") | replace "\n" "\n  " }}
+  selector: {{ include "headcount.nodeLabels" $cluster }}
   ports:
-    {{- range $name, $port := include "headcount.ports" . | fromJson }}
-    - { name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }} }
+    {{- range $name, $port := $ports }}
+    - name: {{ $name }}
+      port: {{ $port }}
+      targetPort: {{ $name }}
+      {{- with get ($service.nodePorts | default dict) $name }}
+      nodePort: {{ . }}
+      {{- end }}
     {{- end }}
 ---
 # This name has the addresses of all nodes, by which they find each other, ready or not.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ .Release.Name }}-nodes
+{{ include "headcount.metadata" (dict "root" . "name" (print $cluster "-nodes") "annotations" $owner) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/instance: {{ .Release.Name | quote }} }
+  selector: {{ include "headcount.nodeLabels" $cluster }}
   ports:
     - { name: peers, port: 7379 }

@@ -1,9 +1,13 @@
+{{- include "headcount.checkNames" . }}
+{{- $cluster := include "headcount.cluster" . }}
+{{- $announcedHost := include "headcount.announcedHost" . }}
 {{- $tls := include "headcount.tls" . | fromJson }}
 {{- $ports := include "headcount.ports" . | fromJson }}
 {{- $scheme := ternary "http" "https" (hasKey $ports "http") }}
-{{- $secret := .Values.existingSecret | default .Release.Name | quote }}
+{{- $secret := include "headcount.passwordSecret" . | quote }}
 {{- $annotations := dict }}
-{{- if .Values.prometheus }}
+{{- /* The values of the first chart have neither key, and its pods always had the annotations. */}}
+{{- if or .Values.prometheus (not (pick .Values "prometheus" "readyFor")) }}
 {{- $annotations = dict "prometheus.io/scrape" "true" "prometheus.io/path" "/metrics" "prometheus.io/scheme" $scheme }}
 {{- $_ := set $annotations "prometheus.io/port" (get $ports $scheme | toString) }}
 {{- end }}
@@ -11,51 +15,47 @@
 {{- /* Nodes read the Secret when they start, so a changed one has to restart them. */}}
 {{- $_ := set $annotations "headcount/secret-checksum" (include "headcount.secretChecksum" .) }}
 {{- end }}
-{{- $antiAffinity := .Values.antiAffinity | default "preferred" }}
-{{- $topologyKey := .Values.topologyKey | default "kubernetes.io/hostname" | quote }}
+{{- $volumes := list }}
+{{- range $name, $secret := dict "tls" $tls.secret "https" $tls.httpSecret }}
+{{- if $secret }}{{ $volumes = append $volumes (dict "name" $name "secret" (dict "secretName" $secret)) }}{{ end }}
+{{- end }}
+{{- $own := dict "account" (include "headcount.account" .) "volumes" $volumes "mounts" (list (dict "name" "data" "mountPath" "/data")) }}
+{{- $health := dict "path" "/health" "port" $scheme "scheme" (upper $scheme) }}
+{{- $ready := merge (dict "path" (print "/ready?for=" (.Values.readyFor | default "writes"))) $health }}
+{{- $nodeLabels := include "headcount.nodeLabels" $cluster | fromJson }}
 {{- range $group := include "headcount.groups" . | fromJsonArray }}
-{{- $labels := include "headcount.groupLabels" (list $ $group) }}
+{{- $labels := include "headcount.groupLabels" (list $cluster $group) | fromJson }}
+{{- $pod := include "headcount.overlay" (list $.Values $group $own (dict "labels" $labels)) | fromJson }}
+{{- $_ := set $pod "affinity" (include "headcount.nodesAffinity" $pod | fromJson) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $group.set | quote }}
+{{ include "headcount.metadata" (dict "root" $ "name" $group.set) }}
 spec:
-  serviceName: {{ $.Release.Name }}-nodes
+  serviceName: {{ $cluster }}-nodes
   replicas: {{ $group.replicas }}
   # All nodes start at once, because a new node waits for others that it knows.
   podManagementPolicy: Parallel
+  {{- $policies := pick $.Values "minReadySeconds" "updateStrategy" "persistentVolumeClaimRetentionPolicy" }}
+  {{- include "headcount.fields" $policies | replace "\n" "\n  " }}
   selector:
-    {{- if eq $group.name "main" }}
-    # A selector cannot be changed. This one matches the pods of other groups, too, but a StatefulSet leaves alone the
-    # pods that another one owns.
-    matchLabels: { app.kubernetes.io/instance: {{ $.Release.Name | quote }} }
+    {{- if and (eq $group.name "main") (eq $cluster $.Release.Name) }}
+    # A selector cannot be changed. This one of the first chart matches other pods of the release, too, but a StatefulSet
+    # leaves alone the pods that are not named after it.
+    matchLabels: { app.kubernetes.io/instance: {{ $cluster | quote }} }
     {{- else }}
-    matchLabels: {{ $labels }}
+    matchLabels: {{ toJson $labels }}
     {{- end }}
   template:
     metadata:
-      labels: {{ set (fromJson $labels) "app.kubernetes.io/name" "headcount" | toJson }}
-      annotations: {{ toJson $annotations }}
+      labels: {{ include "headcount.overlay" (list $pod.commonLabels $pod.podLabels $nodeLabels $labels) }}
+      annotations: {{ include "headcount.overlay" (list $annotations $pod.podAnnotations) }}
     spec:
-      securityContext: {{ include "headcount.podSecurity" $ }}
-      terminationGracePeriodSeconds: 60
-      {{- if eq $antiAffinity "required" }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - { topologyKey: {{ $topologyKey }}, labelSelector: { matchLabels: {{ $labels }} } }
-      {{- else if eq $antiAffinity "preferred" }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm: { topologyKey: {{ $topologyKey }}, labelSelector: { matchLabels: {{ $labels }} } }
-      {{- end }}
+      {{- include "headcount.podFields" $pod | nindent 6 }}
+      terminationGracePeriodSeconds: {{ $pod.terminationGracePeriodSeconds | default 60 | int64 }}
       containers:
         - name: headcount
-          image: {{ $.Values.image | quote }}
-          imagePullPolicy: {{ $.Values.imagePullPolicy }}
+          {{- include "headcount.containerFields" $pod | nindent 10 }}
           env:
             - name: REDISCLI_AUTH
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: password } }
@@ -63,6 +63,11 @@ spec:
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: cluster-secret } }
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            {{- range $pod.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           args:
             - --requirepass
             - $(REDISCLI_AUTH)
@@ -71,9 +76,17 @@ spec:
             - --cluster-port
             - "7379"
             - --cluster-peer
-            - {{ $.Release.Name }}-nodes:7379
+            - {{ $cluster }}-nodes:7379
             - --cluster-announce
-            - $(POD_NAME).{{ $.Release.Name }}-nodes:7379
+            - $(POD_NAME).{{ $cluster }}-nodes:7379
+            {{- with $announcedHost }}
+            - --cluster-announce-ip
+            - {{ . }}
+            {{- end }}
+            {{- with include "headcount.maxmemory" (list $ $group) }}
+            - --maxmemory
+            - {{ quote . }}
+            {{- end }}
             {{- if ne $group.name "main" }}
             - --cluster-group
             - {{ $group.name | quote }}
@@ -90,31 +103,15 @@ spec:
             {{- end }}
             - { name: peers, containerPort: 7379 }
           # A node that loads its data lives.
-          livenessProbe:
-            httpGet: { path: /health, port: {{ $scheme }}, scheme: {{ upper $scheme }} }
-            periodSeconds: 10
-          readinessProbe:
-            httpGet: { path: "/ready?for={{ $.Values.readyFor }}", port: {{ $scheme }}, scheme: {{ upper $scheme }} }
-            periodSeconds: 2
-          resources: {{ $group.resources | toJson }}
-          securityContext: {{ include "headcount.containerSecurity" $ }}
-          volumeMounts:
-            - { name: data, mountPath: /data }
-            {{- if $tls.secret }}
-            - { name: tls, mountPath: /tls, readOnly: true }
-            {{- end }}
-            {{- if $tls.httpSecret }}
-            - { name: https, mountPath: /https, readOnly: true }
-            {{- end }}
-      {{- if or $tls.secret $tls.httpSecret }}
-      volumes:
-        {{- with $tls.secret }}
-        - { name: tls, secret: { secretName: {{ quote . }} } }
+          livenessProbe: {{ include "headcount.overlay" (list (dict "httpGet" $health "periodSeconds" 10) $pod.livenessProbe) }}
+          readinessProbe: {{ include "headcount.overlay" (list (dict "httpGet" $ready "periodSeconds" 2) $pod.readinessProbe) }}
+          {{- with $pod.startupProbe }}
+          startupProbe: {{ include "headcount.overlay" (list (dict "httpGet" $health) .) }}
+          {{- end }}
+        {{- range $pod.extraContainers }}
+        - {{ toJson . }}
         {{- end }}
-        {{- with $tls.httpSecret }}
-        - { name: https, secret: { secretName: {{ quote . }} } }
-        {{- end }}
-      {{- end }}
+  # These cannot be changed either, so they get no labels or annotations from the values.
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

@@ -1,0 +1,110 @@
+//! The settings of the chart's pods: memory, announced names, placement and security.
+
+use crate::helm::{container_of, items, name_of, selects, string};
+use crate::values::{config_of, rendered, value};
+use headcount_needs::needs;
+use serde_json::{Value, json};
+
+const SETTINGS: &str = include_str!("pod_settings.yaml");
+
+fn names(list: &Value) -> Vec<&str> {
+    items(list).map(|item| string(&item["name"])).collect()
+}
+
+#[needs("helm")]
+#[test]
+fn maxmemory_follows_from_each_spelling_of_a_groups_limit() {
+    let spellings: [(&str, u64); 6] = [
+        ("1.5Gi +1536Mi 1572864Ki 1610612736 '01610612736' 1610612736000m", 3 << 29),
+        ("2G 2.G 2000M 2000000k .002T 0.000002P 0.000000002E 2000000000000000u", 2_000_000_000),
+        ("2e9 '2e9' '2E9' '0.2e+10' '20000000000e-1' 2000000000000000000n", 2_000_000_000),
+        ("1Ti 0.0009765625Pi", 1 << 40),
+        ("1Ei", 1 << 60),
+        ("64Mi", 64 << 20),
+    ];
+    let cases = spellings.iter().flat_map(|(all, bytes)| all.split(' ').map(|it| (it, *bytes)));
+    let groups = cases.clone().enumerate().map(|(at, (limit, _))| {
+        format!("  g{at}: {{ replicas: 1, resources: {{ limits: {{ memory: {limit} }} }} }}\n")
+    });
+    let objects = rendered(&format!("groups:\n{}", groups.collect::<String>())).expect("a chart");
+    for (at, (limit, bytes)) in cases.enumerate() {
+        let found = value(&config_of(&objects, &format!("hc-g{at}")), "maxmemory");
+        let expected = (bytes - (bytes / 2).min(64 << 20)) * 7 / 10;
+        // Templates calculate with doubles.
+        let error = expected.abs_diff(found.parse().expect("a number"));
+        assert!(error <= expected >> 50, "{limit}: {found}");
+    }
+    assert_eq!(value(&config_of(&objects, "hc"), "maxmemory"), "0", "a request is no limit");
+}
+
+#[needs("helm")]
+#[test]
+fn other_values_change_the_directives_that_the_chart_derives() {
+    let host = "cluster-announce-ip";
+    for (values, directive, expected) in [
+        ("maxmemoryPercent: 50", "maxmemory", "503316480"),
+        ("config: { MaxMemory: 0 }", "maxmemory", "0"),
+        ("config: { maxmemory-samples: 7 }", "maxmemory", "704643072"),
+        ("config: { cluster-announce-port: 1 }", host, "hc-0.hc-nodes.db.svc"),
+        ("global: { clusterDomain: a.b }", host, "hc-0.hc-nodes.db.svc.a.b"),
+        ("global: { clusterDomain: a.b }\nclusterDomain: c", host, "hc-0.hc-nodes.db.svc.c"),
+        ("config: { cluster-announce-ip: a }", host, "a"),
+        ("config: { cluster-announce: a:1 }", host, ""),
+    ] {
+        let objects = rendered(&format!("resources: {{ limits: {{ memory: 1Gi }} }}\n{values}"));
+        let config = config_of(&objects.expect(values), "hc");
+        assert_eq!(value(&config, directive), expected, "{values}");
+    }
+}
+
+#[needs("helm")]
+#[test]
+fn nodes_and_jobs_share_their_placement_and_security() {
+    let objects = rendered(SETTINGS).expect("a chart");
+    for object in [objects.of_kind("StatefulSet"), objects.of_kind("Job")].concat() {
+        let template = &object["spec"]["template"];
+        let pod = &template["spec"];
+        assert_eq!(object["metadata"]["annotations"]["owner"], "shop");
+        assert!(selects(&json!({ "team": "shop", "tier": "data" }), template));
+        assert_eq!(names(&pod["imagePullSecrets"]), ["shared", "own"]);
+        let machines = match name_of(object) {
+            "hc-b" => json!({ "pool": "large" }),
+            _ => json!({ "disk": "ssd" }),
+        };
+        assert_eq!(pod["nodeSelector"], machines);
+        for field in ["tolerations", "priorityClassName", "dnsConfig", "hostAliases"] {
+            assert!(!pod[field].is_null(), "{field}");
+        }
+        assert!(pod["affinity"]["nodeAffinity"].is_object());
+        let spread = &pod["topologySpreadConstraints"][0]["labelSelector"]["matchLabels"];
+        assert!(selects(spread, template));
+        assert!(objects.find("ServiceAccount", string(&pod["serviceAccountName"])).is_some());
+        let security = json!({ "runAsNonRoot": true, "runAsUser": 1_000_680_000, "runAsGroup": 0,
+            "fsGroup": 10001, "seccompProfile": { "type": "RuntimeDefault" } });
+        assert_eq!(pod["securityContext"], security);
+        let security = json!({ "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": false,
+            "capabilities": { "drop": ["ALL"] } });
+        assert_eq!(container_of(object)["securityContext"], security);
+    }
+}
+
+#[needs("helm")]
+#[test]
+fn nodes_and_jobs_get_only_their_own_additions() {
+    let objects = rendered(SETTINGS).expect("a chart");
+    assert_eq!(value(&config_of(&objects, "hc-b"), "backup-dir"), "/backups/hc-b-0");
+    let node = &objects.find("StatefulSet", "hc-b").expect("a group")["spec"]["template"]["spec"];
+    assert_eq!(names(&node["containers"]), ["headcount", "upload"]);
+    assert_eq!(names(&node["initContainers"]), ["first"]);
+    assert_eq!(names(&node["containers"][0]["volumeMounts"]), ["data", "backups"]);
+    let rules = &node["affinity"]["podAntiAffinity"];
+    assert_eq!(items(&rules["preferredDuringSchedulingIgnoredDuringExecution"]).count(), 2);
+
+    let template = &objects.find("Job", "hc-prepare").expect("a job")["spec"]["template"];
+    assert_eq!(template["metadata"]["annotations"], json!({ "mesh": "off" }));
+    let job = &template["spec"];
+    assert_eq!(names(&job["containers"]), ["prepare"]);
+    assert_eq!(names(&job["volumes"]), ["scratch"]);
+    assert_eq!(names(&job["containers"][0]["env"])[3..], ["TZ"]);
+    assert!(job["initContainers"].is_null() && job["affinity"]["podAntiAffinity"].is_null());
+}
