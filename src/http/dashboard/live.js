@@ -91,7 +91,7 @@ async function keepListening(key, signal) {
         $('count').replaceChildren(make('p', 'soft', error.status === 409 ? 'This key holds a text, not a number.' : text), rule ? command(rule) : '');
         showContent(key);
         // The same request would be refused again.
-        if (error.status < 500) return;
+        if (!error.isTemporary) return;
       }
     }
     await new Promise(resolve => setTimeout(resolve, RETRY_MS));

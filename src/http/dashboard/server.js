@@ -8,8 +8,9 @@ const BASE = new URL('.', location.origin + location.pathname);
 
 /** Why the server did not do what it was asked for. */
 export class Refused extends Error {
-  constructor(status, reason) {
+  constructor(status, reason, isFromProxy) {
     super(reason);
+    this.isTemporary = isFromProxy || status === 408 || status >= 500;
     this.status = status;
   }
 }
@@ -52,13 +53,13 @@ export async function open(path, options = {}) {
   const response = await fetch(new URL(path, BASE), { headers: headers(), ...options });
   if (response.ok) return response;
   const text = await response.text();
-  let reason = `the answer was ${response.status} ${response.statusText}`;
+  let reason;
   try {
-    reason = JSON.parse(text).error || reason;
+    reason = JSON.parse(text).error;
   } catch {
     // A proxy has answered, and not the server.
   }
-  throw new Refused(response.status, reason);
+  throw new Refused(response.status, reason || `the answer was ${response.status} ${response.statusText}`, !reason);
 }
 
 export async function load(path, options) {
