@@ -49,6 +49,16 @@ class Browser:
     def open(self, url):
         self.call(f"{self.session}/url", {"url": url})
 
+    def open_window(self, url):
+        """Returns the handle of a new window. Unlike a tab, it leaves the other pages visible."""
+        handle = self.call(f"{self.session}/window/new", {"type": "window"})["handle"]
+        self.switch_to(handle)
+        self.open(url)
+        return handle
+
+    def switch_to(self, handle):
+        self.call(f"{self.session}/window", {"handle": handle})
+
     def run(self, script, *arguments):
         return self.call(f"{self.session}/execute/sync", {"script": script, "args": arguments})
 

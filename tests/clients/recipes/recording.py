@@ -1,6 +1,7 @@
-"""Runs the Python code of docs/guides/recipes.md, and the workers of docs/recipes on one node and on three that fail."""
+"""Calls the guides' functions that depend on time, and runs the workers of docs/recipes on one node and on three that fail."""
 
 import contextlib
+import os
 import pathlib
 import re
 import subprocess
@@ -9,19 +10,19 @@ import tempfile
 from unittest import mock
 
 from nodes import Nodes, eventually
+from pages import DOCS, saved_files
 
-DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs"
-PAGE = (DOCS / "guides/recipes.md").read_text()
-FLAGS = re.search(r"^headcount (--events-prefix .*)", PAGE, re.MULTILINE)[1].split()
+FLAGS = ["--events-prefix", "online", "room:", "--history-prefix", "online", "views:"]
 EVENTS, FEED = "hc:events:{online}", "hc:feed:room:"
 
 
 @contextlib.contextmanager
-def worker(name, stream, clients):
+def worker(name, stream, clients=(), addresses=(), **variables):
     """Runs a worker, and yields a function that returns what it has printed."""
-    addresses = [f"127.0.0.1:{client.get_connection_kwargs()['port']}" for client in clients]
+    addresses = addresses or [f"127.0.0.1:{client.get_connection_kwargs()['port']}" for client in clients]
     with tempfile.NamedTemporaryFile() as file:
-        process = subprocess.Popen([sys.executable, "-B", DOCS / "recipes" / name, stream, *addresses], stdout=file, stderr=file)
+        command = [sys.executable, "-B", DOCS / "recipes" / name, stream, *addresses]
+        process = subprocess.Popen(command, stdout=file, stderr=file, env=os.environ | variables)
         output = pathlib.Path(file.name).read_text
         try:
             yield output
@@ -42,18 +43,19 @@ def is_done(client, stream):
     return groups and all(group["lag"] == group["pending"] == 0 for group in groups)
 
 
-def code_of_the_page(client):
-    code = {}
-    with mock.patch("redis.Redis", return_value=client):
-        exec("\n".join(re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)), code)  # noqa: S102
-    assert [views for _, views in code["views_per_minute"]("/blog")] == [1]
+def code_of_the_guides(client):
+    code = {"__name__": "guide", "r": client}
+    for page, name in {"online.md": "online.py", "page-views.md": "views.py"}.items():
+        exec(saved_files(DOCS / "guides" / page)[name].replace("from nodes import r", ""), code)  # noqa: S102
+    code["view"]("blog")
+    assert [views for _, views in code["views_per_minute"]("blog")] == [1]
 
     code["heartbeat"]("ann")
     eventually("there is a peak", lambda: {peak for _, peak in code["peak_per_hour"]()} == {1})
     code["close_tab"]("ann")
-    assert 0 < client.execute_command("FIELDTTL", "online", "ann") <= 15
+    assert 0 < client.execute_command("FIELDTTL", "online", "ann") <= 75
     code["heartbeat"]("ann")
-    assert client.execute_command("FIELDTTL", "online", "ann") > 15
+    assert client.execute_command("FIELDTTL", "online", "ann") > 75
     eventually("ann has one event", lambda: client.xlen(EVENTS) == 1)
 
     code["time"] = clock = mock.Mock()
@@ -119,7 +121,7 @@ def failing_node(program):
 
 def check(program):
     with Nodes(program, 1, lambda node: FLAGS) as [client]:
-        for scenario in (code_of_the_page, one_visit, after_faults):
+        for scenario in (code_of_the_guides, one_visit, after_faults):
             client.flushall()
             scenario(client)
     failing_node(program)
