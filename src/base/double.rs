@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use rustc_apfloat::{Float, ieee};
 use smallvec::SmallVec;
 
+use super::grisu::{self, Decimal};
 use super::number::parse_i64;
 use super::strtod::{self, Literal};
 
@@ -85,10 +86,7 @@ fn round_hexadecimal(text: &str) -> Option<f64> {
 }
 
 /// Formats a double as Redis 7.2 replies it: whole numbers as integers, others in the shortest form
-/// that reads back, with an exponent where the plain form would be long.
-///
-/// The digits are always the shortest. Redis's Grisu2 misses those for about one double in a
-/// thousand (`1e23`, some sums of decimals) and writes more digits of the same double.
+/// that Grisu2 finds, with an exponent where the plain form would be long.
 pub fn format_f64(value: f64) -> DoubleText {
     if value.is_nan() {
         DoubleText::from_slice(b"nan")
@@ -108,8 +106,8 @@ pub fn format_f64(value: f64) -> DoubleText {
     }
 }
 
-/// The shortest decimal that reads back as a given double: its digits as one integer, times ten to
-/// the `power`.
+/// A decimal that reads back as a given double: its digits as one integer, times ten to the
+/// `power`.
 struct Shortest {
     digits: DoubleText,
     power: i32,
@@ -117,15 +115,8 @@ struct Shortest {
 
 impl Shortest {
     fn of(value: f64) -> Shortest {
-        let mut text = Scientific(DoubleText::new());
-        // Writing to memory cannot fail.
-        let _ = write!(text, "{value:e}");
-        let mark = text.0.iter().position(|byte| *byte == b'e').unwrap_or(text.0.len());
-        let (mantissa, exponent) = text.0.split_at(mark);
-        let exponent = exponent.get(1..).and_then(parse_i64).unwrap_or(0) as i32;
-        let digits: DoubleText = mantissa.iter().copied().filter(|byte| *byte != b'.').collect();
-        let power = exponent - (digits.len() as i32 - 1);
-        Shortest { digits, power }
+        let Decimal { digits, power } = grisu::decimal(value);
+        Shortest { digits: itoa::Buffer::new().format(digits).as_bytes().into(), power }
     }
 
     /// Writes the number with the point where Redis's fpconv places it.

@@ -11,6 +11,7 @@ pub mod double;
 mod entry_id;
 pub mod expiry_queue;
 pub mod glob;
+mod grisu;
 pub mod hash;
 mod key_slot;
 mod latencies;

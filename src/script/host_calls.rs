@@ -3,13 +3,13 @@
 //! They are created once for each Lua state, and find the server of the running script in a
 //! variable of their thread.
 
-use super::format::general;
 use super::from_reply::ReplyReader;
 use super::interrupt::Interrupt;
 use super::memory_limit::Unlimited;
 use super::outcome::raise;
 use super::stack::{Word, Words, function_of_words};
 use super::{Failure, Host};
+use headcount_base::double::format_f64;
 use headcount_resp::{Protocol, Span};
 use mlua::{Lua, Result, Table, Value};
 use scoped_tls_hkt::scoped_thread_local;
@@ -72,13 +72,17 @@ impl Arguments {
     }
 }
 
-/// Appends a number as `%.17g` formats it. Integers take a faster way, except for minus zero.
+/// Appends a number as Redis 8 and Valkey 9 pass it to a command. Unlike in a reply, zero has no
+/// sign, and NaN has one.
 fn write_number(number: f64, out: &mut Vec<u8>) {
     let integer = number as i64;
-    match (integer as f64).to_bits() == number.to_bits() && integer.unsigned_abs() < 1 << 53 {
-        true => out.extend_from_slice(itoa::Buffer::new().format(integer).as_bytes()),
-        false => out.extend_from_slice(general(number, 17).as_bytes()),
+    if integer as f64 == number && integer.unsigned_abs() < 1 << 53 {
+        return out.extend_from_slice(itoa::Buffer::new().format(integer).as_bytes());
     }
+    if number.is_nan() && number.is_sign_negative() {
+        out.push(b'-');
+    }
+    out.extend_from_slice(&format_f64(number));
 }
 
 impl Buffers {
