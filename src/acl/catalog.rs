@@ -99,12 +99,13 @@ impl Catalog {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::{RuleContext, User};
+    use crate::{RuleContext, UnknownNames, User};
 
     pub(crate) fn user(rules: &str) -> User {
         let catalog = catalog();
         let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false };
+        let rules =
+            RuleContext { catalog: &catalog, all_channels: false, unknown: UnknownNames::Refused };
         User::new(false).with_rules(&words, rules).expect("they are rules")
     }
 

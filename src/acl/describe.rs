@@ -153,6 +153,7 @@ mod tests {
     use super::super::catalog::tests::{catalog, user};
     use super::*;
     use crate::RuleContext;
+    use crate::UnknownNames;
     use proptest::prelude::*;
 
     fn described(rules: &str) -> String {
@@ -211,7 +212,8 @@ mod tests {
             ], 0..12,
         )) {
             let catalog = catalog();
-            let set = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false };
+            let unknown = UnknownNames::Refused;
+            let set = RuleContext { catalog: &catalog, all_channels: false, unknown };
             let mut user = User::new(false);
             for rule in rules {
                 // A generated rule may be refused because of an earlier one.

@@ -4,6 +4,7 @@
 use super::catalog::Catalog;
 use super::rules::{RuleContext, RuleError, is_valid_name, merge_selectors};
 use super::user::User;
+use headcount_config::invisible_character;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -23,7 +24,11 @@ pub fn parse_file(text: &[u8], path: &str, context: RuleContext<'_>) -> Result<U
         }
         match parse_line(line, &users, path, number, context) {
             Ok((name, user)) => drop(users.insert(name, user)),
-            Err(error) => errors.push_str(&error),
+            Err(error) => {
+                errors.push_str(&error);
+                let note = |it| format!("{path}:{number}: {it}. ");
+                errors.extend(invisible_character(line).map(note));
+            }
         }
     }
     if errors.is_empty() {
@@ -41,6 +46,10 @@ fn parse_line(
     number: usize,
     context: RuleContext<'_>,
 ) -> Result<(Vec<u8>, User), String> {
+    // Redis ignores what follows a NUL, which may be the rules that forbid something.
+    if line.contains(&0) {
+        return Err(format!("{path}:{number}: {}. ", RuleError::Syntax));
+    }
     let words: Vec<&[u8]> =
         line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
     let [b"user", name, words @ ..] = words.as_slice() else {
@@ -58,7 +67,7 @@ fn parse_line(
         .map_err(|_| format!("{path}:{number}: Unmatched parenthesis in selector definition."))?;
     let mut user = User::new(context.all_channels);
     let (mut errors, mut is_told) = (String::new(), false);
-    for rule in &merged {
+    for (position, rule) in (1..).zip(&merged) {
         let rule = rule.trim_ascii();
         // Writing to a `String` cannot fail.
         match user.set(rule, context) {
@@ -76,6 +85,9 @@ fn parse_line(
             Err(error) => {
                 is_told = true;
                 let _ = write!(errors, "{path}:{number}: {error}. ");
+                if error == RuleError::Syntax {
+                    let _ = write!(errors, "Rule {position} of the user '{shown}' is invalid. ");
+                }
             }
         }
     }
@@ -97,13 +109,14 @@ pub fn write_file<'u>(
 mod tests {
     use super::super::catalog::tests::catalog;
     use super::*;
+    use crate::UnknownNames;
 
     fn parse(text: &str) -> Result<Users, String> {
         let catalog = catalog();
         parse_file(
             text.as_bytes(),
             "u.acl",
-            RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false },
+            RuleContext { catalog: &catalog, all_channels: false, unknown: UnknownNames::Refused },
         )
     }
 

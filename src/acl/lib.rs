@@ -10,6 +10,7 @@ mod check;
 mod command_set;
 mod describe;
 mod file;
+mod foreign;
 mod log;
 mod password;
 mod patterns;
@@ -23,7 +24,7 @@ pub use check::{AclRequest, ChannelUse, Denied, KeyUse};
 pub use file::{Users, parse_file, write_file};
 pub use log::{AclLog, Denial, DenialContext, LogEntry, Reason};
 pub use patterns::AccessMode;
-pub use rules::{RuleContext, is_valid_name, merge_selectors};
+pub use rules::{RuleContext, UnknownNames, is_valid_name, merge_selectors};
 pub use selector::Selector;
 pub use user::User;
 

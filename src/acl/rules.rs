@@ -8,9 +8,18 @@ pub struct RuleContext<'c> {
     pub catalog: &'c Catalog,
     /// Whether a new user may access all channels (`acl-pubsub-default`).
     pub all_channels: bool,
-    /// Whether rules on unknown commands are kept instead of refused. This is needed for files that
-    /// another server has saved.
-    pub keeps_unknown: bool,
+    pub unknown: UnknownNames,
+}
+
+/// What becomes of rules on commands and categories that this server lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnknownNames {
+    Refused,
+    /// Only the names of Redis and Valkey are kept, because these servers may have saved the file.
+    /// Any other name is misspelt, and would leave allowed what it was meant to forbid.
+    KeptIfForeign,
+    /// All are kept, because a peer has accepted them, which may run another release.
+    Kept,
 }
 
 /// Why a rule was refused, worded as in Redis.
@@ -62,7 +71,7 @@ pub fn merge_selectors<'r>(words: &[&'r [u8]]) -> Result<Vec<Vec<u8>>, &'r [u8]>
     let mut merged = Vec::with_capacity(words.len());
     let mut open: Option<(&[u8], Vec<u8>)> = None;
     for word in words {
-        if word.starts_with(b"(") && !word.ends_with(b")") {
+        if open.is_none() && word.starts_with(b"(") && !word.ends_with(b")") {
             open = Some((word, word.to_vec()));
             continue;
         }

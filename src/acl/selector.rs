@@ -3,7 +3,7 @@
 use super::catalog::Catalog;
 use super::command_set::CommandSet;
 use super::patterns::{AccessMode, AllowedPatterns, KeyPattern};
-use super::rules::{RuleContext, RuleError, is_plain};
+use super::rules::{RuleContext, RuleError, UnknownNames, is_plain};
 use std::collections::BTreeMap;
 
 /// Permissions that apply together. A user has a root selector and may have more; a request is
@@ -43,6 +43,7 @@ impl Selector {
 
     /// Applies one rule. An invalid rule leaves the selector unchanged.
     pub(crate) fn set(&mut self, rule: &[u8], context: RuleContext<'_>) -> Result<(), RuleError> {
+        let keeps_unknown = context.unknown != UnknownNames::Refused;
         match rule.to_ascii_lowercase().as_slice() {
             b"allkeys" | b"~*" => self.keys = AllowedPatterns::All,
             b"resetkeys" => self.keys = AllowedPatterns::NONE,
@@ -51,15 +52,13 @@ impl Selector {
             b"allcommands" | b"+@all" => self.set_commands(CommandSet::ALL),
             b"nocommands" | b"-@all" => self.set_commands(CommandSet::NONE),
             // Valkey's `alldbs` allows all databases, which every user may access here.
-            b"alldbs" if context.keeps_unknown => {}
-            [b'd', b'b', b'=', ..] | b"resetdbs" if context.keeps_unknown => {
+            b"alldbs" if keeps_unknown => {}
+            [b'd', b'b', b'=', ..] | b"resetdbs" if keeps_unknown => {
                 return Err(RuleError::Databases);
             }
             _ => {
                 return match self.set_one(rule, context.catalog) {
-                    Err(RuleError::Unknown) if context.keeps_unknown => {
-                        self.keep_unknown(rule, context.catalog)
-                    }
+                    Err(RuleError::Unknown) if keeps_unknown => self.keep_unknown(rule, context),
                     result => result,
                 };
             }
@@ -149,6 +148,10 @@ impl Selector {
             let command = catalog.find(name).ok_or(RuleError::Unknown)?;
             self.put(command, true, catalog);
             return Ok(());
+        }
+        // ACL SAVE would write a file that means something else, or cannot be loaded.
+        if !is_plain(word) {
+            return Err(RuleError::Syntax);
         }
         let words = self.first_args.entry(command).or_default();
         if !words.iter().any(|known| known.eq_ignore_ascii_case(word)) {

@@ -1,23 +1,24 @@
-//! Rules on unknown commands and categories, from files that Redis or Valkey has saved. They are
-//! kept so that saving the file again loses nothing, and they never allow anything.
+//! Rules on unknown commands and categories, from peers and from files that Redis or Valkey has
+//! saved. They are kept so that saving the file again loses nothing, and they never allow anything.
 
-use super::catalog::Catalog;
 use super::command_set::CommandSet;
-use super::rules::RuleError;
+use super::foreign;
+use super::rules::{RuleContext, RuleError, UnknownNames};
 use super::selector::Selector;
 use super::user::User;
 
-/// Categories of Redis modules, which contain no command of this server.
-const FOREIGN_CATEGORIES: [&str; 8] =
-    ["bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"];
-
 impl Selector {
-    /// Keeps a rule such as `+geoadd`, `-xinfo|help` or `+@json`. Fails if the rule would forbid a
-    /// single first argument of a command, which Redis does not support either.
-    pub(super) fn keep_unknown(&mut self, rule: &[u8], catalog: &Catalog) -> Result<(), RuleError> {
+    /// Keeps a rule such as `+migrate`, `-module|load` or `+@json`. Fails if the rule would forbid
+    /// a single first argument of a command, which Redis does not support either.
+    pub(super) fn keep_unknown(
+        &mut self,
+        rule: &[u8],
+        context: RuleContext<'_>,
+    ) -> Result<(), RuleError> {
+        let RuleContext { catalog, unknown, .. } = context;
         let rule = rule.to_ascii_lowercase();
         let (is_removal, name) = (rule.starts_with(b"-"), rule.get(1..).unwrap_or_default());
-        if name.is_empty() {
+        if name.is_empty() || unknown != UnknownNames::Kept && !foreign::accepts(&rule) {
             return Err(RuleError::Unknown);
         }
         let container = name.split(|byte| *byte == b'|').next().unwrap_or_default();
@@ -52,30 +53,25 @@ impl User {
     /// Returns the rules on unknown commands and categories, for a warning.
     pub fn unknown_rules(&self) -> Vec<String> {
         let rules = self.all_selectors().flat_map(|selector| &selector.unknown);
-        let shown = |rule: &Vec<u8>| {
-            let note = if denies_all(rule) { " (taken as -@all)" } else { "" };
-            format!("{}{note}", String::from_utf8_lossy(rule))
-        };
-        rules.map(shown).collect()
+        rules.map(|rule| String::from_utf8_lossy(rule).into_owned()).collect()
     }
 }
 
 /// Whether a rule removes an unknown category. Any command may belong to it, so all are forbidden.
 fn denies_all(rule: &[u8]) -> bool {
-    let is_foreign = |name: &[u8]| FOREIGN_CATEGORIES.iter().any(|known| known.as_bytes() == name);
-    rule.strip_prefix(b"-@").is_some_and(|name| !is_foreign(name))
+    rule.starts_with(b"-@") && !foreign::accepts(rule)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::RuleContext;
     use super::super::catalog::tests::catalog;
     use super::*;
 
     fn commands(rules: &str) -> String {
         let catalog = catalog();
         let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: true };
+        let rules =
+            RuleContext { catalog: &catalog, all_channels: false, unknown: UnknownNames::Kept };
         let user = User::new(false).with_rules(&words, rules).expect("they are rules");
         let (root, _) = user.selectors();
         String::from_utf8(root.describe_commands(&catalog)).expect("it is text")
@@ -107,7 +103,8 @@ mod tests {
     #[test]
     fn what_redis_refuses_in_a_file_is_refused() {
         let catalog = catalog();
-        let rules = RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: true };
+        let rules =
+            RuleContext { catalog: &catalog, all_channels: false, unknown: UnknownNames::Kept };
         for rule in ["-get|a", "+", "-", "+get|", "x", "db=1", "+config|get|a"] {
             assert!(User::new(false).with_rules(&[rule.as_bytes()], rules).is_err(), "{rule}");
         }

@@ -172,13 +172,14 @@ fn selector(inner: &[u8], context: RuleContext<'_>) -> Result<Selector, RuleErro
 mod tests {
     use super::super::catalog::tests::catalog;
     use super::*;
+    use crate::UnknownNames;
 
     fn user(rules: &str) -> Result<User, String> {
         let catalog = catalog();
         let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
         User::new(false).with_rules(
             &words,
-            RuleContext { catalog: &catalog, all_channels: false, keeps_unknown: false },
+            RuleContext { catalog: &catalog, all_channels: false, unknown: UnknownNames::Refused },
         )
     }
 

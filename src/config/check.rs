@@ -54,7 +54,7 @@ impl Config {
         self.check_primary()
     }
 
-    /// Returns log messages about directives that have no effect.
+    /// Returns log messages about directives that have no effect, or look like mistakes.
     pub fn warnings(&self) -> Vec<String> {
         let is_set = |name: &str| {
             table::find(name.as_bytes()).is_some_and(|directive| !directive.is_default(self))
@@ -74,6 +74,10 @@ impl Config {
         }));
         warnings.extend(self.partly_honoured());
         warnings.extend(self.values_with_blanks());
+        warnings.extend(self.doubtful_prefixes().iter().map(|doubt| {
+            format!("{doubt}, but selects only the keys that begin with exactly these characters")
+        }));
+        warnings.extend(self.process.flag_warnings.iter().cloned());
         let events = self.notify_keyspace_events.letters();
         let is_part = matches!(self.maxmemory_clients, MemoryAmount::Percent(_));
         let is_always = self.appendfsync == AppendFsync::Always;

@@ -82,7 +82,20 @@ At run time, `CONFIG GET pattern â€¦` shows values, and `CONFIG SET name value â
 none of them. `CONFIG REWRITE` writes the changes to the file, and keeps its comments and the order of its lines. It does
 not change included files. So put `include` lines first, and do not set directives there that you change by CONFIG SET.
 
-[`redis.conf.example`](../../redis.conf.example) has every directive with its default.
+`redis.conf.example`, in the root of the repository, has every directive with its default.
+
+## Mistakes in lists
+
+Almost any word is a valid prefix. So the log at start and `headcount status` name the prefixes in effect, and the server
+looks for these mistakes:
+
+| example | result | if it is no mistake |
+|---|---|---|
+| `--primary-prefix *` without quotes, which the shell replaces by the names of all files | refused | repeat the flag for each value |
+| `--events-prefix room*`, or any other value of a list in a flag that names a file | a warning | |
+| `--events-prefix online history-prefix online`: a directive within a list | refused | repeat the flag; in a file, use quotes |
+| the prefix `room:*` or `a:,b:` | refused | |
+| a prefix such as `yes`, `room:?`, `$PREFIX` or `timeout` | a warning, and the hint `prefix-doubtful` | |
 ";
 
 const WITHOUT_EFFECT_HEAD: &str = "\

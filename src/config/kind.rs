@@ -153,7 +153,7 @@ impl Directive {
 
     /// Whether an argument may contain several words, as in Redis. CONFIG SET requires this form,
     /// so directives that can be set only in files and flags do not have it.
-    fn splits(&self) -> bool {
+    pub fn splits(&self) -> bool {
         self.takes_words() && self.visibility != Visibility::FilesOnly
     }
 

@@ -38,8 +38,6 @@ impl Default for Linearizable {
     }
 }
 
-impl Linearizable {}
-
 /// The directive for the prefixes of linearizable keys. A line may name one or several prefixes,
 /// which cannot contain blanks.
 pub(super) const PREFIX: CustomSyntax = CustomSyntax {
@@ -53,7 +51,7 @@ pub(super) const PREFIX: CustomSyntax = CustomSyntax {
     reset: |_| {},
 };
 
-fn shown(config: &Config) -> Vec<String> {
+pub(super) fn shown(config: &Config) -> Vec<String> {
     let prefixes = config.linearizable.prefixes.iter();
     prefixes.map(|prefix| String::from_utf8_lossy(prefix).into_owned()).collect()
 }

@@ -1,8 +1,8 @@
 //! Refuses lines that would be valid, but would mean something else than their author thinks.
 
 use super::linearizable::{needs_escape, needs_quotes, written};
-use super::table::{self, Directive};
-use super::{Config, ConfigError, Line};
+use super::table::{self, Directive, ValueKind};
+use super::{Config, ConfigError, Line, invisible_character};
 
 /// Where a line comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,12 +25,28 @@ impl Config {
     /// # Errors
     /// Fails if the line is invalid or misleading, and leaves `self` unchanged.
     pub fn apply_line(&mut self, line: &Line<'_>, form: LineSource) -> Result<(), ConfigError> {
+        match invisible_character(line.text) {
+            None => self.apply_words(line, form),
+            // Redis ignores what follows a NUL, so the line has no meaning that both would share.
+            Some(note) if line.text.contains(&0) => Err(ConfigError::invalid(note)),
+            Some(note) => self
+                .apply_words(line, form)
+                .map_err(|error| ConfigError::invalid(format!("{error}. {note}"))),
+        }
+    }
+
+    fn apply_words(&mut self, line: &Line<'_>, form: LineSource) -> Result<(), ConfigError> {
         let words = line.words.as_ref().map_err(Clone::clone)?;
         let [name, arguments @ ..] = words.as_slice() else { return Ok(()) };
         let directive = table::find(name);
         if let Some(directive) = directive {
             let words = words_of(directive, arguments, line, form);
             check_comment(directive, &words)?;
+            if directive.splits()
+                || matches!(directive.kind, ValueKind::Inert { is_list: true, .. })
+            {
+                check_one_directive(&words, form)?;
+            }
             if directive.name == "linearizable-prefix" {
                 check_prefixes(&words, line, form)?;
             }
@@ -82,6 +98,38 @@ fn check_comment(directive: &Directive, words: &[Word<'_>]) -> Result<(), Config
         ));
     }
     Ok(())
+}
+
+/// Refuses a list that has swallowed the next directive, because its dashes or a line break were
+/// forgotten.
+fn check_one_directive(words: &[Word<'_>], form: LineSource) -> Result<(), ConfigError> {
+    let mut later = words.iter().enumerate().skip(1).filter(|(_, word)| !word.is_quoted);
+    let found = later.find_map(|(at, word)| swallowed(word.text, words.get(at + 1)));
+    let Some(name) = found else { return Ok(()) };
+    Err(ConfigError::invalid(match form {
+        LineSource::Flag => format!(
+            "{name} is a directive: write --{name}. If it is a value, repeat the flag before it"
+        ),
+        LineSource::File => format!(
+            "{name} is a directive, and needs a line of its own. If it is a value, put it in quotes"
+        ),
+    }))
+}
+
+/// Returns the name of the directive that a word begins, unless the word may well be a value, such
+/// as the prefixes `user` and `timeout`.
+fn swallowed(word: &[u8], next: Option<&Word<'_>>) -> Option<&'static str> {
+    let mut parts = word.strip_prefix(b"-").unwrap_or(word).splitn(2, |byte| *byte == b'=');
+    let directive = table::find(parts.next()?)?;
+    let value = parts.next().or(next.map(|word| word.text))?;
+    let is_certain = match directive.name {
+        "user" => false,
+        "bind" | "databases" | "dir" | "hz" | "port" | "save" | "timeout" => {
+            value.first().is_none_or(|byte| byte.is_ascii_digit() || b"./".contains(byte))
+        }
+        _ => true,
+    };
+    is_certain.then_some(directive.name)
 }
 
 /// Refuses prefixes that look like the syntax of another format. Every word is a valid prefix, and

@@ -16,6 +16,21 @@ pub fn plain_text(file: Vec<u8>) -> Vec<u8> {
     text
 }
 
+/// Describes the first character of a line that an editor does not show, or shows as a blank. An
+/// error about such a line would otherwise make no sense to its reader.
+pub fn invisible_character(line: &[u8]) -> Option<String> {
+    let is_invisible = |it: &char| {
+        let has_no_width =
+            matches!(it, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
+        !it.is_ascii_whitespace() && (it.is_control() || it.is_whitespace() || has_no_width)
+    };
+    let found = String::from_utf8_lossy(line).chars().find(is_invisible)?;
+    Some(match found {
+        '\0' => "The line has a NUL byte: the file is damaged, or not in UTF-8".to_owned(),
+        other => format!("The line has the invisible character U+{:04X}", u32::from(other)),
+    })
+}
+
 fn from_utf16(text: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
     let (units, _) = text.as_chunks::<2>();
     let units: Vec<u16> = units.iter().copied().map(unit).collect();

@@ -189,11 +189,18 @@ pub struct Process {
     pub daemonize: bool,
     pub pidfile: Option<PathBuf>,
     pub supervised: Supervised,
+    /// Warnings about the command line, which wait here until the log is open.
+    pub flag_warnings: Vec<String>,
 }
 
 impl Default for Process {
     fn default() -> Process {
-        Process { daemonize: false, pidfile: None, supervised: Supervised::No }
+        Process {
+            daemonize: false,
+            pidfile: None,
+            supervised: Supervised::No,
+            flag_warnings: Vec::new(),
+        }
     }
 }
 

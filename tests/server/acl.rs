@@ -136,7 +136,7 @@ fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     let saved = "user ann on nopass ~* resetchannels -@all +@geo +get +replconf -migrate\n\
         user bob on nopass resetchannels -@all (~b* resetchannels -@all +get +json.get)\n\
         user default on nopass sanitize-payload ~* &* +@all\n\
-        user eve on nopass ~* &* +@all -@mystery -psync +get\n";
+        user eve on nopass ~* &* +@all -set -@array -psync\n";
     fs::write(&path, saved).expect("the file is written");
     let flags =
         ["--aclfile", path.to_str().expect("text"), "--logfile", log.to_str().expect("text")];
@@ -145,7 +145,7 @@ fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     for unknown in [
         "'ann' has rules on commands or categories that do not exist here: +replconf -migrate",
         "'bob' has rules on commands or categories that do not exist here: +json.get",
-        "'eve' has rules on commands or categories that do not exist here: -@mystery (taken as -@all) -psync",
+        "'eve' has rules on commands or categories that do not exist here: -@array -psync",
     ] {
         let written = fs::read_to_string(&log).expect("the log");
         assert!(written.contains(unknown), "{written}");
@@ -162,8 +162,7 @@ fn rules_on_commands_that_do_not_exist_are_kept_and_allow_nothing() {
     ok(&mut default, &["ACL", "LOAD"]);
     ok(&mut default, &["ACL", "SAVE"]);
     let again = fs::read_to_string(&path).expect("the file");
-    let expected = saved.replace("+@all -@mystery -psync +get", "-@all +get -psync");
-    assert_eq!(again, expected);
+    assert_eq!(again, saved);
 }
 
 fn against_both_with_file(

@@ -216,12 +216,13 @@ fn note_denial(
 mod tests {
     use super::*;
     use crate::args::with_words;
-    use headcount_acl::RuleContext;
+    use headcount_acl::{RuleContext, UnknownNames};
     use headcount_node::Access as Users;
 
     fn denied(rules: &str, request: &str) -> Option<String> {
         let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-        let rules = RuleContext { catalog: catalog(), all_channels: false, keeps_unknown: false };
+        let rules =
+            RuleContext { catalog: catalog(), all_channels: false, unknown: UnknownNames::Refused };
         let make = |_: Option<&User>| User::new(false).with_rules(&words, rules);
         let (account, _) = Users::new(None).change(b"ann", make).expect("they are rules");
         with_words(request, |args| {
@@ -308,8 +309,11 @@ mod tests {
                 [format!("+@all -@{}", category.name), format!("-@all +@{}", category.name)]
             {
                 let words: Vec<&[u8]> = rules.split(' ').map(str::as_bytes).collect();
-                let set =
-                    RuleContext { catalog: catalog(), all_channels: false, keeps_unknown: false };
+                let set = RuleContext {
+                    catalog: catalog(),
+                    all_channels: false,
+                    unknown: UnknownNames::Refused,
+                };
                 let user = User::new(false).with_rules(&words, set).expect("they are rules");
                 let described = user.selectors().0.describe_commands(catalog());
                 assert_eq!(String::from_utf8_lossy(&described), rules);

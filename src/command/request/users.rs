@@ -3,10 +3,12 @@
 
 use crate::request::permission::catalog;
 use headcount_acl::{
-    DEFAULT_USER, RuleContext, User, Users, is_valid_name, merge_selectors, parse_file,
+    DEFAULT_USER, RuleContext, UnknownNames, User, Users, is_valid_name, merge_selectors,
+    parse_file,
 };
 use headcount_config::{PubsubDefault, UserLine, plain_text};
-use headcount_node::{Node, system};
+use headcount_node::Node;
+use headcount_system as system;
 use std::fs;
 use std::path::Path;
 
@@ -16,12 +18,12 @@ const TWO_PLACES: &str = "Configuring Redis with users defined in redis.conf and
 
 pub(crate) fn rules(node: &Node) -> RuleContext<'static> {
     let all_channels = node.config().users.channels == PubsubDefault::AllChannels;
-    RuleContext { catalog: catalog(), all_channels, keeps_unknown: false }
+    RuleContext { catalog: catalog(), all_channels, unknown: UnknownNames::Refused }
 }
 
 /// Returns the context for parsing rules in files, which another server may have saved.
 fn saved_rules(node: &Node) -> RuleContext<'static> {
-    RuleContext { keeps_unknown: true, ..rules(node) }
+    RuleContext { unknown: UnknownNames::KeptIfForeign, ..rules(node) }
 }
 
 fn warn_of_unknown_rules(name: &[u8], user: &User) {
@@ -42,6 +44,12 @@ pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
         format!("Error loading ACLs, opening file '{shown}': {}", system::error_text(&error))
     })?;
     let users = parse_file(&plain_text(text), &shown, saved_rules(node))?;
+    if users.is_empty() {
+        tracing::warn!(
+            "The ACL file '{shown}' has no users, so the default user may do everything without a \
+             password"
+        );
+    }
     users.iter().for_each(|(name, user)| warn_of_unknown_rules(name, user));
     Ok(users)
 }

@@ -98,7 +98,7 @@ whose clock is far ahead would win every conflict between SETs.",
             AtStart,
             ValueKind::Text { get: show_node_id, set: set_node_id },
             "ID of this node in its cluster, 1 to 8 hexadecimal digits. It must be unique in the cluster.
-If empty, a random ID is generated and stored in `dir`, in the file node-<cluster-port>.id.",
+If empty, a random ID is generated and stored in `dir`, in the file `node-<cluster-port>.id`.",
         ),
         Directive::new(
             "cluster-node-timeout",

@@ -10,6 +10,7 @@ use crate::reported_primary;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS};
 use headcount_replication::{ClientAddress, PeerStatus, Status};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The problems, nodes, groups and moves of a cluster. A server without peers is one node in one
 /// group.
@@ -24,6 +25,9 @@ pub struct Overview {
     /// The nodes, in the order of their groups, and then of their addresses.
     pub nodes: Vec<NodeView>,
     pub moves: Vec<Move>,
+    /// The prefixes of the queried node, by their directives.
+    #[serde(default)]
+    pub prefixes: BTreeMap<String, Vec<String>>,
 }
 
 /// The sums over the groups and nodes whose statistics are known.
@@ -159,6 +163,7 @@ impl Overview {
             groups,
             nodes,
             moves: facts.moves.clone(),
+            prefixes: facts.config.prefixes().map(|(name, all)| (name.to_owned(), all)).collect(),
         }
     }
 

@@ -1,5 +1,5 @@
 //! Nodes disagree on users or on directives, so what a client gets depends on the node that a load
-//! balancer has chosen.
+//! balancer has chosen. Or a prefix looks like a mistake.
 
 use super::away::is_away;
 use super::board::Check;
@@ -13,7 +13,7 @@ use headcount_replication::{SharedSettings, UserDigest, UserDigests};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-pub(crate) const CHECKS: &[Check] = &[directives, users];
+pub(crate) const CHECKS: &[Check] = &[directives, users, doubtful_prefixes];
 
 /// Time that a change of all nodes has to show in their health reports.
 const AGREEMENT_MS: u64 = 3_000;
@@ -157,6 +157,16 @@ fn differences(mine: &UserDigests, theirs: &UserDigests) -> Vec<String> {
         differences.push("differs in users that are not compared by name".to_owned());
     }
     differences
+}
+
+fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let title = facts.config.doubtful_prefixes().into_iter().next()?;
+    let problem = Problem::new(Severity::Hint, "prefix-doubtful", title)
+        .effect("It selects only the keys that begin with exactly these characters.")
+        .advice("Unless that is meant, name the beginnings of the keys instead, such as room:")
+        .command("CONFIG GET *-prefix")
+        .docs("reference/configuration.md#mistakes-in-lists");
+    Some(problem)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use super::frame::{
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
-use headcount_acl::{RuleContext, User};
+use headcount_acl::{RuleContext, UnknownNames, User};
 use headcount_command::Args;
 use headcount_command::request::permission::catalog;
 use headcount_command::request::undo::undo_pop;
@@ -215,7 +215,8 @@ impl LinkTarget {
 
 /// Creates the user that the origin has described. If its rules cannot be read, it may do nothing.
 fn account_of(Permissions { name, rules }: Permissions) -> Arc<Account> {
-    let context = RuleContext { catalog: catalog(), all_channels: false, keeps_unknown: true };
+    let context =
+        RuleContext { catalog: catalog(), all_channels: false, unknown: UnknownNames::Kept };
     let with_rules = |rules: Vec<Vec<u8>>| {
         let mut user = User::new(false);
         let is_valid = rules.iter().all(|rule| user.set(rule, context).is_ok());

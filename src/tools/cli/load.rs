@@ -136,11 +136,15 @@ fn refused(location: Option<LocatedLine>, reason: String) -> CliError {
 /// Returns a line's text for an error message. Secrets are redacted, because error messages end up
 /// in logs.
 fn shown(line: &Line<'_>) -> String {
-    let is_between = |byte: &u8| byte.is_ascii_whitespace() || b"\"'=:".contains(byte);
+    let is_between = |byte: &u8| !byte.is_ascii_graphic() || b"\"'=:".contains(byte);
     let mut words = line.text.split(is_between).filter(|word| !word.is_empty());
-    match table::find(words.next().unwrap_or_default()) {
-        Some(directive) if directive.sensitive => format!("{} (redacted)", directive.name),
-        _ => String::from_utf8_lossy(line.text).into_owned(),
+    let first = words.next().unwrap_or_default();
+    let secret = |word| table::find(word).filter(|it| it.sensitive).map(|it| it.name);
+    // A line may have swallowed the next directive. There, `user` is more likely a prefix.
+    match (secret(first), words.filter_map(secret).find(|name| *name != "user")) {
+        (Some(name), _) => format!("{name} (redacted)"),
+        (None, Some(name)) => format!("{} … {name} (redacted)", first.escape_ascii()),
+        (None, None) => String::from_utf8_lossy(line.text).into_owned(),
     }
 }
 
@@ -188,6 +192,8 @@ mod tests {
             "cluster-secret \"a b",
             "'cluster-secret' a b",
             "requirepass=a b",
+            "requirepass\u{a0}a b",
+            "events-prefix online requirepass a b",
         ] {
             let error = Loader::default().load_text(text.as_bytes(), &ConfigSource::Flags);
             let error = error.expect_err(text).to_string();

@@ -127,7 +127,9 @@ fn serve(words: &[&[u8]], defaults: &str, mut stdin: impl Read) -> Result<Invoca
     }
     let flag_warnings = wildcards::check(&server.lines)?;
     loader.load_text(server.lines.as_bytes(), &ConfigSource::Flags)?;
-    Ok(Invocation::Serve(Box::new(Config { flag_warnings, ..loader.finish()? }), file))
+    let mut config = loader.finish()?;
+    config.process.flag_warnings = flag_warnings;
+    Ok(Invocation::Serve(Box::new(config), file))
 }
 
 /// Makes a path absolute, because CONFIG REWRITE needs the file after the working directory has

@@ -86,6 +86,7 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
         groups,
         nodes,
         moves: Vec::new(),
+        prefixes: Default::default(),
     }
 }
 

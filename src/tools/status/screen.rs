@@ -1,5 +1,5 @@
-//! Draws the overview as text: the problems, the totals, the groups with their nodes, and the
-//! moves.
+//! Draws the overview as text: the problems, the totals, the groups with their nodes, the moves,
+//! and the prefixes.
 
 use super::style::{Style, Tone};
 use super::table::{self, Align, TableCell};
@@ -43,6 +43,10 @@ pub(crate) fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String 
     parts.push(nodes(overview, uses_tls, style));
     if !overview.moves.is_empty() {
         parts.push(moves(&overview.moves, style));
+    }
+    if !overview.prefixes.is_empty() {
+        let lines = overview.prefixes.iter();
+        parts.push(lines.map(|(name, all)| format!("{name}: {}\n", all.join(" "))).collect());
     }
     parts.join("\n")
 }
