@@ -51,6 +51,16 @@ groups:
           headcount:peer:away
             unless on (job, namespace, app_kubernetes_io_instance, node_id) headcount:server:down
             unless on (job, namespace, app_kubernetes_io_instance, group) headcount:group:down
+      # The current problems of each server, with the severity of their alerts.
+      - record: headcount:problem
+        expr: headcount_problem == 1
+        labels: { severity: info }
+      - record: headcount:problem
+        expr: headcount_problem == 2
+        labels: { severity: warning }
+      - record: headcount:problem
+        expr: headcount_problem == 3
+        labels: { severity: critical }
 
       - alert: HeadcountGroupDown
         expr: headcount:group:down
@@ -151,6 +161,7 @@ groups:
           max by (job, namespace, app_kubernetes_io_instance) (headcount_cluster_slots_moving) > 0
             and on (job, namespace, app_kubernetes_io_instance) (
               headcount:peer:away
+                or headcount:problem{kind="move-stalled"}
                 or (headcount_group_slots_arriving > 0 and headcount_group_nodes == 0)
                 or sum by (job, namespace, app_kubernetes_io_instance) (increase(headcount_cluster_keys_pulled_total[5m])) == 0
             )
@@ -188,7 +199,11 @@ groups:
           summary: "Clocks of the nodes of {{ $labels.job }} differ. Is NTP running?"
           description: "headcount_peer_clock_offset_seconds shows which clock is off."
       - alert: HeadcountNoQuorum
-        expr: sum by (job, namespace, app_kubernetes_io_instance) (increase(headcount_linearizable_no_quorum_total[5m])) > 0
+        expr: |
+          sum by (job, namespace, app_kubernetes_io_instance) (increase(headcount_linearizable_no_quorum_total[5m])) > 0
+            or count by (job, namespace, app_kubernetes_io_instance) (
+              headcount:problem{kind="no-quorum"} and headcount:problem offset 1m
+            )
         labels: { severity: critical }
         annotations:
           summary: "Linearizable keys are unavailable in {{ $labels.job }}: too few voters answer"
@@ -255,7 +270,7 @@ groups:
           summary: "{{ $labels.instance }} has been loading its data for 15 minutes, and serves no clients"
       - alert: HeadcountRefusesWrites
         expr: |
-          (headcount_writes_refused == 1)
+          (headcount_writes_refused == 1 or max without (kind) (headcount_problem{kind="memory-full"}) > 0)
             * on (job, instance) group_left (group) headcount:server
         for: 1m
         labels: { severity: critical }
@@ -264,8 +279,10 @@ groups:
           description: "Its disk fails, or maxmemory is reached: /ready has the reason. Reads go on."
       - alert: HeadcountDiskFails
         expr: |
-          (headcount_log_last_write_success == 0 or headcount_snapshot_last_success == 0)
-            * on (job, instance) group_left (group) headcount:server
+          (
+            headcount_log_last_write_success == 0 or headcount_snapshot_last_success == 0
+              or max without (kind) (headcount_problem{kind="snapshot-fails"}) > 0
+          ) * on (job, instance) group_left (group) headcount:server
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk"
@@ -287,12 +304,14 @@ groups:
           summary: "{{ $labels.instance }} has used 90 % of maxmemory"
       - alert: HeadcountMachineNearlyFull
         expr: |
-          (headcount_memory_resident_bytes / headcount_memory_system_bytes > 0.9)
-            * on (job, instance) group_left (group) headcount:server
+          (
+            headcount_memory_resident_bytes / headcount_memory_system_bytes > 0.9
+              or max without (kind) (headcount_problem{kind="machine-full"}) > 0
+          ) * on (job, instance) group_left (group) headcount:server
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} takes 90 % of its machine's memory"
+          summary: "{{ $labels.instance }} takes 90 % of the memory of its machine or container"
           description: "Beyond it, the system ends the process. A lower maxmemory refuses writes or evicts keys instead."
       - alert: HeadcountClientsNearlyFull
         expr: |
@@ -323,3 +342,28 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot write the log of linearizable keys, and no longer votes"
+
+      # The problems that no alert above covers. They keep their labels kind and severity.
+      - alert: HeadcountNodeProblem
+        expr: |
+          (
+            headcount:problem{kind=~"backup-old|busy-script|data-partial|disk-nearly-full|disk-slow|disk-stuck"}
+              or headcount:problem{kind=~"evicting|forgotten|memory-only|only-node"}
+          ) * on (job, instance) group_left (group) headcount:server
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}"
+          description: "GET /problems on this server says what it means and what to do."
+      # Several nodes report each of these at once, so only the worst report counts.
+      - alert: HeadcountClusterProblem
+        expr: |
+          max by (job, namespace, app_kubernetes_io_instance, kind, severity) (
+            topk by (job, namespace, app_kubernetes_io_instance, kind) (1,
+              headcount:problem{kind=~"conflicts|primary-conflicts|events-unread|events-wait|recording-full|garbage-held"}
+                or headcount:problem{kind=~"peer-refused|prefix-doubtful|settings-differ|users-differ|voters-differ|voters-missing"}
+            )
+          )
+        for: 2m
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.kind }}"
+          description: "`headcount_problem > 0` names the nodes. `headcount status` on one of them says what it means and what to do."

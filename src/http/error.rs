@@ -45,6 +45,11 @@ impl Failure {
         Failure { status, reason }
     }
 
+    /// Whether a script blocks the server. The user may run the command, which is checked first.
+    pub(crate) fn is_busy(&self) -> bool {
+        ErrorCode::of(&self.reason) == Some(ErrorCode::Busy)
+    }
+
     /// Whether the reason lies with the server, so that the same request may succeed later.
     pub(crate) fn is_temporary(&self) -> bool {
         self.status.is_server_error()

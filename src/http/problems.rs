@@ -13,6 +13,9 @@ pub(crate) async fn list(
     State(app): State<Arc<App>>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    commands.permit_info().await?;
-    Ok(ok(&json!(app.node.health.problems())))
+    match commands.permit_info().await {
+        // A script that blocks the server is one of the problems.
+        Err(failure) if !failure.is_busy() => Err(failure),
+        _ => Ok(ok(&json!(app.node.health.problems()))),
+    }
 }

@@ -1,6 +1,8 @@
 //! Which alerts fire for a fault in a cluster of seven nodes and three groups. The tests generate
 //! the series that Prometheus would scrape, and `promtool` evaluates the rules on them.
 
+mod problems;
+
 use crate::{ROOT, output_of};
 use headcount_needs::needs;
 use serde_json::{Value, json};
@@ -33,6 +35,17 @@ struct State {
     /// More metrics of each node, with their values in the notation of `promtool`, without a
     /// length.
     metrics: &'static [(&'static str, &'static str)],
+    /// More series of single nodes.
+    extra: Vec<ExtraSeries>,
+}
+
+/// A series of one node, which replaces the one that it would have otherwise.
+#[derive(Clone)]
+struct ExtraSeries {
+    node: usize,
+    name: &'static str,
+    labels: String,
+    values: &'static str,
 }
 
 impl State {
@@ -60,6 +73,9 @@ impl State {
             if !is_dead {
                 self.scrape(node, |name, labels, value| add(name, labels, value.to_string()));
                 self.metrics.iter().for_each(|(name, values)| add(name, "", (*values).to_owned()));
+                for extra in self.extra.iter().filter(|extra| extra.node == node) {
+                    add(extra.name, &extra.labels, extra.values.to_owned());
+                }
             }
         }
         all

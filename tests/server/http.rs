@@ -6,6 +6,7 @@ mod history;
 mod inputs;
 mod limits;
 mod members;
+mod metrics;
 mod names;
 mod readiness;
 

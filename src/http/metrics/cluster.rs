@@ -8,14 +8,8 @@ use headcount_command::server::info::{InfoReport, InfoValue};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
 pub(crate) fn write(text: &mut Exposition, info: &InfoReport) {
-    let [node, address, group] = ["node_id", "node_address", "group"].map(|it| label(info.get(it)));
-    let name = "headcount_node_info";
-    text.family(name, MetricKind::Gauge, "The id, the address and the group of this node.");
-    if !group.is_empty() {
-        text.sample(name, &[("node_id", &node), ("address", &address), ("group", &group)], 1.0);
-    }
     write_peers(text, info);
-    write_groups(text, info, &group);
+    write_groups(text, info, &label(info.get("group")));
 }
 
 fn write_peers(text: &mut Exposition, info: &InfoReport) {
@@ -102,8 +96,6 @@ mod tests {
             group_value(&GroupStatus { name, nodes: 2, slots, arriving, ranges: Vec::new() })
         };
         let mut info = InfoReport::default();
-        info.field("node_id", "01");
-        info.field("node_address", "a:1");
         info.field("group", "main");
         info.field("data_lost_in", InfoValue::List(vec!["a".to_owned(), "b".to_owned()]));
         info.field("groups", 2);
@@ -114,7 +106,6 @@ mod tests {
         info.field("group1", group("b", 0, 7));
         let samples = samples(&info);
         for expected in [
-            r#"headcount_node_info{node_id="01",address="a:1",group="main"} 1"#,
             r#"headcount_peer_info{peer="03",address="c:1",group="b"} 1"#,
             r#"headcount_peer_connected{peer="03",address="c:1"} 0"#,
             r#"headcount_group_nodes{group="b"} 2"#,

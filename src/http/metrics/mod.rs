@@ -1,5 +1,5 @@
 //! Metrics for Prometheus: what INFO and LATENCY HISTOGRAM say, with the names and units that are
-//! usual there.
+//! usual there, and the problems.
 
 mod cluster;
 mod table;
@@ -20,6 +20,8 @@ use headcount_base::Latencies;
 use headcount_client::Reply;
 use headcount_command::server::info::{InfoReport, InfoValue};
 use headcount_command::{After, LocalClient};
+use headcount_node::Node;
+use headcount_node::health::{PROBLEM_KINDS, Severity};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -63,7 +65,11 @@ fn read(app: &App, client: &mut LocalClient, credentials: Credentials) -> Result
     if let Some((.., text)) = known.filter(is_fresh) {
         return Ok(text);
     }
-    let text = collect(app, client)?;
+    let text = match collect(app, client) {
+        // A failed scrape would hide the problem `busy-script`.
+        Err(failure) if failure.is_busy() => return Ok(identity_and_problems(&app.node).finish()),
+        collected => collected?,
+    };
     *app.last_scrape.0.lock() = Some((credentials, Instant::now(), text.clone()));
     Ok(text)
 }
@@ -76,10 +82,7 @@ fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
         return Err(unexpected(&reply));
     };
     let histograms = call(client, &[b"LATENCY", b"HISTOGRAM"])?;
-    let mut text = Exposition::default();
-    let version = label(info.get("headcount_version"));
-    text.family("headcount_build_info", MetricKind::Gauge, "Version of the server.");
-    text.sample("headcount_build_info", &[("version", &version)], 1.0);
+    let mut text = identity_and_problems(&app.node);
     write_table(&mut text, &info);
     write_databases(&mut text, &info);
     cluster::write(&mut text, &info);
@@ -90,6 +93,36 @@ fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
         text.sample(name, &[], expires_s as f64);
     }
     Ok(text.finish())
+}
+
+/// Begins a response with the metrics that need no command.
+fn identity_and_problems(node: &Node) -> Exposition {
+    let mut text = Exposition::default();
+    text.family("headcount_build_info", MetricKind::Gauge, "Version of the server.");
+    text.sample("headcount_build_info", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
+    let name = "headcount_node_info";
+    text.family(name, MetricKind::Gauge, "The id, the address and the group of this node.");
+    if let Some(own) = node.cluster.as_ref().map(|cluster| cluster.status_without_keys()) {
+        let id = format!("{:08x}", own.node);
+        text.sample(
+            name,
+            &[("node_id", &id), ("address", &own.address), ("group", &own.group)],
+            1.0,
+        );
+    }
+    let (name, problems) = ("headcount_problem", node.health.problems());
+    let help = "Severity of each kind of problem: 0 absent, 1 hint, 2 warning, 3 critical.";
+    text.family(name, MetricKind::Gauge, help);
+    for kind in PROBLEM_KINDS {
+        let severity = match problems.severity_of(kind) {
+            None => 0.0,
+            Some(Severity::Hint) => 1.0,
+            Some(Severity::Warning) => 2.0,
+            Some(Severity::Critical) => 3.0,
+        };
+        text.sample(name, &[("kind", kind)], severity);
+    }
+    text
 }
 
 /// Returns a value as the text of a label, which is empty if there is no value.

@@ -67,7 +67,7 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("used_memory_rss", "headcount_memory_resident_bytes", "Memory of the process in RAM."),
     gauge("used_memory_dataset", "headcount_memory_dataset_bytes", "Memory that the data takes."),
     gauge("maxmemory", "headcount_memory_max_bytes", "The limit maxmemory, or 0 for none."),
-    gauge("total_system_memory", "headcount_memory_system_bytes", "Memory of the machine."),
+    gauge("total_system_memory", "headcount_memory_system_bytes", "Memory of the machine, or the limit of the container if that is less."),
     gauge("mem_clients_normal", "headcount_memory_clients_bytes", "Memory of the clients' buffers."),
     gauge("used_memory_vm_total", "headcount_memory_scripts_bytes", "Memory of the engines of scripts and functions."),
     counter("keyspace_hits", "headcount_keyspace_hits_total", "Reads of keys that existed."),

@@ -30,7 +30,6 @@ pub mod text;
 mod users;
 
 pub(crate) use board::Board;
-pub use facts::free_bytes;
 pub use moves::{Move, MovePhase};
 pub use overview::{ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview};
-pub use problem::{Problem, Problems, Severity, Verdict};
+pub use problem::{PROBLEM_KINDS, Problem, Problems, Severity, Verdict};

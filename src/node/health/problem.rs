@@ -3,6 +3,21 @@
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
+/// The kinds of problems that a node can report. Each has a sample in `/metrics`, and tests ask for
+/// its alert and its row in the manual.
+#[rustfmt::skip]
+pub const PROBLEM_KINDS: &[&str] = &[
+    "backup-fails", "backup-old", "busy-script", "certificate", "clients-nearly-refused",
+    "clients-refused", "clocks-differ", "conflicts", "data-lost", "data-partial",
+    "disk-nearly-full", "disk-slow", "disk-stuck", "events-unread", "events-wait", "evicting",
+    "forgotten", "garbage-held", "group-down", "link-down", "link-one-way", "loading", "log-fails",
+    "machine-full", "memory-full", "memory-nearly-full", "memory-only", "move-stalled", "no-quorum",
+    "only-node", "peer-away", "peer-lags", "peer-loading", "peer-refused", "peer-replaced",
+    "peer-silent", "peer-stopped", "peer-troubled", "prefix-doubtful", "primary-conflicts",
+    "primary-no-quorum", "recording-full", "settings-differ", "single-copy", "snapshot-fails",
+    "users-differ", "views-differ", "voter-log-fails", "voters-differ", "voters-missing",
+];
+
 /// How serious a problem is, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -119,6 +134,11 @@ pub struct Problems {
 }
 
 impl Problems {
+    /// The severity of the problem of a kind, if there is one.
+    pub fn severity_of(&self, kind: &str) -> Option<Severity> {
+        self.list.iter().find(|problem| problem.kind == kind).map(|problem| problem.severity)
+    }
+
     /// Replaces the problems by those that were found at `now_ms`.
     pub fn replace(&mut self, mut list: Vec<Problem>, now_ms: u64) {
         // Checks are in the order of their importance, which a stable sort keeps.
