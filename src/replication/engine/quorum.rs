@@ -113,8 +113,9 @@ impl ReplicationEngine {
     /// Whether no majority has answered for too long. Busy nodes get more time than failing disks.
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], now: Now) -> bool {
         let Some(tenure) = &self.quorum.tenure else { return false };
-        let has_disk = |node| self.has_disk(node, peers);
-        let timeouts = if tenure.majorities.are_met_by(has_disk) { BUSY_TIMEOUTS } else { 1 };
+        let counts = |node| !tenure.is_established() || tenure.has_vote_of(node);
+        let can_confirm = |node| counts(node) && self.has_disk(node, peers);
+        let timeouts = if tenure.majorities.are_met_by(can_confirm) { BUSY_TIMEOUTS } else { 1 };
         let since_ms = tenure.confirmed_ms().max(self.review.script_ms);
         now.mono_ms >= since_ms + timeouts * self.failover_ms()
     }
@@ -267,13 +268,16 @@ impl ReplicationEngine {
     }
 
     fn establish_tenure(&mut self, keyspace: &Keyspace, now: Now) {
-        let ReplicationEngine { quorum, peers, versions, review, .. } = self;
+        let ReplicationEngine { quorum, peers, versions, review, roster, .. } = self;
         // A vote may have named other voters since the last review.
         let Some(tenure) = quorum.tenure.as_mut().filter(|_| !review.is_due) else { return };
         let fetched = |node, data: &mut _| {
             is_planted!(PrimaryFetchesNothing) || has_fetched(peers, versions, node, data, now)
         };
-        let established = tenure.establish(fetched, versions.may(), quorum.voters.lacks_writes);
+        let fails = |it: &&RosterEntry| it.condition() == Some(Condition::DiskFails);
+        let has_disk = |node| !roster.entries.iter().filter(fails).any(|it| it.node == node);
+        let established =
+            tenure.establish(fetched, has_disk, versions.may(), quorum.voters.lacks_writes);
         let Some(fence_ms) = established else { return };
         if !is_planted!(StampsNotFenced) {
             let (clock_ms, latest_ms) =

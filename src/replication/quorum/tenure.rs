@@ -213,6 +213,7 @@ impl Tenure {
     pub(crate) fn establish(
         &mut self,
         mut has_fetched: impl FnMut(u32, &mut Barrier) -> bool,
+        has_disk: impl Fn(u32) -> bool,
         may: &VersionVector,
         lacks_writes: bool,
     ) -> Option<u64> {
@@ -225,6 +226,10 @@ impl Tenure {
         // A node that has dropped its data vouches for nothing, unless no voter is missing.
         let has_all = self.majorities.0.iter().flatten().all(|node| is_fetched(*node));
         if !self.majorities.are_met_by(|node| is_fetched(node) && (has_all || !lacks(node))) {
+            return None;
+        }
+        // The first probe has to be stored, and no later vote counts before that is confirmed.
+        if !self.majorities.are_met_by(|node| is_fetched(node) && has_disk(node)) {
             return None;
         }
         let counted = self.supporters.iter_mut().filter(|(node, _)| fetched.contains(node));

@@ -430,3 +430,28 @@ fn a_voter_that_stops_while_the_majority_needs_it_leaves_no_command_unanswered()
         assert!(unanswered.is_none(), "seed {seed}: {unanswered:?}");
     }
 }
+
+/// The delays of the links decide whether the successor has the vote of the node with the full disk
+/// first. That node cannot confirm a probe which has to be stored.
+#[test]
+fn a_full_disk_does_not_hold_up_the_successor_whichever_vote_arrives_first() {
+    for seed in 0..24 {
+        let mut run = Run::start(seed, &["main"; 3], QUORUM, 20);
+        run.pass(2_000);
+        run.suffer(Fault::FillDisk, run.primary(), 2_000);
+        let pause_ms = run.pause_ms(2);
+        assert!(pause_ms < 500, "seed {seed}: {pause_ms} ms");
+    }
+}
+
+#[test]
+fn a_disk_that_fills_during_a_hand_over_costs_one_timeout_at_most() {
+    for seed in 0..60 {
+        let mut run = Run::start(seed, &["main"; 3], QUORUM, 20);
+        run.pass(2_000);
+        run.suffer(Fault::Failover, 1, 2 * seed);
+        run.suffer(Fault::FillDisk, 0, 7_000);
+        let pause_ms = run.pause_ms(2);
+        assert!(pause_ms < 500, "seed {seed}: {pause_ms} ms");
+    }
+}
