@@ -57,7 +57,9 @@ type Words<'a> = &'a [&'a [u8]];
 /// Splits the subcommand's own arguments from those that it hands to a server or another program.
 fn split_verbatim<'a>(name: &str, words: Words<'a>) -> (Words<'a>, Words<'a>) {
     match (name, words.iter().position(|word| *word == b"--")) {
-        ("container", _) => words.split_at(words.len().min(1)),
+        ("container", _) if words.first().is_some_and(|it| !it.starts_with(b"-")) => {
+            words.split_at(1)
+        }
         ("demo", Some(at)) => (&words[..at], &words[at + 1..]),
         _ => (words, &[]),
     }
