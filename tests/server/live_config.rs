@@ -233,7 +233,6 @@ fn latency_latest_shows_slow_expiry_in_the_background() {
 }
 
 /// Returns the timer of a server's socket from the kernel's table: 0 for none, 2 for keepalive.
-#[cfg(target_os = "linux")]
 fn kernel_timer(server_port: u16, client_port: u16) -> Option<u8> {
     let sockets = fs::read_to_string("/proc/net/tcp").expect("the kernel's table");
     let (local, remote) = (format!(":{server_port:04X}"), format!(":{client_port:04X}"));
@@ -245,7 +244,7 @@ fn kernel_timer(server_port: u16, client_port: u16) -> Option<u8> {
     line.split_whitespace().nth(5)?.split(':').next()?.parse().ok()
 }
 
-#[cfg(target_os = "linux")]
+#[needs("linux")]
 #[test]
 fn keepalive_can_change_for_new_connections() {
     against_both(&[], |server| {

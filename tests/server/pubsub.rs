@@ -18,7 +18,7 @@ fn subscriber(server: &Server, channel: &str) -> Client {
 }
 
 fn publish(client: &mut Client, channel: &str, message: &[u8]) -> i64 {
-    match client.call(&[b"PUBLISH", channel.as_bytes(), message]) {
+    match client.call(&[&b"PUBLISH"[..], channel.as_bytes(), message]) {
         Ok(Reply::Integer(heard)) => heard,
         reply => panic!("{reply:?}"),
     }

@@ -102,7 +102,7 @@ fn connections_to_a_busy_primary_stay_open_when_its_buffers_are_full() {
     let large: Vec<u8> = (0..1 << 20).flat_map(|_| rand::random::<u128>().to_le_bytes()).collect();
     send(first, &["DEBUG STALL 12"]);
     for key in [&b"local"[..], b"q:forwarded"] {
-        assert_eq!(show(&second.call(&[b"SET", key, &large])), "OK");
+        assert_eq!(show(&second.call(&[&b"SET"[..], key, &large])), "OK");
     }
     let log = cluster.log(1);
     assert!(!log.contains("timed out") && !log.contains("This node is the primary"), "{log}");

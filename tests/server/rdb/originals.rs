@@ -177,12 +177,12 @@ fn answered(client: &mut Client, key: &[u8], read: &Value) -> Value {
         texts.chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
     };
     match read {
-        Value::Text(_) => Value::Text(texts(run(client, &[b"GET", key])).remove(0)),
+        Value::Text(_) => Value::Text(texts(run(client, &[&b"GET"[..], key])).remove(0)),
         Value::List(_) => Value::List(texts(run(client, &[&b"LRANGE"[..], key, b"0", b"-1"]))),
-        Value::Set(_) => Value::Set(sorted(texts(run(client, &[b"SMEMBERS", key])))),
+        Value::Set(_) => Value::Set(sorted(texts(run(client, &[&b"SMEMBERS"[..], key])))),
         Value::TimedSet(_) => panic!("Redis 7.0 has none"),
         Value::Hash(_) => {
-            let fields = pairs(run(client, &[b"HGETALL", key]));
+            let fields = pairs(run(client, &[&b"HGETALL"[..], key]));
             Value::Hash(sorted(
                 fields.into_iter().map(|(name, value)| (name, value, None)).collect(),
             ))
@@ -250,7 +250,7 @@ pub fn holds(server: &Server, contents: &Contents, of: impl Fn(&Value) -> bool) 
             run(&mut client, &["SELECT", &database.to_string()]);
             let found = answered(&mut client, name, value);
             assert!(found == in_order(value), "{}", name.escape_ascii());
-            let deadline_ms = run(&mut client, &[b"PEXPIRETIME", name.as_slice()]);
+            let deadline_ms = run(&mut client, &[&b"PEXPIRETIME"[..], name.as_slice()]);
             let expected = Reply::Integer(key.deadline_ms.unwrap_or(-1));
             assert_eq!(deadline_ms, expected, "{}", name.escape_ascii());
             compared += 1;
