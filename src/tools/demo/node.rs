@@ -120,7 +120,7 @@ impl<'s> DemoNode<'s> {
             Client::connect_within((Ipv4Addr::LOCALHOST, self.plan.port), REPLY_TIMEOUT)?;
         client.set_timeout(Some(REPLY_TIMEOUT))?;
         if let Some(password) = &self.plan.password {
-            client.call(&[b"AUTH", &password[..]])?;
+            client.call(&[&b"AUTH"[..], &password[..]])?;
         }
         Ok(client)
     }
