@@ -29,6 +29,8 @@ const NO_DATABASE: &str = "the server has no such database";
 const TOO_LONG: &str = "it is longer than the server's proto-max-bulk-len";
 const MEMBER_AWAY: &str = "the server has not heard from all members. Start those that are down, or remove them by \
     CLUSTER FORGET. If the keys' group has lost its data since the backup, add --lost";
+const NO_QUORUM: &str = "no majority of its voters can be reached. Start those that are down. If its group has lost its \
+    data, remove the lost nodes by CLUSTER FORGET, and restore again, with --lost";
 const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
     --new` overwrites the keys. If their group has lost its data since, see docs/operate/recovery.md#a-group-is-lost";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
@@ -252,7 +254,7 @@ impl Restore {
     /// the user has named it or called it lost, and so has probably just started its nodes.
     fn is_temporary(&self, error: &[u8]) -> bool {
         match ErrorCode::of(error) {
-            Some(ErrorCode::TryAgain) => true,
+            Some(ErrorCode::TryAgain | ErrorCode::NoQuorum) => true,
             Some(ErrorCode::Loading | ErrorCode::ClusterDown | ErrorCode::Unavailable) => {
                 self.groups.are_named || self.is_lost
             }
@@ -264,6 +266,12 @@ impl Restore {
     /// if the server would refuse all further keys, too.
     fn refuse(&mut self, name: &[u8], error: &[u8]) -> Result<(), BackupError> {
         let text = String::from_utf8_lossy(error);
+        if ErrorCode::NoQuorum.matches(error) {
+            return Err(BackupError::Stopped {
+                key: remote::shown(name),
+                reason: NO_QUORUM.into(),
+            });
+        }
         if is_lasting(error) {
             return Err(BackupError::Stopped { key: remote::shown(name), reason: text.into() });
         }

@@ -10,10 +10,13 @@ use std::path::{Path, PathBuf};
 const FEED: &str = "hc:feed:room:";
 const ROOMS: usize = 20;
 
-fn lose_b(cluster: &mut Cluster) {
+fn lose_b(cluster: &mut Cluster, new_id: &str) {
     cluster.kill(1);
     let first = cluster.network.address(0).to_string();
-    cluster.run_with(1, &["--cluster-peer", &first, "--cluster-group", "b"]);
+    cluster.run_with(
+        1,
+        &["--cluster-peer", &first, "--cluster-group", "b", "--cluster-node-id", new_id],
+    );
     eventually("the loss is reported", || {
         cluster.server(0).info("data_lost_in").as_deref() == Some("b")
     });
@@ -50,7 +53,7 @@ fn a_backup_names_its_group_and_that_of_another_restores_nothing() {
     let checked = Command::new(program()).arg("check").arg(&of_b).output().expect("a check");
     let said = String::from_utf8_lossy(&checked.stdout);
     assert!(said.contains("node 00000002\nIt is a scheduled backup of group 'b'"), "{said}");
-    lose_b(&mut cluster);
+    lose_b(&mut cluster, "2");
     for flags in [&[][..], &["--group", "b"], &["--group", "b", "--new"]] {
         let said = restore(&cluster, &of_main, flags).expect_err("it is the wrong file");
         assert!(said.contains("group 'b'") && said.contains("backup of group 'main'"), "{said}");
@@ -96,7 +99,7 @@ fn the_feed_follows_its_keys(is_feed_lost: bool) {
         tell(client, &[&format!("SADD room:{room} eve"), &format!("SREM room:{room} bob")]);
     }
     settle(client, "after the backup");
-    lose_b(&mut cluster);
+    lose_b(&mut cluster, "2");
     settle(client, "without a restore");
     for flags in [&["--group", "b"][..], &["--group", "b", "--new"]] {
         assert_eq!(restore(&cluster, backup.path(), flags), Ok(()));
@@ -112,4 +115,21 @@ fn a_feed_is_corrected_when_its_keys_are_lost() {
 #[test]
 fn a_feed_that_is_lost_gets_the_last_events_again() {
     the_feed_follows_its_keys(true);
+}
+
+#[test]
+fn a_group_with_a_quorum_is_restored_once_its_lost_nodes_are_removed() {
+    let flags = ["--primary-prefix", "*", "--primary-quorum", "yes"];
+    let mut cluster = groups::start_with(&["main", "b"], &flags);
+    groups::give(&cluster, (0, 8_191), 1);
+    let (client, backup) =
+        (&mut cluster.connect(0), tempfile::NamedTempFile::new().expect("a file"));
+    tell(client, &["INCR a", "INCR b"]);
+    run(cluster.server(0), "dump", Stdio::null(), backup.reopen().expect("a file").into());
+    lose_b(&mut cluster, "b2");
+    let said = restore(&cluster, backup.path(), &["--group", "b"]).expect_err("no majority");
+    assert!(said.contains("CLUSTER FORGET") && said.contains("again, with --lost"), "{said}");
+    tell(client, &["CLUSTER FORGET 00000002"]);
+    assert_eq!(restore(&cluster, backup.path(), &["--group", "b"]), Ok(()));
+    assert_eq!(ask::<Vec<i64>>(client, "MGET a b"), [1, 1]);
 }
