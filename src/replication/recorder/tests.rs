@@ -317,3 +317,32 @@ fn only_a_recorder_removes_old_buckets() {
         assert_eq!([MINUTE_MS, DAY_MS].map(buckets), kept);
     }
 }
+
+#[test]
+fn a_feed_that_a_client_has_emptied_is_not_filled_again_by_an_audit() {
+    let (mut node, room, feed) = (Recorder::new(0), KeyRef::new(0, b"k1"), KeyRef::new(0, FEED));
+    let length = |node: &Recorder| {
+        let keys = node.keyspace.open(feed, Mode::Exclusive, 1);
+        keys.stream(feed).expect("a stream").map(|stream| stream.length())
+    };
+    node.keyspace.open(room, Mode::Exclusive, 1).replace_set(room, [&b"bob"[..]]);
+    node.run_from(1);
+    assert!(length(&node) > Some(0));
+    _ = node.keyspace.open(feed, Mode::Exclusive, 400).edit_stream(feed, Missing::Skip, |stream| {
+        let ids: Vec<_> = stream.view().all().ids().collect();
+        stream.delete(ids.into_iter(), false)
+    });
+    // A new recorder trims all streams, and audits the feeds after any restore.
+    let restart_at = |node: &mut Recorder, ms: u64| {
+        node.recorder = EventRecorder::default();
+        (0..10).for_each(|turn| _ = node.run_from(ms + 300 * turn));
+    };
+    restart_at(&mut node, 1_000);
+    node.at(4_000, |recorder, keyspace, facts| {
+        recorder.receive(keyspace, 2, RecorderMessage::Restored(4_000), facts)
+    });
+    node.run_from(4_000);
+    assert_eq!(length(&node), Some(0));
+    restart_at(&mut node, 25 * 60 * MINUTE_MS);
+    assert_eq!(length(&node), None);
+}

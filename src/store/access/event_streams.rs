@@ -224,15 +224,21 @@ impl<'k> RecordedKeys<'k> {
     /// Returns the number of removed entries.
     pub fn trim(&self, key: KeyRef<'_>) -> usize {
         let mut keys = self.open(&[key]);
-        if matches!(keys.stream(key), Ok(Some(stream)) if is_unused(&stream)) {
+        if matches!(keys.stream(key), Ok(Some(stream)) if self.is_unused(key.name, &stream)) {
             keys.delete(key);
         }
         self.remove_surplus(&mut keys, key)
     }
 
     /// Whether [`RecordedKeys::trim`] would change a stream.
-    pub(super) fn is_overdue(&self, stream: &StreamView<'_>) -> bool {
-        is_unused(stream) || self.surplus(stream).next().is_some()
+    pub(super) fn is_overdue(&self, name: &[u8], stream: &StreamView<'_>) -> bool {
+        self.is_unused(name, stream) || self.surplus(stream).next().is_some()
+    }
+
+    /// An empty feed still tells an audit that its events were trimmed, and not lost (A2).
+    fn is_unused(&self, name: &[u8], stream: &StreamView<'_>) -> bool {
+        let is_recent_feed = || name.starts_with(FEED) && stream.last_id().ms >= self.oldest_ms();
+        stream.length() == 0 && stream.all().group_count() == 0 && !is_recent_feed()
     }
 
     pub(super) fn limit_length(&self, keys: &mut Keys<'_>, key: KeyRef<'_>) {
@@ -280,10 +286,6 @@ impl<'k> RecordedKeys<'k> {
     fn retention_ms(&self) -> u64 {
         u64::from(self.rules.events_retention_s) * 1000
     }
-}
-
-fn is_unused(stream: &StreamView<'_>) -> bool {
-    stream.length() == 0 && stream.all().group_count() == 0
 }
 
 /// Adds an entry. If a client has added a later id, readers would skip `id`, so the entry gets the

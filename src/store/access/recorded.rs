@@ -175,7 +175,8 @@ impl<'k> RecordedKeys<'k> {
                 if let Some((Derived::Outbox, source)) = other {
                     found(source, SurveyFinding::Outbox);
                 }
-                if matches!(entry.members(self.now_ms), Ok(Some(it)) if self.is_overdue(&it)) {
+                if matches!(entry.members(self.now_ms), Ok(Some(it)) if self.is_overdue(name, &it))
+                {
                     found(name, SurveyFinding::Overdue);
                 }
             }
