@@ -21,6 +21,7 @@ pub struct RefusedLine {
 const DEPENDENT: &[(&str, &str)] = &[
     ("bind-source-addr", "cluster-port"),
     ("cluster-announce", "cluster-port"),
+    ("cluster-group", "cluster-port"),
     ("cluster-node-id", "cluster-port"),
     ("cluster-secret", "cluster-port"),
     ("linearizable-voters", "linearizable-prefix"),

@@ -120,7 +120,8 @@ fn check_one_directive(words: &[Word<'_>], form: LineSource) -> Result<(), Confi
 /// as the prefixes `user` and `timeout`.
 fn swallowed(word: &[u8], next: Option<&Word<'_>>) -> Option<&'static str> {
     let mut parts = word.strip_prefix(b"-").unwrap_or(word).splitn(2, |byte| *byte == b'=');
-    let directive = table::find(parts.next()?)?;
+    let name = parts.next()?.iter().map(|byte| if *byte == b'_' { b'-' } else { *byte });
+    let directive = table::find(&name.collect::<Vec<u8>>())?;
     let value = parts.next().or(next.map(|word| word.text))?;
     let is_certain = match directive.name {
         "user" => false,

@@ -51,6 +51,7 @@ fn a_directive_within_a_list_is_refused() {
     for (line, swallowed) in [
         ("events-prefix online history-prefix online", "history-prefix"),
         ("events-prefix online history-prefix=online", "history-prefix"),
+        ("events-prefix online history_prefix online", "history-prefix"),
         ("primary-prefix lock: appendonly yes", "appendonly"),
         ("linearizable-prefix id: dir /data", "dir"),
         ("sentinel-master-name jobs timeout 30", "timeout"),
