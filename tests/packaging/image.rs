@@ -109,6 +109,8 @@ fn the_health_check_needs_no_setup() {
         "--requirepass secret --port 7000 --http-port 0",
         "--user default off --bind 127.0.0.9 --http-bind 127.0.0.8 --http-port 80",
         "--port 0 --unixsocket server.sock --http-port 0",
+        "--port 6380",
+        "--rename-command PING hidden",
         &tls,
         &format!("{tls} --tls-protocols TLSv1.2"),
         &format!("{tls} --tls-auth-clients no --http-port 0"),

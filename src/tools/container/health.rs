@@ -98,11 +98,12 @@ pub fn check_health(directory: &Path) -> Result<(), HealthError> {
     }
 }
 
+/// Whether the server refuses this client or has renamed PING, which says nothing of its health.
 fn is_refused_login(error: &RemoteError) -> bool {
-    use ErrorCode::{Denied, NoPermission, WrongPassword};
+    use ErrorCode::{Denied, Generic, NoPermission, WrongPassword};
     match error {
         RemoteError::Login { reason, .. } => {
-            matches!(ErrorCode::of(reason), Some(Denied | NoPermission | WrongPassword))
+            matches!(ErrorCode::of(reason), Some(Denied | Generic | NoPermission | WrongPassword))
         }
         error => matches!(error, RemoteError::NoPassword(_) | RemoteError::NoCertificate(_)),
     }

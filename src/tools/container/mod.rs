@@ -14,7 +14,8 @@ use std::path::Path;
 use std::process::Command;
 
 /// Other containers and published ports do not reach loopback.
-const DEFAULTS: &str = "bind * -::*\nhttp-bind * -::*\nhttp-port 6380";
+const DEFAULTS: &str = "bind * -::*\nhttp-bind * -::*";
+const HTTP_PORT: u16 = 6380;
 
 /// A command that was written for the image of Redis or Valkey starts this server, too.
 const SERVER_NAMES: [&str; 3] = ["headcount", "redis-server", "valkey-server"];
@@ -36,11 +37,15 @@ pub fn enter(options: &ContainerOptions) -> Result<Invocation, CliError> {
         all => all,
     };
     let directory = quote(options.directory.as_os_str().as_encoded_bytes());
-    let defaults = format!("{DEFAULTS}\ndir {directory}");
-    let invocation = cli::parse_with_defaults(arguments, &defaults, io::stdin())?;
-    if let Invocation::Serve(config, _) = &invocation
-        && let Err(error) = health::record_addresses(&options.directory, config)
-    {
+    let defaults = format!("{DEFAULTS}\nhttp-port {HTTP_PORT}\ndir {directory}");
+    let mut invocation = cli::parse_with_defaults(arguments, &defaults, io::stdin())?;
+    let Invocation::Serve(config, _) = &mut invocation else { return Ok(invocation) };
+    // Configurations of Redis often use this port for TLS.
+    let other_ports = [config.port, config.tls.port, config.http.tls_port, config.cluster_port];
+    if config.http.port == HTTP_PORT && other_ports.contains(&HTTP_PORT) {
+        config.http.port = 0;
+    }
+    if let Err(error) = health::record_addresses(&options.directory, config) {
         let _ = writeln!(
             io::stderr(),
             "Cannot write to {directory}: {error}. The health check assumes the default port"
