@@ -108,3 +108,21 @@ fn nodes_and_jobs_get_only_their_own_additions() {
     assert_eq!(names(&job["containers"][0]["env"])[3..], ["TZ"]);
     assert!(job["initContainers"].is_null() && job["affinity"]["podAntiAffinity"].is_null());
 }
+
+#[needs("helm")]
+#[test]
+fn partial_values_make_a_valid_container() {
+    let values = "resources: { limits: { memory: 512Mi, cpu: 0.6 } }\n\
+        readinessProbe: { httpGet: { path: /ready } }\n\
+        livenessProbe: { tcpSocket: { port: redis } }";
+    let objects = rendered(values).expect("a chart");
+    let container = container_of(objects.find("StatefulSet", "hc").expect("a group"));
+    assert_eq!(container["resources"]["requests"], json!({ "memory": "512Mi", "cpu": "500m" }));
+    let request = json!({ "path": "/ready", "port": "http", "scheme": "HTTP" });
+    assert_eq!(container["readinessProbe"]["httpGet"], request);
+    let probe = json!({ "tcpSocket": { "port": "redis" }, "periodSeconds": 10 });
+    assert_eq!(container["livenessProbe"], probe);
+    for values in ["livenessProbe: { timeoutSecond: 5 }", "service: { name: hc-nodes }"] {
+        assert!(rendered(values).is_err(), "{values}");
+    }
+}

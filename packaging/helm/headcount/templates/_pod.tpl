@@ -57,3 +57,12 @@ securityContext: {{ include "headcount.overlay" (list $security .securityContext
 {{- end }}
 {{- toJson $affinity }}
 {{- end }}
+
+{{- /* Returns a probe. It takes a list of the chart's probe and the changes to it, which may name another handler. */}}
+{{- define "headcount.probe" -}}
+{{- $changes := last . | default dict }}
+{{- $probe := include "headcount.overlay" . | fromJson }}
+{{- $_ := set $probe "httpGet" (include "headcount.overlay" (list (first .).httpGet $changes.httpGet) | fromJson) }}
+{{- if or $changes.exec $changes.tcpSocket }}{{ $_ := unset $probe "httpGet" }}{{ end }}
+{{- toJson $probe }}
+{{- end }}

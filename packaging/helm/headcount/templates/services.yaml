@@ -1,6 +1,9 @@
 {{- $cluster := include "headcount.cluster" . }}
 {{- $service := .Values.service | default dict }}
 {{- $name := include "headcount.clientService" . }}
+{{- if eq $name (print $cluster "-nodes") }}
+{{- fail (printf "service.name: %s is the Service by which the nodes find each other. Choose another name" $name) }}
+{{- end }}
 {{- $owner := dict "headcount/chart" (dir .Template.BasePath) }}
 {{- $ports := include "headcount.ports" . | fromJson -}}
 # Clients connect to this one. Any node of any group serves all keys.

@@ -26,6 +26,7 @@
 {{- range $group := include "headcount.groups" . | fromJsonArray }}
 {{- $labels := include "headcount.groupLabels" (list $cluster $group) | fromJson }}
 {{- $pod := include "headcount.overlay" (list $.Values $group $own (dict "labels" $labels)) | fromJson }}
+{{- $_ := set $pod "resources" (include "headcount.resources" $pod.resources | fromJson) }}
 {{- $_ := set $pod "affinity" (include "headcount.nodesAffinity" $pod | fromJson) }}
 ---
 apiVersion: apps/v1
@@ -103,10 +104,10 @@ spec:
             {{- end }}
             - { name: peers, containerPort: 7379 }
           # A node that loads its data lives.
-          livenessProbe: {{ include "headcount.overlay" (list (dict "httpGet" $health "periodSeconds" 10) $pod.livenessProbe) }}
-          readinessProbe: {{ include "headcount.overlay" (list (dict "httpGet" $ready "periodSeconds" 2) $pod.readinessProbe) }}
+          livenessProbe: {{ include "headcount.probe" (list (dict "httpGet" $health "periodSeconds" 10) $pod.livenessProbe) }}
+          readinessProbe: {{ include "headcount.probe" (list (dict "httpGet" $ready "periodSeconds" 2) $pod.readinessProbe) }}
           {{- with $pod.startupProbe }}
-          startupProbe: {{ include "headcount.overlay" (list (dict "httpGet" $health) .) }}
+          startupProbe: {{ include "headcount.probe" (list (dict "httpGet" $health) .) }}
           {{- end }}
         {{- range $pod.extraContainers }}
         - {{ toJson . }}
