@@ -14,6 +14,7 @@ use crate::remote::{
     self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
 };
 use groups::TargetGroups;
+use headcount_base::derived_key::Derived;
 use headcount_client::{Client, Reply};
 use headcount_crdt::Tombstones;
 use headcount_node::clock::unix_ms;
@@ -242,12 +243,21 @@ impl Restore {
                 }
                 (Reply::Error(text), _) => self.refuse(name, &text)?,
                 (_, Reply::Integer(0)) if has_expired(payload) => self.summary.expired += 1,
-                (_, Reply::Integer(0)) => self.summary.refuse(name, DELETED),
+                (_, Reply::Integer(0)) => self.note_deleted(name),
                 _ if before == Reply::Integer(0) => self.summary.added += 1,
                 _ => self.summary.changed += 1,
             }
         }
         Ok(())
+    }
+
+    /// Counts a key that was deleted since the backup. The server deletes an outbox by itself once
+    /// its events have reached their feed, so that is no failure.
+    fn note_deleted(&mut self, name: &[u8]) {
+        match Derived::Outbox.source(name) {
+            Some(_) => self.summary.expired += 1,
+            None => self.summary.refuse(name, DELETED),
+        }
     }
 
     /// Whether a key is sent again after this error. A group that is down is waited for only if
@@ -276,7 +286,10 @@ impl Restore {
             return Err(BackupError::Stopped { key: remote::shown(name), reason: text.into() });
         }
         let reason = match KnownError::of(error) {
-            Some(KnownError::PayloadTooOld) => DELETED,
+            Some(KnownError::PayloadTooOld) => {
+                self.note_deleted(name);
+                return Ok(());
+            }
             Some(KnownError::PayloadOfRemovedNode) => MAY_COUNT_TWICE,
             Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
             Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,

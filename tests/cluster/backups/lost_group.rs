@@ -133,3 +133,16 @@ fn a_group_with_a_quorum_is_restored_once_its_lost_nodes_are_removed() {
     assert_eq!(restore(&cluster, backup.path(), &["--group", "b"]), Ok(()));
     assert_eq!(ask::<Vec<i64>>(client, "MGET a b"), [1, 1]);
 }
+
+#[test]
+fn an_outbox_that_is_gone_since_the_backup_fails_no_restore() {
+    let cluster = groups::start_with(&["main", "b"], &[]);
+    let (client, backup) =
+        (&mut cluster.connect(0), tempfile::NamedTempFile::new().expect("a file"));
+    tell(client, &["INCR a", "XADD hc:outbox:{room:1} * member ann"]);
+    run(cluster.server(0), "dump", Stdio::null(), backup.reopen().expect("a file").into());
+    tell(client, &["DEL hc:outbox:{room:1}"]);
+    assert_eq!(restore(&cluster, backup.path(), &[]), Ok(()));
+    tell(client, &["DEL a"]);
+    assert!(restore(&cluster, backup.path(), &[]).is_err());
+}
