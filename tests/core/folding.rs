@@ -187,10 +187,11 @@ fn a_removed_node_that_has_deleted_a_count_and_counted_again_deletes_the_sum() {
     removed.merge_delta(0, NAME, &all[1].0.0, NOW_MS);
     run(&removed, NOW_MS, |keys, key| _ = keys.delete(key));
     run(&removed, NOW_MS, |keys, key| SHAPES[0](keys, key, 100));
+    let counts = all[1].0.0.own(writer(1));
     let delivered = DeliveredWrites {
         writer: writer(1),
         upto: Stamp::at_ms(NOW_MS - 1),
-        counts: Some(&all[1].0.0.own(writer(1))),
+        counts: Some(&counts),
         missing: MissingWrites::Deleted,
         has_archived: false,
     };

@@ -109,10 +109,11 @@ impl NameScan {
     ) {
         let incarnation = hash_of(KeyRef::new(id.db, &id.name), id.incarnation);
         let names = RefCell::new(&mut self.names);
-        let visitor = MemberVisitor::Picks(&|member| {
+        let note_name = |member: &[u8]| {
             names.borrow_mut().push(xxh3_64_with_seed(member, incarnation));
             false
-        });
+        };
+        let visitor = MemberVisitor::Picks(&note_name);
         keyspace.scan_collection(&id, MemberScan { cursor: &mut cursor, budget, visitor });
         self.collections.extend((cursor != MemberCursor::End).then_some((id, cursor)));
     }

@@ -98,7 +98,8 @@ impl Items {
                 while let Some((id, context)) = collections.get(*at).filter(|_| !budget.is_spent())
                 {
                     if !is_equal {
-                        let visitor = MemberVisitor::Picks(&|name| may_differ(*at, name));
+                        let picks = |name: &[u8]| may_differ(*at, name);
+                        let visitor = MemberVisitor::Picks(&picks);
                         let scan = MemberScan { cursor: member, budget: &mut budget, visitor };
                         page.add_members(id, keyspace.scan_collection(id, scan));
                     }
@@ -164,8 +165,8 @@ impl Sketching {
             }
             Items::Members(collections) => {
                 while let Some((id, _)) = collections.get(*at).filter(|_| !budget.is_spent()) {
-                    let visitor =
-                        MemberVisitor::Digests(&mut |name, digest| add(*at, name, digest));
+                    let mut add_member = |name: &[u8], digest| add(*at, name, digest);
+                    let visitor = MemberVisitor::Digests(&mut add_member);
                     keyspace.scan_collection(
                         id,
                         MemberScan { cursor: member, budget: &mut budget, visitor },
