@@ -1,5 +1,6 @@
 //! `headcount dump`, `headcount restore` and `headcount check` of a backup, on real servers.
 
+mod clock;
 mod shared_folder;
 
 use std::fs::{self, File};

@@ -91,11 +91,11 @@ fn space(facts: &Facts, _: &Rises) -> Option<Problem> {
 }
 
 fn backups_failing(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let folder = facts.config.backups.dir.display();
+    let folder = facts.config.dir.join(&facts.config.backups.dir);
     let problem = Problem::new(Severity::Warning, "backup-fails", "The last backup has failed")
         .effect("Nothing is lost yet, but a restore would bring back older data.")
-        .advice(format!("The server's log says why. It tries again every minute, in {folder}."))
-        .command(show_space(facts))
+        .advice("The server's log says why. It tries again every minute.")
+        .command(format!("df -h {}", folder.display()))
         .docs("operate/backups.md#on-a-schedule");
     facts.has_backup_failed.then_some(problem)
 }

@@ -19,6 +19,7 @@ use headcount_node::Node;
 use headcount_node::clock::unix_ms;
 use std::fs::{self, File};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -51,25 +52,26 @@ impl Schedule {
         let thread = std::thread::Builder::new().name("backups".to_owned()).spawn(move || {
             let series = known.unwrap_or_else(|| Series::begin(&node.config()));
             series.remove_partial();
-            let mut next_s = None;
+            // A clock that is set back leaves this range too, and so makes a backup due.
+            let mut pause_s: Option<Range<u64>> = None;
             while stopped.recv_timeout(CHECK) == Err(RecvTimeoutError::Timeout) {
                 let now_s = unix_ms() / 1000;
-                if node.is_loading() || next_s.is_some_and(|next_s| now_s < next_s) {
+                if node.is_loading() || pause_s.as_ref().is_some_and(|it| it.contains(&now_s)) {
                     continue;
                 }
-                let Some(_) = next_s else {
-                    next_s = Some(first_s(&node, &backups, &series, now_s));
+                if pause_s.is_none() {
+                    pause_s = Some(now_s..first_s(&node, &backups, &series, now_s));
                     continue;
-                };
-                next_s = match has_keys(&node) {
+                }
+                pause_s = match has_keys(&node) {
                     Ok(false) => {
                         node.backup_unneeded_s.store(now_s, Relaxed);
                         continue;
                     }
                     Ok(true) if back_up(&node, &backups, &series) => {
-                        Some(now_s + u64::from(backups.interval_s))
+                        Some(now_s..now_s + u64::from(backups.interval_s))
                     }
-                    _ => Some(now_s + RETRY_S),
+                    _ => Some(now_s..now_s + RETRY_S),
                 };
             }
         })?;
@@ -88,7 +90,7 @@ impl Schedule {
 /// Returns when this process has to write its first backup, in Unix seconds.
 fn first_s(node: &Arc<Node>, backups: &Backups, series: &Series, now_s: u64) -> u64 {
     let last_s = series.last_s(node);
-    node.last_backup_s.store(last_s.unwrap_or(0), Relaxed);
+    node.last_backup_s.store(last_s.unwrap_or(0).min(now_s), Relaxed);
     let begun_s = last_s.or(series.begun_s);
     // If that fails, the first attempt at a backup reports it at once.
     let is_created = fs::create_dir_all(&backups.dir).is_ok();

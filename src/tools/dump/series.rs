@@ -72,9 +72,10 @@ impl Series {
         self.files(node).ok()?.iter().filter_map(|path| modified_s(path)).max()
     }
 
-    /// Removes all but `keep` backups. `latest` stays, even if the clock was set back.
+    /// Removes all but `keep` backups. Those that a wrong clock has dated after `latest` go first.
     pub(super) fn remove_old(&self, node: &Node, latest: &Path, keep: usize) -> io::Result<()> {
-        let all = self.files(node)?;
+        let mut all = self.files(node)?;
+        all.sort_by_key(|path| **path <= *latest);
         let old = all.len().saturating_sub(keep);
         all.iter().filter(|path| *path != latest).take(old).try_for_each(fs::remove_file)
     }
