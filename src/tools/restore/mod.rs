@@ -31,7 +31,7 @@ const TOO_LONG: &str = "it is longer than the server's proto-max-bulk-len";
 const MEMBER_AWAY: &str = "the server has not heard from all members. Start those that are down, or remove them by \
     CLUSTER FORGET. If the keys' group has lost its data since the backup, add --lost";
 const NO_QUORUM: &str = "no majority of its voters can be reached. Start those that are down. If its group has lost its \
-    data, remove the lost nodes by CLUSTER FORGET, and restore again, with --lost";
+    data, run CLUSTER FAILOVER TAKEOVER on one of its new nodes, and restore again, with --lost";
 const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
     --new` overwrites the keys. If their group has lost its data since, see docs/operate/recovery.md#a-group-is-lost";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \

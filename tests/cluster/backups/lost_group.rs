@@ -118,7 +118,7 @@ fn a_feed_that_is_lost_gets_the_last_events_again() {
 }
 
 #[test]
-fn a_group_with_a_quorum_is_restored_once_its_lost_nodes_are_removed() {
+fn a_group_with_a_quorum_is_restored_after_a_takeover() {
     let flags = ["--primary-prefix", "*", "--primary-quorum", "yes"];
     let mut cluster = groups::start_with(&["main", "b"], &flags);
     groups::give(&cluster, (0, 8_191), 1);
@@ -128,8 +128,8 @@ fn a_group_with_a_quorum_is_restored_once_its_lost_nodes_are_removed() {
     run(cluster.server(0), "dump", Stdio::null(), backup.reopen().expect("a file").into());
     lose_b(&mut cluster, "b2");
     let said = restore(&cluster, backup.path(), &["--group", "b"]).expect_err("no majority");
-    assert!(said.contains("CLUSTER FORGET") && said.contains("again, with --lost"), "{said}");
-    tell(client, &["CLUSTER FORGET 00000002"]);
+    assert!(said.contains("TAKEOVER") && said.contains("again, with --lost"), "{said}");
+    tell(&mut cluster.connect(1), &["CLUSTER FAILOVER TAKEOVER"]);
     assert_eq!(restore(&cluster, backup.path(), &["--group", "b"]), Ok(()));
     assert_eq!(ask::<Vec<i64>>(client, "MGET a b"), [1, 1]);
 }
