@@ -123,6 +123,8 @@ known_errors! {
         merge. RESTORE without MERGE writes it as new data",
     /// The cluster has removed a node since DUMP.
     PayloadOfRemovedNode = ["STALE the payload cannot"] " be merged: ",
+    /// The reply also says by how much.
+    PayloadAhead = "ERR the payload is " ["ahead of this node's clock"],
     DeletionsUnknown = ["TRYAGAIN this node has yet to learn"] " from its peers what they have \
         deleted: try again in a moment",
     LoadingFromPeers = ["LOADING Headcount is loading"] " the dataset from its peers",

@@ -34,6 +34,8 @@ const NO_QUORUM: &str = "no majority of its voters can be reached. Start those t
     data, run CLUSTER FAILOVER TAKEOVER on one of its new nodes, and restore again, with --lost";
 const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge might count twice; `headcount restore \
     --new` overwrites the keys. If their group has lost its data since, see docs/operate/recovery.md#a-group-is-lost";
+const CLOCK_AHEAD: &str = "they are dated after the server's clock, so they would win over later writes. If that clock is \
+    right, `headcount restore --new` writes all keys as new ones";
 const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
     --new` writes the keys as new ones";
 
@@ -291,6 +293,7 @@ impl Restore {
                 return Ok(());
             }
             Some(KnownError::PayloadOfRemovedNode) => MAY_COUNT_TWICE,
+            Some(KnownError::PayloadAhead) => CLOCK_AHEAD,
             Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
             Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,
             Some(KnownError::Syntax) if self.is_lost => compat::CANNOT_RESTORE_LOST,

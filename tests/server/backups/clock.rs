@@ -15,7 +15,7 @@ fn backups_go_on_after_a_clock_was_ahead_and_displace_those_of_that_time() {
     command.envs([("FAKETIME_NO_CACHE", "1"), ("DONT_FAKE_MONOTONIC", "1")]);
     let launch = Launch::with_command(Kind::Headcount, command)
         .flags(["--backup-dir", folder.path().to_str().expect("a path")])
-        .flags(["--backup-interval", "1", "--backup-keep", "2"]);
+        .flags(["--backup-interval", "1", "--backup-keep", "2", "--appendonly", "yes"]);
     let server = launch.start().expect("a server");
     eventually("it has loaded", || ask(&mut server.connect(), "SET views 1") == "OK");
     let files = || backups(folder.path()).0;
@@ -26,4 +26,14 @@ fn backups_go_on_after_a_clock_was_ahead_and_displace_those_of_that_time() {
         "only later backups are kept",
         || matches!(&files()[..], [_, last] if *last < ahead),
     );
+
+    // The key still has its time from the wrong clock.
+    let (file, other) = (backup(&home), start_with_log());
+    dump(&server, &file);
+    let mut restore = Command::new(program());
+    restore.arg("restore").arg(file).args(["--port", &other.port.to_string()]);
+    let said = restore.output().expect("a restore").stdout;
+    assert!(String::from_utf8_lossy(&said).contains("If that clock is right"));
+    assert!(restore.arg("--new").output().expect("a restore").status.success());
+    assert_eq!(ask(&mut other.connect(), "INCR views"), "(integer) 2");
 }
