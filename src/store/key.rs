@@ -27,6 +27,8 @@ pub(super) const OF_USERS: &[u8] = b"\0tokens of users\0";
 pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
 /// The prefix of the archives of tombstones in [`TOKENS`], which is reserved in the same way.
 pub(super) const ARCHIVES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
+/// The set in [`TOKENS`] that says up to when histories were trimmed, which is reserved too.
+pub(super) const TRIM_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0trim marks";
 /// The keys in [`TOKENS`] that have the records of blocking pops, which are reserved too.
 pub(super) const POP_RECORDS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop records";
 pub(super) const POP_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop marks";

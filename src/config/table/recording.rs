@@ -42,7 +42,7 @@ those of primary-prefix.",
             AtRunTime,
             ValueKind::Words(HISTORY_RETENTION),
             "How many minutes, hours and days of history are kept.
-Lowering a number deletes the older ones at once.",
+Lowering a number hides the older ones at once, and then deletes them.",
         ),
         Directive::new(
             "history-timezone",

@@ -45,7 +45,7 @@ pub struct KeyHistory {
     pub peaks: Series,
     /// The start of the minute from which a counter has peaks (Unix ms).
     pub gauge_since_ms: Option<u64>,
-    /// [`Resolution::kept_from_ms`] of each resolution.
+    /// For each resolution, the Unix time before which buckets are not kept, or were not.
     pub kept_from_ms: [u64; 3],
     /// The key's present value, if it is a counter.
     pub value: Option<Decimal>,
@@ -98,8 +98,14 @@ impl Keys<'_> {
         let name = Derived::History.name(key.name);
         let stored = KeyRef::new(key.db, &name);
         self.purge_opened(stored);
+        let trimmed_ms = self.keyspace.recording.trim_marks.get(self.now_ms);
+        // The parts of a bucket that was removed are gone too.
+        let kept_from_ms = |it: Resolution| {
+            let trimmed_ms = trimmed_ms[it as usize..].iter().copied();
+            trimmed_ms.fold(it.kept_from_ms(rules, self.now_ms), u64::max)
+        };
         let mut history = KeyHistory {
-            kept_from_ms: Resolution::ALL.map(|it| it.kept_from_ms(rules, self.now_ms)),
+            kept_from_ms: Resolution::ALL.map(kept_from_ms),
             value: self.counter_value(key),
             ..KeyHistory::default()
         };

@@ -9,12 +9,14 @@ use super::buckets::{Bucket, FieldName, GAUGE, HistoryField, Resolution};
 use super::hash::{HashEdit, HashView};
 use super::members::Missing;
 use super::recorded::RecordedKeys;
-use crate::key::KeyRef;
-use crate::table::MINUTE_MS;
+use super::set::SetEdit;
+use crate::key::{KeyRef, TOKENS, TRIM_MARKS};
+use crate::table::{MINUTE_MS, TrimMarks, TrimTimes};
 use headcount_base::decimal::Decimal;
 use headcount_base::is_planted;
 use headcount_base::number::parse_i64;
 use headcount_crdt::MemberDeadline::Keep;
+use smallvec::{SmallVec, smallvec};
 
 /// Number of fields that are moved or removed under one lock.
 const TRIMMED_AT_ONCE: usize = 512;
@@ -39,7 +41,8 @@ enum Trim {
 
 impl RecordedKeys<'_> {
     /// Moves or removes some fields that are older than their retention (H3). Returns the numbers
-    /// of the fields that the history had, and of those that were changed.
+    /// of the fields that the history had, and of the changes. It has to be called again unless
+    /// there were none.
     pub fn trim_history(&self, history: KeyRef<'_>, confirmation: Confirmation) -> (usize, usize) {
         let mut keys = self.open(&[history]);
         let Ok(Some(hash)) = keys.hash(history) else { return (0, 0) };
@@ -55,6 +58,19 @@ impl RecordedKeys<'_> {
         };
         let old = hash.iter().filter_map(|it| Some((trim_of(it)?, FieldName::from_slice(it))));
         let (fields, old) = (hash.len(), old.take(TRIMMED_AT_ONCE).collect::<Vec<_>>());
+        let marked_ms = self.keyspace.recording.trim_marks.get(self.now_ms);
+        let mut trimmed_ms = marked_ms;
+        for Bucket { resolution, period } in old.iter().flat_map(|(_, it)| self.buckets_of(it)) {
+            if period.end_ms <= kept_from_ms[resolution as usize] {
+                trimmed_ms[resolution as usize] =
+                    period.end_ms.max(trimmed_ms[resolution as usize]);
+            }
+        }
+        if trimmed_ms != marked_ms {
+            drop(keys);
+            self.mark_trimmed(trimmed_ms);
+            return (fields, 1);
+        }
         for (trim, field) in &old {
             _ = keys.edit_hash(history, Missing::Skip, |hash| match *trim {
                 Trim::Remove => _ = hash.remove(field),
@@ -66,6 +82,29 @@ impl RecordedKeys<'_> {
             });
         }
         (fields, old.len())
+    }
+
+    /// The buckets to which readers add a field.
+    fn buckets_of(&self, field: &[u8]) -> SmallVec<[Bucket; 3]> {
+        match HistoryField::parse(field) {
+            Some(HistoryField::LoneMinute(at_ms)) => {
+                Bucket::all_at(at_ms, &self.rules.history_zone).into()
+            }
+            Some(HistoryField::Bucket(_, bucket)) => smallvec![bucket],
+            None => SmallVec::new(),
+        }
+    }
+
+    /// Replaces the marks of what was removed, before it is (H7).
+    fn mark_trimmed(&self, trimmed_ms: TrimTimes) {
+        let (set, new) = (KeyRef::new(TOKENS, TRIM_MARKS), TrimMarks::members(trimmed_ms));
+        let new: Vec<_> = new.collect();
+        // No client can give this key another type.
+        let _ = self.open(&[set]).edit_members(set, Missing::Create, |all: &mut SetEdit<'_>| {
+            let old: Vec<_> = all.view().iter().map(<[u8]>::to_vec).collect();
+            new.iter().for_each(|member| _ = all.change(member, Keep, |()| {}));
+            old.iter().filter(|it| !new.contains(it)).for_each(|member| _ = all.remove(member));
+        });
     }
 
     fn trim_of_minute(

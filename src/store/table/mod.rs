@@ -32,6 +32,7 @@ mod shard_count;
 mod slots;
 mod stable_deadlines;
 mod stats;
+mod trim_marks;
 mod watched;
 mod write_signal;
 
@@ -71,3 +72,4 @@ pub use shard_count::use_few_shards;
 pub(crate) use shard_count::{SHARDS_MAX, shard_count};
 pub use slots::SlotSet;
 pub(crate) use stats::RemovalCounts;
+pub(crate) use trim_marks::{TrimMarks, TrimTimes};

@@ -2,6 +2,7 @@
 //! rules, the changes that it has yet to look at, and the memory that is left.
 
 use super::recording_memory::{Allowance, RecordingMemory};
+use super::trim_marks::TrimMarks;
 use crate::key::{KeyRef, is_hidden};
 use crossbeam::atomic::AtomicCell;
 use crossbeam::utils::CachePadded;
@@ -42,6 +43,7 @@ pub struct Recording {
     token_retention_ms: AtomicU64,
     /// Whether all members of the cluster derive hours and days from minutes.
     pub members_read_lone_minutes: AtomicBool,
+    pub(crate) trim_marks: TrimMarks,
     events_bytes: CachePadded<AtomicU64>,
     history_bytes: CachePadded<AtomicU64>,
     changes: CachePadded<Mutex<NotedChanges>>,

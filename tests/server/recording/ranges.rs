@@ -106,6 +106,28 @@ fn a_longer_retention_does_not_make_removed_buckets_empty() {
     assert!(node.month(JANUARY).is_err());
 }
 
+/// The history is gone with its last day, and the server is restarted with the longer retention.
+#[test]
+fn a_longer_retention_refuses_the_days_that_were_removed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let start = |days| {
+        let dir = ["--dir", folder.path().to_str().expect("UTF-8"), "--appendonly", "yes"];
+        Recorded::start(&[&dir[..], &["--history-retention", "1", "1", days]].concat())
+    };
+    let mut node = start("2");
+    node.count_at(JANUARY + 5 * DAY, 5);
+    node.await_moves();
+    node.run(&["WAITAOF 1 0 0"]);
+    assert_eq!(node.call("EXISTS hc:history:{k}"), "(integer) 0");
+    drop(node);
+
+    let mut node = start("100000");
+    node.count_at(JANUARY + 6 * DAY, 7);
+    let removed = format!("before {}:", JANUARY + 6 * DAY);
+    assert!(node.month(JANUARY).is_err_and(|error| error.contains(&removed)));
+    assert_eq!(node.month(JANUARY + 6 * DAY), Ok(7));
+}
+
 /// Compares replies with a ledger. The history has the fields of both releases, on both sides of
 /// each retention.
 #[test]

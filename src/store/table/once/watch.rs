@@ -3,7 +3,7 @@
 use super::index::TokenIndex;
 use super::page::{Page, PageId, digest_of};
 use crate::forms::{Entry, VISIBLE};
-use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS};
+use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS};
 use crate::table::{Keyspace, is_record_field};
 use headcount_base::Name;
 use headcount_base::hash::TOKEN_PAGES;
@@ -44,6 +44,7 @@ impl Keyspace {
     pub(in crate::table) fn note_tokens(&self, entry: &Entry, now_ms: u64) {
         match PageId::of_name(&entry.name) {
             Some(id) => self.note_page(id, entry, now_ms),
+            None if *entry.name == *TRIM_MARKS => self.recording.trim_marks.follow(entry, now_ms),
             None => {
                 self.note_replies(entry, now_ms);
                 self.note_notes(entry, now_ms);
@@ -89,6 +90,7 @@ impl Keyspace {
     pub(crate) fn forget_tokens(&self) {
         *self.token_index.lock() = TokenIndex::default();
         self.repeats.clear();
+        self.recording.trim_marks.set([0; 3]);
     }
 
     /// Takes expired pages out of the index, and measures the tokens. The caller blocks scripts.
