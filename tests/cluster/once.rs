@@ -133,6 +133,30 @@ fn a_flush_never_takes_a_command_twice() {
     assert_eq!((taken, ask::<Option<i64>>(&mut job, "GET sold").unwrap_or(0)), (1000, 0));
 }
 
+/// The third node is cut off from the one that has run the command.
+#[test]
+fn wait_after_a_retry_covers_the_record_that_has_answered_it() {
+    let mut cluster = Cluster::with(3, &["--cluster-sync-interval", "3600"]);
+    cluster.converge();
+    cluster.between(&[0], &[2], Way::Silent);
+    let long = "x".repeat(300);
+    tell(&mut cluster.connect(0), &[&format!("SET text {long}")]);
+    for (command, read, value) in
+        [("HINCRBY usage acme 5", "HGET usage acme", "5"), ("GETSET text new", "GET text", "new")]
+    {
+        let request = format!("ONCE {} {command}", command.replace(' ', "-"));
+        tell(&mut cluster.connect(0), &[&request, "WAIT 1 0"]);
+        tell(&mut cluster.connect(1), &[&request, "WAIT 2 0"]);
+        assert_eq!(ask::<Option<String>>(&mut cluster.connect(2), read).as_deref(), Some(value));
+    }
+    cluster.kill(0);
+    cluster.kill(1);
+    assert_eq!(
+        ask::<i64>(&mut cluster.connect(2), "ONCE HINCRBY-usage-acme-5 HINCRBY usage acme 5"),
+        5
+    );
+}
+
 /// Runs all commands on a node, and then counts beside them, which shows when they have arrived.
 fn run_all(cluster: &Cluster, node: usize) {
     COUNTS.iter().for_each(|(command, ..)| once(cluster, node, command));

@@ -73,7 +73,7 @@ fn in_a_partition_nothing_is_done_and_the_error_names_the_missing_node() {
         !await_refusal(near, "GETDEL usage", &missing).contains(&name(&cluster, 1))
     });
     let both = await_refusal(far, "GETDEL usage", &name(&cluster, 0));
-    assert!(both.contains(&name(&cluster, 1)) && both.ends_with("; nothing was done"), "{both}");
+    assert!(both.contains(&name(&cluster, 1)) && both.contains("; nothing was done"), "{both}");
     assert_eq!(call(near, "GET usage"), "\"1\"");
     send(near, &[&format!("{SYNCED} GET usage")]);
     await_blocked(&cluster, 0, 1);

@@ -10,7 +10,7 @@ pub fn not_synced(missing: &[MissingNode]) -> String {
         [] => "this node has been too busy to ask the others".to_owned(),
         _ => missing.iter().map(describe).collect::<Vec<_>>().join("; "),
     };
-    format!("{} {why}; nothing was done", ErrorCode::NotSynced)
+    format!("{} {why}; nothing was done. Try again later", ErrorCode::NotSynced)
 }
 
 fn describe(MissingNode { node, address, lack, age_ms }: &MissingNode) -> String {

@@ -1,6 +1,8 @@
 //! Looks tokens of ONCE up in their pages, and appends new ones (docs/design/once.md).
 
 use super::count_note::Counted;
+use super::once_tokens;
+use crate::forms::VISIBLE;
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::Keys;
 use crate::table::{
@@ -16,7 +18,7 @@ const SLACK_MIN_MS: u64 = 1_000;
 
 impl Keys<'_> {
     /// The records that pages have of a token which has not expired, the latest first. The scope
-    /// holds [`to_lock`](super::once_tokens::to_lock) exclusively.
+    /// holds [`once_tokens::to_lock`] exclusively.
     pub fn find_token(&self, token: &[u8]) -> Vec<TokenRecord> {
         let mut found = self.paged_tokens(digest_of(token));
         found.retain(|(_, token)| token.expires_at_ms > self.now_ms);
@@ -33,6 +35,25 @@ impl Keys<'_> {
             });
         }
         found
+    }
+
+    /// Puts the records of a token into this node's next batch, without their contents (O6). The
+    /// scope holds [`once_tokens::to_lock`] exclusively.
+    pub fn repeat_token(&mut self, token: &[u8]) {
+        let keyspace = self.keyspace;
+        if !keyspace.has_peers() {
+            return;
+        }
+        let pages = keyspace.token_index.lock().pages_of(digest_of(token));
+        let pages = pages.into_iter().filter(|id| id.writer != keyspace.me()).map(PageId::name);
+        for name in pages.chain([token.to_vec(), once_tokens::name_of_users(token)]) {
+            let key = KeyRef::new(TOKENS, &name);
+            if let Some((entry, dirty)) = self.shard_mut(key).find_to_change(key.hash, key.name)
+                && entry.flags.has(VISIBLE)
+            {
+                keyspace.mark_counted(keyspace.lock_of(key), dirty, key.hash, entry);
+            }
+        }
     }
 
     /// Stores a token in a page, with the increment that its command has just made, if any.

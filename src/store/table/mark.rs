@@ -138,7 +138,7 @@ impl Keyspace {
         self.mark_as(DIRTY, lock, dirty, hash, entry);
     }
 
-    /// As [`Keyspace::mark`], before an increment in place.
+    /// As [`Keyspace::mark`], before an increment in place. Peers get no string of the entry.
     pub(crate) fn mark_counted(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         self.mark_as(DIRTY | PARTLY_DIRTY, lock, dirty, hash, entry);
     }

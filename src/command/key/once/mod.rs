@@ -40,8 +40,10 @@ pub(crate) const ONCE: Command = Command {
 
 const ANOTHER_COMMAND: CommandError = CommandError::fixed(KnownError::TokenReused.text());
 const NO_ROOM: CommandError = CommandError::fixed(KnownError::TooManyTokens.text());
-const NO_MEMORY: CommandError =
-    CommandError::fixed("ERR once-tokens-max-memory is reached: the command was not run");
+const NO_MEMORY: CommandError = CommandError::fixed(
+    "ERR once-tokens-max-memory is reached: the command was not run. Raise that limit, or keep \
+     tokens for less time with RETENTION",
+);
 
 /// A longer reply gives its token keys of its own, so that it is not sent again with each later
 /// token of a page, and can be dropped.
@@ -57,6 +59,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let token = UserToken::new(&args[1], &account)?;
     if let Some(known) = token.find(call.keys, hash)? {
         call.reply.written(&transcode::transcode(&known.reply, known.protocol, protocol));
+        call.keys.repeat_token(&args[1]);
         return Ok(());
     }
     let (config, now_ms) = (call.node.config(), call.now_ms());
