@@ -125,10 +125,13 @@ fn a_retry_on_the_other_side_of_a_partition_counts_once() {
     cluster.wait_for_links();
     let body = |port, line, headers| Response::to(port, line, headers).json();
     cluster.between(&[0], &[1], Way::Reset);
+    // Only one node knows that the counter has a fraction, and so they run different commands.
+    body(ports[0], "POST /counters/c/increment?by=0.25", "");
     for port in ports {
         let counter = body(port, "POST /counters/a/increment?ttl=900", "Idempotency-Key: a\r\n");
         let limit = body(port, "POST /limits/b?max=3&seconds=900", "Idempotency-Key: b\r\n");
         assert!(counter["value"] == 1 && limit["left"] == 2, "{counter} {limit}");
+        body(port, "POST /counters/c/increment?by=2", "Idempotency-Key: c\r\n");
     }
     cluster.heal().converge();
     for port in ports {
@@ -137,6 +140,8 @@ fn a_retry_on_the_other_side_of_a_partition_counts_once() {
             counter["value"] == 1 && counter["ttl_ms"].is_u64()
         });
         assert_eq!(body(port, "GET /limits/b?max=3&seconds=900", "")["left"], 2);
+        let again = body(port, "POST /counters/c/increment?by=2", "Idempotency-Key: c\r\n");
+        assert_eq!(body(port, "GET /counters/c", "")["text"], "2.25", "{again}");
     }
 }
 
