@@ -1,6 +1,6 @@
 //! How far the cells of a counter have come, which tells whether it has a given increment.
 
-use super::{Amount, Cancel, Counter};
+use super::{Amount, Cancel, Counter, RepeatedCell};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// The positions that one cell has reached. An integer cell has two of each: its sums of additions
@@ -55,6 +55,14 @@ impl Progress {
         self.cells.extend(counter.floats().map(|(writer, cell)| {
             CellProgress::numbered(writer, cell.opened(), cell.sums().map(|(seq, _)| seq))
         }));
+    }
+
+    /// The cell that has these repeated increments, unless it was collected or replaced.
+    pub fn cell_of(
+        &self,
+        RepeatedCell { writer, opened, .. }: RepeatedCell,
+    ) -> Option<&CellProgress> {
+        self.cells.iter().find(|it| (it.writer, it.opened) == (writer, opened))
     }
 
     /// The fate of the increment at a position of the cell that was `opened` with this tag.

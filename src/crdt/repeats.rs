@@ -6,9 +6,11 @@
 //! Its sums only grow, and cells merge by maximum. So any node may compute the cancelling cell, at
 //! any time and any number of times.
 
+use super::score::DoubleDouble;
 use super::{Counter, CounterCell, Field, FloatCell, Progress, Score, Value};
 use headcount_base::decimal::Decimal;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Stamp, Tag};
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// What an increment has added to a counter cell, a float cell or the cell of a score.
@@ -26,13 +28,52 @@ impl Amount {
     }
 }
 
-/// The repeated increments in one counter cell. Each is a position and an amount. The position is
-/// the cell's sum after the increment or, for scores and fractions, its number of increments.
-#[derive(Clone, Debug, PartialEq)]
+/// The repeated increments in one counter cell. A clone shares them.
+#[derive(Clone, Debug)]
 pub struct RepeatedCounts {
     pub cell: RepeatedCell,
-    /// The increments are ordered by position, so that all nodes round a sum of scores alike.
-    pub counts: Vec<(u128, Amount)>,
+    /// The increments of each [direction](Amount::direction). They are ordered by position, so that
+    /// all nodes round a sum of scores alike.
+    counts: Arc<[Vec<RepeatedCount>; 2]>,
+    /// Whether the cell is reset too, because all its live increments repeat ones that are.
+    pub resets_cell: bool,
+}
+
+#[derive(Clone, Debug)]
+struct RepeatedCount {
+    /// The cell's sum after the increment or, for scores and fractions, its number of increments.
+    position: u128,
+    amount: Amount,
+    /// What cancels this increment and all before it.
+    opposite: Opposite,
+}
+
+/// The sum that cancels some increments. That of integers has no sign.
+#[derive(Clone, Debug)]
+pub(crate) enum Opposite {
+    Integer(u128),
+    Fraction(Decimal),
+    Score(DoubleDouble),
+}
+
+impl Opposite {
+    /// The sum that also cancels a further increment.
+    fn of(before: Option<&Opposite>, amount: &Amount) -> Opposite {
+        match (before, amount) {
+            (Some(Opposite::Integer(sum)), Amount::Integer(by)) => {
+                Opposite::Integer(sum + u128::from(by.unsigned_abs()))
+            }
+            (Some(Opposite::Fraction(sum)), Amount::Fraction(by)) => Opposite::Fraction(sum - by),
+            (Some(Opposite::Score(sum)), Amount::Score(by)) => {
+                Opposite::Score(sum.minus(DoubleDouble::of(*by)))
+            }
+            (_, Amount::Integer(by)) => Opposite::Integer(by.unsigned_abs().into()),
+            (_, Amount::Fraction(by)) => Opposite::Fraction(&Decimal::default() - by),
+            (_, Amount::Score(by)) => {
+                Opposite::Score(DoubleDouble::default().minus(DoubleDouble::of(*by)))
+            }
+        }
+    }
 }
 
 /// Identifies a counter cell with repeated increments, and the cell that cancels them.
@@ -46,16 +87,95 @@ pub struct RepeatedCell {
 }
 
 impl RepeatedCounts {
-    /// The amounts of the increments up to a position.
-    pub(crate) fn upto(&self, position: u128) -> impl Iterator<Item = &Amount> {
-        self.counts.iter().take_while(move |(at, _)| *at <= position).map(|(_, amount)| amount)
+    /// Begins without increments.
+    pub fn new(cell: RepeatedCell) -> RepeatedCounts {
+        RepeatedCounts { cell, counts: Arc::default(), resets_cell: false }
     }
+
+    /// Adds increments, each with its position. That takes time in proportion to them, and to the
+    /// known ones at later positions.
+    pub fn extend(&mut self, mut new: Vec<(u128, Amount)>) {
+        if new.is_empty() {
+            return;
+        }
+        for (direction, counts) in Arc::make_mut(&mut self.counts).iter_mut().enumerate() {
+            let mut later: Vec<_> =
+                new.extract_if(.., |it| it.1.direction() == direction).collect();
+            let Some(first) = later.iter().map(|(position, _)| *position).min() else { continue };
+            let at = counts.partition_point(|it| it.position <= first);
+            later.extend(counts.drain(at..).map(|it| (it.position, it.amount)));
+            later.sort_by_key(|(position, _)| *position);
+            // Most cells have one repeated increment.
+            counts.reserve_exact(if counts.is_empty() { later.len() } else { 0 });
+            for (position, amount) in later {
+                let opposite = Opposite::of(counts.last().map(|it| &it.opposite), &amount);
+                counts.push(RepeatedCount { position, amount, opposite });
+            }
+        }
+    }
+
+    /// The number of increments in one direction up to a position, and what cancels them. Returns
+    /// `None` if there are none.
+    pub(crate) fn upto(&self, direction: usize, position: u128) -> Option<(u64, &Opposite)> {
+        let counts = &self.counts[direction];
+        let len = counts.partition_point(|it| it.position <= position);
+        Some((len as u64, &counts[len.checked_sub(1)?].opposite))
+    }
+
+    /// The cells that cancelling these increments changes in a counter, ordered by replica.
+    pub(crate) fn changed_cells<C: Cancellable>(
+        &self,
+        cell_of: impl Fn(Replica) -> Option<C>,
+    ) -> Vec<(Replica, C)> {
+        let (writer, canceller) = (self.cell.writer, self.cell.canceller());
+        let [mut counted, known] = [writer, canceller]
+            .map(|replica| cell_of(replica).filter(|cell| cell.opened() == self.cell.opened));
+        let mut changed = Vec::new();
+        if let Some(counted) = counted.as_mut().filter(|it| self.resets_cell && !it.is_reset()) {
+            counted.reset();
+            changed.push((writer, counted.clone()));
+        }
+        let cancelling = match (&counted, known.clone()) {
+            // Another node may have cancelled what is reset now, so that needs a tombstone.
+            (Some(counted), None) => {
+                counted.opposite(self).filter(|cell| !cell.is_reset() || !changed.is_empty())
+            }
+            (Some(counted), Some(mut cell)) => counted.opposite(self).map(|opposite| {
+                cell.merge(&opposite);
+                cell
+            }),
+            // The writer's counter cell was reset as a whole, and then collected or replaced.
+            (None, mut cell) => {
+                cell.iter_mut().for_each(C::reset);
+                cell
+            }
+        };
+        changed
+            .extend(cancelling.filter(|it| known.as_ref() != Some(it)).map(|it| (canceller, it)));
+        changed.sort_unstable_by_key(|(replica, _)| *replica);
+        changed
+    }
+}
+
+/// A counter cell, a float cell or the cell of a score.
+pub(crate) trait Cancellable: Clone + PartialEq {
+    fn opened(&self) -> Stamp;
+
+    fn is_reset(&self) -> bool;
+
+    fn reset(&mut self);
+
+    fn merge(&mut self, other: &Self);
+
+    /// Builds the cancelling cell for those `repeats` that this cell includes. Returns `None` if
+    /// their sum is out of range.
+    fn opposite(&self, repeats: &RepeatedCounts) -> Option<Self>;
 }
 
 impl RepeatedCell {
     /// The replica of the cancelling cell. It has the writer's node id, so that the node's
     /// contribution is reported without the repeated increments.
-    pub(crate) fn canceller(&self) -> Replica {
+    pub fn canceller(&self) -> Replica {
         let seed = (u128::from(self.period) << 32 | u128::from(self.writer.epoch)).to_le_bytes();
         Replica { epoch: xxh3_64(&seed) as u32, ..self.writer }
     }
@@ -71,77 +191,86 @@ pub trait Cancel: Value {
 }
 
 impl Counter {
+    /// The live sum of each cell, by the tag with which it was opened.
+    pub fn cell_sums(&self) -> Vec<(Tag, Decimal)> {
+        let integers = self.cells().filter(|(_, cell)| !cell.is_reset());
+        // Two nodes may have given a cancelling cell that is reset two different sums.
+        let fractions = self.floats().filter(|(_, cell)| !cell.is_reset());
+        let integers = integers.map(|(by, it)| (Tag::new(it.opened(), by), it.value().into()));
+        integers.chain(fractions.map(|(by, it)| (Tag::new(it.opened(), by), it.value()))).collect()
+    }
+
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
     /// cancelled already.
     pub(crate) fn cancellation(&self, repeats: &RepeatedCounts) -> Option<Counter> {
-        match repeats.counts.first()? {
-            (_, Amount::Fraction(_)) => self.float_cancellation(repeats),
-            _ => self.integer_cancellation(repeats),
-        }
-    }
-
-    fn float_cancellation(&self, repeats: &RepeatedCounts) -> Option<Counter> {
-        let RepeatedCell { writer, opened, .. } = repeats.cell;
-        let cell_of = |replica| self.float(replica).filter(|cell| cell.opened() == opened);
-        let canceller = repeats.cell.canceller();
-        let known = cell_of(canceller);
-        let mut cell = known.cloned().unwrap_or_else(|| FloatCell::new(opened));
-        match cell_of(writer) {
-            Some(counted) => cell.merge(&opposite_of_fractions(counted, repeats)),
-            None => cell.reset(),
-        }
-        let is_update = known.map_or(!cell.is_reset(), |known| *known != cell);
-        is_update.then(|| {
-            let mut counter = Counter::default();
-            counter.put_float(canceller, cell);
+        // An integer cell and a float cell are never opened at the same stamp.
+        let cells = repeats.changed_cells(|replica| self.cell(replica).cloned());
+        let floats = repeats.changed_cells(|replica| self.float(replica).cloned());
+        (!cells.is_empty() || !floats.is_empty()).then(|| {
+            let mut counter = Counter::merged(Stamp::NEVER, cells.into_iter());
+            floats.into_iter().for_each(|(replica, cell)| counter.put_float(replica, cell));
             counter
         })
     }
+}
 
-    fn integer_cancellation(&self, repeats: &RepeatedCounts) -> Option<Counter> {
-        let RepeatedCell { writer, opened, .. } = repeats.cell;
-        let cell_of = |replica| self.cell(replica).filter(|cell| cell.opened() == opened);
-        let canceller = repeats.cell.canceller();
-        let known = cell_of(canceller);
-        let mut cell = known.cloned().unwrap_or_else(|| CounterCell::new(opened));
-        match cell_of(writer) {
-            Some(counted) => cell.merge(&opposite_of(counted, repeats)),
-            // The writer's counter cell was reset as a whole, and then collected or replaced.
-            None => cell.reset(),
-        }
-        let is_update = known.map_or(!cell.is_reset(), |known| *known != cell);
-        is_update.then(|| Counter::merged(Stamp::NEVER, [(canceller, cell)].into_iter()))
+impl Cancellable for FloatCell {
+    fn opened(&self) -> Stamp {
+        self.opened()
+    }
+
+    fn is_reset(&self) -> bool {
+        self.is_reset()
+    }
+
+    fn reset(&mut self) {
+        self.reset();
+    }
+
+    fn merge(&mut self, other: &FloatCell) {
+        self.merge(other);
+    }
+
+    fn opposite(&self, repeats: &RepeatedCounts) -> Option<FloatCell> {
+        let sum_upto = |(seq, _)| match repeats.upto(0, u128::from(seq)) {
+            Some((seq, Opposite::Fraction(sum))) => (seq, sum.clone()),
+            _ => Default::default(),
+        };
+        Some(FloatCell::of(self.opened(), self.sums().map(sum_upto)))
     }
 }
 
-/// Builds the cancelling cell for those `repeats` that the float cell `counted` includes.
-fn opposite_of_fractions(counted: &FloatCell, repeats: &RepeatedCounts) -> FloatCell {
-    let sum_upto = |(seq, _): (u64, &Decimal)| {
-        repeats.upto(seq.into()).fold((0, Decimal::default()), |(seq, sum), amount| match amount {
-            Amount::Fraction(by) => (seq + 1, &sum - by),
-            _ => (seq, sum),
-        })
-    };
-    FloatCell::of(counted.opened(), counted.sums().map(sum_upto))
-}
+impl Cancellable for CounterCell {
+    fn opened(&self) -> Stamp {
+        self.opened()
+    }
 
-/// Builds the cancelling cell for those `repeats` that the cell `counted` includes.
-fn opposite_of(counted: &CounterCell, repeats: &RepeatedCounts) -> CounterCell {
-    let sum_upto = |upto: u128, are_positive: bool| -> u128 {
-        let size = |amount: &Amount| match amount {
-            Amount::Integer(by) if (*by > 0) == are_positive => u128::from(by.unsigned_abs()),
+    fn is_reset(&self) -> bool {
+        self.is_reset()
+    }
+
+    fn reset(&mut self) {
+        self.reset();
+    }
+
+    fn merge(&mut self, other: &CounterCell) {
+        self.merge(other);
+    }
+
+    fn opposite(&self, repeats: &RepeatedCounts) -> Option<CounterCell> {
+        let sum_upto = |direction, position| match repeats.upto(direction, position) {
+            Some((_, Opposite::Integer(sum))) => *sum,
             _ => 0,
         };
-        repeats.upto(upto).map(size).sum()
-    };
-    let [added, subtracted, added_reset, subtracted_reset] = counted.sums();
-    let sums = [
-        sum_upto(subtracted, false),
-        sum_upto(added, true),
-        sum_upto(subtracted_reset, false),
-        sum_upto(added_reset, true),
-    ];
-    CounterCell::of(counted.opened(), sums)
+        let [added, subtracted, added_reset, subtracted_reset] = self.sums();
+        let sums = [
+            sum_upto(1, subtracted),
+            sum_upto(0, added),
+            sum_upto(1, subtracted_reset),
+            sum_upto(0, added_reset),
+        ];
+        Some(CounterCell::of(self.opened(), sums))
+    }
 }
 
 impl Cancel for Field {

@@ -1,6 +1,9 @@
 //! A command that runs with ONCE on several nodes counts once: at every moment and on every node,
 //! whatever is deleted meanwhile.
 
+mod refunds;
+
+use crate::cpu_time::cpu_ns;
 use crate::store_replication::mesh::Mesh;
 use headcount_base::Name;
 use headcount_resp::Protocol;
@@ -302,6 +305,44 @@ fn a_run_is_cancelled_if_another_one_was_flushed() {
 }
 
 #[test]
+fn a_retry_does_not_bring_a_deleted_counter_back() {
+    use Step::*;
+    for (counted, first) in Counted::ALL.into_iter().flat_map(|it| [(it, 0), (it, 1)]) {
+        let mut world = World::new(counted);
+        let runs = [Once(first, 0), Once(1 - first, 0), Once(first, 1), Once(1 - first, 1)];
+        world.play(&runs).and_then(|()| world.play(&[Delete(0), Pull(1, 0)])).expect("no count");
+        assert_eq!(world.open(0).exists(key()), Ok(false), "{counted:?}");
+        world.spread();
+        assert!((0..NODES).all(|node| world.open(node).exists(key()) == Ok(false)), "{counted:?}");
+    }
+}
+
+/// A meter with one busy counter has some retries all day.
+#[test]
+fn the_cost_of_a_repeated_command_does_not_grow_with_earlier_ones() {
+    for counted in [Counted::String, Counted::Fraction] {
+        let (mut world, mut tokens) = (World::new(counted), 0..);
+        let mut repeat = |rounds: usize, of_each: usize| {
+            let costs = (0..rounds).map(|_| {
+                for token in tokens.by_ref().take(of_each) {
+                    (0..2).for_each(|node| world.count(node, Some(token), 1));
+                }
+                world.mesh.now_ms += 1;
+                world.mesh.drain(1);
+                let before_ns = cpu_ns();
+                world.mesh.deliver(1, 0, usize::MAX);
+                world.mesh.nodes[0].cancel_repeats(world.mesh.now_ms);
+                cpu_ns() - before_ns
+            });
+            costs.min().expect("a round")
+        };
+        let [early_ns, _, late_ns] = [(30, 1), (1, 3_000), (30, 1)].map(|(a, b)| repeat(a, b));
+        assert!(late_ns < 5 * early_ns, "{counted:?}: {early_ns} ns, then {late_ns} ns");
+        assert_eq!(world.value(0), 3_060);
+    }
+}
+
+#[test]
 fn no_run_is_cancelled_for_a_record_without_its_count() {
     use Step::*;
     replay(&[Once(0, 0), Once(1, 0), PullTokens(1, 0), Delete(0), Pull(0, 1), Pull(1, 0)]);
@@ -322,28 +363,6 @@ fn a_run_stays_cancelled_after_the_flushed_one_was_collected() {
         Once(2, 0),
         Collect,
     ]);
-}
-
-/// After a gap, the next batch has the whole count, and the tokens follow in a round.
-#[test]
-fn a_count_that_was_taken_before_its_token_came_is_refunded() {
-    for (counted, flushes) in [(Counted::String, 1), (Counted::String, 2), (Counted::Fraction, 2)] {
-        let mut world = World::new(counted);
-        let take = |world: &World| {
-            let value = world.value(0);
-            world.open(0).take_string(key(), None);
-            value
-        };
-        world.run(&Step::Once(0, 1));
-        let mut taken = if flushes == 2 { take(&world) } else { 0 };
-        [Step::Once(1, 1), Step::Once(1, 2)].iter().for_each(|step| world.run(step));
-        let state = world.mesh.nodes[1].state(0, key().name).expect("a key");
-        world.mesh.nodes[0].merge_delta(0, key().name, &state, world.mesh.now_ms);
-        taken += take(&world);
-        assert_eq!(taken, 2 * amount_of(1) + amount_of(2));
-        world.spread();
-        assert_eq!([0, 1, 2].map(|node| world.value(node)), [-amount_of(1); NODES], "{counted:?}");
-    }
 }
 
 /// Nodes change the form of their tokens one after the other, when the last released node has gone.

@@ -18,7 +18,10 @@ const MEMBER: &[u8] = b"member";
 /// The node on which the job runs.
 const JOB: NodeIndex = 0;
 const STEP_MS: u64 = 20;
-const SETTLE_MS: u64 = 30_000;
+/// The slowest links carry a few kilobytes a second, and a removed node fetches all tokens again.
+const SETTLE_MS: u64 = 240_000;
+/// The most that a run adds to the keys: its token, and its members in the set of repeats.
+const RUN_BYTES: usize = 200;
 
 #[derive(Clone, Copy)]
 struct Request {
@@ -124,18 +127,24 @@ impl Run<'_> {
         }
         drop(keys);
         self.executions += usize::from(is_new);
+        self.world.token_bytes = self.executions * RUN_BYTES;
         let reply = self.reply_of(node);
         self.world.persist(node);
         reply.filter(|_| self.random.chance(500))
     }
 
     fn flush(&mut self) -> Result<(), String> {
-        // Only GETDEL and GETSET tell a node that it hands a count out, so that it can refund some.
-        let counter = self.random.index(if self.has_gaps { 2 } else { COUNTERS.len() });
+        // No command reads and removes a given score, so a node cannot know that it hands one out.
+        let counter = self.random.index(if self.has_gaps { 3 } else { COUNTERS.len() });
         let Some(mut keys) = self.open(JOB, counter, b"") else { return Ok(()) };
         let value = read(&keys, counter);
         match counter {
             0 | 1 => keys.take_string(key(counter), None),
+            2 if self.has_gaps => {
+                keys.note_taken_fields(key(counter), [MEMBER].into_iter());
+                keys.edit_hash(key(counter), Missing::Skip, |it| it.remove(MEMBER))
+                    .expect("a hash");
+            }
             _ => _ = keys.delete(key(counter)),
         }
         drop(keys);

@@ -1,7 +1,8 @@
 //! Cancels commands that a client has retried on another node, in all incarnations of a key.
 
 use super::Key;
-use crate::{Cancel, Incarnation, Progress, RepeatedCounts, Write};
+use crate::{Cancel, Progress, RepeatedCounts, Write};
+use headcount_base::Tag;
 use headcount_base::decimal::Decimal;
 
 impl Key {
@@ -13,14 +14,9 @@ impl Key {
         progress
     }
 
-    /// The sum of the live increments in the key's counter.
-    pub fn sum_of_cells(&self, now_ms: u64) -> Decimal {
-        let mut sum = Decimal::default();
-        for Incarnation { counter, .. } in self.present(now_ms) {
-            counter.cells().for_each(|(_, cell)| sum += &cell.value().into());
-            counter.floats().for_each(|(_, cell)| sum += &cell.value());
-        }
-        sum
+    /// [`Counter::cell_sums`](crate::Counter::cell_sums) in all incarnations.
+    pub fn cell_sums(&self, now_ms: u64) -> Vec<(Tag, Decimal)> {
+        self.present(now_ms).flat_map(|incarnation| incarnation.counter.cell_sums()).collect()
     }
 
     /// Cancels the repeated increments of a counter. Returns false if they were cancelled already.

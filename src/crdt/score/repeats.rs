@@ -1,8 +1,10 @@
 //! Cancels repeated increments of a score, as `crdt/repeats.rs` explains.
 
+use super::Score;
 use super::share::{ScoreCell, ScoreShare};
-use super::{DoubleDouble, Score};
-use crate::{Amount, CellProgress, RepeatedCell, RepeatedCounts};
+use crate::repeats::{Cancellable, Opposite};
+use crate::{CellProgress, RepeatedCounts};
+use headcount_base::Stamp;
 
 impl Score {
     pub(crate) fn progress(&self) -> Vec<CellProgress> {
@@ -15,37 +17,37 @@ impl Score {
     /// Returns a state that cancels these increments when it is merged, or `None` if they are
     /// cancelled already.
     pub(crate) fn cancellation(&self, repeats: &RepeatedCounts) -> Option<Score> {
-        let RepeatedCell { writer, opened, .. } = repeats.cell;
-        let cell_of = |replica| {
-            let share = self.shares(|shares| shares.get(replica).copied());
-            share.map(|share| share.cell).filter(|cell| cell.opened == opened)
-        };
-        let canceller = repeats.cell.canceller();
-        let known = cell_of(canceller);
-        let mut share = ScoreShare { cell: known.unwrap_or_default(), ..ScoreShare::default() };
-        match cell_of(writer) {
-            Some(counted) => {
-                let cell = opposite_of(&counted, repeats)?;
-                share.merge(&ScoreShare { cell, ..ScoreShare::default() });
-            }
-            // The writer's counter cell was reset as a whole, and then collected or replaced.
-            None => share.reset(),
-        }
-        let is_update = known.map_or(share.has_value(), |known| known != share.cell);
-        is_update.then(|| Score::of([(canceller, share)].into_iter().collect()))
+        let cell_of = |replica| self.shares(|shares| shares.get(replica).map(|share| share.cell));
+        let cells = repeats.changed_cells(cell_of);
+        let share_of = |(replica, cell)| (replica, ScoreShare { cell, ..ScoreShare::default() });
+        (!cells.is_empty()).then(|| Score::of(cells.into_iter().map(share_of).collect()))
     }
 }
 
-/// Builds the cancelling cell for those `repeats` that the cell `counted` includes. Returns `None`
-/// if their sum is out of range.
-fn opposite_of(counted: &ScoreCell, repeats: &RepeatedCounts) -> Option<ScoreCell> {
-    let upto = |seq: u64| {
-        repeats.upto(seq.into()).fold((0, DoubleDouble::default()), |(seq, sum), by| match by {
-            Amount::Score(by) => (seq + 1, sum.minus(DoubleDouble::of(*by))),
-            _ => (seq, sum),
-        })
-    };
-    let ((seq, sum), (seq_reset, sum_reset)) = (upto(counted.seq), upto(counted.seq_reset));
-    let cell = ScoreCell { opened: counted.opened, seq, sum, seq_reset, sum_reset };
-    sum.is_finite().then_some(cell)
+impl Cancellable for ScoreCell {
+    fn opened(&self) -> Stamp {
+        self.opened
+    }
+
+    fn is_reset(&self) -> bool {
+        self.is_reset()
+    }
+
+    fn reset(&mut self) {
+        self.reset();
+    }
+
+    fn merge(&mut self, other: &ScoreCell) {
+        self.merge(other);
+    }
+
+    fn opposite(&self, repeats: &RepeatedCounts) -> Option<ScoreCell> {
+        let upto = |seq: u64| match repeats.upto(0, seq.into()) {
+            Some((seq, Opposite::Score(sum))) => (seq, *sum),
+            _ => Default::default(),
+        };
+        let ((seq, sum), (seq_reset, sum_reset)) = (upto(self.seq), upto(self.seq_reset));
+        let cell = ScoreCell { opened: self.opened, seq, sum, seq_reset, sum_reset };
+        sum.is_finite().then_some(cell)
+    }
 }

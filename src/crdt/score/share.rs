@@ -176,7 +176,7 @@ impl ScoreCell {
         sum.is_finite().then_some(ScoreCell { seq: cell.seq + 1, sum, ..cell })
     }
 
-    fn reset(&mut self) {
+    pub(super) fn reset(&mut self) {
         self.seq_reset = self.seq;
         self.sum_reset = self.sum;
     }
@@ -185,7 +185,7 @@ impl ScoreCell {
     /// Otherwise the sum with more increments wins, and so does the reset sum with more increments.
     /// Only a cell that cancels repeated increments can have two different sums of equally many.
     /// Their bits decide then.
-    fn merge(&mut self, other: &ScoreCell) {
+    pub(super) fn merge(&mut self, other: &ScoreCell) {
         if other.opened > self.opened {
             *self = *other;
         } else if other.opened == self.opened {

@@ -8,13 +8,15 @@
 use super::count_note::Note;
 use super::members::Missing;
 use super::once_tokens;
+use crate::forms::Entry;
 use crate::key::{KeyRef, OF_USERS, TOKENS};
 use crate::scope::{Keys, Mode};
-use crate::table::{Digest, Fact, Keyspace, digest_of};
-use headcount_base::Name;
+use crate::table::{Digest, Fact, Keyspace, Part, digest_of};
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
-use headcount_crdt::MemberDeadline;
+use headcount_base::{Name, is_planted};
+use headcount_crdt::{Field, Kind, MemberDeadline, Progress};
+use std::collections::BTreeSet;
 
 /// A larger string is no counter but a bitmap or the like, and is not remembered when it is taken.
 const TAKEN_BYTES_MAX: usize = 16 << 10;
@@ -55,9 +57,13 @@ impl Keyspace {
         self.find_repeats(now_ms);
         if self.repeats.has_keys() {
             self.cancel_unreviewed(now_ms);
-            for ((db, name), surplus) in self.repeats.take_refunds() {
+            for ((db, name, Part { member, kind }), surplus) in self.repeats.take_refunds() {
                 let key = KeyRef::new(db, &name);
-                self.open_while_blocked(&[key], Mode::Exclusive, now_ms).refund(key, &surplus);
+                let mut keys = self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+                match kind {
+                    Kind::Hash => keys.refund_field(key, &member, &surplus),
+                    _ => keys.refund(key, &surplus),
+                }
             }
             self.repeats.expire(now_ms);
         }
@@ -94,19 +100,57 @@ impl Keyspace {
 }
 
 impl Keys<'_> {
-    /// Remembers a counter that a client is about to read and reset, if it may have runs of which
-    /// the node has no tokens yet.
+    /// The entry of a key, if this node may have runs in it of which it has no tokens yet.
+    fn entry_with_runs(&self, key: KeyRef<'_>) -> Option<&Entry> {
+        let has_tokens =
+            self.keyspace.has_peers() && self.keyspace.database(TOKENS.into()).is_some();
+        (has_tokens && !is_planted!(SurplusKept)).then(|| self.entry(key).ok()?)?
+    }
+
+    /// Remembers a counter that a client is about to read and reset (O5).
     pub(super) fn note_take(&self, key: KeyRef<'_>) {
-        let (keyspace, me) = (self.keyspace, self.keyspace.me());
-        if keyspace.has_peers()
-            && !headcount_base::is_planted!(SurplusKept)
-            && let Ok(Some(entry)) = self.entry(key)
-            && keyspace.database(TOKENS.into()).is_some()
+        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
+        if let Some(entry) = self.entry_with_runs(key)
             && entry.heap_bytes() <= TAKEN_BYTES_MAX
             && entry.plain(me).is_none_or(|it| it.counted.is_some() && it.replica != me)
         {
-            keyspace.repeats.note_take(key, entry.to_key(me), self.now_ms);
+            let (state, string) =
+                (entry.to_key(me), Part { member: Name::default(), kind: Kind::String });
+            let counter = (key.db, Name::from_slice(key.name), string);
+            self.keyspace.repeats.note_take(
+                counter,
+                state.progress(now_ms),
+                state.cell_sums(now_ms),
+                now_ms,
+            );
         }
+    }
+
+    /// Remembers the fields that a client is about to read and remove (O5).
+    pub fn note_taken_fields<'n>(&self, key: KeyRef<'_>, names: impl Iterator<Item = &'n [u8]>) {
+        let Some(entry) = self.entry_with_runs(key) else { return };
+        for name in names.collect::<BTreeSet<_>>() {
+            let values = entry.values::<Field>(name, self.now_ms);
+            let sums = values.iter().flat_map(|it| it.to_counter().cell_sums()).collect();
+            let field = Part { member: Name::from_slice(name), kind: Kind::Hash };
+            let counter = (key.db, Name::from_slice(key.name), field);
+            self.keyspace.repeats.note_take(counter, Progress::of(&values), sums, self.now_ms);
+        }
+    }
+
+    /// As [`Keys::refund`], for a field.
+    fn refund_field(&mut self, key: KeyRef<'_>, name: &[u8], surplus: &Decimal) {
+        let by = parse_i64(surplus.to_string().as_bytes()).and_then(i64::checked_neg);
+        let _ = self.edit_hash(key, Missing::Create, |hash| {
+            if by.is_some_and(|by| hash.add(name, by).is_ok()) {
+                return;
+            }
+            let value = hash.view().get(name).map(|value| Decimal::parse(&value));
+            if let Some(value) = value.unwrap_or(Some(Decimal::default())) {
+                // The field was just read as a number.
+                let _ = hash.move_to(name, &(&value - surplus).to_string());
+            }
+        });
     }
 
     /// O5: subtracts what was handed out twice, unless the key has become something else.

@@ -185,7 +185,7 @@ impl World<'_> {
         {
             self.survival.note_batch(process.number, empty.epoch, empty.last);
         }
-        if len > FRAME_BYTES_MAX {
+        if len > FRAME_BYTES_MAX + self.token_bytes {
             // No run writes that much data, so something accumulates.
             self.broken.get_or_insert_with(|| format!("node {to} is sent a frame of {len} bytes"));
         }

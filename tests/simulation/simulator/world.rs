@@ -122,6 +122,8 @@ pub struct World<'p> {
     /// Whether a documented exception lets the keys of the pair differ until all nodes agree on
     /// them.
     pub is_pair_split: bool,
+    /// The size of the tokens of ONCE in a run that makes thousands, by which frames may be longer.
+    pub token_bytes: usize,
 }
 
 impl<'p> World<'p> {
@@ -146,6 +148,7 @@ impl<'p> World<'p> {
             latest_ms: 0,
             broken: None,
             is_pair_split: false,
+            token_bytes: 0,
         };
         for node in 0..plan.setting.nodes {
             match plan.setting.start_ms[node] {

@@ -1,10 +1,11 @@
 //! What a node derives from the stored tokens of ONCE (docs/design/once.md). `page` is the format
 //! that holds many tokens in one key, and `index` finds a token in these pages. `run` describes one
-//! execution of a counting command, `repeated` decides which of several are cancelled, and
-//! `repeats` has these decisions for all keys. `takes` finds what was handed out twice all the
-//! same.
+//! execution of a counting command, `increments` orders those of a counter, `repeated` decides
+//! which are cancelled, and `repeats` has these decisions for all keys. `takes` finds what was
+//! handed out twice all the same.
 
 mod count;
+mod increments;
 mod index;
 mod page;
 mod repeated;

@@ -1,95 +1,60 @@
 //! Decides which runs of repeated commands are cancelled in one counter, by the rules O1 and O2 of
-//! docs/design/once.md.
+//! docs/design/once.md. A review looks only at the runs that the counter has gained or reset since
+//! the last one, so its cost does not grow with their number.
 
-use super::count::Count;
-use super::run::{Cancellation, Fact, Run, remembered_until_ms};
-use headcount_base::{Replica, Stamp, is_planted};
-use headcount_crdt::{Amount, Fate, Progress, RepeatedCell, RepeatedCounts};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::hash::{Hash, Hasher};
-use xxhash_rust::xxh3::Xxh3Default;
-
-/// Identifies an increment. Those of one counter cell are in the order of their positions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
-    cell: RepeatedCell,
-    position: u128,
-    salt: u64,
-}
-
-#[derive(Clone, Debug)]
-struct Cancelled {
-    amount: Amount,
-    /// Whether the increment is cancelled on every node, whatever the counter has there.
-    is_final: bool,
-}
+use super::increments::{Increments, Place, RepeatedIncrement, Verdict};
+use super::run::{Fact, Run, remembered_until_ms};
+use headcount_base::decimal::Decimal;
+use headcount_base::{Tag, is_planted};
+use headcount_crdt::{Amount, CellProgress, Fate, Progress, RepeatedCounts};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The repeated commands of one string, field or score.
 #[derive(Debug, Default)]
 pub(super) struct Repeated {
     /// The runs by their tokens.
     runs: BTreeMap<u64, Vec<Run>>,
-    cancelled: BTreeMap<Place, Cancelled>,
-    /// The last position of a repeated increment in each counter cell: of additions, and of
-    /// subtractions. Later increments change no decision.
-    last_positions: BTreeMap<(Stamp, Replica), [u128; 2]>,
-    /// The [`Repeated::fingerprint`] of the counter when it was last reviewed.
-    reviewed: Option<u64>,
-}
-
-impl Place {
-    fn of(run: &Run) -> Place {
-        Place { cell: run.cell_of(&run.count), position: run.count.position, salt: run.salt }
-    }
+    increments: Increments,
+    /// The counter at the last review.
+    reviewed: Progress,
+    /// The tokens of the facts that were added since then; `None` stands for cancellations.
+    unreviewed: BTreeSet<Option<u64>>,
+    /// The tokens of which the counter had one run and lacked another. A later cell of that one's
+    /// writer shows that it was reset.
+    incomplete: BTreeSet<u64>,
 }
 
 impl Repeated {
+    /// The approximate number of repeated commands, most of which have two increments.
     pub(super) fn len(&self) -> usize {
-        self.runs.len().max(self.cancelled.len())
+        self.runs.len().max(self.increments.len().div_ceil(2))
     }
 
     /// Adds a fact. Returns false if it was known.
     pub(super) fn add(&mut self, fact: &Fact) -> bool {
-        let (is_new, writer) = match fact {
-            Fact::Cancellation(cancellation) => {
-                (self.cancel(cancellation), cancellation.cell.writer)
-            }
-            Fact::Run(run) => {
-                let runs = self.runs.entry(run.token).or_insert_with(|| Vec::with_capacity(2));
-                let is_new = runs.iter().all(|known| Place::of(known) != Place::of(run));
-                runs.extend(is_new.then(|| run.clone()));
-                (is_new, run.tag.replica)
-            }
-        };
-        if is_new {
-            let Count { opened, amount, position, .. } = fact.count();
-            let last = self.last_positions.entry((*opened, writer)).or_default();
-            let last = &mut last[amount.to_amount().direction()];
-            (*last, self.reviewed) = ((*last).max(*position), None);
+        if !self.increments.add(fact) {
+            return false;
         }
-        is_new
-    }
-
-    fn cancel(&mut self, Cancellation { cell, count, salt }: &Cancellation) -> bool {
-        let place = Place { cell: *cell, position: count.position, salt: *salt };
-        let cancelled = Cancelled { amount: count.amount.to_amount(), is_final: true };
-        !self.cancelled.insert(place, cancelled).is_some_and(|known| known.is_final)
+        let run = if let Fact::Run(run) = fact { Some(run) } else { None };
+        if let Some(run) = run {
+            self.runs.entry(run.token).or_insert_with(|| Vec::with_capacity(2)).push(run.clone());
+        }
+        // The first review reads all runs. A node that lacks the key never makes one.
+        if self.reviewed != Progress::default() {
+            self.unreviewed.insert(run.map(|it| it.token));
+        }
+        true
     }
 
     /// Forgets the increments whose time is over.
     pub(super) fn expire(&mut self, now_ms: u64) {
-        let is_kept = |cell| remembered_until_ms(cell) > now_ms;
-        self.cancelled.retain(|place, _| is_kept(place.cell));
+        self.increments.expire(now_ms);
         self.runs.retain(|_, runs| {
-            runs.retain(|run| is_kept(Place::of(run).cell));
+            runs.retain(|run| remembered_until_ms(Place::of(run).cell) > now_ms);
             !runs.is_empty()
         });
-        let places =
-            self.runs.values().flatten().map(Place::of).chain(self.cancelled.keys().copied());
-        let mut cells: Vec<_> = places.map(|it| (it.cell.opened, it.cell.writer)).collect();
-        cells.sort_unstable();
-        self.last_positions.retain(|cell, _| cells.binary_search(cell).is_ok());
+        self.incomplete.retain(|token| self.runs.contains_key(token));
+        self.unreviewed.retain(|token| token.is_none_or(|it| self.runs.contains_key(&it)));
     }
 
     /// Returns what has to be cancelled in a counter, or nothing if that cannot have changed since
@@ -99,90 +64,156 @@ impl Repeated {
         counter: &Progress,
         decided: &mut Vec<Fact>,
     ) -> Vec<RepeatedCounts> {
-        let fingerprint = self.fingerprint(counter);
-        if self.reviewed.replace(fingerprint) == Some(fingerprint) {
+        let mut tokens = std::mem::take(&mut self.unreviewed);
+        let has_changed = self.find_changed(counter, &mut tokens) || !tokens.is_empty();
+        self.reviewed.clone_from(counter);
+        if !has_changed {
             return Vec::new();
         }
-        cancel_in(counter, &self.runs, &mut self.cancelled, decided)
+        tokens.into_iter().flatten().for_each(|token| self.decide(token, counter, decided));
+        let mut cells = self.increments.cancelled_in(counter);
+        for counts in &mut cells {
+            let cell = counter.cell_of(counts.cell);
+            counts.resets_cell = cell.is_some_and(|cell| self.is_surplus(cell, counter));
+        }
+        cells
     }
 
-    /// Returns what should have been cancelled in an earlier state of the counter.
-    pub(super) fn review_past(&self, counter: &Progress) -> Vec<RepeatedCounts> {
-        let mut cancelled = self.cancelled.clone();
-        cancelled.retain(|_, it| it.is_final);
-        cancel_in(counter, &self.runs, &mut cancelled, &mut Vec::new())
-    }
-
-    /// A hash of all in a counter that decisions depend on. Ordinary increments do not change it.
-    fn fingerprint(&self, counter: &Progress) -> u64 {
-        let mut hasher = Xxh3Default::new();
-        counter.has_one_incarnation.hash(&mut hasher);
+    /// Adds the tokens of which a run may have another fate than at the last review. Returns
+    /// whether a cell has come or gone, or a cancelling one has changed.
+    fn find_changed(&self, counter: &Progress, tokens: &mut BTreeSet<Option<u64>>) -> bool {
+        let same_in = |counter: &Progress, cell: &CellProgress| {
+            let name = |it: &CellProgress| (it.writer, it.opened, it.is_integer);
+            counter.cells.iter().find(|it| name(it) == name(cell)).copied()
+        };
+        let mut add = |cell: &CellProgress, positions| {
+            tokens.extend(self.increments.between(cell, positions).map(|(_, it)| it.token));
+        };
+        let mut has_other_cells = counter.has_one_incarnation != self.reviewed.has_one_incarnation;
+        let mut is_canceller_changed = false;
         for cell in &counter.cells {
-            // A cancelling cell has the stamp of the cell that it cancels, and another replica.
-            let from = (cell.opened, Replica::NOBODY);
-            let is_canceller =
-                self.last_positions.range(from..).next().is_some_and(|it| it.0.0 == cell.opened);
-            let last = match self.last_positions.get(&(cell.opened, cell.writer)) {
-                Some(last) => *last,
-                None => [if is_canceller { u128::MAX } else { 0 }; 2],
+            let before = same_in(&self.reviewed, cell);
+            add(cell, [before.map_or([0; 2], |it| it.counted), cell.counted]);
+            before.inspect(|before| add(cell, [before.reset, cell.reset]));
+            has_other_cells |= before.is_none();
+            is_canceller_changed |= before != Some(*cell)
+                && self.increments.is_canceller(Tag::new(cell.opened, cell.writer));
+        }
+        for gone in self.reviewed.cells.iter().filter(|it| same_in(counter, it).is_none()) {
+            add(gone, [gone.reset, gone.counted]);
+            has_other_cells = true;
+        }
+        if has_other_cells {
+            tokens.extend(self.incomplete.iter().copied().map(Some));
+        }
+        has_other_cells || is_canceller_changed
+    }
+
+    /// Cancels those runs of a token for which the state of their counter demands that.
+    fn decide(&mut self, token: u64, counter: &Progress, decided: &mut Vec<Fact>) {
+        let Some(runs) = self.runs.get(&token) else { return };
+        let (mut is_open, mut lacks_one) = (false, false);
+        for run in runs {
+            let (fate, is_final) = (run.fate_in(counter), |it: &Run| self.increments.is_final(it));
+            lacks_one |= fate == Fate::Missing;
+            if fate == Fate::Missing || is_final(run) {
+                continue;
+            }
+            if fate == Fate::Live && is_twin_taken(run, runs, counter, is_final) {
+                // The decision is replicated, because the cell of the other run will be collected.
+                self.increments.raise(Place::of(run), Verdict::Final);
+                decided.push(Fact::Cancellation(run.cancellation_of(&run.count)));
+                continue;
+            }
+            is_open |= fate == Fate::Live;
+            // Cancelling a run that is reset changes no value. But another node may have cancelled
+            // it, and the sums of a cancelling cell have to include all that other nodes' do.
+            if fate == Fate::Reset || has_later_twin(run, runs, counter) {
+                self.increments.raise(Place::of(run), Verdict::Cancelled);
+            }
+        }
+        match is_open && lacks_one {
+            true => self.incomplete.insert(token),
+            false => self.incomplete.remove(&token),
+        };
+    }
+
+    /// The run that has made an increment, and all runs of its token.
+    fn runs_of(&self, place: &Place, increment: &RepeatedIncrement) -> Option<(&Run, &[Run])> {
+        let runs = self.runs.get(&increment.token?)?;
+        Some((runs.iter().find(|run| Place::of(run) == *place)?, runs))
+    }
+
+    /// Whether O1 cancels all live increments of a cell.
+    fn is_surplus(&self, cell: &CellProgress, counter: &Progress) -> bool {
+        let mut reached = cell.reset;
+        let mut live = self.increments.between(cell, [cell.reset, cell.counted]);
+        let is_next_surplus = |(place, increment): (&Place, &RepeatedIncrement)| {
+            let reached = &mut reached[increment.amount.direction()];
+            *reached += match increment.amount {
+                Amount::Integer(by) => by.unsigned_abs().into(),
+                Amount::Fraction(_) | Amount::Score(_) => 1,
             };
-            let relevant = |sums: [u128; 2]| [sums[0].min(last[0]), sums[1].min(last[1])];
-            (cell.writer, cell.opened, relevant(cell.counted), relevant(cell.reset))
-                .hash(&mut hasher);
+            let is_final = |run: &Run| self.increments.is_final(run);
+            let is_taken = |(run, runs)| is_twin_taken(run, runs, counter, is_final);
+            *reached == place.position && self.runs_of(place, increment).is_some_and(is_taken)
+        };
+        live.all(is_next_surplus) && reached == cell.counted
+    }
+
+    /// The increments on which a new fact may change the verdict: its own, and those of its twins.
+    pub(super) fn places_near(&self, fact: &Fact) -> impl Iterator<Item = Place> {
+        let place = Place::of_fact(fact);
+        let runs = self.increments.token_at(&place).and_then(|token| self.runs.get(&token));
+        runs.into_iter().flatten().map(Place::of).chain([place])
+    }
+
+    pub(super) fn is_canceller(&self, opened: Tag) -> bool {
+        self.increments.is_canceller(opened)
+    }
+
+    /// By how much an earlier state of the counter was too high, whose cells had these `sums`: what
+    /// should have been cancelled in it, less what was.
+    pub(super) fn surplus_in(&self, counter: &Progress, sums: &[(Tag, Decimal)]) -> Decimal {
+        let mut surplus = Decimal::default();
+        sums.iter().filter(|it| self.increments.is_canceller(it.0)).for_each(|it| surplus += &it.1);
+        let live = |cell| self.increments.between(cell, [cell.reset, cell.counted]);
+        for (place, increment) in counter.cells.iter().flat_map(live) {
+            match &increment.amount {
+                _ if !self.was_surplus(place, increment, counter) => {}
+                Amount::Integer(by) => surplus += &i128::from(*by).into(),
+                Amount::Fraction(by) => surplus += by,
+                Amount::Score(_) => {}
+            }
         }
-        hasher.finish()
+        surplus
+    }
+
+    fn was_surplus(&self, place: &Place, it: &RepeatedIncrement, counter: &Progress) -> bool {
+        let Some((run, runs)) = self.runs_of(place, it) else {
+            return it.verdict == Verdict::Final;
+        };
+        // Two nodes may have cancelled each run for the other. One of them still has to count.
+        let has_finals = !runs.iter().all(|run| self.increments.is_final(run));
+        let is_final = |run: &Run| has_finals && self.increments.is_final(run);
+        is_final(run)
+            || is_twin_taken(run, runs, counter, is_final)
+            || has_later_twin(run, runs, counter)
     }
 }
 
-/// Adds the runs that a counter cancels to `cancelled`, and returns all of these by their cells.
-fn cancel_in(
-    counter: &Progress,
-    runs: &BTreeMap<u64, Vec<Run>>,
-    cancelled: &mut BTreeMap<Place, Cancelled>,
-    decided: &mut Vec<Fact>,
-) -> Vec<RepeatedCounts> {
-    for runs in runs.values() {
-        runs.iter().for_each(|run| decide(run, runs, counter, cancelled, decided));
-    }
-    let mut cells: Vec<RepeatedCounts> = Vec::new();
-    let is_present = |opened| counter.cells.iter().any(|cell| cell.opened == opened);
-    for (place, cancelled) in cancelled.iter().filter(|it| is_present(it.0.cell.opened)) {
-        let count = (place.position, cancelled.amount.clone());
-        match cells.last_mut().filter(|last| last.cell == place.cell) {
-            Some(last) => last.counts.push(count),
-            None => cells.push(RepeatedCounts { cell: place.cell, counts: vec![count] }),
-        }
-    }
-    cells
-}
-
-/// Cancels a run if the state of its counter demands that. `runs` are all those of its token.
-fn decide(
+/// Whether O1 applies to one of a token's `runs`, because a client has reset another one.
+fn is_twin_taken(
     run: &Run,
     runs: &[Run],
     counter: &Progress,
-    cancelled: &mut BTreeMap<Place, Cancelled>,
-    decided: &mut Vec<Fact>,
-) {
-    let fate_of = |run: &Run| run.fate_in(counter);
-    let is_final = |run| cancelled.get(&Place::of(run)).is_some_and(|it| it.is_final);
-    let fate = fate_of(run);
-    if fate == Fate::Missing || is_final(run) {
-        return;
-    }
-    let mut others = runs.iter().filter(|it| run.is_repeated_by(it) || it.is_repeated_by(run));
-    let was_taken = |other| fate_of(other) == Fate::Reset && !is_final(other);
-    let amount = run.count.amount.to_amount();
-    if fate == Fate::Live && others.clone().any(was_taken) && !is_planted!(ResetRunIgnored) {
-        // O1. The decision is replicated, because the cell of the other run will be collected.
-        cancelled.insert(Place::of(run), Cancelled { amount, is_final: true });
-        decided.push(Fact::Cancellation(run.cancellation_of(&run.count)));
-    } else if let Entry::Vacant(place) = cancelled.entry(Place::of(run))
-        && (fate == Fate::Reset
-            || others.any(|it| it.tag > run.tag && fate_of(it) != Fate::Missing))
-    {
-        // O2. Cancelling a run that is reset changes no value. But another node may have cancelled
-        // it, and the sums of a cancelling cell have to include all that other nodes' do.
-        place.insert(Cancelled { amount, is_final: false });
-    }
+    is_final: impl Fn(&Run) -> bool,
+) -> bool {
+    let was_taken = |other: &Run| other.fate_in(counter) == Fate::Reset && !is_final(other);
+    run.twins_among(runs).any(was_taken) && !is_planted!(ResetRunIgnored)
+}
+
+/// Whether O2 applies to one of a token's `runs`.
+fn has_later_twin(run: &Run, runs: &[Run], counter: &Progress) -> bool {
+    run.twins_among(runs).any(|it| it.tag > run.tag && it.fate_in(counter) != Fate::Missing)
 }

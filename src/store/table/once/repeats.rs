@@ -5,13 +5,13 @@ use super::count::Part;
 use super::page::Digest;
 use super::repeated::Repeated;
 use super::run::Fact;
-use super::takes::Takes;
+use super::takes::{CounterId, Takes};
 use crate::key::KeyRef;
 use hashbrown::HashTable;
-use headcount_base::Name;
 use headcount_base::decimal::Decimal;
 use headcount_base::hash::hash_name;
-use headcount_crdt::{Key, Kind, Progress, RepeatedCounts};
+use headcount_base::{Name, Tag};
+use headcount_crdt::{Kind, Progress, RepeatedCounts};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -48,7 +48,7 @@ pub(crate) struct Pending {
 struct Known {
     keys: HashTable<RepeatedKey>,
     /// The counters that have to be reviewed, because of new facts.
-    unreviewed: BTreeSet<(u16, Name, Part)>,
+    unreviewed: BTreeSet<CounterId>,
     /// The facts that this node has found, and has yet to add to the set of repeated increments.
     unrecorded: Vec<Fact>,
     takes: Takes,
@@ -127,10 +127,9 @@ impl Repeats {
         self.has_keys.store(true, Relaxed);
         if repeated.add(&fact) {
             known.len += repeated.len() - before;
-            known.unreviewed.insert((count.db, count.key.clone(), part));
-            if let Fact::Run(run) = &fact {
-                known.takes.doubt(run);
-            }
+            let counter = (count.db, count.key.clone(), part);
+            known.takes.doubt(&counter, repeated.places_near(&fact));
+            known.unreviewed.insert(counter);
             known.unrecorded.extend((!is_recorded).then_some(fact));
         }
     }
@@ -167,26 +166,36 @@ impl Repeats {
         repeated.map(|it| it.review(counter, unrecorded)).unwrap_or_default()
     }
 
-    /// Remembers the state of a counter that a client has read and reset.
-    pub(crate) fn note_take(&self, key: KeyRef<'_>, state: Key, now_ms: u64) {
-        self.known.lock().takes.add((key.db, Name::from_slice(key.name)), state, now_ms);
+    /// Remembers the cells of a counter that a client has read and reset, and their sums.
+    pub(crate) fn note_take(
+        &self,
+        counter: CounterId,
+        progress: Progress,
+        sums: Vec<(Tag, Decimal)>,
+        now_ms: u64,
+    ) {
+        if !sums.is_empty() {
+            self.known.lock().takes.add(counter, progress, sums, now_ms);
+        }
     }
 
     pub(super) fn expire_takes(&self, now_ms: u64) {
         self.known.lock().takes.expire(now_ms);
     }
 
-    /// Returns the keys of which this node has handed out too much, each with that amount.
-    pub(crate) fn take_refunds(&self) -> Vec<((u16, Name), Decimal)> {
+    /// Returns the counters of which this node has handed out too much, each with that amount.
+    pub(crate) fn take_refunds(&self) -> Vec<(CounterId, Decimal)> {
         let Known { keys, takes, .. } = &mut *self.known.lock();
-        let (keys, string) = (&*keys, Part { member: Name::default(), kind: Kind::String });
-        takes.take_refunds(|(db, name)| {
-            let key = KeyRef::new(*db, name);
-            keys.find(key.hash, |it| it.is(key))?.parts.get(&string)
-        })
+        let refunds = takes.take_doubts().into_iter().filter_map(|(of, doubts)| {
+            let key = KeyRef::new(of.0, &of.1);
+            let repeated = keys.find(key.hash, |it| it.is(key))?.parts.get(&of.2)?;
+            let refund = takes.refund(&of, &doubts, repeated);
+            (!refund.is_zero()).then_some((of, refund))
+        });
+        refunds.collect()
     }
 
-    pub(crate) fn take_unreviewed(&self) -> BTreeSet<(u16, Name, Part)> {
+    pub(crate) fn take_unreviewed(&self) -> BTreeSet<CounterId> {
         std::mem::take(&mut self.known.lock().unreviewed)
     }
 

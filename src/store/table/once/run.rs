@@ -4,7 +4,7 @@
 use super::count::Count;
 use headcount_base::codec::{Malformed, Reader, put_varint};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{Fate, Progress, RepeatedCell};
+use headcount_crdt::{Amount, Fate, Progress, RepeatedCell};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Repeated increments whose tokens expire within one such period are cancelled in one counter
@@ -62,6 +62,11 @@ impl Run {
             && (later.user == self.user || is_same)
     }
 
+    /// The other executions of the same command among the runs of its token.
+    pub(super) fn twins_among<'r>(&self, runs: &'r [Run]) -> impl Iterator<Item = &'r Run> {
+        runs.iter().filter(|it| self.is_repeated_by(it) || it.is_repeated_by(self))
+    }
+
     pub(crate) fn is_in_counter_of(&self, other: &Run) -> bool {
         let (mine, theirs) = (&self.count, &other.count);
         (mine.db, &mine.key, mine.amount.part()) == (theirs.db, &theirs.key, theirs.amount.part())
@@ -72,9 +77,13 @@ impl Run {
         Cancellation { cell: self.cell_of(count), count: count.clone(), salt: self.salt }
     }
 
+    pub(super) fn amount(&self) -> Amount {
+        self.count.amount.to_amount()
+    }
+
     pub(super) fn fate_in(&self, counter: &Progress) -> Fate {
-        let Count { opened, position, amount, .. } = &self.count;
-        counter.fate(Tag::new(*opened, self.tag.replica), *position, &amount.to_amount())
+        let Count { opened, position, .. } = self.count;
+        counter.fate(Tag::new(opened, self.tag.replica), position, &self.amount())
     }
 
     pub(super) fn cell_of(&self, count: &Count) -> RepeatedCell {

@@ -1,41 +1,52 @@
-//! The counters that GETDEL and GETSET have handed out here recently (rule O5 of
+//! The counters that GETDEL, GETSET and HGETDEL have handed out here recently (rule O5 of
 //! docs/design/once.md). After a gap a count can arrive before its token, so the node may learn
 //! only later that it has handed out a repeated command twice.
 
+use super::count::Part;
+use super::increments::Place;
 use super::repeated::Repeated;
-use super::run::Run;
-use headcount_base::Name;
 use headcount_base::decimal::Decimal;
-use headcount_crdt::{Fate, Key, Progress};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use headcount_base::{Name, Stamp, Tag};
+use headcount_crdt::{CellProgress, Progress};
+use std::collections::{BTreeMap, VecDeque};
 
 /// For how long a node remembers what it has handed out, and how many counters at most.
 const KEPT_MS: u64 = 600_000;
 const TAKES_MAX: usize = 50_000;
 
-type DbKey = (u16, Name);
+/// A counter: a database, a key in it, and its string or field.
+pub(crate) type CounterId = (u16, Name, Part);
+/// The first and the last position of some increments, by when their cells were opened.
+type Doubts = BTreeMap<Stamp, [u128; 2]>;
 
 #[derive(Debug)]
 struct Take {
-    /// The counter as it was handed out, with all cancellations that were refunded since.
-    state: Key,
+    /// The cells of the counter as it was handed out, and their sums.
     progress: Progress,
-    at_ms: u64,
-    /// Whether the counter had a run that has since turned out to be one of several.
-    is_doubtful: bool,
+    sums: Vec<(Tag, Decimal)>,
+    /// The cancelling cells among them that `refunded` accounts for.
+    known: Vec<Tag>,
+    /// What was subtracted from the key for this take since.
+    refunded: Decimal,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Takes {
-    by_key: BTreeMap<DbKey, VecDeque<Take>>,
+    by_key: BTreeMap<CounterId, VecDeque<Take>>,
     /// The time and the key of each take, the oldest first.
-    in_order: VecDeque<(u64, DbKey)>,
-    doubtful: BTreeSet<DbKey>,
+    in_order: VecDeque<(u64, CounterId)>,
+    doubts: BTreeMap<CounterId, Doubts>,
 }
 
 impl Takes {
-    pub(super) fn add(&mut self, key: DbKey, state: Key, at_ms: u64) {
-        let take = Take { progress: state.progress(at_ms), state, at_ms, is_doubtful: false };
+    pub(super) fn add(
+        &mut self,
+        key: CounterId,
+        progress: Progress,
+        sums: Vec<(Tag, Decimal)>,
+        at_ms: u64,
+    ) {
+        let take = Take { progress, sums, known: Vec::new(), refunded: Decimal::default() };
         self.by_key
             .entry(key.clone())
             .or_insert_with(|| VecDeque::with_capacity(1))
@@ -62,41 +73,54 @@ impl Takes {
         }
     }
 
-    /// Marks the takes that have handed out a run of which the node has just learned.
-    pub(super) fn doubt(&mut self, run: &Run) {
-        let key = (run.count.db, run.count.key.clone());
-        for take in self.by_key.get_mut(&key).into_iter().flatten() {
-            if run.fate_in(&take.progress) == Fate::Live {
-                take.is_doubtful = true;
-                self.doubtful.insert(key.clone());
-            }
+    /// Notes increments of a key on which the verdict may have changed.
+    pub(super) fn doubt(&mut self, key: &CounterId, places: impl Iterator<Item = Place>) {
+        if !self.by_key.contains_key(key) {
+            return;
+        }
+        let doubts = self.doubts.entry(key.clone()).or_default();
+        for Place { cell, position, .. } in places {
+            let [first, last] = doubts.entry(cell.opened).or_insert([position; 2]);
+            (*first, *last) = (position.min(*first), position.max(*last));
         }
     }
 
-    /// Returns the keys of which too much was handed out, each with that amount. `repeated` finds
-    /// the repeated commands of a string.
-    pub(super) fn take_refunds<'r>(
-        &mut self,
-        repeated: impl Fn(&DbKey) -> Option<&'r Repeated>,
-    ) -> Vec<(DbKey, Decimal)> {
-        let mut refunds = Vec::new();
-        for key in std::mem::take(&mut self.doubtful) {
-            let Some((takes, repeated)) = self.by_key.get_mut(&key).zip(repeated(&key)) else {
-                continue;
-            };
-            let mut surplus = Decimal::default();
-            for Take { state, progress, at_ms, .. } in
-                takes.iter_mut().filter_map(|it| std::mem::take(&mut it.is_doubtful).then_some(it))
-            {
-                let before = state.sum_of_cells(*at_ms);
-                repeated
-                    .review_past(progress)
-                    .iter()
-                    .for_each(|it| _ = state.cancel_counts(*at_ms, it));
-                surplus += &(&before - &state.sum_of_cells(*at_ms));
+    /// Returns the keys with such increments, for [`Takes::refund`].
+    pub(super) fn take_doubts(&mut self) -> BTreeMap<CounterId, Doubts> {
+        std::mem::take(&mut self.doubts)
+    }
+
+    /// Returns by how much the takes of a key were too high, less what earlier calls have returned.
+    pub(super) fn refund(&mut self, key: &CounterId, doubts: &Doubts, all: &Repeated) -> Decimal {
+        let mut refund = Decimal::default();
+        for take in self.by_key.get_mut(key).into_iter().flatten() {
+            if take.is_affected_by(doubts, all) {
+                let surplus = all.surplus_in(&take.progress, &take.sums);
+                refund += &(&surplus - &take.refunded);
+                take.refunded = surplus;
+                take.known =
+                    take.sums.iter().map(|it| it.0).filter(|it| all.is_canceller(*it)).collect();
             }
-            refunds.extend((!surplus.is_zero()).then_some((key, surplus)));
         }
-        refunds
+        refund
+    }
+}
+
+impl Take {
+    /// Whether the take had one of these increments, or may have had its cancellation. That can
+    /// come alone, after an earlier take has had the increment.
+    fn is_affected_by(&self, doubts: &Doubts, all: &Repeated) -> bool {
+        let has_increment = |cell: &CellProgress| {
+            doubts.get(&cell.opened).is_some_and(|[first, last]| {
+                let mut live = cell.reset.into_iter().zip(cell.counted).filter(|it| it.0 < it.1);
+                live.any(|(reset, counted)| *first <= counted && reset < *last)
+            })
+        };
+        let is_new_canceller = |(opened, _): &(Tag, Decimal)| {
+            doubts.contains_key(&opened.stamp)
+                && !self.known.contains(opened)
+                && all.is_canceller(*opened)
+        };
+        self.progress.cells.iter().any(has_increment) || self.sums.iter().any(is_new_canceller)
     }
 }
