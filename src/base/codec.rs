@@ -18,6 +18,21 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
+/// The number of bytes that [`put_varint`] appends.
+#[inline]
+pub fn varint_len(value: u64) -> usize {
+    (value | 1).ilog2() as usize / 7 + 1
+}
+
+/// Writes a varint into `slot`, which must have the [`varint_len`] of the value.
+#[inline]
+pub fn write_varint(slot: &mut [u8], mut value: u64) {
+    for byte in slot {
+        *byte = if value >= 0x80 { value as u8 | 0x80 } else { value as u8 };
+        value >>= 7;
+    }
+}
+
 /// Appends a LEB128 varint of up to 128 bits.
 #[inline]
 pub fn put_varint_128(out: &mut Vec<u8>, mut value: u128) {

@@ -10,6 +10,7 @@
 //! | `{x}`, only a hash tag | `hc:{x}`, which is free because keys below `hc:` are never recorded |
 
 use crate::hash_tag;
+use smallvec::SmallVec;
 
 /// All derived keys begin with this prefix.
 pub const RESERVED: &[u8] = b"hc:";
@@ -45,16 +46,41 @@ impl Derived {
 
     /// The name of this kind of key for a source that [`is_recordable`].
     pub fn name(self, source: &[u8]) -> Vec<u8> {
+        self.parts(source).concat()
+    }
+
+    /// As [`Derived::name`], without an allocation for a name of the usual length.
+    #[inline]
+    pub fn short_name(self, source: &[u8]) -> SmallVec<[u8; 64]> {
+        let mut name = SmallVec::new();
+        self.parts(source).into_iter().for_each(|part| name.extend_from_slice(part));
+        name
+    }
+
+    #[inline]
+    fn parts(self, source: &[u8]) -> [&[u8]; 4] {
         match hash_tag(source) {
-            None => [self.prefix(), b"{", source, b"}"].concat(),
-            Some(_) if only_tag(source).is_some() => [self.prefix(), RESERVED, source].concat(),
-            Some(_) => [self.prefix(), source].concat(),
+            None => [self.prefix(), b"{", source, b"}"],
+            Some(_) if only_tag(source).is_some() => [self.prefix(), RESERVED, source, b""],
+            Some(_) => [self.prefix(), b"", source, b""],
         }
+    }
+
+    /// Whether a name begins like those of this kind.
+    #[inline]
+    pub fn may_name(self, name: &[u8]) -> bool {
+        name.starts_with(self.prefix())
     }
 
     /// The source of a derived key of this kind; `None` for any other name.
     pub fn source(self, name: &[u8]) -> Option<&[u8]> {
         let form = name.strip_prefix(self.prefix())?;
+        // Nearly all sources have no braces, and need no search for a hash tag.
+        if let [b'{', source @ .., b'}'] = form
+            && !source.iter().any(|byte| matches!(byte, b'{' | b'}'))
+        {
+            return Some(source).filter(|it| !matches!(it, [] | [b'h', b'c', b':', ..]));
+        }
         let source = match form.strip_prefix(RESERVED) {
             Some(source) => only_tag(source).and(Some(source)),
             None => only_tag(form).or_else(|| hash_tag(form).and(Some(form))),

@@ -2,7 +2,7 @@
 
 use super::canonical::CanonicalForm;
 use super::collection::{Ages, Packer, Unpacker, Value};
-use super::packed_field;
+use super::packed_field::{self, PackedCells};
 use super::wire::{Decoder, Encoder};
 use super::{Collection, Counter, DeadlineRegister, Key, LocalContribution, Plain};
 use super::{DeliveredWrites, FoldChange, PlainCell, StringParts, Visible, Write};
@@ -71,6 +71,28 @@ impl Field {
             },
             _ => self.with(|counter| counter.add(tag, by)),
         }
+    }
+
+    /// As [`Field::add`]. A replica's first increment is merged as if it had created the field
+    /// concurrently, so that its count can be sent without those of others.
+    pub fn add_apart(&mut self, tag: Tag, by: i128) {
+        if self.own(tag.replica) != LocalContribution::default() {
+            return self.add(tag, by);
+        }
+        let mut own = Field::default();
+        own.add(tag, by);
+        self.merge(&own);
+    }
+
+    /// A field that one replica has created by increments.
+    pub(crate) fn of_cell(replica: Replica, cell: PlainCell) -> Field {
+        Field(FieldForm::Count { replica, cell })
+    }
+
+    /// The cell of a field that only this replica has incremented.
+    pub(crate) fn only_cell_of(&self, writer: Replica) -> Option<PlainCell> {
+        let FieldForm::Count { replica, cell } = self.0 else { return None };
+        (replica == writer).then_some(cell)
     }
 
     /// Adds a decimal (HINCRBYFLOAT).
@@ -421,6 +443,14 @@ impl Value for Field {
             }
             _ => FieldForm::Written { tag, string: Name::from_slice(reader.rest()) },
         })
+    }
+
+    fn unpack_own(from: &Unpacker<'_>, me: Replica) -> LocalContribution {
+        let Some(mut cells) = PackedCells::of(from.value, from.base()) else {
+            return Field::unpack(from).own(me);
+        };
+        let own = cells.find(|(index, ..)| from.replica(*index) == me);
+        own.map(|(_, cell, _)| cell.to_cell().contribution()).unwrap_or_default()
     }
 
     fn decode(from: &mut Decoder<'_>) -> Result<Field, Malformed> {

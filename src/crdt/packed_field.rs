@@ -1,5 +1,6 @@
 //! Hash fields in packed collections, which are read and incremented in place.
 
+use super::canonical::CanonicalForm;
 use super::reading::clamp;
 use super::{
     Compact, Counter, Field, FloatCell, PackedValue, Packer, PlainCell, StringParts, Unpacker,
@@ -9,7 +10,8 @@ use either::Either;
 use headcount_base::codec::{Reader, put_varint};
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
-use headcount_base::{Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
+use std::ops::Range;
 
 /// The kind of a value that was written with the field's latest dot.
 pub(super) const WRITTEN: u8 = 0;
@@ -157,6 +159,63 @@ fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
 pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainCell {
     let mut sum = || reader.varint().unwrap_or_default();
     PlainCell { opened, added: sum(), subtracted: sum() }
+}
+
+/// Reads the cells of a packed field that has nothing but integer cells. Each item is the index of
+/// a replica, its cell, and where the two sums of that are in the field.
+pub(crate) struct PackedCells<'a> {
+    bytes: usize,
+    reader: Reader<'a>,
+    base: Stamp,
+    /// The stamp at which the field was created.
+    pub(crate) created: Stamp,
+    /// The number of cells that have not been read.
+    pub(crate) left: u8,
+}
+
+impl<'a> PackedCells<'a> {
+    /// Returns `None` for any other field. Its stamps are relative to `base`.
+    #[inline]
+    pub(crate) fn of(field: PackedValue<'a>, base: Stamp) -> Option<PackedCells<'a>> {
+        let (bytes, mut reader) = (field.bytes.len(), Reader::new(field.bytes));
+        let (left, created) = match field.kind {
+            COUNT => {
+                let mut tag = reader.clone();
+                tag.varint().ok()?;
+                (1, PackedValue::read_stamp(&mut tag, base))
+            }
+            SUM => match SumLayout::of(reader.byte().ok()?) {
+                SumLayout { has_base: false, cells, floats: 0 } => {
+                    (cells, PackedValue::read_stamp(&mut reader, base))
+                }
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some(PackedCells { bytes, reader, base, created, left })
+    }
+
+    /// [`Value::digest`](crate::Value::digest) of the field.
+    pub(crate) fn digest(self, seed: u64, replica_of: impl Fn(u16) -> Replica) -> u64 {
+        let mut form = CanonicalForm::new();
+        form.counter_created(self.created);
+        self.for_each(|(index, cell, _)| form.cell(replica_of(index), &cell.to_cell()));
+        form.hash(seed)
+    }
+}
+
+impl Iterator for PackedCells<'_> {
+    type Item = (u16, PlainCell, Range<usize>);
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        self.left = self.left.checked_sub(1)?;
+        let index = self.reader.varint().ok()? as u16;
+        let opened = PackedValue::read_stamp(&mut self.reader, self.base);
+        let start = self.bytes - self.reader.rest().len();
+        let cell = cell(&mut self.reader, opened);
+        Some((index, cell, start..self.bytes - self.reader.rest().len()))
+    }
 }
 
 impl<'a> Visible<'a> {

@@ -60,7 +60,7 @@ impl PlainCell {
     }
 
     /// The counter cell after adding `by`; `None` if a sum takes more than 64 bits.
-    pub(super) fn plus(self, by: i128) -> Option<PlainCell> {
+    pub(crate) fn plus(self, by: i128) -> Option<PlainCell> {
         let size = u64::try_from(by.unsigned_abs()).ok()?;
         Some(match by > 0 {
             true => PlainCell { added: self.added.checked_add(size)?, ..self },

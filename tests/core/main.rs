@@ -35,6 +35,7 @@ mod pop_records;
 mod quiet_cluster;
 mod quiet_groups;
 mod readiness;
+mod recorded_counts;
 mod records;
 mod rejoining;
 mod renewals;

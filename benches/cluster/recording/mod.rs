@@ -7,10 +7,13 @@ use super::Extent;
 use super::cost::LOG;
 use super::group::Group;
 use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
+use super::tools::selection::is_selected;
 use super::tools::{median, spread, table};
 use std::io;
 
 const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
+/// The name of the table of latencies, for `--only`.
+const CROWD: &str = "crowd";
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
@@ -30,7 +33,7 @@ const WRITES: [(&str, &[&str], usize); 6] = [
 /// Fails if a server ends or returns an error.
 pub fn measure(extent: &Extent) -> io::Result<String> {
     let mut rows = Vec::new();
-    for (name, words, items) in WRITES {
+    for (name, words, items) in WRITES.into_iter().filter(|(name, ..)| is_selected(name)) {
         let (request, mut row) = (Request::new(words), vec![name.to_owned()]);
         for nodes in [1, 3] {
             row.extend(compare(nodes, &request, items.min(extent.keys), extent)?);
@@ -44,7 +47,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
          turns {} times; a ratio is the median (least–most) of the turns.\n\n{}\n{}",
         TURNS * extent.turns,
         table(&["write", "one node", "with / without", "three nodes", "with / without"], &rows),
-        crowd::measure(extent)?
+        if is_selected(CROWD) { crowd::measure(extent)? } else { String::new() }
     ))
 }
 

@@ -10,7 +10,7 @@ use super::member::Member;
 use super::packed::MEMBERS_MAX;
 use super::renewal::UnsentResets;
 use super::series::{NameRef, Series};
-use super::tracking::DeltaTracking;
+use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Value};
@@ -84,18 +84,28 @@ impl<V: Value> Collection<V> {
     /// Encodes what [`Collection::take_delta`] would return, without building it. The caller has to
     /// call [`Collection::finish_delta`] afterwards.
     pub(super) fn encode_delta(&self, out: &mut Encoder) {
+        self.encode_parts(out, |_, _| None);
+    }
+
+    /// As [`Collection::encode_delta`]. `part_of` may return what is sent of a member.
+    pub(super) fn encode_parts(
+        &self,
+        out: &mut Encoder,
+        part_of: impl Fn(&[u8], &DotRange) -> Option<Member<V>>,
+    ) {
         let tracking = self.tracking.as_ref();
         let Some((tracking, names)) =
             tracking.and_then(|known| Some((known, known.unsent.names()?)))
         else {
             return self.encode(out);
         };
+        let range = tracking.next_dot_range();
+        let find = |name: &[u8]| part_of(name, &range).map(Cow::Owned).or_else(|| self.find(name));
         // Most members of a long delta are looked up twice, so that they need not be copied.
         let (first, rest) = names.split_at(names.len().min(LONG_DELTA));
-        let changed = first.iter().filter_map(|name| self.find_entry(Left(name)));
+        let changed = first.iter().filter_map(|name| Some((name, find(name)?)));
         let changed: SmallVec<[_; 1]> = changed.collect();
-        let rest = || rest.iter().filter_map(|name| self.find_entry(Left(name)));
-        let range = tracking.next_dot_range();
+        let rest = || rest.iter().filter_map(|name| Some((name, find(name)?)));
         let dot_range = Some(range);
         let (created, reset_vector) =
             (self.created, self.sends_reset_vector().then_some(&self.reset_vector));
@@ -112,7 +122,7 @@ impl<V: Value> Collection<V> {
             encode_member(out, name, renewal.as_ref().unwrap_or(member));
         };
         changed.iter().for_each(|(name, member)| encode(name, member));
-        rest().for_each(|(name, member)| encode(&name, &member));
+        rest().for_each(|(name, member)| encode(name, &member));
     }
 
     /// Whether the delta that [`Collection::begin_delta`] has prepared is empty.

@@ -7,6 +7,7 @@ mod chunked;
 mod collect;
 mod compact;
 mod compat;
+mod counts;
 mod deadlines;
 mod decoded;
 mod deleted_table;

@@ -68,6 +68,11 @@ impl DeltaTracking {
         *self.digest.get_or_init(from_scratch)
     }
 
+    /// The digest, if it has been computed, for a change of one member.
+    pub(crate) fn running_digest(&mut self) -> Option<&mut u64> {
+        self.digest.get_mut()
+    }
+
     pub(crate) fn has_reset_parts(&self) -> bool {
         self.partly_reset > 0
     }
@@ -372,7 +377,7 @@ fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     dead.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
 }
 
-fn hash_dot(seed: u64, dot: &Dot) -> u64 {
+pub(super) fn hash_dot(seed: u64, dot: &Dot) -> u64 {
     let (has_deadline, at_ms) = dot.deadline_ms().map_or((0, 0), |at_ms| (1, at_ms));
     let replica = u64::from(dot.replica.epoch) << 32 | u64::from(dot.replica.node);
     let mut bytes = [has_deadline; 25];

@@ -224,6 +224,11 @@ pub trait Value:
         Self::default()
     }
 
+    /// [`Value::own`] of what [`Value::pack`] wrote.
+    fn unpack_own(from: &Unpacker<'_>, me: Replica) -> LocalContribution {
+        Self::unpack(from).own(me)
+    }
+
     /// Appends the name of a member as packed collections store it. `latest` is the tag of its
     /// latest dot.
     fn pack_name(name: &[u8], _latest: Tag, out: &mut Vec<u8>) {

@@ -2,7 +2,9 @@
 
 use super::Key;
 use crate::wire::{Decoder, Encoder};
-use crate::{Count, Counter, DeadlineRegister, Members, MembersDelta, Plain, StringPatch};
+use crate::{
+    Compact, Count, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain, StringPatch,
+};
 use headcount_base::{Stamp, Tag};
 use std::borrow::Cow;
 
@@ -13,6 +15,9 @@ pub enum Delta<'a> {
     /// The id and the deadline of a key's only incarnation, and the changes of its only collection
     /// ([`Members::encode_delta`]).
     Members(Tag, DeadlineRegister, &'a dyn Members),
+    /// As `Members`, for a hash. Peers get only this replica's count of a field that has nothing
+    /// but counts.
+    OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
     Key(&'a Key),
     /// A change within a long string. Only the log of a node without peers records it.
     Patch(StringPatch<'a>),
@@ -54,6 +59,7 @@ impl Delta<'_> {
     pub fn for_each_collection(&self, mut visit: impl FnMut(&dyn Members)) {
         match self {
             Delta::Members(.., members) => visit(*members),
+            Delta::OwnCounts(.., fields) => visit(*fields),
             Delta::Key(key) => key.newest_collections().for_each(visit),
             _ => {}
         }

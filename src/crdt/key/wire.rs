@@ -2,9 +2,7 @@
 
 use super::{DecodedState, Delta, Key, KeyDelta};
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{
-    Collections, Counter, DeadlineRegister, Incarnation, Kind, Members, MembersDelta, Plain,
-};
+use crate::{Collections, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta, Plain};
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
 use smallvec::SmallVec;
@@ -49,7 +47,14 @@ impl Encoder {
                 self.head(count.id, &count.deadline);
                 self.count(count);
             }
-            Delta::Members(id, deadline, members) => self.members_alone(*id, deadline, *members),
+            Delta::Members(id, deadline, members) => {
+                self.only_collection(*id, deadline, members.kind());
+                members.encode_delta(self);
+            }
+            Delta::OwnCounts(id, deadline, fields) => {
+                self.only_collection(*id, deadline, Kind::Hash);
+                fields.encode_own_counts(self);
+            }
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
                 self.byte(PATCH);
@@ -63,11 +68,10 @@ impl Encoder {
         }
     }
 
-    /// Writes a key that has only one incarnation and one collection in it.
-    fn members_alone(&mut self, id: Tag, deadline: &DeadlineRegister, members: &dyn Members) {
-        self.flags(head_flags(id, deadline), flag_of(members.kind()));
+    /// Begins a key that has only one incarnation and one collection in it.
+    fn only_collection(&mut self, id: Tag, deadline: &DeadlineRegister, kind: Kind) {
+        self.flags(head_flags(id, deadline), flag_of(kind));
         self.head(id, deadline);
-        members.encode_delta(self);
     }
 
     fn plain(&mut self, plain: &Plain<'_>) {

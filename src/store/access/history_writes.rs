@@ -3,6 +3,7 @@
 use super::buckets::{Bucket, FieldName, GAUGE, lone_minute_field};
 use super::hash::HashEdit;
 use super::members::{EditTarget, Missing};
+use crate::forms::{DIRTY, Entry, PARTLY_DIRTY, State};
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockWriteGuard;
 use crate::scope::{Guard, Guards, Keys};
@@ -98,7 +99,8 @@ impl Keys<'_> {
     /// Notes the size of a collection, or the value of a gauge, as a peak of the present (H2).
     pub(super) fn record_peak(&mut self, key: KeyRef<'_>) {
         if let Some(size) = self.size_of(key) {
-            self.raise_peaks(key, self.now_ms, &size);
+            let name = Derived::History.name(key.name);
+            self.raise_peaks(KeyRef::new(key.db, &name), self.now_ms, &size);
         }
     }
 
@@ -127,7 +129,7 @@ impl Keys<'_> {
     }
 
     /// Raises this replica's peaks of a minute, and of its hour and day.
-    fn raise_peaks(&mut self, key: KeyRef<'_>, at_ms: u64, peak: &Decimal) {
+    fn raise_peaks(&mut self, history: KeyRef<'_>, at_ms: u64, peak: &Decimal) {
         let rules = self.keyspace.recording.rules();
         let Some(rules) = rules.filter(|_| *peak > Decimal::default()) else { return };
         let me = self.keyspace.me();
@@ -137,7 +139,7 @@ impl Keys<'_> {
         };
         let mut fields = Bucket::all_at(at_ms, &rules.history_zone).map(|it| it.field());
         fields.iter_mut().for_each(|field| field.extend_from_slice(writer.as_bytes()));
-        self.edit_history(key, at_ms, &fields[0], |history| {
+        self.edit_history(history, at_ms, &fields[0], |history| {
             for field in &fields {
                 let known = history.view().get(field).and_then(|known| Decimal::parse(&known));
                 if known.as_ref() < Some(peak) {
@@ -149,17 +151,17 @@ impl Keys<'_> {
 
     /// Writes the pending sums of a shard that the scope holds exclusively.
     pub(crate) fn write_sums(&mut self, lock: u32) {
-        let Some(mut sums) = self.shard_by_lock(lock).sums.get_mut().take() else { return };
+        let mut sums = std::mem::take(self.shard_by_lock(lock).sums.get_mut());
         let is_alone = self.keyspace.writes_minutes_alone();
         for pending in sums.drain().filter(|it| it.sum != 0 || it.level.is_some()) {
-            let (key, by) = (KeyRef::new(db_of(lock), &pending.name), pending.sum);
+            let key = KeyRef { db: db_of(lock), name: &pending.name, hash: pending.hash };
             let fields = sum_fields(pending.at_ms, is_alone);
             self.add_to_buckets(key, pending.at_ms, &fields, pending.level, |history, field| {
-                history.add_to_sum(field, by);
+                history.add_to_sum(field, pending.sum);
             });
         }
         if sums.capacity() <= KEPT_SUMS_MAX {
-            *self.shard_by_lock(lock).sums.get_mut() = Some(sums);
+            *self.shard_by_lock(lock).sums.get_mut() = sums;
         }
     }
 
@@ -172,7 +174,7 @@ impl Keys<'_> {
         fields: &[FieldName],
     ) -> bool {
         let minute = self.now_ms / MINUTE_MS;
-        let mut sums = self.shard_mut(key).sums.get_mut().iter_mut().flat_map(|it| it.iter_mut());
+        let mut sums = self.shard_mut(key).sums.get_mut().iter_mut();
         let own = sums.find(|it| it.at_ms / MINUTE_MS == minute && *it.name == *key.name);
         let Some(own) = own.filter(|_| by != 0) else { return false };
         own.sum -= i128::from(by);
@@ -194,7 +196,13 @@ impl Keys<'_> {
         add: impl Fn(&mut HashEdit<'_>, &[u8]),
     ) -> bool {
         let has_fallen = level.as_ref().is_some_and(|it| it.has_fallen);
-        let is_gauge = self.edit_history(key, at_ms, &fields[0], |history| {
+        let name = Derived::History.short_name(key.name);
+        let stored = KeyRef::new(key.db, &name);
+        let shard = self.shard_mut(key);
+        let has_only_sums = |it: &Entry| !it.flags.has(DIRTY) || it.flags.has(PARTLY_DIRTY);
+        let omits_others = shard.find(key.hash, key.name).is_some_and(Entry::can_omit_other_counts)
+            && shard.find(stored.hash, stored.name).is_some_and(has_only_sums);
+        let is_gauge = self.edit_history(stored, at_ms, &fields[0], |history| {
             fields.iter().for_each(|field| add(history, field));
             let was_gauge = history.view().contains(GAUGE);
             if has_fallen && !was_gauge {
@@ -203,22 +211,28 @@ impl Keys<'_> {
             was_gauge || has_fallen
         });
         if let (Some(true), Some(level)) = (is_gauge, level) {
-            self.raise_peaks(key, at_ms, &level.highest.into());
+            self.raise_peaks(stored, at_ms, &level.highest.into());
+        }
+        if omits_others
+            && let Some(entry) = self.shard_mut(key).find(stored.hash, stored.name)
+            && entry.flags.has(DIRTY)
+            && matches!(*entry.state, State::Hash(_))
+        {
+            entry.flags.raise(PARTLY_DIRTY);
         }
         is_gauge.is_some()
     }
 
-    /// Edits the history of a key. Returns `None`, and changes nothing, if the history lacks the
-    /// field `minute` and the memory limit allows no further one.
+    /// Edits a history. Returns `None`, and changes nothing, if it lacks the field `minute` and the
+    /// memory limit allows no further one.
     fn edit_history<R>(
         &mut self,
-        key: KeyRef<'_>,
+        history: KeyRef<'_>,
         at_ms: u64,
         minute: &[u8],
         edit: impl Fn(&mut HashEdit<'_>) -> R,
     ) -> Option<R> {
-        let (recording, name) = (&self.keyspace.recording, Derived::History.name(key.name));
-        let history = KeyRef::new(key.db, &name);
+        let recording = &self.keyspace.recording;
         let edit_if_room = |history: &mut HashEdit<'_>| {
             let fields = history.view().len();
             if !recording.history_allowance().admits(fields > 0) && !history.view().contains(minute)
@@ -246,13 +260,13 @@ impl HashEdit<'_> {
         if by == 0 {
             return;
         }
-        if let (EditTarget::Members(hash), Ok(by)) = (&mut self.target, by.try_into())
-            && hash.count(&write, field, by).is_some()
+        if let EditTarget::Members(hash) = &mut self.target
+            && hash.add_to_count(&write, field, by).is_some()
         {
             self.changed = true;
             return;
         }
-        self.change(field, Keep, |sum| sum.add(write.tag, by));
+        self.change(field, Keep, |sum| sum.add_apart(write.tag, by));
     }
 }
 
@@ -272,7 +286,7 @@ impl Keyspace {
         lock: u32,
         mut shard: RwLockWriteGuard<'k, Shard>,
     ) -> RwLockWriteGuard<'k, Shard> {
-        let Some(sums) = shard.sums.get_mut() else { return shard };
+        let sums = shard.sums.get_mut();
         let Some(now_ms) = sums.iter().map(|pending| pending.at_ms).max() else { return shard };
         let mut keys = Keys::new(self, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
         keys.write_sums(lock);

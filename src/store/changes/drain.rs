@@ -9,11 +9,16 @@
 //! releases its shards only between two partial drains.
 
 use super::merge::is_stable;
-use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
+use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
 use crate::locks::sync::leave_to_others;
-use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number, shard_count};
+use crate::table::{
+    AT_ONCE, Dirty, Garbage, Keyspace, Recording, Shard, db_of, lock_number, shard_count,
+};
+use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
-use headcount_crdt::{Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution};
+use headcount_crdt::{
+    Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain,
+};
 use serde::{Deserialize, Serialize};
 
 /// Number of changed members of a large collection that are drained before others can lock its
@@ -196,12 +201,14 @@ impl Drain<'_> {
         }
         for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_PER_GROWTH) {
             let mut shard = self.keyspace.shard(lock).write();
-            if shard.sums.get_mut().is_some() {
+            if !shard.sums.get_mut().is_empty() {
                 if is_planted!(SumsInNextBatch) {
                     self.locked_shard(db_of(lock), &mut shard, max);
                     return drop(self.keyspace.write_sums_of(lock, shard));
                 }
                 shard = self.keyspace.write_sums_of(lock, shard);
+                // Marking the histories has raised the shard's bit again.
+                self.lower_dirty(lock);
             }
             if self.locked_shard(db_of(lock), &mut shard, max) {
                 break;
@@ -239,7 +246,8 @@ impl Drain<'_> {
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
         let mut baseline = Some(Baseline { own: dirty.baseline, since: dirty.since });
-        entry.drain(self.keyspace.me(), &stable, dirty.since, Some(&self.active), |name, delta| {
+        let peers = Peers { active: &self.active, recording: &self.keyspace.recording };
+        entry.drain(self.keyspace.me(), &stable, dirty.since, Some(peers), |name, delta| {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
         entry.state.shrink_emptied();
@@ -284,33 +292,61 @@ fn sorted_locks<T>(keys: &[(u32, T)]) -> Vec<u32> {
     locks
 }
 
+/// The delta of a string of which only the deadline has changed.
+fn renewal_of(plain: &Plain<'_>) -> Key {
+    Key::single(plain.id, plain.deadline, Counter::omitted(plain.created), Collections::default())
+}
+
+/// What tells which counts of other replicas a delta for peers repeats.
+#[derive(Clone, Copy)]
+struct Peers<'a> {
+    /// The replicas that are writing and connected.
+    active: &'a [Replica],
+    recording: &'a Recording,
+}
+
+impl Peers<'_> {
+    /// Whether the delta of a partly dirty entry has only this replica's counts. A recorded counter
+    /// and its history agree on that (H1).
+    #[inline]
+    fn omit_other_counts_of(self, entry: &Entry) -> bool {
+        match *entry.state {
+            State::Hash(_) => Derived::History.may_name(&entry.name),
+            _ => self.recording.has_history(&entry.name) && entry.can_omit_other_counts(),
+        }
+    }
+}
+
 impl Entry {
     /// Passes the entry's name and its delta to `sink`, unless nothing has to be reported. The
     /// common forms are not copied. `stable` are the deadlines of causally stable incarnations,
     /// which are left out. So are offers that no write after the stamp `since` can adopt: peers
-    /// that have dropped them would get them back. `active` is `None` if the delta is for no peer.
+    /// that have dropped them would get them back. `peers` is `None` if the delta is for none.
     fn drain(
         &mut self,
         me: Replica,
         stable: &[Tag],
         since: Stamp,
-        active: Option<&[Replica]>,
+        peers: Option<Peers<'_>>,
         sink: impl FnOnce(&[u8], &Delta<'_>),
     ) {
-        let (is_partial, has_peers) = (self.flags.has(PARTLY_DIRTY), active.is_some());
-        let active = active.unwrap_or_default();
+        let (is_partial, has_peers) = (self.flags.has(PARTLY_DIRTY), peers.is_some());
+        let active = peers.map(|it| it.active).unwrap_or_default();
+        let omits_others = is_partial && peers.is_some_and(|it| it.omit_other_counts_of(self));
         self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         if !self.is_stable(stable, me) {
             if let Some(plain) = self.plain(me) {
-                if is_partial && plain.counted.is_none() {
-                    let counter = Counter::omitted(plain.created);
-                    let renewal =
-                        Key::single(plain.id, plain.deadline, counter, Collections::default());
-                    return sink(&self.name, &Delta::Key(&renewal));
-                }
-                return sink(&self.name, &Delta::Plain(plain));
+                let renewal = (is_partial && plain.counted.is_none()).then(|| renewal_of(&plain));
+                return sink(&self.name, &renewal.as_ref().map_or(Delta::Plain(plain), Delta::Key));
             }
             let (id, ends) = (self.id(), self.deadline(me));
+            if omits_others
+                && let Some(State::Hash(fields)) = self.state.in_place()
+                && fields.begin_delta(me, has_peers)
+            {
+                sink(&self.name, &Delta::OwnCounts(id, ends, fields));
+                return fields.finish_delta();
+            }
             if let Some(members) = self.state.members_mut()
                 && members.begin_delta(me, has_peers)
             {
@@ -321,7 +357,9 @@ impl Entry {
                 return members.finish_delta();
             }
             if let Some(mut count) = self.count(me) {
-                if is_partial && !active.is_empty() {
+                if omits_others && count.cells.iter().any(|(by, _)| *by == me) {
+                    count.cells.retain(|(by, _)| *by == me);
+                } else if is_partial && !active.is_empty() {
                     count.omit_inactive(active, since);
                 }
                 return sink(&self.name, &Delta::Count(&count));

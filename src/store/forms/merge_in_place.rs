@@ -3,6 +3,7 @@
 //! The result is the same as that of [`Key::merge`](headcount_crdt::Key::merge), which a test
 //! checks. Nothing in the entry may have expired. A merge that returns `None` has changed nothing.
 
+use super::NEVER_EXPIRES;
 use super::entry::Entry;
 use super::extras::{CompactId, DeadlineWriter};
 use super::merged_count::MergedRising;
@@ -49,6 +50,9 @@ impl Entry {
     }
 
     fn merge_count(&mut self, theirs: &Count, context: &MergeContext) -> Option<bool> {
+        if self.raise_count(theirs).is_some() {
+            return Some(true);
+        }
         let mut count = if context.is_new {
             Count { id: theirs.id, ..Count::default() }
         } else {
@@ -71,6 +75,19 @@ impl Entry {
             self.set_compacted(Compacted::of_count(&count, context.me)?);
         }
         Some(true)
+    }
+
+    /// Merges a delta with one cell and no deadline, as recorded counters send it.
+    #[inline]
+    fn raise_count(&mut self, theirs: &Count) -> Option<()> {
+        let ([(by, cell)], created) = (&*theirs.cells, self.state.created()) else { return None };
+        let is_lasting =
+            theirs.deadline == DeadlineRegister::default() && self.expires_at_ms() == NEVER_EXPIRES;
+        match self.state.in_place().filter(|_| is_lasting && theirs.created <= created)? {
+            State::MergedRising { count, .. } => count.raise(created, *by, *cell),
+            State::Merged { count, .. } => count.raise(created, *by, *cell),
+            _ => None,
+        }
     }
 
     /// Replaces a string by one that was written later.
@@ -127,6 +144,18 @@ impl Entry {
         context: &MergeContext,
     ) -> Option<Merged> {
         let MergeContext { me, now_ms, tombstones, has_peers, is_new } = *context;
+        if let MembersDelta::Hash(delta) = delta
+            && *theirs == DeadlineRegister::default()
+            && self.expires_at_ms() == NEVER_EXPIRES
+            && let Some(State::Hash(hash)) = self.state.in_place()
+            && hash.merge_count(delta).is_some()
+        {
+            return Some(Merged {
+                is_contiguous: true,
+                has_changed: true,
+                needs_forwarding: false,
+            });
+        }
         let before = self.deadline(me);
         let mut deadline = before;
         deadline.merge(theirs);

@@ -5,7 +5,9 @@ use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, FormContext};
 use super::rising_counter::RisingCounter;
 use super::string_value::StringValue;
-use headcount_base::codec::{Malformed, Reader, put_signed, put_varint, put_varint_128};
+use headcount_base::codec::{
+    Malformed, Reader, put_signed, put_varint, put_varint_128, varint_len, write_varint,
+};
 use headcount_base::{Replica, ReplicaIndex, Stamp};
 use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainCell, PlainCells};
 
@@ -88,6 +90,26 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
             .then(|| MergedCount { atomic_counter, contributions: Contributions::new(&bytes) })
     }
 
+    /// Merges a later state of another replica's cell, which has only further additions. Returns
+    /// `None`, and changes nothing, for any other cell, or if the cell would take more bytes.
+    pub(crate) fn raise(&mut self, created: Stamp, by: Replica, theirs: PlainCell) -> Option<()> {
+        let bytes = self.contributions.bytes_mut();
+        let mut reader = Reader::new(bytes);
+        let _ = take_stamp(&mut reader, created);
+        let (_, mine) =
+            std::iter::from_fn(|| take(&mut reader, created).ok()).find(|it| it.0 == by)?;
+        let more = theirs.added.checked_sub(mine.added).filter(|more| *more > 0)?;
+        let is_rising = |it: PlainCell| it.subtracted == 0 && it.added < 1 << 63;
+        let len = varint_len(theirs.added << 1);
+        let fits = mine.opened == theirs.opened && len == varint_len(mine.added << 1);
+        (fits && is_rising(mine) && is_rising(theirs)).then_some(())?;
+        let (end, counter) = (bytes.len() - reader.rest().len(), self.atomic_counter.shared());
+        let value = counter.value().checked_add_unsigned(more).filter(|it| *it != i64::MAX)?;
+        self.atomic_counter = C::of(value, counter.subtracted())?;
+        write_varint(&mut bytes[end - len..end], theirs.added << 1);
+        Some(())
+    }
+
     /// The cells of the other replicas, and this replica's with its latest increments.
     fn cells(&self, created: Stamp) -> (PlainCells, Option<CounterCell>) {
         let mut reader = Reader::new(self.contributions.bytes());
@@ -159,6 +181,13 @@ impl<const INLINE: usize> Contributions<INLINE> {
                 Contributions::Short { len: packed.len() as u8, bytes }
             }
             None => Contributions::Long(packed.into()),
+        }
+    }
+
+    fn bytes_mut(&mut self) -> &mut [u8] {
+        match self {
+            Contributions::Short { len, bytes } => &mut bytes[..usize::from(*len)],
+            Contributions::Long(bytes) => bytes,
         }
     }
 

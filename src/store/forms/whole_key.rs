@@ -117,6 +117,14 @@ impl Entry {
         Some(Count { id, deadline, created, cells: [(replica, cell)].into_iter().collect() })
     }
 
+    /// Whether the entry is a counter with the cells of several replicas, which this node has only
+    /// incremented since the last drain. It has never had a deadline, so no peer has let it expire.
+    pub(crate) fn can_omit_other_counts(&self) -> bool {
+        matches!(*self.state, State::MergedRising { .. } | State::Merged { .. })
+            && self.flags.has(PARTLY_DIRTY)
+            && self.deadline_stamp() == Stamp::NEVER
+    }
+
     /// Takes the delta for the next batch. Of a collection, it has only the members that this node
     /// has changed since the last call.
     pub(crate) fn take_delta(&mut self, me: Replica) -> Key {

@@ -15,12 +15,12 @@ use std::sync::atomic::Ordering::Relaxed;
 pub const MINUTE_MS: u64 = 60_000;
 
 /// The pending sums of a shard.
-pub(crate) type PendingSums = Mutex<Option<Box<HashTable<PendingSum>>>>;
+pub(crate) type PendingSums = Mutex<HashTable<PendingSum>>;
 
 /// What this node has added to a counter within one minute.
 #[derive(Debug)]
 pub(crate) struct PendingSum {
-    hash: u64,
+    pub(crate) hash: u64,
     pub(crate) name: Name,
     /// The time of the first increment, in Unix milliseconds.
     pub(crate) at_ms: u64,
@@ -53,7 +53,6 @@ impl Keyspace {
         let level =
             value.map(|it| Level { highest: i128::from(it) - by.min(0), has_fallen: by < 0 });
         let mut sums = shard.sums.lock();
-        let sums = sums.get_or_insert_default();
         let is_it = |it: &PendingSum| it.at_ms / MINUTE_MS == minute && *it.name == *name;
         if let Some(known) = sums.find_mut(hash, is_it) {
             known.sum += by;

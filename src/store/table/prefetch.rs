@@ -1,11 +1,14 @@
 //! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
 use super::keyspace::Keyspace;
+use super::pending_sums::PendingSum;
 use super::shard::Shard;
 use super::shard_count::shard_count;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
+use headcount_base::derived_key::Derived;
+use headcount_base::hash::hash_name;
 use headcount_base::prefetch;
 use smallvec::SmallVec;
 
@@ -60,7 +63,8 @@ impl Keyspace {
         }
     }
 
-    /// Prefetches keys that wait to be drained: the first few of each of these shards.
+    /// Prefetches keys that wait to be drained, and histories with pending sums: the first few of
+    /// each of these shards.
     pub(crate) fn prefetch_dirty(&self, db: u16, shards: &[usize]) {
         let all = self.shards_in_use(db);
         let shards = shards.iter().filter_map(|shard| all.get(*shard));
@@ -72,8 +76,21 @@ impl Keyspace {
             let dirty = shard.dirty().lock();
             keys.extend(dirty.hashes().iter().take(OF_EACH).map(|hash| (&**shard, *hash)));
         }
-        for keys in keys.chunks(AT_ONCE) {
-            load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+        let load = |keys: &[(&Shard, u64)]| {
+            for keys in keys.chunks(AT_ONCE) {
+                load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+            }
+        };
+        load(&keys);
+        if self.recording.rules().is_some() {
+            keys.clear();
+            for shard in &held {
+                let hash_of = |it: &PendingSum| hash_name(&Derived::History.short_name(&it.name));
+                keys.extend(
+                    shard.sums.lock().iter().take(OF_EACH).map(|it| (&**shard, hash_of(it))),
+                );
+            }
+            load(&keys);
         }
     }
 }

@@ -21,7 +21,7 @@ use super::super::dots::{Dot, DotState, Dots, SEVERAL_DOTS};
 use super::super::expiry::{self, Expiry};
 use super::super::member::Member;
 use super::value::{PackedValue, Packer, Unpacker};
-use headcount_base::codec::{Reader, put_varint};
+use headcount_base::codec::{Reader, put_varint, varint_len};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
@@ -89,7 +89,19 @@ impl Iterator for PackedDots<'_> {
     }
 }
 
+impl PackedDots<'_> {
+    /// The number of bytes that follow the dots which have been read.
+    pub(super) fn bytes_left(&self) -> usize {
+        self.reader.rest().len()
+    }
+}
+
 impl PackedDot {
+    /// The number of bytes before the dot's stamp.
+    pub(super) fn head_len(self) -> usize {
+        if self.by < FAR_REPLICA.into() { 1 } else { 1 + varint_len(self.by.into()) }
+    }
+
     fn tag(self, header: &PackedHeader) -> Tag {
         Tag::new(self.stamp, header.replica(self.by))
     }
@@ -160,6 +172,12 @@ impl<'a> RecordBody<'a> {
     #[inline]
     pub(super) fn value(self) -> PackedValue<'a> {
         self.values(&self.0[self.dots_len()..]).0
+    }
+
+    /// The value, once all `dots` have been read.
+    #[inline]
+    pub(super) fn value_after(self, dots: &PackedDots<'a>) -> PackedValue<'a> {
+        self.values(dots.reader.rest()).0
     }
 
     /// The value before this node's unsent increments, if the body stores that.
@@ -394,9 +412,14 @@ pub(super) fn put_stamp(out: &mut Vec<u8>, stamp: Stamp, base: Stamp) {
     if stamp == base {
         return out.push(0);
     }
+    stamp_varints(stamp, base).into_iter().for_each(|number| put_varint(out, number));
+}
+
+/// The two numbers by which [`put_stamp`] writes a stamp that differs from `base`.
+#[inline]
+pub(super) fn stamp_varints(stamp: Stamp, base: Stamp) -> [u64; 2] {
     let since_ms = stamp.ms() as i64 - base.ms() as i64;
-    put_varint(out, ((since_ms << 1) ^ (since_ms >> 63)) as u64 + 1);
-    put_varint(out, stamp.count());
+    [((since_ms << 1) ^ (since_ms >> 63)) as u64 + 1, stamp.count()]
 }
 
 #[inline(always)]

@@ -88,7 +88,7 @@ impl<V: Value> Packed<V> {
 
     /// Adds the dots of a replica up to a stamp to the causal context. Returns `None` if the header
     /// has no room for the replica.
-    fn raise_seen(&mut self, replica: Replica, upto: Stamp) -> Option<()> {
+    pub(super) fn raise_seen(&mut self, replica: Replica, upto: Stamp) -> Option<()> {
         if upto > Stamp::NEVER {
             let index = self.index_of(replica)?;
             let before = self.seen(index);

@@ -14,6 +14,7 @@
 //! Numbers are little-endian. The block exists only in memory, so its format may change.
 
 mod body;
+mod counts;
 mod header;
 mod in_place;
 mod merge;
@@ -333,7 +334,7 @@ fn baseline_of<V: Value>(
     me: Replica,
 ) -> Option<LocalContribution> {
     let value = record.body().baseline()?;
-    Some(V::unpack(&Unpacker { value, latest: Tag::default(), header }).own(me))
+    Some(V::unpack_own(&Unpacker { value, latest: Tag::default(), header }, me))
 }
 
 /// Whether the member was changed after the last delta was taken.

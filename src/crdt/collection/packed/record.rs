@@ -15,7 +15,7 @@ use headcount_base::Name;
 use std::ops::Range;
 
 /// The first byte of a length that follows in three more bytes.
-const LONG: u8 = u8::MAX;
+pub(super) const LONG: u8 = u8::MAX;
 /// The maximum length of a record of a type that sets [`Value::PACKS_LONG_MEMBERS`].
 const LONG_MAX: usize = 15 << 20;
 /// The maximum length of a name in a record.
@@ -23,7 +23,7 @@ const NAME_MAX: usize = 1 << 10;
 
 /// The bytes of one member, without their length prefix.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PackedRecord<'a>(&'a [u8]);
+pub(crate) struct PackedRecord<'a>(pub(super) &'a [u8]);
 
 /// The byte range of a record or a name whose length prefix is at `at`.
 #[inline]

@@ -3,7 +3,7 @@
 use super::super::{Member, Value};
 use super::body::{self, PackedHeader};
 use headcount_base::codec::{Reader, put_signed, put_varint};
-use headcount_base::{Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 
 /// The bytes of a value, and the kind that says how to read them.
 #[derive(Clone, Copy, Debug)]
@@ -83,6 +83,16 @@ impl<'p> Unpacker<'p> {
         Reader::new(self.value.bytes)
     }
 
+    /// The stamp to which those in the value are relative.
+    pub(crate) fn base(&self) -> Stamp {
+        self.header.base
+    }
+
+    /// The replica that has this index in the value.
+    pub(crate) fn replica(&self, index: u16) -> Replica {
+        self.header.replica(index)
+    }
+
     pub(crate) fn tag(&self, reader: &mut Reader<'_>) -> Tag {
         let replica = self.header.replica(reader.varint().unwrap_or_default() as u16);
         Tag::new(self.stamp(reader), replica)
@@ -109,6 +119,12 @@ impl<'a> PackedValue<'a> {
     pub(crate) fn skip_tag(reader: &mut Reader<'_>) {
         let _ = reader.varint();
         PackedValue::skip_stamp(reader);
+    }
+
+    /// Reads a stamp that is relative to the `base` of its collection.
+    #[inline]
+    pub(crate) fn read_stamp(reader: &mut Reader<'_>, base: Stamp) -> Stamp {
+        body::read_stamp(reader, base)
     }
 
     pub(crate) fn skip_stamp(reader: &mut Reader<'_>) {

@@ -191,21 +191,32 @@ impl<V: Value> Packed<V> {
     /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
     /// call [`Packed::finish_delta`] afterwards.
     pub(crate) fn encode_delta(&self, out: &mut Encoder) {
-        let (header, is_all) = (self.header(), self.is_rewritten());
+        self.encode_parts(out, |_, _| None);
+    }
+
+    /// As [`Packed::encode_delta`]. `part_of` may return what is sent of a member of a type that
+    /// does not pack its names.
+    pub(super) fn encode_parts(
+        &self,
+        out: &mut Encoder,
+        part_of: impl Fn(PackedRecord<'_>, &DotRange) -> Option<Member<V>>,
+    ) {
+        let (mut header, is_all) = (None, self.is_rewritten());
         let changed: SmallVec<[_; 16]> = self.changed(self.drained(), is_all).collect();
         let tracking = if is_all { self.tracking() } else { None };
         let seen = tracking.as_ref().map(|tracking| &tracking.seen);
         let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());
-        CollectionHead { created: header.base, reset_vector: None, seen, dot_range, members }
+        CollectionHead { created: self.created(), reset_vector: None, seen, dot_range, members }
             .encode(out);
         for record in changed {
-            let member: Member<V> = record.member(&header);
+            if let Some(part) = dot_range.and_then(|range| part_of(record, &range)) {
+                encode_member(out, record.name(), &part);
+                continue;
+            }
+            let header = header.get_or_insert_with(|| self.header());
+            let member: Member<V> = record.member(header);
             let renewal = dot_range.and_then(|range| range.renewal_of(&member, UnsentResets::NONE));
-            encode_member(
-                out,
-                &record.full_name::<V>(&header),
-                renewal.as_ref().unwrap_or(&member),
-            );
+            encode_member(out, &record.full_name::<V>(header), renewal.as_ref().unwrap_or(&member));
         }
     }
 

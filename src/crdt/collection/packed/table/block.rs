@@ -216,6 +216,13 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
+    /// Replaces a record by one of the same name, which begins with its length.
+    pub(super) fn replace(&mut self, position: &BlockPosition, record: &[u8]) {
+        if let BlockPosition::Record(span) = position {
+            self.records.splice(span.start + 1..span.end, record);
+        }
+    }
+
     pub(crate) fn remove(&mut self, position: &BlockPosition) {
         if !matches!(position, BlockPosition::Absent) {
             self.counts -= 1;

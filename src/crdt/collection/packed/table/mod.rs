@@ -7,6 +7,7 @@
 //! There is no separate index, so a member takes little more than its bytes.
 
 mod block;
+mod counts;
 mod scan;
 mod stamps;
 
