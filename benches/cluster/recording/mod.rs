@@ -10,6 +10,7 @@ use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
 use super::tools::selection::is_selected;
 use super::tools::{median, spread, table};
 use std::io;
+use std::time::SystemTime;
 
 const RECORDED: [&str; 5] = ["--events-prefix", "online", "--history-prefix", "online", "views:"];
 /// The name of the table of latencies, for `--only`.
@@ -17,12 +18,16 @@ const CROWD: &str = "crowd";
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
+/// The row whose histories have this many earlier minutes, and so are too large to be packed.
+const AGED: &str = "INCR, 1k keys, 200 minutes old";
+const AGED_MINUTES: u64 = 200;
 /// The name of a write, its command, and the number of its keys or members.
-const WRITES: [(&str, &[&str], usize); 6] = [
+const WRITES: [(&str, &[&str], usize); 7] = [
     ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000),
     ("INCR, 10 keys", &["INCR", "views:#"], 10),
     ("INCR, 1k keys", &["INCR", "views:#"], 1_000),
     ("INCR, 10k keys", &["INCR", "views:#"], 10_000),
+    (AGED, &["INCR", "views:#"], 1_000),
     ("heartbeat outside the prefixes", &["SADDEX", "guests", "3600", "user:#"], 100_000),
     ("INCR outside the prefixes", &["INCR", "key:#"], 1_000),
 ];
@@ -35,8 +40,9 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     let mut rows = Vec::new();
     for (name, words, items) in WRITES.into_iter().filter(|(name, ..)| is_selected(name)) {
         let (request, mut row) = (Request::new(words), vec![name.to_owned()]);
+        let minutes = if name == AGED { AGED_MINUTES } else { 0 };
         for nodes in [1, 3] {
-            row.extend(compare(nodes, &request, items.min(extent.keys), extent)?);
+            row.extend(compare(nodes, &request, (items.min(extent.keys), minutes), extent)?);
         }
         println!("{}", row.join("  "));
         rows.push(row);
@@ -55,7 +61,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
 fn compare(
     nodes: usize,
     request: &Request,
-    items: usize,
+    (items, minutes): (usize, u64),
     extent: &Extent,
 ) -> io::Result<[String; 2]> {
     let recorded = [&LOG[..], &RECORDED].concat();
@@ -64,6 +70,13 @@ fn compare(
     let (sides, mut costs) = ([start(&LOG)?, start(&recorded)?], [Vec::new(), Vec::new()]);
     let numbers = Numbers::Below { bound: items, seed: 0 };
     let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 100 };
+    if minutes > 0 {
+        let present = SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?.as_secs() / 60;
+        let mut words = vec!["HSET".to_owned(), "hc:history:{views:#}".to_owned()];
+        words.extend((1..=minutes).flat_map(|age| [format!("n{}", present - age), "1".to_owned()]));
+        let request = &Request::new(&words.iter().map(String::as_str).collect::<Vec<_>>());
+        sides[1].take(&Load { request, numbers: Numbers::RISING, requests: items, ..load })?;
+    }
     for side in &sides {
         side.take(&Load { numbers: Numbers::RISING, requests: items, ..load })?;
         side.take(&load)?;
