@@ -132,7 +132,8 @@ impl Node {
             member.report_missed();
             ended
         });
-        if let Some(ended) = ended.filter(|ended| ended.tokens.are_complete()) {
+        // No cache depends on a pairing before the peer has answered in it.
+        if let Some(ended) = ended.filter(|it| it.tokens.are_complete() && it.is_answered) {
             self.note_loss(peer, &ended);
             view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
             view.state.lock().choose_primaries();

@@ -6,6 +6,7 @@ use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::eventually;
 use headcount_client::Client;
+use std::time::Duration;
 
 fn tracker(cluster: &Cluster, options: &str) -> Client {
     let mut tracker = cluster.server(1).connect();
@@ -100,4 +101,22 @@ fn a_move_drops_the_caches_but_a_new_member_does_not() {
 
     give(&cluster, (0, 8_191), 1);
     assert_eq!(next(&mut tracker), "invalidate nil");
+}
+
+/// The new node draws a token for each of its two connections. Its first token is still on its way
+/// when the second connection opens, so the first pairing ends before it has had a message.
+#[test]
+fn a_new_member_keeps_the_caches_although_its_connections_open_one_by_one() {
+    let mut cluster = start(&["main", "b"], &[]);
+    let mut tracker = tracker(&cluster, "");
+    call(&mut tracker, "GET {b}x");
+    cluster.network.set(2, 1, Way::Slow(Duration::from_millis(300)));
+    cluster.network.set(1, 2, Way::Silent);
+    cluster.run_with(2, &["--cluster-peer", &cluster.network.address(0).to_string()]);
+    eventually("the new node sends", || cluster.peer(2, 1).contains(",link=out,"));
+    cluster.network.set(1, 2, Way::Open);
+    cluster.wait_for_links();
+    await_view(&cluster);
+    on(&cluster, 0, "SET {b}x 1");
+    assert_eq!(call(&mut tracker, "PING"), "invalidate {b}x, PONG");
 }
