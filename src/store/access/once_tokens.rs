@@ -12,7 +12,7 @@
 //!
 //! The shared record is written whenever it is free (see `compat`).
 
-use crate::key::{ARCHIVES, KeyRef, OF_USERS, REPEATS, TOKENS, may_have_tokens};
+use crate::key::{ARCHIVES, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS, may_have_tokens};
 use headcount_base::hash::{TOKEN_PAGES, hash_name};
 
 /// Whether a token must be refused, because its name could collide with another token's hash, or
@@ -57,6 +57,12 @@ pub fn is_of_pops(db: u16, name: &[u8]) -> bool {
 /// database.
 pub fn is_of_once(db: u16, name: &[u8]) -> bool {
     may_have_tokens(db, name) && !name.starts_with(ARCHIVES)
+}
+
+/// Whether a key of ONCE has tokens, and not the trim marks of histories, which backups keep with
+/// them.
+pub fn has_tokens(name: &[u8]) -> bool {
+    name != TRIM_MARKS
 }
 
 /// The key of the set of duplicate increments.

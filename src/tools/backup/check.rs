@@ -21,7 +21,7 @@ pub fn check(path: &Path) -> Result<String, BackupError> {
     let (mut contents, mut remarks) = (Contents::default(), String::new());
     let totals = reader.each(|key, _| {
         let (section, name) = (Section::of(key), || shown(key.name));
-        contents.count(section);
+        contents.count(key);
         let unreadable = || Payload::decode(key.payload).err();
         let remark = match section {
             Section::Keys => {

@@ -3,6 +3,7 @@
 
 use super::BackupKey;
 use crate::remote::{grouped, keys};
+use headcount_store::once_tokens::has_tokens;
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,10 +57,10 @@ pub(crate) struct Contents {
 }
 
 impl Contents {
-    pub(crate) fn count(&mut self, section: Section) {
-        match section {
+    pub(crate) fn count(&mut self, entry: BackupKey<'_>) {
+        match Section::of(entry) {
             Section::Keys => self.keys += 1,
-            Section::Tokens => self.token_records += 1,
+            Section::Tokens => self.token_records += u64::from(has_tokens(entry.name)),
             Section::Linearizable => self.linearizable += 1,
             Section::Gaps => {}
         }

@@ -37,7 +37,7 @@ impl<W: Write> BackupOutput<W> {
 
     pub(super) fn add(&mut self, entry: BackupKey<'_>) -> Result<(), BackupError> {
         self.writer.add(entry)?;
-        self.dumped.contents.count(Section::of(entry));
+        self.dumped.contents.count(entry);
         self.dumped.bytes = self.writer.bytes();
         Ok(())
     }

@@ -115,3 +115,27 @@ fn wrong_requests_restore_no_token() {
     ask(&mut client, COMMANDS[0]);
     assert_eq!(ask(&mut client, "GET usage"), "\"5\"");
 }
+
+/// The times up to which histories were trimmed are stored beside the tokens.
+#[test]
+fn a_backup_has_the_times_of_removed_history_and_calls_them_no_tokens() {
+    let start =
+        |days| Server::headcount(&["--history-prefix", "k", "--history-retention", "1", "1", days]);
+    let (source, server, folder) = (start("2"), start("100000"), TempDir::new().expect("a folder"));
+    let (mut client, path) = (source.connect(), backup(&folder));
+    ask(&mut client, "SET other 1");
+    // The minute is the first of 2026. A change of the rules has the recorder look at it.
+    ask(&mut client, "HINCRBY hc:history:{k} n29453760 5");
+    ask(&mut client, "CONFIG SET events-max-entries 7");
+    eventually("it is removed", || ask(&mut client, "EXISTS hc:history:{k}") == "(integer) 0");
+
+    let mut command = headcount(&source, &["dump"]);
+    let dumped = command.stdout(File::create(&path).expect("a file")).output().expect("a run");
+    let checked = Command::new(program()).arg("check").arg(&path).output().expect("a run");
+    let report = restored(&server, &path, &["--new"]);
+    for text in [output_text(&dumped), output_text(&checked), report] {
+        assert!(text.contains("1 key") && !text.contains("ONCE"), "{text}");
+    }
+    let day = ask(&mut server.connect(), "TS.RANGE k 1767225600000 + AGGREGATION sum 86400000");
+    assert!(day.contains("cannot answer this before 1767312000000"), "{day}");
+}
