@@ -18,19 +18,53 @@ const CROWD: &str = "crowd";
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
-/// The row whose histories have this many earlier minutes, and so are too large to be packed.
-const AGED: &str = "INCR, 1k keys, 200 minutes old";
-const AGED_MINUTES: u64 = 200;
-/// The name of a write, its command, and the number of its keys or members.
-const WRITES: [(&str, &[&str], usize); 7] = [
-    ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000),
-    ("INCR, 10 keys", &["INCR", "views:#"], 10),
-    ("INCR, 1k keys", &["INCR", "views:#"], 1_000),
-    ("INCR, 10k keys", &["INCR", "views:#"], 10_000),
-    (AGED, &["INCR", "views:#"], 1_000),
-    ("heartbeat outside the prefixes", &["SADDEX", "guests", "3600", "user:#"], 100_000),
-    ("INCR outside the prefixes", &["INCR", "key:#"], 1_000),
+/// A history with so many earlier minutes is too large to be packed.
+const OLD_MINUTES: u64 = 200;
+const VIEW: &[&str] = &["INCR", "views:#"];
+/// The name of a write, its command, the number of its keys or members, and their past.
+const WRITES: [(&str, &[&str], usize, Past); 9] = [
+    ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000, Past::None),
+    ("INCR, 10 keys", VIEW, 10, Past::None),
+    ("INCR, 1k keys", VIEW, 1_000, Past::None),
+    ("INCR, 10k keys", VIEW, 10_000, Past::None),
+    ("INCR, 1k keys, 200 minutes old", VIEW, 1_000, Past::Minutes),
+    ("INCR, 1k keys with a deadline", VIEW, 1_000, Past::Command(&["EXPIRE", "views:#", "86400"])),
+    ("INCR, 1k keys that were reset", VIEW, 1_000, Past::Command(&["GETSET", "views:#", "0"])),
+    (
+        "heartbeat outside the prefixes",
+        &["SADDEX", "guests", "3600", "user:#"],
+        100_000,
+        Past::None,
+    ),
+    ("INCR outside the prefixes", &["INCR", "key:#"], 1_000, Past::None),
 ];
+
+/// What has happened to each key between its first write and the measurement.
+#[derive(Clone, Copy)]
+enum Past {
+    None,
+    /// Its history has got [`OLD_MINUTES`] earlier minutes.
+    Minutes,
+    Command(&'static [&'static str]),
+}
+
+impl Past {
+    /// The request that gives a key this past, if it takes one.
+    fn request(self) -> io::Result<Option<Request>> {
+        match self {
+            Past::None => Ok(None),
+            Past::Command(words) => Ok(Some(Request::new(words))),
+            Past::Minutes => {
+                let now = SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
+                let minutes = (1..=OLD_MINUTES).map(|age| format!("n{}", now.as_secs() / 60 - age));
+                let minutes: Vec<String> = minutes.collect();
+                let mut words = vec!["HSET", "hc:history:{views:#}"];
+                words.extend(minutes.iter().flat_map(|minute| [minute, "1"]));
+                Ok(Some(Request::new(&words)))
+            }
+        }
+    }
+}
 
 /// Returns the tables of results.
 ///
@@ -38,11 +72,10 @@ const WRITES: [(&str, &[&str], usize); 7] = [
 /// Fails if a server ends or returns an error.
 pub fn measure(extent: &Extent) -> io::Result<String> {
     let mut rows = Vec::new();
-    for (name, words, items) in WRITES.into_iter().filter(|(name, ..)| is_selected(name)) {
+    for (name, words, items, past) in WRITES.into_iter().filter(|(name, ..)| is_selected(name)) {
         let (request, mut row) = (Request::new(words), vec![name.to_owned()]);
-        let minutes = if name == AGED { AGED_MINUTES } else { 0 };
         for nodes in [1, 3] {
-            row.extend(compare(nodes, &request, (items.min(extent.keys), minutes), extent)?);
+            row.extend(compare(nodes, &request, items.min(extent.keys), past, extent)?);
         }
         println!("{}", row.join("  "));
         rows.push(row);
@@ -61,7 +94,8 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
 fn compare(
     nodes: usize,
     request: &Request,
-    (items, minutes): (usize, u64),
+    items: usize,
+    past: Past,
     extent: &Extent,
 ) -> io::Result<[String; 2]> {
     let recorded = [&LOG[..], &RECORDED].concat();
@@ -70,15 +104,11 @@ fn compare(
     let (sides, mut costs) = ([start(&LOG)?, start(&recorded)?], [Vec::new(), Vec::new()]);
     let numbers = Numbers::Below { bound: items, seed: 0 };
     let load = Load { request, numbers, pipeline: PIPELINE, requests: extent.turn_ms * 100 };
-    if minutes > 0 {
-        let present = SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?.as_secs() / 60;
-        let mut words = vec!["HSET".to_owned(), "hc:history:{views:#}".to_owned()];
-        words.extend((1..=minutes).flat_map(|age| [format!("n{}", present - age), "1".to_owned()]));
-        let request = &Request::new(&words.iter().map(String::as_str).collect::<Vec<_>>());
-        sides[1].take(&Load { request, numbers: Numbers::RISING, requests: items, ..load })?;
-    }
+    let past = past.request()?;
     for side in &sides {
-        side.take(&Load { numbers: Numbers::RISING, requests: items, ..load })?;
+        for request in [request].into_iter().chain(&past) {
+            side.take(&Load { request, numbers: Numbers::RISING, requests: items, ..load })?;
+        }
         side.take(&load)?;
     }
     // The order alternates, so that no side benefits from it.
