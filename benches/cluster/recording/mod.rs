@@ -18,16 +18,15 @@ const CROWD: &str = "crowd";
 const PIPELINE: usize = 16;
 /// There are so many times the usual turns, and shorter ones, because the differences are small.
 const TURNS: usize = 5;
-/// A history with so many earlier minutes is too large to be packed.
-const OLD_MINUTES: u64 = 200;
 const VIEW: &[&str] = &["INCR", "views:#"];
 /// The name of a write, its command, the number of its keys or members, and their past.
-const WRITES: [(&str, &[&str], usize, Past); 9] = [
+const WRITES: [(&str, &[&str], usize, Past); 10] = [
     ("heartbeat, 100k members", &["SADDEX", "online", "3600", "user:#"], 100_000, Past::None),
     ("INCR, 10 keys", VIEW, 10, Past::None),
     ("INCR, 1k keys", VIEW, 1_000, Past::None),
     ("INCR, 10k keys", VIEW, 10_000, Past::None),
-    ("INCR, 1k keys, 200 minutes old", VIEW, 1_000, Past::Minutes),
+    ("INCR, 1k keys, 100 minutes old", VIEW, 1_000, Past::Minutes(100)),
+    ("INCR, 1k keys, a day old", VIEW, 1_000, Past::Minutes(1_440)),
     ("INCR, 1k keys with a deadline", VIEW, 1_000, Past::Command(&["EXPIRE", "views:#", "86400"])),
     ("INCR, 1k keys that were reset", VIEW, 1_000, Past::Command(&["GETSET", "views:#", "0"])),
     (
@@ -43,8 +42,8 @@ const WRITES: [(&str, &[&str], usize, Past); 9] = [
 #[derive(Clone, Copy)]
 enum Past {
     None,
-    /// Its history has got [`OLD_MINUTES`] earlier minutes.
-    Minutes,
+    /// Its history has got so many earlier minutes.
+    Minutes(u64),
     Command(&'static [&'static str]),
 }
 
@@ -54,9 +53,9 @@ impl Past {
         match self {
             Past::None => Ok(None),
             Past::Command(words) => Ok(Some(Request::new(words))),
-            Past::Minutes => {
+            Past::Minutes(count) => {
                 let now = SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
-                let minutes = (1..=OLD_MINUTES).map(|age| format!("n{}", now.as_secs() / 60 - age));
+                let minutes = (1..=count).map(|age| format!("n{}", now.as_secs() / 60 - age));
                 let minutes: Vec<String> = minutes.collect();
                 let mut words = vec!["HSET", "hc:history:{views:#}"];
                 words.extend(minutes.iter().flat_map(|minute| [minute, "1"]));
