@@ -125,7 +125,8 @@ impl Merger {
             () => return,
         };
         for ReceivedState { db, name, state } in deltas.drain(merged_now..) {
-            self.delayed.push(ReceivedState { db, name, state: state.into_key().into() });
+            let (name, state) = (name.into_owned().into(), state.into_key().into());
+            self.delayed.push(ReceivedState { db, name, state });
         }
     }
 

@@ -24,7 +24,7 @@ impl ReplicationEngine {
             self.note_atomic_write(keyspace, &within(), &marks, deltas, bytes);
         } else if !is_marking || deltas.len() > MARKED_MAX {
             // The batch may have such commands although it has no marks.
-            let keys = deltas.iter().map(|delta| (delta.db, delta.name.clone()));
+            let keys = deltas.iter().map(ReceivedState::key);
             self.recent_merges.note(&within(), keys.collect());
         }
     }
@@ -41,7 +41,7 @@ impl ReplicationEngine {
         bytes: usize,
     ) {
         let marked = marks.select(states);
-        let keys = marked.clone().map(|(state, _)| (state.db, state.name.clone()));
+        let keys = marked.clone().map(|(state, _)| state.key());
         self.recent_merges.note(within, keys.collect());
         // Only a third node can see half of a command.
         let nodes = self.count_keepers();
@@ -87,5 +87,5 @@ fn to_marked(
     };
     // A state that comes from its writer is nearly always new, so it is not looked up.
     let is_new = !may_echo || hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
-    Marked { key: (*db, name.clone()), state, hops, is_new }
+    Marked { key: received.key(), state, hops, is_new }
 }

@@ -8,7 +8,7 @@ use super::BatchLog;
 use crate::settings::PageSize;
 use crate::wire::batch::{self, DbKey, Deltas};
 use crate::wire::{EncodedFrame, decompress};
-use headcount_base::Stamp;
+use headcount_base::{Name, Stamp};
 use headcount_crdt::DecodedState;
 use headcount_store::Keyspace;
 use rand::rngs::SmallRng;
@@ -56,7 +56,7 @@ impl Sample {
             match (keyspace.large_key(db, &name, page.small_max()), &state) {
                 (Some(_), DecodedState::Members(.., delta)) => delta.for_each_name(&mut member),
                 (Some(_), other) => other.to_key().for_each_member_name(&mut member),
-                (None, _) => count(key, Item::Key((db, name))),
+                (None, _) => count(key, Item::Key((db, Name::from_slice(&name)))),
             }
         }
         (self.bytes, self.sent_bytes) = (self.bytes + payload.len(), self.sent_bytes + frame.len());

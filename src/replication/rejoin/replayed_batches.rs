@@ -109,7 +109,7 @@ impl ReplayedBatches {
         let mut keys = BTreeSet::new();
         for seq in held..last {
             let (_, states) = read_batch(self.get(batch_log, seq + 1)?).ok()?;
-            keys.extend(states.into_iter().map(|it| (it.db, it.name)));
+            keys.extend(states.iter().map(|it| it.key()));
         }
         Some(keys)
     }
@@ -123,7 +123,7 @@ impl ReplayedBatches {
                 // The clock does not follow a peer's stamp that is too far ahead.
                 let since = received.state.max_stamp().min(head.stamp);
                 let blank = || Baseline { own: LocalContribution::default(), since };
-                let known = baselines.entry((received.db, received.name)).or_insert_with(blank);
+                let known = baselines.entry(received.key()).or_insert_with(blank);
                 known.since = known.since.max(since);
                 received.state.into_key().complete_own(batch_log, &mut known.own);
             }

@@ -8,6 +8,7 @@ use headcount_base::{Name, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{DecodedState, Delta, Key};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
 /// Maximum payload that a node reads. It has room for a full batch and one more state.
 pub const FRAME_BYTES_MAX: usize = 1 << 30;
@@ -60,8 +61,14 @@ impl AnswerKind {
 #[derive(Debug)]
 pub struct ReceivedState<'a> {
     pub(crate) db: u16,
-    pub name: Name,
+    pub name: Cow<'a, [u8]>,
     pub state: DecodedState<'a>,
+}
+
+impl ReceivedState<'_> {
+    pub(crate) fn key(&self) -> DbKey {
+        (self.db, Name::from_slice(&self.name))
+    }
 }
 
 /// Encodes the states of keys for a frame.
@@ -221,7 +228,7 @@ impl<'a> EncodedStates<'a> {
         let likely = (self.count as usize).min(self.bytes.len() / USUAL_BYTES_MIN);
         let mut received = Vec::with_capacity(likely);
         self.each(|db, name, decoder| {
-            let (name, state) = (Name::from_slice(name), decoder.state()?);
+            let (name, state) = (name.into(), decoder.state()?);
             received.push(ReceivedState { db, name, state });
             Ok(())
         })?;
@@ -240,7 +247,7 @@ impl<'a> EncodedStates<'a> {
                 handle(&piece);
                 piece.clear();
             }
-            piece.push(ReceivedState { db, name: Name::from_slice(name), state: decoder.state()? });
+            piece.push(ReceivedState { db, name: name.into(), state: decoder.state()? });
             Ok(())
         })?;
         handle(&piece);
