@@ -37,7 +37,7 @@ impl<T> Chunks<T> {
 
     /// Prefetches the list of chunks, which [`Chunks::get`] reads before the entry.
     #[inline]
-    pub(crate) fn prefetch(&self) {
+    pub fn prefetch(&self) {
         crate::prefetch(&*self.0);
     }
 

@@ -56,13 +56,22 @@ pub fn hash_name(name: &[u8]) -> u64 {
     }
 }
 
-#[cold]
+/// The hash of the history of the key that has this hash.
+#[inline]
+pub fn hash_history(source_hash: u64) -> u64 {
+    source_hash ^ !SHARD_BITS
+}
+
+#[inline(never)]
 fn hash_derived(name: &[u8]) -> u64 {
+    if let Some(source) = Derived::History.source(name) {
+        return hash_history(hash_name(source));
+    }
     let hash = NameHasher::default().hash_one(name);
     if name.starts_with(TOKEN_PAGES) {
         return hash & !SHARD_BITS;
     }
-    let source = Derived::History.source(name.strip_prefix(DISPLACED).unwrap_or(name));
+    let source = name.strip_prefix(DISPLACED).and_then(|name| Derived::History.source(name));
     source.map_or(hash, |source| hash & !SHARD_BITS | hash_name(source) & SHARD_BITS)
 }
 

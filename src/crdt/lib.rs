@@ -56,8 +56,8 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
 pub use collection::{
-    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, FoldSearch, Index,
-    MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered,
+    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, FieldCount, FoldSearch,
+    Index, MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered,
     Packed, PackedValue, ScanBudget, Sequence, Value,
 };
 pub(crate) use collections::InCollections;

@@ -1,6 +1,5 @@
 //! Hash fields in packed collections, which are read and incremented in place.
 
-use super::canonical::CanonicalForm;
 use super::reading::clamp;
 use super::{
     Compact, Counter, Field, FloatCell, PackedValue, Packer, PlainCell, StringParts, Unpacker,
@@ -10,7 +9,7 @@ use either::Either;
 use headcount_base::codec::{Reader, put_varint};
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Stamp, Tag};
 use std::ops::Range;
 
 /// The kind of a value that was written with the field's latest dot.
@@ -193,14 +192,6 @@ impl<'a> PackedCells<'a> {
             _ => return None,
         };
         Some(PackedCells { bytes, reader, base, created, left })
-    }
-
-    /// [`Value::digest`](crate::Value::digest) of the field.
-    pub(crate) fn digest(self, seed: u64, replica_of: impl Fn(u16) -> Replica) -> u64 {
-        let mut form = CanonicalForm::new();
-        form.counter_created(self.created);
-        self.for_each(|(index, cell, _)| form.cell(replica_of(index), &cell.to_cell()));
-        form.hash(seed)
     }
 }
 

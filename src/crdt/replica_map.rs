@@ -20,6 +20,12 @@ impl<T> Default for ReplicaMap<T> {
 }
 
 impl<T> ReplicaMap<T> {
+    /// Prefetches the entries.
+    #[inline]
+    pub(crate) fn load(&self) {
+        headcount_base::prefetch(&*self.entries);
+    }
+
     pub(crate) fn get(&self, replica: Replica) -> Option<&T> {
         self.find(replica).ok().map(|at| &self.entries[at].1)
     }

@@ -29,7 +29,9 @@ impl Drains for Keyspace {
         self.drain(DrainTarget::Peers { now_ms }, extent, &mut |drained| {
             let state = &drained.delta.to_key().expect("peers get states");
             let mut baseline = drained.baseline.expect("peers get baselines").own;
-            drained.delta.for_each_collection(|members| baseline.note_baselines(members));
+            drained
+                .delta
+                .for_each_baseline(|kind, name, own| baseline.note_member(kind, name, own));
             sink(DrainedState { db: drained.db, name: drained.name, state, baseline });
         });
     }

@@ -1,5 +1,6 @@
 //! A collection in the smaller of its two forms.
 
+use super::counts::BUSY_PACKED_MAX;
 use super::{Collection, MemberDeadline, Merged, Packed, Value};
 use crate::wire::Encoder;
 use crate::{
@@ -270,7 +271,12 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn shrink(&mut self) {
+        let is_busy = |full: &Collection<V>| {
+            full.len() > BUSY_PACKED_MAX
+                && full.tracking.as_ref().is_some_and(|it| it.busy().is_some())
+        };
         if let Compact::Full(full) = self
+            && !is_busy(full)
             && let Some(packed) = Packed::of(full)
         {
             *self = Compact::Packed(packed);

@@ -6,16 +6,48 @@
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
+use super::tracking::DotRange;
+use super::wire::{CollectionHead, encode_member};
 use super::{Collection, CollectionDelta, Compact, Expiry};
 use crate::wire::Encoder;
-use crate::{Field, PlainCell, Write};
-use headcount_base::Tag;
+use crate::{Field, LocalContribution, PlainCell, Write};
+use headcount_base::{Stamp, Tag, prefetch};
+
+/// A hash with a busy field and more fields than this is not packed, because each batch would read
+/// all of them several times.
+pub(super) const BUSY_PACKED_MAX: usize = 16;
 
 impl Member<Field> {
     /// A field that only one replica has incremented, the last time with this tag.
     pub(super) fn of_count(tag: Tag, cell: PlainCell) -> Member<Field> {
         let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(Expiry::NONE));
         Member::new(Dots::from_buf([dot]), Field::of_cell(tag.replica, cell))
+    }
+}
+
+/// The delta of a hash in which this replica has only added to its count of one field.
+#[derive(Clone, Copy, Debug)]
+pub struct FieldCount<'a> {
+    /// The stamp at which the hash was created.
+    created: Stamp,
+    range: DotRange,
+    name: &'a [u8],
+    before: PlainCell,
+    after: PlainCell,
+}
+
+impl FieldCount<'_> {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
+        let FieldCount { created, range, name, after, .. } = *self;
+        let dot_range = Some(range);
+        CollectionHead { created, reset_vector: None, seen: None, dot_range, members: 1 }
+            .encode(out);
+        encode_member(out, name, &Member::of_count(Tag::new(range.upto, range.replica), after));
+    }
+
+    /// The field's name, and what this replica had contributed to it before.
+    pub(crate) fn baseline(&self) -> (&[u8], LocalContribution) {
+        (self.name, self.before.to_cell().contribution())
     }
 }
 
@@ -31,6 +63,28 @@ impl Compact<Field> {
         }
     }
 
+    /// Prefetches what a hash that is not packed points to, except for its fields.
+    #[inline]
+    pub fn load_context(&self) {
+        if let Compact::Full(full) = self {
+            full.tracking.as_deref().into_iter().for_each(prefetch);
+            full.members.load();
+        }
+    }
+
+    /// Prefetches the busy field, if there is one, and then also the field with the `other` hash.
+    /// [`Compact::load_context`] has loaded what leads to them.
+    #[inline]
+    pub fn load_busy(&self, other: Option<u64>) {
+        if let Compact::Full(full) = self
+            && let Some(tracking) = &full.tracking
+            && let Some(busy) = tracking.busy()
+        {
+            tracking.seen.load();
+            [busy].into_iter().chain(other).for_each(|hash| full.members.load_block(hash));
+        }
+    }
+
     /// Merges a delta with one later count of its sender, in a field that has an earlier one.
     pub fn merge_count(&mut self, delta: &CollectionDelta<'_, Field>) -> Option<()> {
         let ([(name, theirs)], Some(range)) = (&*delta.members, delta.dot_range) else {
@@ -43,7 +97,9 @@ impl Compact<Field> {
         (is_count && delta.reset_vector.is_empty() && delta.seen.is_empty()).then_some(())?;
         match self {
             Compact::Packed(packed) if delta.created <= packed.created() => {
-                packed.merge_count(name, range, (dot.stamp, cell))
+                packed.merge_count(name, range, (dot.stamp, cell))?;
+                self.unpack_if_long();
+                Some(())
             }
             Compact::Full(full)
                 if delta.created <= full.created && full.reset_vector.is_empty() =>
@@ -51,7 +107,8 @@ impl Compact<Field> {
                 let Collection { members, tracking, .. } = &mut **full;
                 let tracking = tracking.as_mut().filter(|it| !it.has_gap())?;
                 (tracking.seen(range.replica) >= range.since).then_some(())?;
-                members.merge_count(name, (dot.tag(), cell), Some(tracking.running_digest()?))?;
+                tracking.make_busy(members, name)?;
+                members.merge_count(name, dot.tag(), cell)?;
                 tracking.raise_seen(range.replica, range.upto);
                 full.note_latest_dots(theirs);
                 Some(())
@@ -60,15 +117,59 @@ impl Compact<Field> {
         }
     }
 
+    /// Unpacks a hash in which a count has been rewritten, unless it has few fields.
+    #[inline]
+    fn unpack_if_long(&mut self) {
+        if matches!(self, Compact::Packed(packed) if packed.len() > BUSY_PACKED_MAX) {
+            self.full_mut();
+        }
+    }
+
+    /// Does what [`Compact::add_to_count`] and the next drain would do, in a hash that has no other
+    /// changes to report. Returns the delta.
+    pub fn add_and_drain<'n>(
+        &mut self,
+        write: &Write,
+        name: &'n [u8],
+        by: i128,
+    ) -> Option<FieldCount<'n>> {
+        let (created, since, before) = match self {
+            Compact::Packed(packed) => {
+                let (since, before) = packed.add_and_drain(write, name, by)?;
+                (packed.created(), since, before)
+            }
+            Compact::Full(full) if !full.sends_reset_vector() => {
+                let (Collection { members, tracking, .. }, me) = (&mut **full, write.replica());
+                let tracking = tracking.as_mut().filter(|it| !it.is_first_change_by(me))?;
+                let DotRange { since, upto, .. } = tracking.next_dot_range();
+                (tracking.has_no_changes() && since == upto).then_some(())?;
+                tracking.make_busy(members, name)?;
+                let before = members.add_to_count(name, write.tag, by)?;
+                tracking.raise_seen(me, write.stamp());
+                tracking.drained = write.tag;
+                (full.created, since, before)
+            }
+            Compact::Full(_) => return None,
+        };
+        self.unpack_if_long();
+        let range = DotRange { replica: write.replica(), since, upto: write.stamp() };
+        // The cell has just been raised by that, so it cannot overflow.
+        let after = before.plus(by).unwrap_or(before);
+        Some(FieldCount { created, range, name, before, after })
+    }
+
     /// Adds to a field that this replica has incremented before. Unlike [`Compact::count`], this
     /// returns no sum.
     pub fn add_to_count(&mut self, write: &Write, name: &[u8], by: i128) -> Option<()> {
         let Compact::Full(full) = self else {
-            return self.count(write, name, by.try_into().ok()?).map(drop);
+            self.count(write, name, by.try_into().ok()?)?;
+            self.unpack_if_long();
+            return Some(());
         };
         let (Collection { members, tracking, .. }, me) = (&mut **full, write.replica());
         let tracking = tracking.as_mut().filter(|it| !it.is_first_change_by(me))?;
-        let before = members.add_to_count(name, (write.tag, by), tracking.running_digest())?;
+        tracking.make_busy(members, name)?;
+        let before = members.add_to_count(name, write.tag, by)?;
         if !tracking.is_latest_baseline(name) {
             tracking.note_baseline(name, before.to_cell().contribution());
         }

@@ -74,9 +74,9 @@ impl<V: Value> Collection<V> {
     /// Prepares [`Collection::encode_delta`]. Returns false if changes are not tracked.
     pub(super) fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
         self.begin_dot_range(me);
-        if has_peers {
+        if let Some(tracking) = self.tracking.as_ref().filter(|_| has_peers) {
             // The running digest begins now, because computing it later could take long.
-            self.digest();
+            tracking.running_digest(&self.members, || self.digest_from_scratch());
         }
         self.tracking.as_mut().map(|tracking| tracking.unsent.tidy()).is_some()
     }

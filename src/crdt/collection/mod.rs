@@ -41,6 +41,7 @@ mod write;
 
 pub(crate) use chunked::Chunked;
 pub use compact::{Compact, MemberRemoval};
+pub use counts::FieldCount;
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;
 pub use expiry::{Expiry, MemberDeadline};
@@ -195,7 +196,7 @@ impl<V: Value> Collection<V> {
     /// node that drops tombstones.
     pub fn digest(&self) -> u64 {
         let tracking = self.tracking.as_ref();
-        tracking.map_or(0, |tracking| tracking.digest(|| self.digest_from_scratch()))
+        tracking.map_or(0, |tracking| tracking.digest(&self.members, || self.digest_from_scratch()))
     }
 
     /// Computes [`Collection::digest`] from the members, without the running sum.

@@ -5,13 +5,16 @@ use super::Value;
 use super::dots::Dot;
 use super::gaps::DotGaps;
 use super::member::Member;
+use super::packed::table::MemberTable;
 use super::renewal::{REPEATED_DOTS, UnsentResets};
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
 use crate::wire::{Decoder, Encoder};
 use crate::{LocalContribution, ReplicaMap};
 use headcount_base::codec::Malformed;
+use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Stamp, Tag};
+use std::num::NonZeroU64;
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -52,9 +55,12 @@ pub(super) struct DeltaTracking {
     pub(crate) drained: Tag,
     /// The latest dot of each replica, while a large collection has only been merged into.
     pub(crate) latest_dots: Option<Box<ReplicaMap<Stamp>>>,
-    /// The sum of the digests of all live members. It is computed on first use, because only nodes
-    /// with peers need it.
+    /// The sum of the digests of all live members but the busy one. It is computed on first use,
+    /// because only nodes with peers need it.
     digest: OnceLock<u64>,
+    /// The hash of the name of the *busy* member, whose counts are rewritten in place. It changes
+    /// far more often than the digest is read, so readers add its part.
+    busy: Option<NonZeroU64>,
     /// The number of dead dots and reset values within live members.
     partly_reset: usize,
     /// The sum of the hashes of the dead dots and reset values within live members. It changes
@@ -63,14 +69,53 @@ pub(super) struct DeltaTracking {
 }
 
 impl DeltaTracking {
-    /// The sum of the digests of all live members. The first call computes it with `from_scratch`.
-    pub(crate) fn digest(&self, from_scratch: impl FnOnce() -> u64) -> u64 {
-        *self.digest.get_or_init(from_scratch)
+    /// The sum of the digests of all live `members`.
+    pub(crate) fn digest<V: Value>(
+        &self,
+        members: &MemberTable<V>,
+        from_scratch: impl FnOnce() -> u64,
+    ) -> u64 {
+        self.running_digest(members, from_scratch).wrapping_add(digest_in(members, self.busy))
     }
 
-    /// The digest, if it has been computed, for a change of one member.
-    pub(crate) fn running_digest(&mut self) -> Option<&mut u64> {
-        self.digest.get_mut()
+    /// The digest without the busy member. The first call computes it, for which `from_scratch`
+    /// returns that of all `members`.
+    pub(crate) fn running_digest<V: Value>(
+        &self,
+        members: &MemberTable<V>,
+        from_scratch: impl FnOnce() -> u64,
+    ) -> u64 {
+        *self.digest.get_or_init(|| from_scratch().wrapping_sub(digest_in(members, self.busy)))
+    }
+
+    /// Makes a name that of the busy member, which can then be changed without the digest. Returns
+    /// `None` if the name's hash does not allow that.
+    #[inline]
+    pub(crate) fn make_busy<V: Value>(
+        &mut self,
+        members: &mut MemberTable<V>,
+        name: &[u8],
+    ) -> Option<()> {
+        let busy = Some(NonZeroU64::new(hash_name(name))?);
+        if busy != self.busy {
+            members.spread();
+            if let Some(digest) = self.digest.get_mut() {
+                let whole = digest.wrapping_add(digest_in(members, self.busy));
+                *digest = whole.wrapping_sub(digest_in(members, busy));
+            }
+            self.busy = busy;
+        }
+        Some(())
+    }
+
+    /// The hash of the busy member's name.
+    pub(crate) fn busy(&self) -> Option<u64> {
+        self.busy.map(NonZeroU64::get)
+    }
+
+    /// The running digest, if there is one and it covers this member.
+    fn digest_with(&mut self, name: &[u8]) -> Option<&mut u64> {
+        self.digest.get_mut().filter(|_| self.busy.is_none_or(|it| it.get() != hash_name(name)))
     }
 
     pub(crate) fn has_reset_parts(&self) -> bool {
@@ -156,7 +201,7 @@ impl DeltaTracking {
 
     /// Adds a live member to the running sums, after it was added or changed.
     pub(crate) fn add_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
-        if let Some(digest) = self.digest.get_mut() {
+        if let Some(digest) = self.digest_with(name) {
             *digest = digest.wrapping_add(digest_of(name, member));
         }
         let reset_parts = member.partly_reset();
@@ -168,7 +213,7 @@ impl DeltaTracking {
 
     /// Subtracts a live member from the running sums, before it is changed or removed.
     pub(crate) fn remove_member<V: Value>(&mut self, name: &[u8], member: &Member<V>) {
-        if let Some(digest) = self.digest.get_mut() {
+        if let Some(digest) = self.digest_with(name) {
             *digest = digest.wrapping_sub(digest_of(name, member));
         }
         let reset_parts = member.partly_reset();
@@ -293,6 +338,7 @@ impl DeltaTracking {
             // These fields are 0 if there are no baselines and no live members.
             sorted_baselines: _,
             digest: _,
+            busy: _,
             partly_reset: _,
             reset_digest: _,
             // This field can be computed from the tombstones.
@@ -357,6 +403,12 @@ pub(super) fn digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     member.dots().iter().map(of_dot).fold(value, u64::wrapping_add)
 }
 
+/// The digest of the member whose name has this hash; 0 if there is none.
+fn digest_in<V: Value>(members: &MemberTable<V>, hash: Option<NonZeroU64>) -> u64 {
+    let member = hash.and_then(|hash| members.at(&members.locate_hash(hash.get())));
+    member.map_or(0, |it| digest_of(it.name(), &it.member()))
+}
+
 /// A digest of all that is known of a member, whether it is live or not.
 pub(super) fn full_digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let seed = xxh3_64(name);
@@ -377,7 +429,7 @@ fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     dead.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
 }
 
-pub(super) fn hash_dot(seed: u64, dot: &Dot) -> u64 {
+fn hash_dot(seed: u64, dot: &Dot) -> u64 {
     let (has_deadline, at_ms) = dot.deadline_ms().map_or((0, 0), |at_ms| (1, at_ms));
     let replica = u64::from(dot.replica.epoch) << 32 | u64::from(dot.replica.node);
     let mut bytes = [has_deadline; 25];

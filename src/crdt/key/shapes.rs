@@ -3,7 +3,8 @@
 use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Compact, Count, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain, StringPatch,
+    Compact, Count, Counter, DeadlineRegister, Field, FieldCount, Kind, LocalContribution, Members,
+    MembersDelta, Plain, StringPatch,
 };
 use headcount_base::{Stamp, Tag};
 use std::borrow::Cow;
@@ -18,6 +19,8 @@ pub enum Delta<'a> {
     /// As `Members`, for a hash. Peers get only this replica's count of a field that has nothing
     /// but counts.
     OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
+    /// The id of a hash that has never had a deadline, and this replica's count of one field.
+    FieldCount(Tag, &'a FieldCount<'a>),
     Key(&'a Key),
     /// A change within a long string. Only the log of a node without peers records it.
     Patch(StringPatch<'a>),
@@ -55,12 +58,20 @@ impl Delta<'_> {
         Decoder::new(&out.finish()).ok()?.key().ok()
     }
 
-    /// Visits the collections that may have baselines ([`Members::for_each_baseline`]).
-    pub fn for_each_collection(&self, mut visit: impl FnMut(&dyn Members)) {
+    /// Visits the members that have baselines ([`Members::for_each_baseline`]), each with the type
+    /// of its collection.
+    pub fn for_each_baseline(&self, mut visit: impl FnMut(Kind, &[u8], &LocalContribution)) {
+        let mut visit_all = |members: &dyn Members| {
+            members.for_each_baseline(&mut |name, own| visit(members.kind(), name, own));
+        };
         match self {
-            Delta::Members(.., members) => visit(*members),
-            Delta::OwnCounts(.., fields) => visit(*fields),
-            Delta::Key(key) => key.newest_collections().for_each(visit),
+            Delta::Members(.., members) => visit_all(*members),
+            Delta::OwnCounts(.., fields) => visit_all(*fields),
+            Delta::FieldCount(_, count) => {
+                let (name, own) = count.baseline();
+                visit(Kind::Hash, name, &own);
+            }
+            Delta::Key(key) => key.newest_collections().for_each(visit_all),
             _ => {}
         }
     }

@@ -55,6 +55,10 @@ impl Encoder {
                 self.only_collection(*id, deadline, Kind::Hash);
                 fields.encode_own_counts(self);
             }
+            Delta::FieldCount(id, count) => {
+                self.only_collection(*id, &DeadlineRegister::default(), Kind::Hash);
+                count.encode(self);
+            }
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
                 self.byte(PATCH);

@@ -26,12 +26,10 @@ impl Baselines {
         put_bytes(&mut self.packed, name);
         self.packed.extend_from_slice(&before.since.0.to_le_bytes());
         self.put(&before.own);
-        delta.for_each_collection(|members| {
-            members.for_each_baseline(&mut |name, own| {
-                self.packed.push(members.kind() as u8);
-                put_bytes(&mut self.packed, name);
-                self.put(own);
-            });
+        delta.for_each_baseline(|kind, name, own| {
+            self.packed.push(kind as u8);
+            put_bytes(&mut self.packed, name);
+            self.put(own);
         });
         self.packed.push(NO_MEMBER);
         self.len += 1;

@@ -8,13 +8,11 @@
 //! | one of the last four, a colon and a replica | the peak that this replica has noted |
 //! | `gauge` | the minute in which a counter was first decremented |
 
+pub(super) use crate::table::GAUGE;
 use crate::table::MINUTE_MS;
 use headcount_base::number::parse_u64;
 use headcount_config::{RecordingRules, Zone};
 use smallvec::SmallVec;
-
-/// The field whose presence makes a counter a gauge.
-pub(super) const GAUGE: &[u8] = b"gauge";
 
 pub(super) type FieldName = SmallVec<[u8; 32]>;
 

@@ -18,8 +18,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The estimated memory of a field.
 const FIELD_BYTES: usize = 50;
-/// A table of pending sums with room for no more than so many is kept for the next batch.
-const KEPT_SUMS_MAX: usize = 16;
 
 /// The fields to which an increment is added.
 pub(super) type SumFields = SmallVec<[FieldName; 3]>;
@@ -153,16 +151,15 @@ impl Keys<'_> {
     pub(crate) fn write_sums(&mut self, lock: u32) {
         let mut sums = std::mem::take(self.shard_by_lock(lock).sums.get_mut());
         let is_alone = self.keyspace.writes_minutes_alone();
-        for pending in sums.drain().filter(|it| it.sum != 0 || it.level.is_some()) {
+        for pending in sums.as_slice().iter().filter(|it| it.sum != 0 || it.level.is_some()) {
             let key = KeyRef { db: db_of(lock), name: &pending.name, hash: pending.hash };
             let fields = sum_fields(pending.at_ms, is_alone);
             self.add_to_buckets(key, pending.at_ms, &fields, pending.level, |history, field| {
                 history.add_to_sum(field, pending.sum);
             });
         }
-        if sums.capacity() <= KEPT_SUMS_MAX {
-            *self.shard_by_lock(lock).sums.get_mut() = sums;
-        }
+        sums.retain(|_| false);
+        *self.shard_by_lock(lock).sums.get_mut() = sums;
     }
 
     /// Writes the increment that was just recorded by itself, after all earlier ones, so that the
@@ -173,9 +170,8 @@ impl Keys<'_> {
         by: i64,
         fields: &[FieldName],
     ) -> bool {
-        let minute = self.now_ms / MINUTE_MS;
-        let mut sums = self.shard_mut(key).sums.get_mut().iter_mut();
-        let own = sums.find(|it| it.at_ms / MINUTE_MS == minute && *it.name == *key.name);
+        let now_ms = self.now_ms;
+        let own = self.shard_mut(key).sums.get_mut().find(key, now_ms);
         let Some(own) = own.filter(|_| by != 0) else { return false };
         own.sum -= i128::from(by);
         let level = own.level.take();
@@ -286,7 +282,7 @@ impl Keyspace {
         lock: u32,
         mut shard: RwLockWriteGuard<'k, Shard>,
     ) -> RwLockWriteGuard<'k, Shard> {
-        let sums = shard.sums.get_mut();
+        let sums = shard.sums.get_mut().as_slice();
         let Some(now_ms) = sums.iter().map(|pending| pending.at_ms).max() else { return shard };
         let mut keys = Keys::new(self, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
         keys.write_sums(lock);

@@ -16,6 +16,7 @@ mod data_type;
 mod databases;
 mod digest;
 mod direct;
+mod direct_sums;
 mod event_streams;
 mod eviction;
 mod external;

@@ -10,7 +10,7 @@
 
 use super::merge::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
-use crate::locks::sync::leave_to_others;
+use crate::locks::sync::{RwLockWriteGuard, leave_to_others};
 use crate::table::{
     AT_ONCE, Dirty, Garbage, Keyspace, Recording, Shard, db_of, lock_number, shard_count,
 };
@@ -68,7 +68,7 @@ pub struct Drained<'a> {
     /// Of a collection, the delta has only the members that this node has changed.
     pub delta: &'a Delta<'a>,
     /// This node's contribution as of the last drain; `None` for [`DrainTarget::Log`]. The
-    /// contributions to members are in the delta ([`Delta::for_each_collection`]).
+    /// contributions to members are in the delta ([`Delta::for_each_baseline`]).
     pub baseline: Option<Baseline>,
     /// Whether a multi-key command has changed the key; false for [`DrainTarget::Log`].
     pub is_multi_key: bool,
@@ -112,7 +112,7 @@ struct Drain<'a> {
     garbage: Vec<Garbage>,
 }
 
-impl Drain<'_> {
+impl<'a> Drain<'a> {
     fn all_shards(&mut self) {
         let keyspace = self.keyspace;
         for (db, database) in keyspace.all_databases() {
@@ -201,20 +201,40 @@ impl Drain<'_> {
         }
         for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_PER_GROWTH) {
             let mut shard = self.keyspace.shard(lock).write();
-            if !shard.sums.get_mut().is_empty() {
+            if !shard.sums.get_mut().as_slice().is_empty() {
                 if is_planted!(SumsInNextBatch) {
                     self.locked_shard(db_of(lock), &mut shard, max);
                     return drop(self.keyspace.write_sums_of(lock, shard));
                 }
-                shard = self.keyspace.write_sums_of(lock, shard);
-                // Marking the histories has raised the shard's bit again.
-                self.lower_dirty(lock);
+                shard = self.sums(lock, shard);
             }
             if self.locked_shard(db_of(lock), &mut shard, max) {
                 break;
             }
             leave_to_others(shard);
         }
+    }
+
+    /// Writes the pending sums of a shard. Peers get most of them at once, and the histories of the
+    /// others become dirty.
+    fn sums(
+        &mut self,
+        lock: u32,
+        mut shard: RwLockWriteGuard<'a, Shard>,
+    ) -> RwLockWriteGuard<'a, Shard> {
+        if let DrainTarget::Peers { now_ms } = self.target {
+            let db = db_of(lock);
+            self.keyspace.drain_sums(db, &mut shard, now_ms, &mut |name, delta, since| {
+                let baseline = Some(Baseline { own: LocalContribution::default(), since });
+                (self.sink)(Drained { db, name, delta, baseline, is_multi_key: false });
+            });
+        }
+        if !shard.sums.get_mut().as_slice().is_empty() {
+            shard = self.keyspace.write_sums_of(lock, shard);
+            // Marking the histories has raised the shard's bit again.
+            self.lower_dirty(lock);
+        }
+        shard
     }
 
     /// Drains a shard. The log gets at most `max` changed members of each collection, and the

@@ -119,24 +119,15 @@ impl Keyspace {
         theirs: &DecodedState<'_>,
         now_ms: u64,
     ) -> Option<MergeOutcome> {
-        let needs_more = match theirs {
-            DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
-            DecodedState::Members(.., delta) => {
-                may_have_tokens(key.db, key.name) || delta.has_tokens()
-            }
-            DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
-        };
-        let stable = &shard.stable_deadlines;
-        let is_stable = !stable.is_empty()
-            && shard
-                .find(key.hash, key.name)
-                .is_some_and(|it| stable.contains(key.hash, it.deadline(self.me()).tag()));
-        if needs_more || is_stable || !self.history.keeps_invisible_entries() {
+        if self.needs_whole_key(shard, key, theirs) {
             return None;
         }
         let (position, mut new) = (shard.position(key.hash, key.name), None);
         let (entry, before) = match position {
             Some(position) => {
+                if self.raise_count(shard, position, key, theirs, now_ms).is_some() {
+                    return Some(MergeOutcome { has_changed: true, ..MergeOutcome::USUAL });
+                }
                 let entry = shard.at_mut(position)?;
                 let before = EntrySummary::of(entry);
                 if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) {
@@ -171,6 +162,42 @@ impl Keyspace {
             self.mark_merged(shard, key);
         }
         Some(MergeOutcome { whole: is_contiguous, has_changed, revived, ..MergeOutcome::USUAL })
+    }
+
+    /// Whether a state cannot be merged in place, whichever form its entry has.
+    #[inline]
+    fn needs_whole_key(&self, shard: &Shard, key: KeyRef<'_>, theirs: &DecodedState<'_>) -> bool {
+        let needs_more = match theirs {
+            DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
+            DecodedState::Members(.., delta) => {
+                may_have_tokens(key.db, key.name) || delta.has_tokens()
+            }
+            DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
+        };
+        let stable = &shard.stable_deadlines;
+        let is_stable = !stable.is_empty()
+            && shard
+                .find(key.hash, key.name)
+                .is_some_and(|it| stable.contains(key.hash, it.deadline(self.me()).tag()));
+        needs_more || is_stable || !self.history.keeps_invisible_entries()
+    }
+
+    /// Merges as [`Entry::raise_count`] does, after which the entry needs no accounting.
+    #[inline]
+    fn raise_count(
+        &self,
+        shard: &mut Shard,
+        position: usize,
+        key: KeyRef<'_>,
+        theirs: &DecodedState<'_>,
+        now_ms: u64,
+    ) -> Option<()> {
+        let entry = shard.at_mut(position)?;
+        entry.raise_count(theirs, self.me(), now_ms)?;
+        entry.usage.note(self.access_clock.time(now_ms));
+        self.note_fingerprint(key.db, shard, position, now_ms);
+        self.notify_change(shard, key, 0);
+        Some(())
     }
 
     /// Counts a merged write as an access, as a replica of Redis does. Otherwise the keys that

@@ -74,10 +74,22 @@ impl Entry {
         with_form!(&*self.state, form => form.load());
     }
 
-    /// Prefetches the contributions to a counter, once [`Entry::load_state`] has loaded its key.
+    /// Prefetches the contributions to a counter, or the causal context of a large hash, once
+    /// [`Entry::load_state`] has loaded the state.
     pub(crate) fn load_parts(&self) {
         if let Some(newest) = self.key().and_then(Key::newest) {
             newest.counter().cells().for_each(|(_, cell)| prefetch(cell));
+        } else if let State::Hash(fields) = &*self.state {
+            fields.load_context();
+        }
+    }
+
+    /// Prefetches the present minute of a history, and the field with the `other` hash, once
+    /// [`Entry::load_parts`] has run.
+    #[inline]
+    pub(crate) fn load_minute(&self, other: Option<u64>) {
+        if let State::Hash(fields) = &*self.state {
+            fields.load_busy(other);
         }
     }
 

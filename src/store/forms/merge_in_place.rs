@@ -3,12 +3,13 @@
 //! The result is the same as that of [`Key::merge`](headcount_crdt::Key::merge), which a test
 //! checks. Nothing in the entry may have expired. A merge that returns `None` has changed nothing.
 
-use super::NEVER_EXPIRES;
 use super::entry::Entry;
 use super::extras::{CompactId, DeadlineWriter};
 use super::merged_count::MergedRising;
 use super::smallest_form::{Compacted, named_deadline_writer};
 use super::state::State;
+use super::{EXPIRED, VISIBLE};
+use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
     Count, Deadline, DeadlineRegister, DecodedState, Incarnation, MembersDelta, Merged, Plain,
@@ -49,10 +50,45 @@ impl Entry {
         Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
     }
 
-    fn merge_count(&mut self, theirs: &Count, context: &MergeContext) -> Option<bool> {
-        if self.raise_count(theirs).is_some() {
-            return Some(true);
+    /// Merges one later count of a counter or of a history's minute, as nodes send them for
+    /// recorded keys. That changes neither deadlines nor tombstones, and the key stays visible.
+    #[inline]
+    pub(crate) fn raise_count(
+        &mut self,
+        theirs: &DecodedState<'_>,
+        me: Replica,
+        now_ms: u64,
+    ) -> Option<()> {
+        let is_same = |entry: &Entry, id: Tag, deadline: &DeadlineRegister| {
+            entry.is_lasting(now_ms) && entry.id() == id && entry.deadline(me) == *deadline
+        };
+        match theirs {
+            DecodedState::Count(Count { id, deadline, created, cells }) => {
+                let ([(by, cell)], known) = (&**cells, self.state.created()) else { return None };
+                (*created <= known && is_same(self, *id, deadline)).then_some(())?;
+                match self.state.in_place()? {
+                    State::MergedRising { count, .. } => count.raise(known, *by, *cell),
+                    State::Merged { count, .. } => count.raise(known, *by, *cell),
+                    _ => None,
+                }
+            }
+            DecodedState::Members(id, deadline, MembersDelta::Hash(delta)) => {
+                (Derived::History.may_name(&self.name) && is_same(self, *id, deadline))
+                    .then_some(())?;
+                let State::Hash(hash) = self.state.in_place()? else { return None };
+                hash.merge_count(delta)
+            }
+            _ => None,
         }
+    }
+
+    /// Whether the key is visible, and nothing in it has expired.
+    #[inline]
+    pub(crate) fn is_lasting(&self, now_ms: u64) -> bool {
+        self.flags.has(VISIBLE) && !self.flags.has(EXPIRED) && self.first_expiry_ms() > now_ms
+    }
+
+    fn merge_count(&mut self, theirs: &Count, context: &MergeContext) -> Option<bool> {
         let mut count = if context.is_new {
             Count { id: theirs.id, ..Count::default() }
         } else {
@@ -75,19 +111,6 @@ impl Entry {
             self.set_compacted(Compacted::of_count(&count, context.me)?);
         }
         Some(true)
-    }
-
-    /// Merges a delta with one cell and no deadline, as recorded counters send it.
-    #[inline]
-    fn raise_count(&mut self, theirs: &Count) -> Option<()> {
-        let ([(by, cell)], created) = (&*theirs.cells, self.state.created()) else { return None };
-        let is_lasting =
-            theirs.deadline == DeadlineRegister::default() && self.expires_at_ms() == NEVER_EXPIRES;
-        match self.state.in_place().filter(|_| is_lasting && theirs.created <= created)? {
-            State::MergedRising { count, .. } => count.raise(created, *by, *cell),
-            State::Merged { count, .. } => count.raise(created, *by, *cell),
-            _ => None,
-        }
     }
 
     /// Replaces a string by one that was written later.
@@ -144,18 +167,6 @@ impl Entry {
         context: &MergeContext,
     ) -> Option<Merged> {
         let MergeContext { me, now_ms, tombstones, has_peers, is_new } = *context;
-        if let MembersDelta::Hash(delta) = delta
-            && *theirs == DeadlineRegister::default()
-            && self.expires_at_ms() == NEVER_EXPIRES
-            && let Some(State::Hash(hash)) = self.state.in_place()
-            && hash.merge_count(delta).is_some()
-        {
-            return Some(Merged {
-                is_contiguous: true,
-                has_changed: true,
-                needs_forwarding: false,
-            });
-        }
         let before = self.deadline(me);
         let mut deadline = before;
         deadline.merge(theirs);

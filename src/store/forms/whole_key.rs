@@ -118,11 +118,13 @@ impl Entry {
     }
 
     /// Whether the entry is a counter with the cells of several replicas, which this node has only
-    /// incremented since the last drain. It has never had a deadline, so no peer has let it expire.
+    /// incremented since the last drain.
     pub(crate) fn can_omit_other_counts(&self) -> bool {
+        self.is_merged_count() && self.flags.has(PARTLY_DIRTY)
+    }
+
+    pub(crate) fn is_merged_count(&self) -> bool {
         matches!(*self.state, State::MergedRising { .. } | State::Merged { .. })
-            && self.flags.has(PARTLY_DIRTY)
-            && self.deadline_stamp() == Stamp::NEVER
     }
 
     /// Takes the delta for the next batch. Of a collection, it has only the members that this node

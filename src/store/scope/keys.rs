@@ -7,6 +7,7 @@
 
 use super::guards::{Guard, Guards};
 use super::outcome::ChangeOutcome;
+use super::written::Written;
 use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
@@ -28,33 +29,6 @@ pub enum Mode {
 pub(super) enum Afterwards {
     StaysDeleted,
     IsWritten,
-}
-
-/// What a change writes, as far as that saves work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
-    Anything,
-    /// A new string and its deadline, which replace a plain string of any replica.
-    String,
-    /// Only the key's deadline.
-    Deadline,
-    /// An integer increment.
-    Count,
-}
-
-impl Written {
-    /// Gives an entry a form that can hold what is written.
-    #[inline]
-    fn prepare(self, entry: &mut Entry, keyspace: &Keyspace, now_ms: u64) {
-        let is_in_place = self == Written::Count && entry.atomic_counter(now_ms).is_some();
-        if self != Written::Deadline && !is_in_place {
-            entry.flags.lower(PARTLY_DIRTY);
-            let replaces = self == Written::String && entry.state.only_string().is_some();
-            if !replaces || entry.is_past(now_ms) {
-                entry.make_changeable(keyspace.me(), now_ms);
-            }
-        }
-    }
 }
 
 /// Locked access to keys.

@@ -8,10 +8,11 @@ mod open;
 mod outcome;
 mod removal;
 mod watching;
+mod written;
 
 pub(crate) use guards::{Guard, Guards};
-pub(crate) use keys::Written;
 pub use keys::{Keys, Mode};
 pub use open::Scope;
 pub(crate) use outcome::{ChangeOutcome, Edited};
 pub(crate) use removal::LoggedRemovals;
+pub(crate) use written::Written;

@@ -57,8 +57,8 @@ pub(crate) use once::{
     user_id,
 };
 pub use once::{Increment, TokenRecord, TokenUsage};
-pub(crate) use pending_sums::Level;
 pub use pending_sums::MINUTE_MS;
+pub(crate) use pending_sums::{GAUGE, Level, PendingSum};
 pub(crate) use popped::{MARKS_MS, RemovalMark, RemovalMarker, mark_fingerprints};
 pub use popped::{POP_RECORD_MS, PopSource, PoppedElement};
 pub(crate) use prefetch::{AT_ONCE, load_entries};

@@ -1,16 +1,16 @@
 //! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
 use super::keyspace::Keyspace;
-use super::pending_sums::PendingSum;
+use super::pending_sums::GAUGE;
 use super::shard::Shard;
 use super::shard_count::shard_count;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
-use headcount_base::derived_key::Derived;
-use headcount_base::hash::hash_name;
+use headcount_base::hash::{hash_history, hash_name};
 use headcount_base::prefetch;
 use smallvec::SmallVec;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Number of keys that are prefetched together. More would not overlap more cache misses.
 pub(crate) const AT_ONCE: usize = 16;
@@ -57,8 +57,14 @@ impl Keyspace {
             if will_write && self.history.tracks_changes() {
                 held.iter().for_each(|(shard, _)| shard.dirty().lock().prefetch_end());
             }
+            if will_write && self.recording.has_sums.load(Relaxed) {
+                held.iter().for_each(|(shard, _)| shard.sums.lock().prefetch());
+            }
             if self.history.keeps_invisible_entries() {
                 entries.iter().for_each(|entry| entry.load_parts());
+            }
+            if !will_write && self.recording.rules().is_some() {
+                entries.iter().for_each(|entry| entry.load_minute(None));
             }
         }
     }
@@ -76,21 +82,26 @@ impl Keyspace {
             let dirty = shard.dirty().lock();
             keys.extend(dirty.hashes().iter().take(OF_EACH).map(|hash| (&**shard, *hash)));
         }
-        let load = |keys: &[(&Shard, u64)]| {
-            for keys in keys.chunks(AT_ONCE) {
-                load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
-            }
-        };
-        load(&keys);
-        if self.recording.rules().is_some() {
+        let is_recording = self.recording.rules().is_some();
+        if is_recording {
+            held.iter().for_each(|shard| shard.sums.lock().prefetch());
+        }
+        for keys in keys.chunks(AT_ONCE) {
+            load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+        }
+        if is_recording {
             keys.clear();
             for shard in &held {
-                let hash_of = |it: &PendingSum| hash_name(&Derived::History.short_name(&it.name));
-                keys.extend(
-                    shard.sums.lock().iter().take(OF_EACH).map(|it| (&**shard, hash_of(it))),
-                );
+                let sums = shard.sums.lock();
+                let first = sums.as_slice().iter().take(OF_EACH);
+                keys.extend(first.map(|it| (&**shard, hash_history(it.hash))));
             }
-            load(&keys);
+            let gauge = hash_name(GAUGE);
+            for keys in keys.chunks(AT_ONCE) {
+                let histories = load_entries(keys.iter().copied());
+                histories.iter().for_each(|entry| entry.load_parts());
+                histories.iter().for_each(|entry| entry.load_minute(Some(gauge)));
+            }
         }
     }
 }

@@ -32,7 +32,7 @@ pub(crate) struct Shard {
     with_deadline: usize,
     key_tombstones: usize,
     dirty: DirtyList,
-    pub(crate) sums: PendingSums,
+    pub(crate) sums: parking_lot::Mutex<PendingSums>,
     /// Fingerprints of the live states as peers know them: as of the last drain, merge or expiry,
     /// unless they are stale.
     pub(crate) fingerprints: Fingerprints,

@@ -9,7 +9,7 @@ use super::body::{PackedDot, stamp_varints};
 use super::record::{LONG, PackedRecord};
 use crate::packed_field::PackedCells;
 use crate::wire::Encoder;
-use crate::{Field, PlainCell};
+use crate::{Field, PlainCell, Write};
 use headcount_base::codec::{varint_len, write_varint};
 use headcount_base::{Stamp, Tag};
 use std::ops::Range;
@@ -122,6 +122,27 @@ impl Packed<Field> {
         let changed = record.with_count(&known, merged, base, &mut room)?;
         self.put_record(Ok(span), changed);
         self.raise_seen(range.replica, range.upto)
+    }
+
+    /// Adds to this replica's count of a field, and marks that as drained. Returns the stamp up to
+    /// which changes were drained before, and the cell from before. Returns `None`, and changes
+    /// nothing, if other changes wait for a drain or the field has another shape.
+    pub(in super::super) fn add_and_drain(
+        &mut self,
+        write: &Write,
+        name: &[u8],
+        by: i128,
+    ) -> Option<(Stamp, PlainCell)> {
+        let me = self.known_index_of(write.replica()).filter(|me| *me == self.drained_by())?;
+        (self.takes(write) && self.reports_nothing()).then_some(())?;
+        let ((span, record), base) = (self.locate(name).ok()?, self.created());
+        let (known, mut room) = (record.count_of(me as u16, base)?, [0; _]);
+        let (since, added) = (self.drained().stamp, (write.stamp(), known.cell.plus(by)?));
+        let changed = record.with_count(&known, added, base, &mut room)?;
+        self.put_record(Ok(span), changed);
+        self.put_seen(me, write.stamp());
+        self.put_drained(me, write.stamp());
+        Some((since, known.cell))
     }
 
     /// As [`Packed::encode_delta`], without the counts of other replicas.

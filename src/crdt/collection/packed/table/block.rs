@@ -123,7 +123,7 @@ impl<V: Value> MemberBlock<V> {
     #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
         // Each record tells where the next one begins, so their cache misses would not overlap.
-        prefetch(&*self.records);
+        self.load();
         let (records, mark, mut at) = (&*self.records, mark_of(hash), 0);
         while at < records.len() {
             let end = part_at(records, at + 1).end;
@@ -134,6 +134,11 @@ impl<V: Value> MemberBlock<V> {
         }
         let other = self.others().iter().position(|other| is_it(&other.name));
         other.map_or(BlockPosition::Absent, BlockPosition::Other)
+    }
+
+    #[inline]
+    pub(super) fn load(&self) {
+        prefetch(&*self.records);
     }
 
     pub(crate) fn len(&self) -> usize {

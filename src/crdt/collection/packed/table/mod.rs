@@ -4,7 +4,8 @@
 //! blocks of about [`MEMBERS_OF_BLOCK`], which the low bits of their hashes select. The table grows
 //! by linear hashing (Litwin, "Linear hashing: a new tool for file and table addressing", 1980): it
 //! splits one block at a time, so no insertion takes long and all blocks stay about equally full.
-//! There is no separate index, so a member takes little more than its bytes.
+//! There is no separate index, so a member takes little more than its bytes. A table that has no
+//! need of the order can be [spread](MemberTable::spread) earlier.
 
 mod block;
 mod counts;
@@ -16,9 +17,9 @@ use super::super::member::Member;
 use super::body::PackedHeader;
 pub(crate) use block::MemberRef;
 use block::{BlockPosition, MemberBlock};
-use headcount_base::Name;
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
+use headcount_base::{Name, prefetch};
 pub(crate) use scan::scan_position;
 
 /// The average number of members in a block. More would save memory, but a search reads half a
@@ -96,6 +97,20 @@ impl<V: Value> MemberTable<V> {
         let position =
             self.blocks.get(block).map_or(BlockPosition::Absent, |block| block.find(hash, is_it));
         TableLocation { hash, block, position }
+    }
+
+    /// Prefetches the bounds of the stamps, and what leads to the blocks.
+    #[inline]
+    pub(crate) fn load(&self) {
+        self.bounds.as_deref().into_iter().for_each(prefetch);
+        self.blocks.prefetch();
+    }
+
+    /// Prefetches what a change of the member with this hash reads, after [`MemberTable::load`].
+    #[inline]
+    pub(crate) fn load_block(&self, hash: u64) {
+        self.blocks.get(self.block_of(hash)).into_iter().for_each(MemberBlock::load);
+        self.bounds.iter().for_each(|bounds| bounds.load());
     }
 
     /// The member at a location, if there is one.
@@ -215,12 +230,17 @@ impl<V: Value> MemberTable<V> {
         if block < blocks { block } else { block & mask >> 1 }
     }
 
+    /// Gives up the insertion order, so that a search reads few members.
+    pub(crate) fn spread(&mut self) {
+        self.split_into(self.len.div_ceil(MEMBERS_OF_BLOCK));
+    }
+
     /// Splits blocks until there are enough for the members.
     fn grow(&mut self) {
-        let wanted = match self.len {
-            ..=IN_ORDER_MAX => 1,
-            len => len.div_ceil(MEMBERS_OF_BLOCK),
-        };
+        if self.len <= IN_ORDER_MAX { self.split_into(1) } else { self.spread() }
+    }
+
+    fn split_into(&mut self, wanted: usize) {
         let before = self.blocks.len();
         if before >= wanted {
             return;

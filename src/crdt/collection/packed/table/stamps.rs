@@ -26,6 +26,11 @@ fn time_of(stamp: Stamp) -> u64 {
 }
 
 impl StampBounds {
+    #[inline]
+    pub(super) fn load(&self) {
+        self.writers.load();
+    }
+
     fn extend<V: Value>(&mut self, member: &Member<V>) {
         for Tag { stamp, replica } in member.deletable_dots() {
             let (first, last) = self.writers.get_or_insert_with(replica, || (stamp, stamp));

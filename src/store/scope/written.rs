@@ -1,0 +1,35 @@
+//! What a change writes decides which form its entry needs, and how much of it peers get.
+
+use crate::forms::{Entry, PARTLY_DIRTY};
+use crate::table::Keyspace;
+
+/// What a change writes, as far as that saves work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Written {
+    Anything,
+    /// A new string and its deadline, which replace a plain string of any replica.
+    String,
+    /// Only the key's deadline.
+    Deadline,
+    /// An integer increment.
+    Count,
+}
+
+impl Written {
+    /// Gives an entry a form that can hold what is written.
+    #[inline]
+    pub(super) fn prepare(self, entry: &mut Entry, keyspace: &Keyspace, now_ms: u64) {
+        let is_in_place = self == Written::Count && entry.atomic_counter(now_ms).is_some();
+        if self != Written::Deadline && !is_in_place {
+            entry.flags.lower(PARTLY_DIRTY);
+            let replaces = self == Written::String && entry.state.only_string().is_some();
+            if !replaces || entry.is_past(now_ms) {
+                entry.make_changeable(keyspace.me(), now_ms);
+            }
+        } else if self == Written::Deadline && entry.is_merged_count() {
+            // The counter may expire on a peer before its new deadline arrives, so that needs the
+            // counts of all nodes.
+            entry.flags.lower(PARTLY_DIRTY);
+        }
+    }
+}
