@@ -142,7 +142,7 @@ impl World {
     fn count(&mut self, node: usize, token: Option<usize>, by: i64) {
         let (mut keys, expires_at_ms) = (self.open(node), self.mesh.now_ms + RETENTION_MS);
         let name = token.map(usize::to_le_bytes);
-        let is_known = |name: [u8; _]| {
+        let is_known = |name: [u8; size_of::<usize>()]| {
             !keys.find_token(&name).is_empty()
                 || keys.exists(once_tokens::shared(&name)) == Ok(true)
         };

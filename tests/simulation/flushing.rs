@@ -216,7 +216,8 @@ fn play(seed: u64, has_gaps: bool) -> Result<(), String> {
         ..Profile::ALL.plan(seed).setting
     };
     let plan = Plan { seed, setting, steps: Vec::new() };
-    let (world, open, counted, taken) = (World::new(&plan, false), Vec::new(), [0; _], [0; _]);
+    let (world, open, counted, taken) =
+        (World::new(&plan, false), Vec::new(), Default::default(), Default::default());
     let mut run = Run { world, random, has_gaps, open, counted, taken, requests: 0, executions: 0 };
     run.serve(6_000, false)?;
     for _ in 0..4 {

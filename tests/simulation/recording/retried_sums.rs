@@ -53,7 +53,8 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("history-prefix", &["views:"]).expect("a prefix");
     let world = World::new(&plan, false);
-    let mut run = Run { world, random, config, retried: None, totals: [0; _], duplicates: 0 };
+    let mut run =
+        Run { world, random, config, retried: None, totals: Default::default(), duplicates: 0 };
     run.world.run_until(6_000)?;
     // The simulator's disks may fail at a shutdown, too.
     let loses_writes = !seed.is_multiple_of(4);

@@ -15,7 +15,8 @@ use headcount_base::{Stamp, Tag};
 use std::ops::Range;
 
 /// Room for a record whose length takes one byte, with that byte.
-pub(super) type ShortRecord = [u8; LONG as usize];
+type ShortRecord = [u8; LONG as usize];
+pub(super) const ROOM: ShortRecord = [0; LONG as usize];
 
 /// The dot and the counter cell of one replica, in a field that has no deadline and consists of an
 /// integer cell for each of its dots.
@@ -117,7 +118,7 @@ impl Packed<Field> {
         let by = self.known_index_of(range.replica).filter(|by| *by != self.drained_by())?;
         (self.is_tracked() && self.seen(by) >= range.since).then_some(())?;
         let ((span, record), base) = (self.locate(name).ok()?, self.created());
-        let (known, mut room) = (record.count_of(by as u16, base)?, [0; _]);
+        let (known, mut room) = (record.count_of(by as u16, base)?, ROOM);
         let merged = (stamp, known.merged(stamp, cell)?);
         let changed = record.with_count(&known, merged, base, &mut room)?;
         self.put_record(Ok(span), changed);
@@ -136,7 +137,7 @@ impl Packed<Field> {
         let me = self.known_index_of(write.replica()).filter(|me| *me == self.drained_by())?;
         (self.takes(write) && self.reports_nothing()).then_some(())?;
         let ((span, record), base) = (self.locate(name).ok()?, self.created());
-        let (known, mut room) = (record.count_of(me as u16, base)?, [0; _]);
+        let (known, mut room) = (record.count_of(me as u16, base)?, ROOM);
         let (since, added) = (self.drained().stamp, (write.stamp(), known.cell.plus(by)?));
         let changed = record.with_count(&known, added, base, &mut room)?;
         self.put_record(Ok(span), changed);

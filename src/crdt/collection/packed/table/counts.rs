@@ -3,7 +3,7 @@
 
 use super::super::super::member::Member;
 use super::super::super::tracking::DotRange;
-use super::super::counts::PackedCount;
+use super::super::counts::{PackedCount, ROOM};
 use super::{MemberRef, MemberTable};
 use crate::{Field, PlainCell};
 use headcount_base::Tag;
@@ -49,7 +49,7 @@ impl MemberTable<Field> {
         let location = self.locate(name);
         let MemberRef::Packed(record, header) = self.at(&location)? else { return None };
         let known = record.count_of(header.index_of(tag.replica)?, header.base)?;
-        let (cell, mut room) = (edit(&known)?, [0; _]);
+        let (cell, mut room) = (edit(&known)?, ROOM);
         let changed = record.with_count(&known, (tag.stamp, cell), header.base, &mut room)?;
         self.note_stamps(location.block, &Member::of_count(tag, cell));
         self.blocks[location.block].replace(&location.position, changed);
