@@ -5,7 +5,7 @@ use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::fs::{self, File};
 use std::io::Write;
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::process::{Command, Stdio};
 use tempfile::{NamedTempFile, TempDir};
 
@@ -122,6 +122,16 @@ fn all_three_levels_can_be_tried() {
         for (node, count) in [(1, 1), (2, 2), (3, 3)] {
             assert_eq!(demo.call(node, &format!("INCR {key}")), Some(Reply::Integer(count)));
         }
+    }
+}
+
+/// A port is not bound before its node has started, nor while that is down.
+#[test]
+fn neither_the_kernel_nor_another_demo_gives_the_ports_away() {
+    const FIRST_EPHEMERAL: u16 = 32_768;
+    let demo = Demo::start("--no-traffic");
+    for &port in &demo.ports {
+        assert!(port < FIRST_EPHEMERAL && UdpSocket::bind(("127.0.0.1", port)).is_err(), "{port}");
     }
 }
 

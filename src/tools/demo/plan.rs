@@ -5,9 +5,14 @@ use crate::cli::{self, DemoOptions, Invocation};
 use headcount_config::Config;
 use std::ffi::OsString;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpListener, TcpStream, UdpSocket};
+use std::ops::Range;
 
 const HTTP_PORT: u16 = 8080;
+/// The ports that the demo chooses from. They lie below the ephemeral ones, which the kernel could
+/// give to another socket while a node is not running.
+const ANY_PORTS: Range<u16> = 20_000..32_000;
+const PORTS_TRIED: usize = 1_000;
 
 /// How one node is started and reached.
 pub(super) struct NodePlan {
@@ -101,18 +106,32 @@ fn choose_ports(
 
 /// Listens on a port for each node: on consecutive ones, or on any if `first` is 0.
 fn listen_from(first: u16) -> io::Result<Vec<TcpListener>> {
-    let listen = |offset: u16| {
-        if first == 0 {
-            return TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-        }
-        let port = first.checked_add(offset).ok_or(io::ErrorKind::AddrNotAvailable)?;
-        // macOS lets a listener on loopback take the clients of one on all addresses.
-        match TcpStream::connect((Ipv4Addr::LOCALHOST, port)) {
-            Ok(_) => Err(io::ErrorKind::AddrInUse.into()),
-            Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, port)),
-        }
+    let listen = |offset: u16| match first {
+        0 => listen_on_any(),
+        _ => listen_on(first.checked_add(offset).ok_or(io::ErrorKind::AddrNotAvailable)?),
     };
     (0..).take(NODE_COUNT).map(listen).collect()
+}
+
+fn listen_on(port: u16) -> io::Result<TcpListener> {
+    // macOS lets a listener on loopback take the clients of one on all addresses.
+    match TcpStream::connect((Ipv4Addr::LOCALHOST, port)) {
+        Ok(_) => Err(io::ErrorKind::AddrInUse.into()),
+        Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, port)),
+    }
+}
+
+/// Listens on a free port. The UDP port of the same number stays bound until the process ends, so
+/// that no other demo chooses the port while its node is not running.
+fn listen_on_any() -> io::Result<TcpListener> {
+    let reserve = |port: u16| {
+        let reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok()?;
+        let listener = listen_on(port).ok()?;
+        std::mem::forget(reservation);
+        Some(listener)
+    };
+    let mut ports = std::iter::repeat_with(|| rand::random_range(ANY_PORTS)).take(PORTS_TRIED);
+    ports.find_map(reserve).ok_or_else(|| io::ErrorKind::AddrInUse.into())
 }
 
 fn ports_of(listeners: &[TcpListener]) -> io::Result<Vec<u16>> {
