@@ -169,7 +169,10 @@ fn meter(client: &mut Client, tokens: std::ops::Range<usize>) -> usize {
 
 #[test]
 fn a_token_of_a_counting_command_takes_at_most_100_bytes() {
-    const MEASURED: usize = 30_000;
+    // The buffers of the log and of replication grow to about 3 MB, the sooner the faster tokens
+    // arrive. The first tokens fill them, and what is left of that is small beside the others.
+    const FIRST: usize = 20_000;
+    const MEASURED: usize = 80_000;
     let cluster = Cluster::start(Topology::ThreeNodes);
     let mut client = cluster.nodes[0].connect();
     let mut count_upto = |first, end: usize| {
@@ -177,9 +180,9 @@ fn a_token_of_a_counting_command_takes_at_most_100_bytes() {
         let has_all = |node| bytes_of(node, "headcount_once_tokens") == end as u64;
         eventually("all nodes have the tokens", || cluster.nodes.iter().all(has_all));
     };
-    count_upto(0, 5_000);
+    count_upto(0, FIRST);
     let before: Vec<u64> = cluster.nodes.iter().map(|node| bytes_of(node, "used_memory")).collect();
-    count_upto(5_000, 5_000 + MEASURED);
+    count_upto(FIRST, FIRST + MEASURED);
     for (node, before) in cluster.nodes.iter().zip(before) {
         let most = before + 100 * MEASURED as u64;
         eventually("the batches are freed", || bytes_of(node, "used_memory") <= most);
