@@ -22,6 +22,13 @@ pub fn prefetch<T: ?Sized>(value: &T) {
     }
 }
 
+/// Prefetches the first `len` bytes of a value that begins a cache line.
+#[inline]
+pub fn prefetch_start<T>(value: &T, len: usize) {
+    let first = std::ptr::from_ref(value).cast::<u8>();
+    (0..len).step_by(CACHE_LINE).for_each(|at| prefetch_line(first.wrapping_add(at)));
+}
+
 #[inline(always)]
 fn prefetch_line(address: *const u8) {
     /// The line is loaded into all levels of the cache.

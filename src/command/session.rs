@@ -10,6 +10,7 @@ use headcount_node::clients::flag;
 use headcount_node::{Access, Account, ClientHandle, Remember};
 use headcount_replication::{Owner, Sender, SlotTable};
 use headcount_resp::Protocol;
+use headcount_store::Author;
 use headcount_store::{Keyspace, Served, Waiter, WatchedKey};
 use std::cell::Cell;
 use std::sync::Arc;
@@ -102,6 +103,12 @@ impl Drains {
 }
 
 impl Session {
+    /// The client as the author of its commands.
+    #[inline]
+    pub(crate) fn author(&self) -> Author {
+        Author { client: self.client.tracking_id(), no_touch: self.modes.no_touch, external: None }
+    }
+
     /// Creates the state of a new connection, which belongs to the default user.
     pub fn new(client: Arc<ClientHandle>, access: &Access) -> Session {
         let is_forwarded = client.has(flag::FORWARDED);

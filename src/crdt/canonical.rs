@@ -3,12 +3,12 @@
 
 use super::{Counter, CounterCell, DeadlineRegister, FloatCell, Kind};
 use headcount_base::codec::{put_varint, put_varint_128};
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Replica, Scratch, Stamp, Tag};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64, xxh3_64_with_seed};
 
 /// The canonical bytes of a state's live part. Everything that is reset or removed is left out.
 pub(super) struct CanonicalForm {
-    bytes: Vec<u8>,
+    bytes: Scratch,
 }
 
 /// The byte that says which kind of data follows. [`CanonicalForm::collection`] computes the
@@ -28,8 +28,7 @@ pub(super) enum Marker {
 
 impl CanonicalForm {
     pub(crate) fn new() -> CanonicalForm {
-        // The capacity is enough for a counter that a few replicas have incremented.
-        CanonicalForm { bytes: Vec::with_capacity(192) }
+        CanonicalForm { bytes: Scratch::new() }
     }
 
     pub(crate) fn hash(&self, seed: u64) -> u64 {

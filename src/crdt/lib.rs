@@ -32,6 +32,7 @@ mod incarnation;
 mod key;
 mod limit;
 mod list;
+mod list_view;
 mod local_contribution;
 mod members;
 mod overlay;
@@ -48,6 +49,7 @@ mod score;
 mod set;
 mod stream;
 mod string_patch;
+mod string_value;
 #[cfg(feature = "trial")]
 mod trial;
 mod types;
@@ -56,9 +58,10 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
 pub use collection::{
-    CausalContext, Collection, CollectionDelta, Compact, Emptied, Expiry, FieldCount, FoldSearch,
-    Index, MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor, Merged, Ordered,
-    Packed, PackedValue, ScanBudget, Sequence, Value,
+    CausalContext, Collection, CollectionDelta, Compact, Counting, Emptied, Expiry, FieldCount,
+    FoldSearch, Index, MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor,
+    MembersView, Mergeable, Merged, Ordered, Packable, Packed, PackedValue, ScanBudget, Sequence,
+    Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -75,6 +78,7 @@ pub use incarnation::Incarnation;
 pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta};
 pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
+pub use list_view::ListView;
 pub(crate) use local_contribution::LocalScore;
 pub use local_contribution::{LocalContribution, LocalFloat};
 pub use members::{FullMembers, Members};
@@ -95,6 +99,7 @@ pub use stream::{
     TokenSettings, fields, put_fields, validate_part,
 };
 pub use string_patch::StringPatch;
+pub use string_value::StringValue;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
 pub use types::Kind;

@@ -6,6 +6,7 @@ use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
 use crate::rank_tree::RankTree;
+use crate::{Counting, Mergeable, Packable};
 use either::Either;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp, Tag};
@@ -168,7 +169,6 @@ impl List {
 }
 
 impl Value for ListElement {
-    const IS_SEQUENCE: bool = true;
     const IS_QUEUE: bool = true;
 
     type Index = ListOrder;
@@ -178,7 +178,9 @@ impl Value for ListElement {
         let all = List::of_all_incarnations(key, write.now_ms);
         Box::new(List::of_elements(all.created(), write, all.elements(0..all.len())))
     }
+}
 
+impl Mergeable for ListElement {
     fn merge(&mut self, other: &ListElement) {
         if self.0.is_empty() {
             self.0.clone_from(&other.0);
@@ -193,6 +195,12 @@ impl Value for ListElement {
     fn digest(&self, seed: u64) -> u64 {
         xxh3_64_with_seed(self.bytes(), seed)
     }
+}
+
+impl Counting for ListElement {}
+
+impl Packable for ListElement {
+    const IS_SEQUENCE: bool = true;
 
     fn heap_bytes(&self) -> usize {
         self.bytes().len()

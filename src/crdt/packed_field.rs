@@ -2,8 +2,7 @@
 
 use super::reading::clamp;
 use super::{
-    Compact, Counter, Field, FloatCell, PackedValue, Packer, PlainCell, StringParts, Unpacker,
-    Visible, Write,
+    Counter, Field, FloatCell, PackedValue, Packer, PlainCell, StringParts, Unpacker, Visible,
 };
 use either::Either;
 use headcount_base::codec::{Reader, put_varint};
@@ -225,39 +224,57 @@ impl<'a> Visible<'a> {
     }
 }
 
-impl Compact<Field> {
-    /// Runs HINCRBY in place on an integer that this replica has incremented before, and returns
-    /// the new value. Returns `None` and changes nothing for any other field, or if the value would
-    /// be out of range.
-    pub fn count(&mut self, write: &Write, name: &[u8], by: i64) -> Option<i64> {
-        let Compact::Packed(packed) = self else { return None };
-        if !packed.takes(write) {
-            return None;
-        }
-        packed.edit(write, name, |me, field, out| {
-            let mut reader = Reader::new(field.bytes);
-            let (mut value, cells) = match field.kind {
-                COUNT => (0, 1),
-                SUM => integer_base(&mut reader)?,
-                _ => return None,
-            };
-            let mut own = None;
-            for _ in 0..cells {
-                let is_own = reader.byte().ok()? == me;
-                PackedValue::skip_stamp(&mut reader);
-                let before = &field.bytes[..field.bytes.len() - reader.rest().len()];
-                let cell = cell(&mut reader, Stamp::NEVER);
-                value += cell.value();
-                own = own.or(is_own.then_some((before, cell, reader.rest())));
+/// An increment of the cell of one replica in a packed integer.
+pub(crate) struct Increment<'a> {
+    field: PackedValue<'a>,
+    /// Where the field has the cell's tag, and its two sums.
+    tag_at: usize,
+    sums: Range<usize>,
+    cell: PlainCell,
+    /// The value of the field after the increment.
+    pub(crate) sum: i64,
+}
+
+impl<'a> Increment<'a> {
+    /// Adds `by` to the cell of the replica with the index `me`. Returns `None` if the field is no
+    /// integer, has no such cell, or would be out of range.
+    #[inline]
+    pub(crate) fn of(field: PackedValue<'a>, me: u8, by: i64) -> Option<Increment<'a>> {
+        let mut reader = Reader::new(field.bytes);
+        let (mut value, cells) = match field.kind {
+            COUNT => (0, 1),
+            SUM => integer_base(&mut reader)?,
+            _ => return None,
+        };
+        let (mut own, at) = (None, |reader: &Reader<'_>| field.bytes.len() - reader.rest().len());
+        for _ in 0..cells {
+            let tag_at = at(&reader);
+            let is_own = reader.byte().ok()? == me;
+            PackedValue::skip_stamp(&mut reader);
+            let sums_at = at(&reader);
+            let cell = cell(&mut reader, Stamp::NEVER);
+            value += cell.value();
+            if is_own {
+                own = Some((tag_at, sums_at..at(&reader), cell));
             }
-            let (before, cell, after) = own?;
-            let cell = cell.plus(by.into())?;
-            out.extend_from_slice(before);
-            put_varint(out, cell.added);
-            put_varint(out, cell.subtracted);
-            out.extend_from_slice(after);
-            i64::try_from(value).ok()?.checked_add(by)
-        })
+        }
+        let ((tag_at, sums, cell), sum) = (own?, i64::try_from(value).ok()?.checked_add(by)?);
+        Some(Increment { field, tag_at, sums, cell: cell.plus(by.into())?, sum })
+    }
+
+    /// A field with only the cell from before the increment.
+    pub(crate) fn baseline(&self) -> PackedValue<'a> {
+        PackedValue { kind: COUNT, bytes: &self.field.bytes[self.tag_at..self.sums.end] }
+    }
+
+    /// Appends the field after the increment, and returns its kind.
+    #[inline]
+    pub(crate) fn append(&self, out: &mut Vec<u8>) -> u8 {
+        out.extend_from_slice(&self.field.bytes[..self.sums.start]);
+        put_varint(out, self.cell.added);
+        put_varint(out, self.cell.subtracted);
+        out.extend_from_slice(&self.field.bytes[self.sums.end..]);
+        self.field.kind
     }
 }
 

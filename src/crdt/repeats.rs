@@ -8,6 +8,7 @@
 
 use super::score::DoubleDouble;
 use super::{Counter, CounterCell, Field, FloatCell, Progress, Score, Value};
+use crate::Mergeable;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag};
 use std::sync::Arc;

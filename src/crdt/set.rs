@@ -3,6 +3,7 @@
 use super::collection::{Packer, Value};
 use super::wire::{Decoder, Encoder};
 use super::{Collection, MemberDeadline, Write};
+use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 
 /// An observed-remove set in which a concurrent addition wins over a removal.
@@ -20,13 +21,19 @@ impl Value for () {
 
     type Index = ();
     type Series = ();
+}
 
+impl Mergeable for () {
     fn merge(&mut self, (): &()) {}
 
     fn digest(&self, _: u64) -> u64 {
         0
     }
+}
 
+impl Counting for () {}
+
+impl Packable for () {
     fn encode(&self, _: &mut Encoder) {}
 
     fn pack(&self, _: &mut Packer<'_>) -> Option<u8> {

@@ -3,6 +3,7 @@
 
 use super::collection::Value;
 use super::wire::{Decoder, Encoder};
+use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -13,7 +14,9 @@ pub struct Highest(pub u64);
 impl Value for Highest {
     type Index = ();
     type Series = ();
+}
 
+impl Mergeable for Highest {
     fn merge(&mut self, other: &Highest) {
         self.0 = self.0.max(other.0);
     }
@@ -21,7 +24,11 @@ impl Value for Highest {
     fn digest(&self, seed: u64) -> u64 {
         xxh3_64_with_seed(&self.0.to_le_bytes(), seed)
     }
+}
 
+impl Counting for Highest {}
+
+impl Packable for Highest {
     fn encode(&self, out: &mut Encoder) {
         out.bytes(&self.0.to_le_bytes());
     }

@@ -7,19 +7,24 @@
 use super::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_signed, put_varint};
 use headcount_base::{Replica, ReplicaIndex, Stamp, Tag};
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 /// The highest time of a stamp, which has 48 bits of milliseconds.
 const MS_MAX: u64 = Stamp(u64::MAX).ms();
+
+/// The number of replicas that an encoder searches linearly.
+const FIRST_MAX: usize = 8;
 
 /// Writes a batch.
 #[derive(Debug)]
 pub struct Encoder {
     out: Vec<u8>,
     base_ms: u64,
-    replicas: BTreeMap<Replica, u64>,
-    /// The replica that was written last, and its number. Most batches have only one.
-    latest: Option<(Replica, u64)>,
+    /// The first replicas, in the order of their numbers. Most batches have no others.
+    first: SmallVec<[Replica; FIRST_MAX]>,
+    /// The further replicas and their numbers.
+    others: BTreeMap<Replica, u64>,
     is_in_memory: bool,
 }
 
@@ -43,8 +48,8 @@ impl Encoder {
         Encoder {
             out,
             base_ms: base.ms(),
-            replicas: BTreeMap::new(),
-            latest: None,
+            first: SmallVec::new(),
+            others: BTreeMap::new(),
             is_in_memory: false,
         }
     }
@@ -53,10 +58,17 @@ impl Encoder {
     /// replica by its [`ReplicaIndex`].
     pub(crate) fn in_memory(base_ms: u64) -> Encoder {
         let out = Vec::with_capacity(128);
-        Encoder { out, base_ms, replicas: BTreeMap::new(), latest: None, is_in_memory: true }
+        Encoder {
+            out,
+            base_ms,
+            first: SmallVec::new(),
+            others: BTreeMap::new(),
+            is_in_memory: true,
+        }
     }
 
     /// The number of bytes written so far.
+    #[inline]
     pub fn len(&self) -> usize {
         self.out.len()
     }
@@ -70,47 +82,62 @@ impl Encoder {
     }
 
     /// The current position, to which [`Encoder::roll_back`] can return.
+    #[inline]
     pub fn checkpoint(&self) -> Checkpoint {
-        Checkpoint { bytes: self.out.len(), replicas: self.replicas.len() as u64 }
+        Checkpoint { bytes: self.out.len(), replicas: self.replicas() }
+    }
+
+    fn replicas(&self) -> u64 {
+        (self.first.len() + self.others.len()) as u64
     }
 
     /// Removes what was written after `checkpoint`.
     pub fn roll_back(&mut self, checkpoint: &Checkpoint) {
         self.out.truncate(checkpoint.bytes);
-        self.replicas.retain(|_, number| *number < checkpoint.replicas);
-        self.latest = None;
+        self.first.truncate(checkpoint.replicas as usize);
+        self.others.retain(|_, number| *number < checkpoint.replicas);
     }
 
+    #[inline]
     pub(crate) fn byte(&mut self, byte: u8) {
         self.out.push(byte);
     }
 
+    #[inline]
     pub fn varint(&mut self, value: u64) {
         put_varint(&mut self.out, value);
     }
 
+    #[inline]
     pub fn bytes(&mut self, bytes: &[u8]) {
         put_bytes(&mut self.out, bytes);
     }
 
     /// Writes a replica, with flags in the low `bits` of its number.
+    #[inline]
     pub(super) fn replica_and(&mut self, replica: Replica, flags: u8, bits: u32) {
-        if let Some((latest, number)) = self.latest
-            && latest == replica
-        {
-            return self.varint(number << bits | u64::from(flags));
+        match self.first.iter().position(|known| *known == replica) {
+            Some(number) => self.varint((number as u64) << bits | u64::from(flags)),
+            None if self.is_in_memory => self.indexed_replica(replica, flags, bits),
+            None => self.other_replica(replica, flags, bits),
         }
-        if self.is_in_memory {
-            return self.indexed_replica(replica, flags, bits);
-        }
-        let next = self.replicas.len() as u64;
-        let number = *self.replicas.entry(replica).or_insert(next);
+    }
+
+    /// Writes a replica that is not among the first ones, in full if it is new.
+    #[inline(never)]
+    fn other_replica(&mut self, replica: Replica, flags: u8, bits: u32) {
+        let next = self.replicas();
+        let number = if self.first.len() < FIRST_MAX {
+            self.first.push(replica);
+            next
+        } else {
+            *self.others.entry(replica).or_insert(next)
+        };
         self.varint(number << bits | u64::from(flags));
         if number == next {
             self.out.extend(replica.node.to_le_bytes());
             self.out.extend(replica.epoch.to_le_bytes());
         }
-        self.latest = Some((replica, number));
     }
 
     /// Writes the index of a replica. One that has none follows a 0.
@@ -124,12 +151,14 @@ impl Encoder {
         }
     }
 
+    #[inline]
     pub fn replica(&mut self, replica: Replica) {
         self.replica_and(replica, 0, 0);
     }
 
     /// Writes a stamp: 0 for `Stamp::NEVER`, and otherwise the signed difference in milliseconds
     /// from the batch's time, and the stamp's logical count.
+    #[inline]
     pub(crate) fn stamp(&mut self, stamp: Stamp) {
         if stamp == Stamp::NEVER {
             return self.byte(0);
@@ -209,21 +238,25 @@ impl<'a> Decoder<'a> {
         self.replicas.truncate(replicas);
     }
 
+    #[inline]
     pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         self.reader.byte()
     }
 
     /// Reads a varint.
+    #[inline]
     pub fn varint(&mut self) -> Result<u64, Malformed> {
         self.reader.varint()
     }
 
     /// Reads bytes that follow their length.
+    #[inline]
     pub fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
         self.reader.bytes()
     }
 
     /// Reads a replica, and the flags in the low `bits` of its number, at most 8.
+    #[inline]
     pub(super) fn replica_and(&mut self, bits: u32) -> Result<(Replica, u8), Malformed> {
         if self.is_in_memory {
             return self.indexed_replica(bits);
@@ -259,6 +292,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a stamp. Fails if the input is cut short or the stamp is out of range.
+    #[inline]
     pub(crate) fn stamp(&mut self) -> Result<Stamp, Malformed> {
         let Some(zigzag) = self.varint()?.checked_sub(1) else { return Ok(Stamp::NEVER) };
         let from_base = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);

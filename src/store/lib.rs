@@ -14,10 +14,9 @@ mod watchers;
 pub use access::{
     Aggregation, AnySet, Claimant, ComparisonCursor, Counted, DIRECT_MAX_KEYS, Difference, Digest,
     DirectAccess, DirectKey, EntryIds, ExternalChange, ExternalWriter, FeedVerdict, HashEdit,
-    HashView, LimitReport, ListEdit, ListView, MemberDeadlines, MemberEvent, MemberExpiry,
-    MembersView, Missing, RecordedKeys, Room, SCAN_CURSOR_BITS, SetEdit, SetView, SortedEdit,
-    SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value, once_tokens,
-    score_fraction,
+    HashView, LimitReport, ListEdit, MemberDeadlines, MemberEvent, MemberExpiry, Missing,
+    RecordedKeys, Room, SCAN_CURSOR_BITS, SetEdit, SetView, SortedEdit, SortedView, StreamEdit,
+    StreamView, StringWriters, SurveyFinding, Value, once_tokens, score_fraction,
 };
 pub use access::{Confirmation, KeyHistory, Period, Resolution, Series};
 pub use changes::{
@@ -29,7 +28,7 @@ pub use forms::AtomicCounter;
 pub use forms::{AccessError, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
-pub use scope::{Keys, Mode, Scope};
+pub use scope::{Author, Keys, Mode, Scope};
 pub use table::RecordingMemory;
 pub use table::{
     Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Increment,
@@ -44,5 +43,6 @@ pub use watchers::{
 
 pub use headcount_config::EventClasses;
 pub use headcount_crdt::{
-    Deadline, End, EntryId, Kind, LocalFloat, MemberDeadline, ScoreRule, Side,
+    Deadline, End, EntryId, Kind, ListView, LocalFloat, MemberDeadline, MembersView, ScoreRule,
+    Side,
 };

@@ -112,11 +112,11 @@ impl Batch<'_, '_> {
         let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
             names.iter().map(|name| (KeyRef::new(session.db, name), ())).collect();
         let (start, protocol) = (out.len(), session.protocol);
-        let (id, no_touch) = (session.client.tracking_id(), session.modes.no_touch);
-        let access = DirectAccess { client: id, no_touch, will_write: false, now_ms: self.now_ms };
+        let access =
+            DirectAccess { author: session.author(), will_write: false, now_ms: self.now_ms };
         ReplyWriter::new(out, protocol).array(keys.len());
         let mut hits = 0;
-        let read = |(): &(), key: &DirectKey<'_>| {
+        let read = |(): &(), key: &mut DirectKey<'_>| {
             let effect = run(&mut DirectCall { key, args, reply: ReplyWriter::new(out, protocol) });
             hits += u32::from(effect == Ok(DirectEffect::Hit));
             effect.is_ok()
@@ -191,29 +191,30 @@ impl Batch<'_, '_> {
     ) -> usize {
         let node = self.node;
         let (mut done, mut end, mut has_written) = (0, out.len(), false);
-        let (id, no_touch) = (session.client.tracking_id(), session.modes.no_touch);
         let will_write = group.iter().any(|(_, it)| it.entry.command.flags.has(Flags::WRITE));
-        let access = DirectAccess { client: id, no_touch, will_write, now_ms: self.now_ms };
+        let access = DirectAccess { author: session.author(), will_write, now_ms: self.now_ms };
         let consensus = node.consensus.as_ref();
         let slot_table = self.slot_table(session);
         let has_primary = self
             .primary_config(session)
             .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
         let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
-        // All keys of the group are locked before its first request runs.
+        let is_exclusive =
+            group.iter().any(|(_, it)| it.entry.command.direct_mode == Mode::Exclusive);
+        // Unless they are locked exclusively, all keys are locked before the first request runs.
         let mut has_role = false;
         let mut runs_here = |batch: &Batch<'_, '_>, name: &[u8]| {
             let needs_role = has_primary
                 && !has_role
                 && batch.config.last().is_some_and(|it| it.is_on_primary(name));
-            has_role |= needs_role;
+            has_role |= needs_role && !is_exclusive;
             let owner = slot_table.and_then(|table| session.other_owner(key_slot(name), table));
             consensus.is_none_or(|it| it.prefix_of(name).is_none())
                 && (owner.is_none() && !needs_role
                     || batch.target(owner, PrimaryUse::new(needs_role, will_write), session)
                         == Target::Here)
         };
-        let run = |request: &DirectRequest<'_>, key: &DirectKey<'_>| {
+        let run = |request: &DirectRequest<'_>, key: &mut DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
             if end >= full_bytes && done > 0 || has_exceptions && !runs_here(self, key.name()) {
                 return false;
@@ -229,7 +230,10 @@ impl Batch<'_, '_> {
             true
         };
         // If a command panics, its request runs again by `Batch::execute`, which handles that.
-        let attempt = || node.keyspace.access_directly(access, group, run);
+        let attempt = || match is_exclusive {
+            true => node.keyspace.write_directly(access, group, run),
+            false => node.keyspace.access_directly(access, group, run),
+        };
         let _ = catch_unwind(AssertUnwindSafe(attempt));
         out.truncate(end);
         if let Some(progress) = self.node.progress().filter(|_| has_written) {

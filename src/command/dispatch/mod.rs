@@ -372,7 +372,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         keys: &mut Keys<'b>,
     ) -> Result<(), CommandError> {
         let (command, args) = (request.entry.command, request.args);
-        (keys.no_touch, keys.by) = (session.modes.no_touch, session.client.tracking_id());
+        keys.author = session.author();
         let reply = ReplyWriter::new(out, session.protocol);
         let (node, recorder) = (self.node, self.recorder);
         let mut call = Call { node, recorder, session, args, only_key, keys, reply };

@@ -1,9 +1,12 @@
 //! HINCRBY and HINCRBYFLOAT.
 
 use super::notify;
+use crate::shared::direct::{DirectCall, DirectEffect};
 use crate::shared::recording::{record_field, record_float};
 use crate::{Call, CommandError};
 use headcount_base::long_double::LongDouble;
+use headcount_base::number::parse_i64;
+use headcount_store::EventClasses;
 use headcount_store::{AccessError, Missing};
 
 const NOT_INTEGER: CommandError = CommandError::fixed("ERR hash value is not an integer");
@@ -26,6 +29,15 @@ pub(super) fn hincrby(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         None => call.reply.integer(by),
     }
     Ok(())
+}
+
+/// Runs HINCRBY on a hash that exists.
+pub(super) fn hincrby_directly(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+    let by = parse_i64(&call.args[3]).ok_or(AccessError::NotInteger)?;
+    let sum = call.key.add_to_field(&call.args[2], by)?;
+    call.key.notify(EventClasses::HASH, "hincrby");
+    call.reply.integer(sum);
+    Ok(DirectEffect::Changed)
 }
 
 /// Checks the increment before the field, as Redis does.

@@ -13,6 +13,7 @@ use super::shared::member_deadline::removed;
 use super::table::common::{ADDS, LOOKS, READS, READS_AND_UPDATES, REMOVES, UPDATES};
 use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
+use headcount_store::Mode;
 use headcount_store::{EventClasses, KeyRef};
 
 /// Defaults for the rows of reading commands.
@@ -139,6 +140,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "hincrby",
+        direct: Some(count::hincrby_directly),
+        direct_mode: Mode::Exclusive,
         arity: 4,
         keys: READS_AND_UPDATES,
         summary: "Adds an integer to a hash field. A missing field counts as 0.",

@@ -2,12 +2,15 @@
 
 use super::expire_condition::ExpireCondition;
 use super::{FIRST, linearizable};
+use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use crate::shared::key_deadline::end_at;
 use crate::shared::known_types::uses_encoding;
 use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
+use headcount_base::number::parse_i64;
 use headcount_replication::Capability;
+use headcount_store::{AccessError, EventClasses, Mode};
 
 pub(crate) const EXPIRE: Command = Command {
     name: "expire",
@@ -16,6 +19,7 @@ pub(crate) const EXPIRE: Command = Command {
     summary: "Makes a key expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "expire", TimeOption::EX),
+    direct: Some(|call| set_directly(call, TimeOption::EX)),
     ..SETS_DEADLINE
 };
 
@@ -26,6 +30,7 @@ pub(crate) const PEXPIRE: Command = Command {
     summary: "Makes a key expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "pexpire", TimeOption::PX),
+    direct: Some(|call| set_directly(call, TimeOption::PX)),
     ..SETS_DEADLINE
 };
 
@@ -35,6 +40,7 @@ pub(crate) const EXPIREAT: Command = Command {
     summary: "Makes a key expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "expireat", TimeOption::EXAT),
+    direct: Some(|call| set_directly(call, TimeOption::EXAT)),
     ..SETS_DEADLINE
 };
 
@@ -44,12 +50,14 @@ pub(crate) const PEXPIREAT: Command = Command {
     summary: "Makes a key expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT]",
     run: |call| set_deadline(call, "pexpireat", TimeOption::PXAT),
+    direct: Some(|call| set_directly(call, TimeOption::PXAT)),
     ..SETS_DEADLINE
 };
 
 /// Defaults for the rows of this file's commands.
 const SETS_DEADLINE: Command = Command {
     arity: -3,
+    direct_mode: Mode::Exclusive,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec { place: FIRST, access: &["RW", "update"] }],
     ..Command::routed(Route::ByKey)
@@ -87,4 +95,23 @@ fn set_deadline(
     };
     call.reply.integer(i64::from(done));
     Ok(())
+}
+
+/// Sets a deadline in the future on a key that exists.
+fn set_directly(
+    call: &mut DirectCall<'_, '_>,
+    time: TimeOption,
+) -> Result<DirectEffect, AccessError> {
+    let condition = valid(ExpireCondition::parse(call.args.from(3)))?;
+    let amount = call.args.get(2).and_then(parse_i64).ok_or(AccessError::NotInteger)?;
+    let at_ms = time.unit.deadline_ms(amount, time.base_ms(call.key.now_ms()));
+    let at_ms = at_ms.ok_or(AccessError::Overflow)?;
+    if call.args.len() > 3 && !condition.allows(call.key.deadline()?, at_ms) {
+        call.reply.integer(0);
+        return Ok(DirectEffect::Unchanged);
+    }
+    call.key.set_deadline(valid(u64::try_from(at_ms))?)?;
+    call.key.notify(EventClasses::GENERIC, "expire");
+    call.reply.integer(1);
+    Ok(DirectEffect::Changed)
 }

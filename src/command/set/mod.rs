@@ -74,6 +74,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "scard",
+        direct: Some(direct::scard),
         arity: 2,
         flags: READ_FAST,
         keys: LOOKS,

@@ -3,12 +3,13 @@
 //! a number of seconds, and Redis's with options.
 
 use super::{ADDS, BASE, GROW_FAST, members, reply_count};
+use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use crate::shared::member_deadline::deadline_of;
 use crate::shared::time_unit::{TimeOption, TimeUnit};
 use crate::table::Command;
 use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
-use headcount_store::{EventClasses, MemberDeadline, Missing, SetEdit};
+use headcount_store::{AccessError, EventClasses, MemberDeadline, Missing, Mode, SetEdit};
 
 pub(crate) const SADDEX: Command = Command {
     name: "saddex",
@@ -22,6 +23,8 @@ pub(crate) const SADDEX: Command = Command {
         EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] MEMBERS nummembers member \
         [member ...]>",
     run: saddex,
+    direct: Some(renew_directly),
+    direct_mode: Mode::Exclusive,
     ..BASE
 };
 
@@ -34,6 +37,36 @@ const NO_TIME: CommandError = CommandError::fixed("ERR missing expire time");
 
 fn saddex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if has_options(call.args) { add_as_redis(call) } else { add_as_dragonfly(call) }
+}
+
+/// Runs a heartbeat on a set that exists: a request of either form that only sets a deadline in the
+/// future.
+fn renew_directly(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+    let (args, now_ms) = (call.args, call.key.now_ms());
+    let seconds = args.get(2).and_then(parse_i64);
+    let (at_ms, names) = match seconds {
+        Some(seconds) => {
+            (valid(TimeUnit::Seconds.deadline_from_now(seconds, now_ms))?, args.from(3))
+        }
+        None => match valid(SaddexOptions::parse(args, now_ms))? {
+            SaddexOptions {
+                must_exist: None,
+                deadline: MemberDeadline::Set(Some(at_ms)),
+                names,
+            } => (at_ms, names),
+            _ => return Err(AccessError::NeedsExclusive),
+        },
+    };
+    if at_ms <= now_ms {
+        return Err(AccessError::NeedsExclusive);
+    }
+    let added = call.key.add_members(&mut names.iter(), MemberDeadline::Set(Some(at_ms)))?;
+    if added > 0 || seconds.is_none() {
+        call.key.notify(EventClasses::SET, "sadd");
+    }
+    call.key.notify(EventClasses::SET, "sexpire");
+    call.reply.integer(if seconds.is_some() { added as i64 } else { 1 });
+    Ok(DirectEffect::Changed)
 }
 
 /// Whether a request has Redis's form: it has an option at the position at which Dragonfly's form

@@ -1,7 +1,7 @@
 //! Direct commands: short functions for the frequent cases of a few commands.
 //!
-//! The dispatcher runs them for several requests of a pipeline at once, with the shards of their
-//! keys locked shared; see `dispatch/direct.rs`. The functions of the table rows remain the
+//! The dispatcher runs them for several requests of a pipeline at once, and locks their keys as
+//! the row's `direct_mode` says; see `dispatch/direct.rs`. The functions of the table rows remain the
 //! reference. A direct function either does the same, or returns an error before any effect. Then
 //! the function of the row runs, and produces the reply or the error.
 
@@ -12,7 +12,7 @@ use headcount_store::{AccessError, DirectKey};
 /// One request being run directly.
 pub(crate) struct DirectCall<'c, 'k> {
     /// The command's only key.
-    pub(crate) key: &'c DirectKey<'k>,
+    pub(crate) key: &'c mut DirectKey<'k>,
     pub(crate) args: Args<'c>,
     pub(crate) reply: ReplyWriter<'c>,
 }
@@ -38,4 +38,10 @@ impl DirectEffect {
     pub(crate) fn of_read(is_found: bool) -> DirectEffect {
         if is_found { DirectEffect::Hit } else { DirectEffect::Miss }
     }
+}
+
+/// Leaves a request whose arguments are invalid to the function of its row, which says why.
+#[inline]
+pub(crate) fn valid<T, E>(parsed: Result<T, E>) -> Result<T, AccessError> {
+    parsed.map_err(|_| AccessError::NeedsExclusive)
 }

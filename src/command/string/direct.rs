@@ -1,8 +1,11 @@
-//! The direct functions of GET, MGET, INCR and their like.
+//! The direct functions of GET, MGET, SET, INCR and their like.
 
-use crate::shared::direct::{DirectCall, DirectEffect};
+use super::condition::SetCondition;
+use super::expiry_options::ExpiryOptions;
+use super::set::SetOptions;
+use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use headcount_base::number::parse_i64;
-use headcount_store::{AccessError, EventClasses};
+use headcount_store::{AccessError, Deadline, EventClasses};
 
 pub(crate) fn decr(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
     add(call, -1)
@@ -51,4 +54,37 @@ pub(crate) fn mget(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, Access
         }
         read => read,
     }
+}
+
+/// Reads a string that exists, and gives it a deadline in the future.
+pub(crate) fn getex(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+    let (mut expiry, mut words) = (ExpiryOptions::of_update(), call.args.from(2).iter());
+    while let Some(word) = words.next() {
+        valid(expiry.take(word, &mut words))?;
+    }
+    let Deadline::At(at_ms) = valid(expiry.deadline("getex", call.key.now_ms()))? else {
+        return Err(AccessError::NeedsExclusive);
+    };
+    // This fails for a missing key, for which reading the string would already publish an event.
+    call.key.deadline()?;
+    call.reply.bulk(&call.key.string()?.ok_or(AccessError::NeedsExclusive)?);
+    call.key.set_deadline(at_ms)?;
+    call.key.notify(EventClasses::GENERIC, "expire");
+    Ok(DirectEffect::Changed)
+}
+
+/// Replaces a string that exists, without a condition.
+pub(crate) fn set(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessError> {
+    let options = valid(SetOptions::parse(call.args.from(3)))?;
+    if options.get || options.condition != SetCondition::Always {
+        return Err(AccessError::NeedsExclusive);
+    }
+    let deadline = valid(options.expiry.deadline("set", call.key.now_ms()))?;
+    call.key.set_string(&call.args[2], deadline)?;
+    call.key.notify(EventClasses::STRING, "set");
+    if let Deadline::At(_) = deadline {
+        call.key.notify(EventClasses::GENERIC, "expire");
+    }
+    call.reply.ok();
+    Ok(DirectEffect::Changed)
 }

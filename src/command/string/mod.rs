@@ -17,6 +17,7 @@ mod value;
 use super::shared::time_unit::TimeOption;
 use super::table::common::{ADDS, LOOKS, POPS, READS, READS_AND_UPDATES, UPDATES};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, Split};
+use headcount_store::Mode;
 
 const READ_TWO: &[KeySpec] = &[over(1, 2, &["RO", "access"])];
 const READ_ALL: &[KeySpec] = &[over(1, -1, &["RO", "access"])];
@@ -147,6 +148,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "getex",
+        direct: Some(direct::getex),
+        direct_mode: Mode::Exclusive,
         arity: -2,
         flags: Flags::WRITE.or(Flags::FAST),
         keys: READS_AND_UPDATES,
@@ -316,6 +319,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "set",
+        direct: Some(direct::set),
+        direct_mode: Mode::Exclusive,
         arity: -3,
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: SET_KEY,

@@ -17,6 +17,7 @@ use super::call::CommandFn;
 use super::shared::direct::RunDirectly;
 use super::shared::linearizable_command::Translate;
 use super::{Args, CommandError};
+use headcount_store::Mode;
 
 /// A command or subcommand.
 pub struct Command {
@@ -59,6 +60,8 @@ pub struct Command {
     pub(crate) run: CommandFn,
     /// The function that runs the frequent cases of a frequent command; see `shared/direct.rs`.
     pub(crate) direct: Option<RunDirectly>,
+    /// How the direct function needs its key locked.
+    pub(crate) direct_mode: Mode,
     /// The direct function of a command whose arguments are keys, and whose reply is an array with
     /// an element for each. The function is called once for each key.
     pub(crate) direct_each: Option<RunDirectly>,
@@ -90,6 +93,7 @@ impl Command {
             subcommands: &[],
             run: |_| Err(CommandError::SYNTAX),
             direct: None,
+            direct_mode: Mode::Shared,
             direct_each: None,
         }
     }

@@ -1,8 +1,8 @@
 //! The bookkeeping for every change of a collection: its digest, index, expiry queue and next
 //! delta.
 
+use super::location::MemberLocation;
 use super::member::Member;
-use super::series::MemberLocation;
 use super::tracking::DeltaTracking;
 use super::{Collection, Index, Tombstone, Value};
 use crate::{LocalContribution, Tombstones};

@@ -6,7 +6,7 @@ use crate::wire::Encoder;
 use crate::{
     Collections, FullMembers, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write,
 };
-use headcount_base::{Replica, SlimBox, Stamp};
+use headcount_base::{Replica, SlimBox, Stamp, Tag};
 
 /// Dispatches a method that both forms have.
 macro_rules! either {
@@ -98,26 +98,6 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Adds a member or overwrites its value. `bytes` is the new value, packed as kind 0, and
-    /// `edit` writes the same value if the member cannot be changed in place. Returns true if the
-    /// member is new.
-    pub fn put(
-        &mut self,
-        write: &Write,
-        name: &[u8],
-        deadline: MemberDeadline,
-        bytes: &[u8],
-        edit: impl FnOnce(&mut V),
-    ) -> bool {
-        if let Compact::Packed(packed) = self
-            && packed.takes(write)
-            && let Some(is_new) = packed.put(write, name, deadline, bytes)
-        {
-            return is_new;
-        }
-        self.change(write, name, deadline, edit)
-    }
-
     /// Removes a member. Returns true if it existed.
     pub fn remove(&mut self, name: &[u8], tombstones: Tombstones) -> bool {
         match self {
@@ -132,7 +112,7 @@ impl<V: Value> Compact<V> {
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
             Compact::Packed(packed) => packed.remove_logged(name),
-            Compact::Full(full) if V::IS_STREAM => {
+            Compact::Full(full) if V::LOGS_REMOVALS => {
                 let location = full.locate(name);
                 let removed = full.take_member(&location, name);
                 removed.map_or(MemberRemoval::Absent, |_| MemberRemoval::Logged)
@@ -146,6 +126,23 @@ impl<V: Value> Compact<V> {
 
     pub fn contains(&self, name: &[u8]) -> bool {
         either!(self, members => members.contains(name))
+    }
+
+    /// The tag of the latest write of a live member.
+    pub fn latest_tag(&self, name: &[u8]) -> Option<Tag> {
+        either!(self, members => members.latest_tag(name))
+    }
+
+    /// Gives the collection the form that has an index, which it keeps if the index asks for that.
+    pub fn build_index(&mut self) {
+        self.full_mut();
+    }
+
+    /// The deadline of a member whose increments can be removed without a tombstone, because the
+    /// collection is packed; `None` for any other member.
+    pub fn removable_counts(&self, name: &[u8]) -> Option<Option<u64>> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.value(name)?.is_counted().then(|| packed.deadline_ms(name))?
     }
 
     /// Runs `change` on the full form, and packs the collection again if possible.

@@ -1,14 +1,15 @@
-//! Hash fields that several replicas only increment, as those of a history. One replica's count is
-//! written, sent and merged without unpacking those of the others.
+//! Hash fields that several replicas only increment. One replica's count is written, sent and merged
+//! without unpacking those of the others.
 //!
 //! Each function that returns `None` has changed nothing. The caller then takes the general way,
 //! which has the same result.
 
-use super::dots::{Dot, DotState, Dots};
+use super::dots::DotState;
 use super::member::Member;
 use super::tracking::DotRange;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, CollectionDelta, Compact, Expiry};
+use crate::field::LoneCount;
 use crate::wire::Encoder;
 use crate::{Field, LocalContribution, PlainCell, Write};
 use headcount_base::{Stamp, Tag, prefetch};
@@ -19,9 +20,8 @@ pub(super) const BUSY_PACKED_MAX: usize = 16;
 
 impl Member<Field> {
     /// A field that only one replica has incremented, the last time with this tag.
-    pub(super) fn of_count(tag: Tag, cell: PlainCell) -> Member<Field> {
-        let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(Expiry::NONE));
-        Member::new(Dots::from_buf([dot]), Field::of_cell(tag.replica, cell))
+    pub(super) fn of_count(tag: Tag, count: LoneCount) -> Member<Field> {
+        Member::written(tag, Field::of_count(tag.replica, count))
     }
 }
 
@@ -33,7 +33,7 @@ pub struct FieldCount<'a> {
     range: DotRange,
     name: &'a [u8],
     before: PlainCell,
-    after: PlainCell,
+    after: LoneCount,
 }
 
 impl FieldCount<'_> {
@@ -86,29 +86,34 @@ impl Compact<Field> {
     }
 
     /// Merges a delta with one later count of its sender, in a field that has an earlier one.
-    pub fn merge_count(&mut self, delta: &CollectionDelta<'_, Field>) -> Option<()> {
+    /// `is_busy` says that the field will get most of the next counts, as the minute of a history
+    /// does. The fields of such a hash lose their order.
+    pub fn merge_count(&mut self, delta: &CollectionDelta<'_, Field>, is_busy: bool) -> Option<()> {
         let ([(name, theirs)], Some(range)) = (&*delta.members, delta.dot_range) else {
             return None;
         };
-        let ([dot], Some(cell)) = (theirs.dots(), theirs.value.only_cell_of(range.replica)) else {
+        let ([dot], Some(count)) = (theirs.dots(), theirs.value.only_count_of(range.replica))
+        else {
             return None;
         };
         let is_count = dot.replica == range.replica && dot.state() == DotState::Live(Expiry::NONE);
         (is_count && delta.reset_vector.is_empty() && delta.seen.is_empty()).then_some(())?;
         match self {
             Compact::Packed(packed) if delta.created <= packed.created() => {
-                packed.merge_count(name, range, (dot.stamp, cell))?;
-                self.unpack_if_long();
+                packed.merge_count(name, range, (dot.stamp, count))?;
+                if is_busy {
+                    self.unpack_if_long();
+                }
                 Some(())
             }
             Compact::Full(full)
-                if delta.created <= full.created && full.reset_vector.is_empty() =>
+                if is_busy && delta.created <= full.created && full.reset_vector.is_empty() =>
             {
                 let Collection { members, tracking, .. } = &mut **full;
                 let tracking = tracking.as_mut().filter(|it| !it.has_gap())?;
                 (tracking.seen(range.replica) >= range.since).then_some(())?;
                 tracking.make_busy(members, name)?;
-                members.merge_count(name, dot.tag(), cell)?;
+                members.merge_count(name, dot.tag(), count)?;
                 tracking.raise_seen(range.replica, range.upto);
                 full.note_latest_dots(theirs);
                 Some(())
@@ -154,8 +159,15 @@ impl Compact<Field> {
         self.unpack_if_long();
         let range = DotRange { replica: write.replica(), since, upto: write.stamp() };
         // The cell has just been raised by that, so it cannot overflow.
-        let after = before.plus(by).unwrap_or(before);
-        Some(FieldCount { created, range, name, before, after })
+        let after = LoneCount { cell: before.cell.plus(by).unwrap_or(before.cell), ..before };
+        Some(FieldCount { created, range, name, before: before.cell, after })
+    }
+
+    /// Runs HINCRBY in place on an integer that this replica has incremented before, and returns
+    /// the new value. Returns `None` for any other field, or if the value would be out of range.
+    pub fn count(&mut self, write: &Write, name: &[u8], by: i64) -> Option<i64> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.add_to_count(write, name, by)
     }
 
     /// Adds to a field that this replica has incremented before. Unlike [`Compact::count`], this
@@ -171,7 +183,7 @@ impl Compact<Field> {
         tracking.make_busy(members, name)?;
         let before = members.add_to_count(name, write.tag, by)?;
         if !tracking.is_latest_baseline(name) {
-            tracking.note_baseline(name, before.to_cell().contribution());
+            tracking.note_baseline(name, before.cell.to_cell().contribution());
         }
         tracking.raise_seen(me, write.stamp());
         full.note_change(name);

@@ -1,6 +1,6 @@
 //! The table of a deleted collection, which serves as the tombstones of its members.
 
-use super::packed::table::{MemberRef, MemberTable, scan_position};
+use super::layout::table::{MemberRef, MemberTable, scan_position};
 use super::{Tombstone, Value};
 use crate::{Due, GcEpoch};
 use headcount_base::{Name, Stamp};

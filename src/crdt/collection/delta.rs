@@ -4,12 +4,13 @@
 //! that the delta covers. After the merge the receiver has seen these dots too, even those of
 //! members that are not in the delta.
 
+use super::Series;
 use super::dots::Dot;
 use super::encoded_members::LONG_DELTA;
+use super::layout::packed::MEMBERS_MAX;
+use super::location::NameRef;
 use super::member::Member;
-use super::packed::MEMBERS_MAX;
 use super::renewal::UnsentResets;
-use super::series::{NameRef, Series};
 use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
@@ -197,7 +198,7 @@ impl<V: Value> Collection<V> {
         match self.len() <= MEMBERS_MAX {
             // Without their causal context, the entries of a stream would appear to follow a causal
             // gap.
-            true if V::IS_STREAM => self.with_context(self.whole_context(), self.known()),
+            true if V::RECORDS_GAPS => self.with_context(self.whole_context(), self.known()),
             true => self.without_context(),
             false => self.tombstones_and(Member::tombstones_to_send),
         }
@@ -249,7 +250,7 @@ impl<V: Value> Collection<V> {
                 part.put(&name, kept);
             }
         }
-        if V::IS_STREAM && delivered.missing == MissingWrites::Deleted {
+        if V::RECORDS_GAPS && delivered.missing == MissingWrites::Deleted {
             part.close_gap_after(theirs, delivered.writer);
         }
         part

@@ -101,11 +101,8 @@ impl Dot {
     }
 }
 
-/// The dots of a member. Most members have a single dot, which is stored inline.
-pub(super) type Dots = SmallVec<[Dot; 1]>;
-
-/// The number of dots for which a member with several gets room at once.
-pub(super) const SEVERAL_DOTS: usize = 3;
+/// The dots of a member. Those of three nodes need no allocation.
+pub(super) type Dots = SmallVec<[Dot; 3]>;
 
 #[cfg(test)]
 mod tests {

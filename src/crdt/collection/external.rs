@@ -98,15 +98,19 @@ impl<V: Value> Collection<V> {
 
     /// Removes an external writer's writes to a member.
     pub fn remove_external(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        if V::IS_STREAM {
-            // A part of a stream has a single value, whichever node wrote it, so it is removed as a
-            // whole.
-            if self.has_write_by(name, write.replica().node) {
-                self.begin_dot_range(me);
-                self.remove(name, write.tombstones);
-            }
-            return;
+        V::remove_external(self, write, me, name);
+    }
+
+    /// Removes a member with the writes of all replicas, if the external writer has written it.
+    pub(crate) fn remove_external_member(&mut self, write: &Write, me: Replica, name: &[u8]) {
+        if self.has_write_by(name, write.replica().node) {
+            self.begin_dot_range(me);
+            self.remove(name, write.tombstones);
         }
+    }
+
+    /// The default of [`Value::remove_external`], which leaves the writes of other replicas.
+    pub(super) fn remove_external_part(&mut self, write: &Write, me: Replica, name: &[u8]) {
         match self.expired(name) {
             Some(_) => self.remove_expired(write, me, name),
             None => self.edit_external(write, me, name, Member::remove),
@@ -159,7 +163,7 @@ impl<V: Value> Collection<V> {
         self.merge_member(name, &part, write.tombstones.gc_epoch());
         if write.tombstones == Tombstones::Drop {
             self.tombstones.remove(name);
-            _ = self.edit_live(name, GcEpoch::default(), Member::collect);
+            self.edit_live(name, GcEpoch::default(), Member::collect);
         }
         self.note_change(name);
     }

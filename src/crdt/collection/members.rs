@@ -1,6 +1,6 @@
 //! The implementation of [`Members`] and [`FullMembers`] for the full form of a collection.
 
-use super::packed::table::MemberRef;
+use super::layout::table::MemberRef;
 use super::tracking::DeltaTracking;
 use super::wire::encode_member;
 use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Value};
@@ -142,7 +142,7 @@ impl<V: Value> FullMembers for Collection<V> {
     }
 
     fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
-        Collection::search_foldable(self, fold, cursor, count)
+        V::search_foldable(self, fold, cursor, count)
     }
 
     fn fold_member(
@@ -151,7 +151,7 @@ impl<V: Value> FullMembers for Collection<V> {
         step: (FoldStep, &Fold),
         tombstones: Tombstones,
     ) -> bool {
-        Collection::fold_member(self, name, step, tombstones)
+        V::fold_member(self, name, step, tombstones)
     }
 
     fn prune_context(&mut self, retired: &RetiredWriters) {

@@ -1,7 +1,7 @@
 //! Merging the state or a delta of another replica into a collection.
 
+use super::location::NameRef;
 use super::member::Member;
-use super::series::{MemberLocation, NameRef};
 use super::wire::CollectionHead;
 use super::{Collection, Index, Value};
 use crate::{GcEpoch, Tombstones};
@@ -39,7 +39,7 @@ impl<V: Value> Collection<V> {
         V::end_merge(&mut self.index, &self.series);
         self.tidy_expiry_queue();
         let is_contiguous = self.tracking.as_mut().is_none_or(|mine| mine.merge_context(head));
-        if V::IS_STREAM {
+        if V::RECORDS_GAPS {
             self.note_gaps(head.dot_range, members().map(|(_, member)| member), gc_epoch);
         }
         is_contiguous
@@ -61,10 +61,11 @@ impl<V: Value> Collection<V> {
     #[inline]
     pub(super) fn merge_states(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
         let mut is_forwarded = false;
-        let merge = |mine: &mut Member<V>| is_forwarded = mine.merge_and_check(theirs);
-        if let Err(location) = self.edit_live(name, gc_epoch, merge) {
-            self.merge_tombstone(location, name, theirs, gc_epoch);
-        } else if is_forwarded {
+        self.upsert(name, (gc_epoch, false), |all, mine, _| {
+            is_forwarded = mine.merge_and_check(theirs);
+            mine.apply_reset_vector(&all.reset_vector);
+        });
+        if is_forwarded {
             self.note_change(name);
         }
     }
@@ -75,78 +76,18 @@ impl<V: Value> Collection<V> {
             && self.tracking.as_ref().is_some_and(|it| !it.unsent.is_empty())
     }
 
-    fn merge_tombstone(
-        &mut self,
-        location: MemberLocation,
-        name: &[u8],
-        theirs: &Member<V>,
-        gc_epoch: GcEpoch,
-    ) {
-        let tombstone = self.tombstones.remove(name);
-        let mut member =
-            tombstone.as_ref().map(|tombstone| tombstone.member.clone()).unwrap_or_default();
-        if member.merge_and_check(theirs) {
-            self.note_change(name);
-        }
-        member.apply_reset_vector(&self.reset_vector);
-        match tombstone {
-            // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.
-            Some(tombstone) if tombstone.member == member => {
-                self.tombstones.insert(name, &tombstone);
-            }
-            _ => self.put_member_or_tombstone(location, name, member, gc_epoch),
-        }
-    }
-
-    /// Changes a live member and drops the dots that the reset vector covers. A member that dies
-    /// becomes a tombstone. If there is no live member, the error is the location for one.
+    /// Changes a member if it is live, and drops the dots that the reset vector covers.
     pub(super) fn edit_live(
         &mut self,
         name: &[u8],
         gc_epoch: GcEpoch,
         edit: impl FnOnce(&mut Member<V>),
-    ) -> Result<(), MemberLocation> {
-        let location = self.locate(name);
-        let Some(mut member) = self.open(&location, name) else { return Err(location) };
-        self.remove_from_index(name, &member);
-        // The deadline changes if the latest dot is removed.
-        let before = member.deadline_ms();
-        edit(&mut member);
-        member.apply_reset_vector(&self.reset_vector);
-        if member.is_live() {
-            self.put_live(location, name, member, before);
-        } else {
-            self.clear(&location, name);
-            self.tidy_after_removal();
-            self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
-        }
-        Ok(())
-    }
-
-    /// Adds a member that the collection has no state of: to the live members if it is live, and
-    /// otherwise to the tombstones. An expired member counts as live until the next
-    /// `purge_expired`.
-    pub(super) fn add_member_or_tombstone(
-        &mut self,
-        name: &[u8],
-        member: Member<V>,
-        gc_epoch: GcEpoch,
     ) {
-        let location = self.location_for(name);
-        self.put_member_or_tombstone(location, name, member, gc_epoch);
-    }
-
-    fn put_member_or_tombstone(
-        &mut self,
-        location: MemberLocation,
-        name: &[u8],
-        member: Member<V>,
-        gc_epoch: GcEpoch,
-    ) {
-        if member.is_live() {
-            self.put_live(location, name, member, None);
-        } else {
-            self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
+        if self.contains(name) {
+            self.upsert(name, (gc_epoch, false), |all, member, _| {
+                edit(member);
+                member.apply_reset_vector(&all.reset_vector);
+            });
         }
     }
 }

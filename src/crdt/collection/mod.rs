@@ -1,12 +1,18 @@
 //! Collections: add-wins observed-remove maps, whose members may carry a value and may expire.
 //! Every type except strings is one.
+//!
+//! The files of this folder have the rules: how members are written, merged, sent and collected.
+//! They change a member by one function, `upsert`. The [`layout`]s below them only store members.
 
 mod bookkeeping;
 mod bound;
-mod chunked;
+mod chunked_conversion;
+mod chunked_members;
+mod chunked_write;
 mod collect;
 mod compact;
 mod compat;
+mod counting;
 mod counts;
 mod deadlines;
 mod decoded;
@@ -19,10 +25,17 @@ mod expiry;
 mod external;
 mod first_change;
 mod gaps;
+mod layout;
+mod location;
 mod member;
 mod members;
 mod merge;
-mod packed;
+mod merging;
+mod packed_conversion;
+mod packed_counts;
+mod packed_deltas;
+mod packed_merge;
+mod packed_write;
 mod purge_expired;
 mod recreation;
 mod renewal;
@@ -30,38 +43,41 @@ mod reset_vector;
 mod retired;
 mod scan;
 mod sequence;
-mod series;
 mod tombstone_block;
 mod tombstone_map;
 mod tracking;
 mod unsent;
+mod upsert;
 mod value;
+mod view;
 mod wire;
 mod write;
 
-pub(crate) use chunked::Chunked;
 pub use compact::{Compact, MemberRemoval};
+pub use counting::Counting;
 pub use counts::FieldCount;
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;
 pub use expiry::{Expiry, MemberDeadline};
+pub(crate) use layout::chunked::Chunked;
+pub use layout::{Packable, Packed, PackedValue};
+pub(crate) use layout::{Packer, Series, Unpacker};
 pub(crate) use member::Member;
-pub use packed::{Packed, PackedValue};
-pub(crate) use packed::{Packer, Unpacker};
+pub use merging::Mergeable;
 pub(crate) use recreation::Ages;
 pub use retired::FoldSearch;
+pub(crate) use retired::PartFold;
 pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 pub use sequence::{Ordered, Sequence};
-pub(crate) use series::{PartFold, Series};
 pub use value::{Index, Value};
+pub use view::MembersView;
 
 use super::{GcEpoch, ReplicaMap};
 use either::Either::{self, Left};
 use headcount_base::expiry_queue::ExpiryQueue;
 use headcount_base::{Name, Replica, Stamp, Tag};
-use packed::table::{MemberRef, MemberTable};
-use packed::{BLOCK_BYTES_MAX, plain_bytes};
-use series::NameRef;
+use layout::table::{MemberRef, MemberTable};
+use location::NameRef;
 use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

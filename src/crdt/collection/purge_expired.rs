@@ -1,7 +1,7 @@
 //! Expiry of members.
 
-use super::packed::table::MemberRef;
-use super::series::MemberLocation;
+use super::layout::table::MemberRef;
+use super::location::MemberLocation;
 use super::{Collection, Index, Member, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::Name;

@@ -7,8 +7,8 @@
 
 use super::deleted_table::DeletedTable;
 use super::dots::Dot;
+use super::layout::packed::MEMBERS_MAX;
 use super::member::Member;
-use super::packed::MEMBERS_MAX;
 use super::{Collection, Series, Value};
 use crate::{GcEpoch, ReplicaMap, Tombstones, Write};
 use headcount_base::{Name, Stamp, Tag};
@@ -20,7 +20,7 @@ impl<V: Value> Collection<V> {
     /// Prepares [`Collection::reset`] if that would take long.
     pub(super) fn reset_if_large(&mut self, write: &Write) {
         let is_allowed = !V::COUNTS || V::LEAVES_TOMBSTONES && write.stamps_deadlines;
-        if self.members.len() > ONE_BY_ONE_MAX && is_allowed && !V::IS_STREAM {
+        if self.members.len() > ONE_BY_ONE_MAX && is_allowed && !V::Series::EXISTS {
             self.reset_by_vector(write.tombstones);
         }
     }
@@ -49,14 +49,14 @@ impl<V: Value> Collection<V> {
         if self.series.drop_covered(&mut self.index, &vector) {
             self.tracking.iter_mut().for_each(|tracking| tracking.clear_digest());
         }
-        if V::IS_STREAM || self.members.may_have_covered(&vector) {
-            if !V::IS_STREAM && self.len() > MEMBERS_MAX {
+        if V::Series::EXISTS || self.members.may_have_covered(&vector) {
+            if !V::Series::EXISTS && self.len() > MEMBERS_MAX {
                 self.delete_table(&vector, gc_epoch);
             }
             let is_touched = |it: &Member<V>| it.deletable_dots().any(|tag| vector.includes(tag));
             let touched = self.live().filter(|(_, member)| is_touched(member));
             for name in touched.map(|(name, _)| Name::from_slice(&name)).collect::<Vec<_>>() {
-                _ = self.edit_live(&name, gc_epoch, |_| {});
+                self.edit_live(&name, gc_epoch, |_| {});
             }
         }
         if self.live().next().is_none() {

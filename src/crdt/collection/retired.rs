@@ -2,9 +2,9 @@
 //! (docs/design/folding.md).
 
 use super::dots::Dot;
+use super::layout::packed::REPLICAS_MAX;
 use super::member::Member;
-use super::packed::REPLICAS_MAX;
-use super::{Collection, PartFold, Series, Value};
+use super::{Collection, Series, Value};
 use crate::{Fold, FoldChange, FoldStep, ReplicaMap, RetiredWriters, Tombstones};
 use headcount_base::{Name, Replica, Stamp};
 use std::collections::BTreeSet;
@@ -22,6 +22,14 @@ pub struct FoldSearch {
     pub is_postponed: bool,
     /// Whether the causal context has writers that it does not need.
     pub can_be_pruned: bool,
+}
+
+/// What a fold changes for a member that describes the series of its collection.
+pub(crate) struct PartFold<V> {
+    /// The writers whose dots are removed from the member.
+    pub(crate) removed: Vec<Replica>,
+    /// The member that takes over their counts, and the value to merge into it.
+    pub(crate) sum: Option<(Name, V)>,
 }
 
 impl<V: Value> Member<V> {
@@ -65,12 +73,14 @@ impl<V: Value> Member<V> {
 }
 
 impl<V: Value> Collection<V> {
-    /// Looks at about `count` members, from a cursor on.
-    pub(super) fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
+    /// The default of [`Value::search_foldable`].
+    pub(super) fn search_cells_and_dots(
+        &self,
+        fold: &Fold,
+        cursor: u64,
+        count: usize,
+    ) -> FoldSearch {
         let can_be_pruned = cursor == 0 && self.pruned_context(&fold.writers).is_some();
-        if V::IS_STREAM {
-            return FoldSearch { can_be_pruned, ..self.search_parts(&fold.writers, cursor, count) };
-        }
         // Resets in live members are collected only once no further ones follow for a while.
         if !V::STAMPS_DEADLINES || self.has_reset_parts() {
             return FoldSearch {
@@ -91,24 +101,30 @@ impl<V: Value> Collection<V> {
         FoldSearch { names, cursor, can_be_pruned, is_postponed: false }
     }
 
-    fn search_parts(&self, retired: &RetiredWriters, cursor: u64, count: usize) -> FoldSearch {
-        let (cursor, mut names) = self.members.scan(cursor, count);
-        names.retain(|name| V::Series::fold_of(self, name, retired).is_some());
+    /// Implements [`Value::search_foldable`] for a type whose table describes its series.
+    /// `is_folded` tells whether a fold changes the member with a name.
+    pub(crate) fn search_parts(
+        &self,
+        retired: &RetiredWriters,
+        (cursor, count): (u64, usize),
+        is_folded: impl Fn(&[u8]) -> bool,
+    ) -> FoldSearch {
+        let can_be_pruned = cursor == 0 && self.pruned_context(retired).is_some();
+        let (cursor, names) = self.members.scan(cursor, count);
         let mut writers = self.tracking.iter().flat_map(|it| it.seen.tags()).map(|it| it.replica);
-        let is_postponed =
-            writers.any(|it| retired.contains(it) && V::Series::has_writer(self, it));
-        let names = names.into_iter().map(Name::from_slice).collect();
-        FoldSearch { names, cursor, is_postponed, can_be_pruned: false }
+        let is_postponed = writers.any(|it| retired.contains(it) && V::has_in_series(self, it));
+        let names = names.into_iter().filter(|it| is_folded(it)).map(Name::from_slice).collect();
+        FoldSearch { names, cursor, is_postponed, can_be_pruned }
     }
 
-    /// Folds a part of a stream. That adds no dot, so a concurrent deletion leaves nothing.
-    fn fold_part(
+    /// Folds a member that describes the series. That adds no dot, so a concurrent deletion leaves
+    /// nothing.
+    pub(crate) fn fold_part(
         &mut self,
         name: &[u8],
-        retired: &RetiredWriters,
+        PartFold { removed, sum }: PartFold<V>,
         tombstones: Tombstones,
     ) -> Option<()> {
-        let PartFold { removed, sum } = V::Series::fold_of(self, name, retired)?;
         let mut after = self.live_member(name)?.into_owned();
         after.kill(|dot| removed.contains(&dot.replica));
         self.merge_member(name, &after, tombstones.gc_epoch());
@@ -122,17 +138,13 @@ impl<V: Value> Collection<V> {
         self.reset_vector.get(writer).is_some() || self.tombstones.get(name).is_some()
     }
 
-    /// Takes a step of a fold in a member, and returns whether that has changed it.
-    pub(super) fn fold_member(
+    /// The default of [`Value::fold_member`].
+    pub(super) fn fold_cells_and_dots(
         &mut self,
         name: &[u8],
         (step, fold): (FoldStep, &Fold),
         tombstones: Tombstones,
     ) -> bool {
-        if V::IS_STREAM {
-            return step == FoldStep::Commit
-                && self.fold_part(name, &fold.writers, tombstones).is_some();
-        }
         let Some(after) = self.live_member(name).and_then(|it| it.folded(step, fold)) else {
             return false;
         };
@@ -152,7 +164,7 @@ impl<V: Value> Collection<V> {
         for (name, theirs) in newer.live().filter(|(_, it)| is_comparison || it.value.is_folded()) {
             let mine = self.get(&name).unwrap_or_default();
             if is_comparison {
-                _ = self.edit_live(&name, tombstones.gc_epoch(), |it| it.kill_dots_before(&theirs));
+                self.edit_live(&name, tombstones.gc_epoch(), |it| it.kill_dots_before(&theirs));
             }
             if let Some(resets) = mine.fold_change(change, &theirs.value) {
                 self.correct(&name, resets, tombstones);
@@ -169,8 +181,8 @@ impl<V: Value> Collection<V> {
         let mut writers = BTreeSet::<Replica>::new();
         let mut add = |it: &Member<V>| writers.extend(it.dots().iter().map(|dot| dot.replica));
         self.members.iter().for_each(|it| add(&it.member()));
-        if V::IS_STREAM {
-            // In a stream, any dot beyond the context would count as a causal gap.
+        if V::RECORDS_GAPS {
+            // Any dot beyond the context would count as a causal gap.
             self.dead().for_each(|(_, it)| add(&it));
             self.series
                 .partly_reset()
@@ -181,7 +193,7 @@ impl<V: Value> Collection<V> {
             writers.clear();
         }
         let is_kept =
-            |it| !retired.contains(it) || writers.contains(&it) || V::Series::has_writer(self, it);
+            |it| !retired.contains(it) || writers.contains(&it) || V::has_in_series(self, it);
         let kept: ReplicaMap<Stamp> =
             seen.iter().filter(|(writer, _)| is_kept(*writer)).map(|(by, at)| (by, *at)).collect();
         (kept.len() < seen.len()).then_some(kept)

@@ -1,8 +1,8 @@
 //! Reads all members and tombstones of a collection in steps, between which it may change. That is
 //! how two nodes compare a large collection, and send the members in which they differ.
 
+use super::Series;
 use super::member::Member;
-use super::series::Series;
 use super::tracking::{DeltaTracking, full_digest_of};
 use super::{Collection, Value};
 use crate::ReplicaMap;

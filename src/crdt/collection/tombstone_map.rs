@@ -5,7 +5,7 @@
 //! they take about as much memory as their members did. Those of a large DEL stay in their table.
 
 use super::deleted_table::{DeletedMember, DeletedTable};
-use super::packed::table::scan_position;
+use super::layout::table::scan_position;
 use super::tombstone_block::{TombstoneBlock, TombstoneRecord};
 use super::{Tombstone, Value};
 use crate::Due;

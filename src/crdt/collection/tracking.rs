@@ -4,8 +4,8 @@
 use super::Value;
 use super::dots::Dot;
 use super::gaps::DotGaps;
+use super::layout::table::MemberTable;
 use super::member::Member;
-use super::packed::table::MemberTable;
 use super::renewal::{REPEATED_DOTS, UnsentResets};
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;

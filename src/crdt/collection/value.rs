@@ -1,43 +1,20 @@
-//! The values that members of a collection carry.
+//! The rules by which the collections of a type differ from others.
 
-use super::packed::MEMBERS_MAX;
-use super::series::Series;
-use super::{Ages, Collection, MemberDeadline, Packer, Unpacker};
-use crate::wire::{Decoder, Encoder};
-use crate::{DeliveredWrites, FoldChange, InCollections, Key, LocalContribution, TypeRules, Write};
-use either::Either;
-use headcount_base::codec::Malformed;
-use headcount_base::{Name, Replica, Stamp, Tag};
+use super::{Collection, Counting, FoldSearch, MemberDeadline, Series};
+use crate::{Fold, FoldStep, InCollections, Key, Tombstones, TypeRules, Write};
+use headcount_base::Replica;
 use std::fmt::Debug;
 
 /// The value of a member of a [`Collection`]: nothing in a set, a counter in a hash.
 ///
-/// A value is a CRDT, and every change of it comes with a new dot of the writer. So a replica that
-/// misses the change notices that it lacks the dot. Reset parts of a value are replicated and
-/// collected like those of a counter.
-///
-/// The default methods suit a value without increments.
-pub trait Value:
-    InCollections + Clone + Debug + Default + PartialEq + Eq + Sized + Send + Sync + 'static
-{
+/// [`Mergeable`](super::Mergeable) says how it merges, and [`Packable`](super::Packable) how it is
+/// stored. This trait and [`Counting`] have the rules of its collections.
+pub trait Value: Counting + InCollections {
     /// How the rest of the server treats the keys of this type.
     const RULES: TypeRules = TypeRules::USUAL;
 
-    /// Whether replicas increment the value, so that it can be partly reset. DEL then resets the
-    /// collection member by member. A reset vector would only remove the dots, and leave the
-    /// increments that their writers had made before.
-    const COUNTS: bool = false;
-
     /// Whether clients can change the deadlines of members, so that dots say when they were set.
     const STAMPS_DEADLINES: bool = false;
-
-    /// Whether users see the members in the order of their names. Packed collections then keep that
-    /// order.
-    const IS_SEQUENCE: bool = false;
-
-    /// Whether a packed member may take more than 254 bytes. A packed collection is searched
-    /// linearly, so long members make lookups by name slow.
-    const PACKS_LONG_MEMBERS: bool = Self::IS_SEQUENCE;
 
     /// Whether an expired member is kept as a tombstone until all peers have confirmed it. That is
     /// unnecessary if no earlier state of the member can have a later deadline.
@@ -47,18 +24,13 @@ pub trait Value:
     /// can replace their tombstones (`bound.rs`).
     const IS_QUEUE: bool = false;
 
-    /// Whether the members are the parts of a stream, which differ from others in three ways:
-    ///
-    /// - Nearly all are removed soon, so a node without peers keeps no tombstones of them even in a
-    ///   large collection. Its log records each removal instead.
-    /// - Readers must not pass over those that have not arrived yet, so the collection records the
-    ///   causal gaps that merges leave.
-    /// - Each has a single value, whichever replica wrote it. A removal by an external writer
-    ///   therefore removes the whole member, not just that writer's part.
-    const IS_STREAM: bool = false;
+    /// Whether readers must not pass over members that have not arrived yet, so that the collection
+    /// records the causal gaps which merges leave (`gaps.rs`).
+    const RECORDS_GAPS: bool = false;
 
-    /// The maximum number of members in a packed collection. A write to a full one unpacks it.
-    const PACKED_MAX: usize = MEMBERS_MAX;
+    /// Whether nearly all members are removed soon. A node without peers then keeps no tombstones
+    /// even in a large collection, and its log records each removal instead.
+    const LOGS_REMOVALS: bool = false;
 
     /// The index of the live members by their values.
     type Index: Index<Self>;
@@ -84,164 +56,35 @@ pub trait Value:
         false
     }
 
-    /// Whether the value is visible. A member without a visible value does not exist.
-    fn has_value(&self) -> bool {
-        true
+    /// Looks for members that a fold changes, among about `count` from a cursor on.
+    fn search_foldable(
+        of: &Collection<Self>,
+        fold: &Fold,
+        cursor: u64,
+        count: usize,
+    ) -> FoldSearch {
+        of.search_cells_and_dots(fold, cursor, count)
     }
 
-    fn is_blank(&self) -> bool {
-        true
+    /// Takes a step of a fold in a member, and returns whether that has changed it.
+    fn fold_member(
+        of: &mut Collection<Self>,
+        name: &[u8],
+        step: (FoldStep, &Fold),
+        tombstones: Tombstones,
+    ) -> bool {
+        of.fold_cells_and_dots(name, step, tombstones)
     }
 
-    /// Resets everything that this node has seen of the value.
-    fn reset(&mut self) {
-        self.drop_value();
-    }
-
-    /// Resets a value that has expired at a stamp. A type without a stamp of creation spares the
-    /// parts that were begun since, because they may be those of the next value.
-    fn reset_expired(&mut self, _at: Stamp) {
-        self.reset();
-    }
-
-    fn merge(&mut self, other: &Self);
-
-    /// Drops the writes of the replicas that `is_kept` rejects, whose additions were removed. Only
-    /// values that keep a separate write for each replica need to implement this.
-    fn keep_writes_of(&mut self, _is_kept: &dyn Fn(Replica) -> bool) {}
-
-    /// Drops the contents that no replica needs once the member is removed.
-    fn drop_value(&mut self) {}
-
-    /// Drops the reset parts. The caller must know that the reset is causally stable.
-    fn collect(&mut self) {}
-
-    /// A hash of the reset parts that [`Value::collect`] could drop. It is 0 if there are none.
-    fn tombstones_hash(&self) -> u64 {
-        0
-    }
-
-    /// Returns only the reset parts of the value.
-    fn only_tombstones(&self) -> Self {
-        Self::default()
-    }
-
-    /// A seeded hash of the live parts, which is the same in every process.
-    fn digest(&self, seed: u64) -> u64;
-
-    fn max_stamp(&self) -> Stamp {
-        Stamp::NEVER
-    }
-
-    /// When the live parts of a field or score were begun. `None` if there are none.
-    fn ages(&self) -> Option<Ages> {
-        None
-    }
-
-    /// The tag of the live base, if writing one clears the member's deadline, as HSET does.
-    fn clearing_write(&self) -> Option<Tag> {
-        None
-    }
-
-    /// The tag of the value, if it is a single write that is worth leaving out of a delta.
-    fn long_write(&self) -> Option<Tag> {
-        None
-    }
-
-    /// Visits the live bases of a value that has one for each replica.
-    fn for_each_base(&self, _visit: &mut dyn FnMut(Tag)) {}
-
-    /// Drops some of the reset bases of such a value.
-    fn drop_reset_bases(&mut self, _is_meant: &dyn Fn(Tag) -> bool) {}
-
-    /// Returns a value that repeats the live parts which `theirs` resets, of those that were begun
-    /// `after` a stamp. It is blank if a client has overwritten the value in `theirs`.
-    fn restored(&self, _theirs: &Self, _after: Stamp) -> Self {
-        Self::default()
-    }
-
-    /// Returns a value that resets the restored parts whose originals a client has overwritten in
-    /// `theirs`, or has removed there if they were begun `upto` a stamp.
-    fn unrestored(&self, _theirs: &Self, _upto: Stamp) -> Self {
-        Self::default()
-    }
-
-    /// Whether a fold has written any counter cell.
-    fn is_folded(&self) -> bool {
+    /// Whether the series of a collection has members of a writer, or may have on another node.
+    fn has_in_series(_of: &Collection<Self>, _writer: Replica) -> bool {
         false
     }
 
-    /// Whether the latest resets in the value are those by which a fold was committed.
-    fn has_commit(&self) -> bool {
-        false
+    /// Removes a member for the external writer of `write`, as the replica `me`.
+    fn remove_external(of: &mut Collection<Self>, write: &Write, me: Replica, name: &[u8]) {
+        of.remove_external_part(write, me, name);
     }
-
-    /// Returns a value that makes the change when it is merged; `None` if nothing changes.
-    fn fold_change(&self, _change: FoldChange<'_>, _other: &Self) -> Option<Self> {
-        None
-    }
-
-    /// Visits the replicas that the value names. After a fold, some have no dot in its member.
-    fn for_each_writer(&self, _visit: &mut dyn FnMut(Replica)) {}
-
-    /// The increments of the replica `me` alone.
-    fn own(&self, _me: Replica) -> LocalContribution {
-        LocalContribution::default()
-    }
-
-    /// Returns the writes that were not `delivered`. `theirs` is the value that the cluster has
-    /// now.
-    fn undelivered(&self, _delivered: &DeliveredWrites<'_>, _theirs: Option<&Self>) -> Self {
-        self.clone()
-    }
-
-    /// The part of the value that the replicas of a node have written.
-    fn written_by(&self, _node: u32) -> Self {
-        self.clone()
-    }
-
-    /// Whether the value has increments of the replica `me` that `known` lacks.
-    fn exceeds(&self, _me: Replica, _known: Option<&Self>) -> bool {
-        false
-    }
-
-    /// The heap bytes of the value, without the value itself.
-    fn heap_bytes(&self) -> usize {
-        0
-    }
-
-    fn encode(&self, out: &mut Encoder);
-
-    /// Writes the value into a [`Packed`](super::Packed) collection and returns its kind. Returns
-    /// `None` if the value is too rare or too large to have a packed form. A value with reset parts
-    /// is never packed.
-    fn pack(&self, _out: &mut Packer<'_>) -> Option<u8> {
-        None
-    }
-
-    /// Reads what [`Value::pack`] wrote.
-    fn unpack(_from: &Unpacker<'_>) -> Self {
-        Self::default()
-    }
-
-    /// [`Value::own`] of what [`Value::pack`] wrote.
-    fn unpack_own(from: &Unpacker<'_>, me: Replica) -> LocalContribution {
-        Self::unpack(from).own(me)
-    }
-
-    /// Appends the name of a member as packed collections store it. `latest` is the tag of its
-    /// latest dot.
-    fn pack_name(name: &[u8], _latest: Tag, out: &mut Vec<u8>) {
-        out.extend_from_slice(name);
-    }
-
-    /// Reads what [`Value::pack_name`] wrote.
-    fn unpack_name(packed: &[u8], _latest: impl FnOnce() -> Tag) -> Either<&[u8], Name> {
-        Either::Left(packed)
-    }
-
-    /// Reads what [`Value::encode`] wrote.
-    fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
 }
 
 impl<V: Value> Collection<V> {

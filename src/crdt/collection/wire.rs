@@ -1,6 +1,6 @@
 //! Binary encoding of collections, for peers and for the disk.
 
-use super::dots::{Dot, DotState, Dots, SEVERAL_DOTS};
+use super::dots::{Dot, DotState, Dots};
 use super::encoded_members::{EncodedMembers, LONG_DELTA};
 use super::member::Member;
 use super::tracking::DotRange;
@@ -176,9 +176,6 @@ fn decode_dots<V: Value>(from: &mut Decoder<'_>) -> Result<Dots, Malformed> {
             }
             _ => DotState::Live(Expiry::unstamped(Some(from.time(stamp)?))),
         };
-        if dots.is_empty() && flags & MORE != 0 {
-            dots = Dots::with_capacity(SEVERAL_DOTS);
-        }
         dots.push(Dot::new(replica, stamp, state));
         if flags & MORE == 0 {
             return Ok(dots);

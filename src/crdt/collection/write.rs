@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
-use super::{Collection, Expiry, Index, MemberDeadline, Series, Tombstone, Value};
+use super::{Collection, MemberDeadline, Series, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
 
 impl<V: Value> Collection<V> {
@@ -21,42 +21,12 @@ impl<V: Value> Collection<V> {
             self.created = self.created.max(write.stamp());
         }
         self.begin_dot_range(write.replica());
-        let location = self.locate(name);
-        let known = self.open(&location, name);
-        let present = known.as_ref().map(Member::expiry);
-        let mut member =
-            known.or_else(|| Some(self.tombstones.remove(name)?.member)).unwrap_or_default();
-        self.note_baseline(name, &member, write.replica());
-        self.note_replaced(&member, write.replica());
-        let is_indexed = present.is_some() && !V::Index::depends_on_value(name);
-        match present {
-            Some(_) if is_indexed => self.remove_from_sums(name, &member),
-            Some(_) => self.remove_from_index(name, &member),
-            None => {}
-        }
-        let before = match present {
-            None if !member.is_blank() => member.create(edit),
-            _ => {
-                edit(&mut member.value);
-                present.unwrap_or_default()
-            }
-        };
-        if write.tombstones == Tombstones::Drop {
-            member.value.collect();
-        }
-        // The new dot replaces a dead one of its replica, and may expire before the addition that
-        // was removed. A copy of the dead dot keeps the member until the removal is confirmed.
-        let is_replaced = |dot: &&Dot| !dot.is_live() && dot.replica == write.replica();
-        if !V::LEAVES_TOMBSTONES
-            && let Some(dead) = member.dots().iter().find(is_replaced)
-        {
-            member.put(Dot::new(dead.replica.for_deadlines(), dead.stamp, DotState::Dead));
-        }
-        member.put_write(write, deadline, before, present.is_none());
-        match is_indexed {
-            true => self.put_indexed(location, name, member, before.at_ms),
-            false => self.put_live(location, name, member, before.at_ms),
-        }
+        let mut is_new = false;
+        self.upsert(name, (write.tombstones.gc_epoch(), true), |all, member, is_live| {
+            all.note_baseline(name, member, write.replica());
+            all.note_replaced(member, write.replica());
+            is_new = member.write(write, deadline, is_live, edit);
+        });
         if let Some(tracking) = &mut self.tracking {
             tracking.raise_seen(write.replica(), write.stamp());
         }
@@ -64,7 +34,7 @@ impl<V: Value> Collection<V> {
         if V::IS_QUEUE {
             self.bound_tombstones_if_many(write);
         }
-        present.is_none()
+        is_new
     }
 
     /// Merges `value` into the value of a member. Unlike a client's write, this adds no dot, so it
@@ -149,19 +119,40 @@ impl<V: Value> Collection<V> {
 }
 
 impl<V: Value> Member<V> {
-    /// Adds the dot of a write. `before` and `is_new` are as for [`MemberDeadline::after`].
+    /// Applies a local write, in which `edit` changes the value. Returns true if the member is new,
+    /// which it is unless it `is_live`.
     #[inline]
-    pub(super) fn put_write(
+    pub(super) fn write(
         &mut self,
         write: &Write,
         deadline: MemberDeadline,
-        before: Expiry,
-        is_new: bool,
-    ) {
-        let after = deadline.after::<V>(write, before, is_new);
+        is_live: bool,
+        edit: impl FnOnce(&mut V),
+    ) -> bool {
+        let before = match is_live {
+            false if !self.is_blank() => self.create(edit),
+            _ => {
+                let before = self.expiry();
+                edit(&mut self.value);
+                before
+            }
+        };
+        if write.tombstones == Tombstones::Drop {
+            self.value.collect();
+        }
+        // The new dot replaces a dead one of its replica, and may expire before the addition that
+        // was removed. A copy of the dead dot keeps the member until the removal is confirmed.
+        let is_replaced = |dot: &&Dot| !dot.is_live() && dot.replica == write.replica();
+        if !V::LEAVES_TOMBSTONES
+            && let Some(dead) = self.dots().iter().find(is_replaced)
+        {
+            self.put(Dot::new(dead.replica.for_deadlines(), dead.stamp, DotState::Dead));
+        }
+        let after = deadline.after::<V>(write, before, !is_live);
         if write.tombstones != Tombstones::Drop {
             self.mark_creation(before, after);
         }
         self.put(Dot::new(deadline.writer::<V>(write), write.stamp(), DotState::Live(after)));
+        !is_live
     }
 }

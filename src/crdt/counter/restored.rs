@@ -8,7 +8,7 @@ use crate::{Ages, CounterCell, FloatCell, Register};
 use headcount_base::{Replica, Stamp, Tag};
 
 impl Counter {
-    /// Implements [`Value::ages`](crate::Value::ages).
+    /// Implements [`Counting::ages`](crate::Counting::ages).
     pub(crate) fn ages(&self) -> Option<Ages> {
         let cells = self.cells().filter(|(_, it)| !it.is_reset()).map(|(_, it)| it.opened());
         let floats = self.floats().filter(|(_, it)| !it.is_reset()).map(|(_, it)| it.opened());
@@ -17,7 +17,7 @@ impl Counter {
         Some(Ages { oldest, created: self.created, has_base })
     }
 
-    /// Implements [`Value::restored`](crate::Value::restored).
+    /// Implements [`Counting::restored`](crate::Counting::restored).
     pub(crate) fn restored(&self, theirs: &Counter, after: Stamp) -> Counter {
         let mut restored = Counter::default();
         if theirs.base.tag().stamp > self.created {
@@ -42,7 +42,7 @@ impl Counter {
         restored
     }
 
-    /// Implements [`Value::unrestored`](crate::Value::unrestored).
+    /// Implements [`Counting::unrestored`](crate::Counting::unrestored).
     pub(crate) fn unrestored(&self, theirs: &Counter, upto: Stamp) -> Counter {
         let (mut resets, own, other) = (Counter::default(), self.base.tag(), theirs.base.tag());
         let is_overwritten = theirs.base.is_live() && other.stamp > own.stamp;

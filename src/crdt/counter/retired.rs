@@ -17,7 +17,7 @@ impl Counter {
         })
     }
 
-    /// Implements [`Value::has_commit`](crate::Value::has_commit).
+    /// Implements [`Counting::has_commit`](crate::Counting::has_commit).
     pub(crate) fn has_commit(&self) -> bool {
         fold::has_commit(&self.cells) || fold::has_commit(&self.floats)
     }

@@ -89,6 +89,15 @@ impl DecodedState<'_> {
         }
     }
 
+    /// Visits the names of the state's members, live or removed.
+    pub fn for_each_member_name<'s>(&'s self, visit: &mut dyn FnMut(&'s [u8])) {
+        match self {
+            DecodedState::Members(.., delta) => delta.for_each_name(visit),
+            DecodedState::Key(key) => key.for_each_member_name(visit),
+            DecodedState::Plain(_) | DecodedState::Count(_) => {}
+        }
+    }
+
     pub fn to_key(&self) -> Cow<'_, Key> {
         match self {
             DecodedState::Key(key) => Cow::Borrowed(key),

@@ -6,6 +6,7 @@ use super::holder::LimitHolder;
 use super::index::LimitIndex;
 use crate::canonical::hash_tag;
 use crate::wire::{Decoder, Encoder};
+use crate::{Counting, Mergeable, Packable};
 use crate::{
     DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write,
 };
@@ -50,7 +51,12 @@ impl HeldAmounts {
     /// Adds a reservation to a window, and drops the expired ones.
     pub fn add(&mut self, tag: Tag, reservation: Reservation, now_ms: u64) {
         let (buckets, _) = HeldAmounts::added(&self.buckets, reservation, now_ms);
-        *self = HeldAmounts { tag, is_window: true, buckets: buckets.into() };
+        *self = HeldAmounts::window(tag, buckets);
+    }
+
+    /// Creates a window with the buckets that [`HeldAmounts::added`] has returned.
+    pub fn window(tag: Tag, buckets: Vec<u8>) -> HeldAmounts {
+        HeldAmounts { tag, is_window: true, buckets: buckets.into() }
     }
 
     /// Returns the encoded buckets of a window after adding a reservation, and their last expiry
@@ -153,10 +159,8 @@ impl Value for HeldAmounts {
         // Redis has no limits.
         takes_external_writes: false,
     };
-    const COUNTS: bool = true;
+
     const LEAVES_TOMBSTONES: bool = false;
-    // The window of a busy limit has 65 buckets of four bytes or more.
-    const PACKS_LONG_MEMBERS: bool = true;
 
     type Index = LimitIndex;
     type Series = ();
@@ -190,7 +194,9 @@ impl Value for HeldAmounts {
         }
         joined
     }
+}
 
+impl Mergeable for HeldAmounts {
     fn is_blank(&self) -> bool {
         *self == HeldAmounts::default()
     }
@@ -262,6 +268,15 @@ impl Value for HeldAmounts {
     fn max_stamp(&self) -> Stamp {
         self.tag.stamp
     }
+}
+
+impl Counting for HeldAmounts {
+    const COUNTS: bool = true;
+}
+
+impl Packable for HeldAmounts {
+    // The window of a busy limit has 65 buckets of four bytes or more.
+    const PACKS_LONG_MEMBERS: bool = true;
 
     fn heap_bytes(&self) -> usize {
         self.buckets.len()

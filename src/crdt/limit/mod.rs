@@ -17,6 +17,7 @@ mod held_amounts;
 mod holder;
 mod index;
 mod sum_tree;
+mod view;
 
 pub use held_amounts::HeldAmounts;
 pub use holder::LimitHolder;

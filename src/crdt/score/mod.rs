@@ -9,9 +9,10 @@ mod retired;
 mod share;
 mod sum;
 mod value;
+mod view;
 mod wire;
 
-use super::{ReplicaMap, Value};
+use super::{Mergeable, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
 pub use share::ScoreRule;
@@ -122,7 +123,7 @@ impl Score {
         }
     }
 
-    /// Whether [`Value::collect`] could drop anything.
+    /// Whether [`Mergeable::collect`] could drop anything.
     pub(crate) fn has_tombstones(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,

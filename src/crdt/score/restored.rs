@@ -7,7 +7,7 @@ use headcount_base::Stamp;
 
 type Shares = ReplicaMap<ScoreShare>;
 
-/// Implements [`Value::ages`](crate::Value::ages).
+/// Implements [`Counting::ages`](crate::Counting::ages).
 pub(super) fn ages(shares: &Shares) -> Option<Ages> {
     let shares = shares.iter().map(|(_, share)| share);
     let bases = shares.clone().filter(|it| it.base.score.is_some()).map(|it| it.base.stamp);
@@ -16,7 +16,7 @@ pub(super) fn ages(shares: &Shares) -> Option<Ages> {
     Some(Ages { oldest, created: base.unwrap_or(oldest), has_base: base.is_some() })
 }
 
-/// Implements [`Value::restored`](crate::Value::restored).
+/// Implements [`Counting::restored`](crate::Counting::restored).
 pub(super) fn restored(mine: &Shares, theirs: &Shares, after: Stamp) -> Score {
     let created = ages(mine).map_or(Stamp::NEVER, |ages| ages.created);
     if theirs.iter().any(|(_, share)| share.base.stamp > created) {
@@ -39,7 +39,7 @@ pub(super) fn restored(mine: &Shares, theirs: &Shares, after: Stamp) -> Score {
     Score::of(restored)
 }
 
-/// Implements [`Value::unrestored`](crate::Value::unrestored).
+/// Implements [`Counting::unrestored`](crate::Counting::unrestored).
 pub(super) fn unrestored(mine: &Shares, theirs: &Shares, upto: Stamp) -> Score {
     let written = ages(theirs).filter(|ages| ages.has_base).map(|ages| ages.created);
     let unseen = written.filter(|stamp| mine.iter().all(|(_, it)| it.base.stamp < *stamp));

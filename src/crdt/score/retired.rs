@@ -4,10 +4,10 @@ use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
 use crate::fold::{self, FoldChange};
 use crate::fold_cell::FoldCell;
-use crate::{LocalContribution, ReplicaMap, Value};
+use crate::{LocalContribution, Mergeable, ReplicaMap};
 use headcount_base::Stamp;
 
-/// Implements [`Value::fold_change`].
+/// Implements [`Counting::fold_change`].
 pub(super) fn change_of(score: &Score, change: FoldChange<'_>, other: &Score) -> Option<Score> {
     let cells = change.of(&score.shares(cells_of), &other.shares(cells_of));
     let part = (!cells.is_empty()).then(|| Score::of(shares_of(&cells)))?;

@@ -1,5 +1,6 @@
 use super::*;
 use crate::DeliveredWrites;
+use crate::Packable;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
 use proptest::prelude::*;
@@ -189,7 +190,7 @@ fn a_small_whole_score_is_short_on_the_wire() {
 fn increments_that_were_delivered_and_deleted_do_not_come_back() {
     let mut score = written(1, A, 10.0);
     count(&mut score, 2, A, 1.0);
-    let (had, theirs) = (crate::Value::own(&score, A), score.clone());
+    let (had, theirs) = (crate::Counting::own(&score, A), score.clone());
     count(&mut score, 5, A, 2.0);
     let (upto, missing) = (tag(3, A).stamp, crate::MissingWrites::Deleted);
     let delivered =

@@ -7,6 +7,7 @@ use crate::{
     Ages, Collection, DeliveredWrites, FoldChange, Key, LocalContribution, LocalScore, Packer,
     ReplicaMap, Unpacker, Value, Write, fold,
 };
+use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -14,7 +15,6 @@ use headcount_base::{Replica, Stamp, Tag};
 pub type SortedSet = Collection<Score>;
 
 impl Value for Score {
-    const COUNTS: bool = true;
     const STAMPS_DEADLINES: bool = true;
 
     type Index = ScoreOrder;
@@ -25,7 +25,9 @@ impl Value for Score {
             all.write(write.tag, key.score(write.now_ms, name).unwrap_or_default());
         })
     }
+}
 
+impl Mergeable for Score {
     fn has_value(&self) -> bool {
         self.get().is_some()
     }
@@ -91,6 +93,35 @@ impl Value for Score {
         self.shares(stamps).unwrap_or_default()
     }
 
+    /// As [`Counter::undelivered`](crate::Counter::undelivered), but without tombstones.
+    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
+        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
+        let mut share = share_of(self).unwrap_or_default();
+        if share.base.stamp <= delivered.upto {
+            share.base = ScoreBase::default();
+        }
+        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
+        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
+        if delivered.is_deleted(opened, is_live) {
+            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
+                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
+                _ => share.cell = ScoreCell::default(),
+            }
+        }
+        let part = (share != ScoreShare::default()).then_some((delivered.writer, share));
+        Score::of(part.into_iter().collect())
+    }
+
+    fn written_by(&self, node: u32) -> Score {
+        let mut part = self.clone();
+        part.change(|shares| shares.retain(|replica, _| replica.node == node));
+        part
+    }
+}
+
+impl Counting for Score {
+    const COUNTS: bool = true;
+
     fn ages(&self) -> Option<Ages> {
         self.shares(restored::ages)
     }
@@ -134,45 +165,12 @@ impl Value for Score {
         retired::change_of(self, change, other)
     }
 
-    fn for_each_writer(&self, visit: &mut dyn FnMut(Replica)) {
-        match &self.0 {
-            ScoreForm::Written { tag: Tag { replica, .. }, .. }
-            | ScoreForm::Counted { replica, .. } => visit(*replica),
-            ScoreForm::Shared(shares) => shares.iter().for_each(|(replica, _)| visit(replica)),
-        }
-    }
-
     fn own(&self, me: Replica) -> LocalContribution {
         let cell = self.shares(|shares| shares.get(me).map(|share| share.cell));
         let score = cell.filter(ScoreCell::exists).map(|ScoreCell { opened, seq, sum, .. }| {
             Box::new(LocalScore { opened, seq, sum: sum.bits() })
         });
         LocalContribution { score, ..LocalContribution::default() }
-    }
-
-    /// As [`Counter::undelivered`](crate::Counter::undelivered), but without tombstones.
-    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
-        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
-        let mut share = share_of(self).unwrap_or_default();
-        if share.base.stamp <= delivered.upto {
-            share.base = ScoreBase::default();
-        }
-        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
-        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
-        if delivered.is_deleted(opened, is_live) {
-            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
-                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
-                _ => share.cell = ScoreCell::default(),
-            }
-        }
-        let part = (share != ScoreShare::default()).then_some((delivered.writer, share));
-        Score::of(part.into_iter().collect())
-    }
-
-    fn written_by(&self, node: u32) -> Score {
-        let mut part = self.clone();
-        part.change(|shares| shares.retain(|replica, _| replica.node == node));
-        part
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {
@@ -182,6 +180,16 @@ impl Value for Score {
             None => !cell.is_reset(),
             Some(known) => (cell.opened, cell.seq) > (known.opened, known.seq),
         })
+    }
+}
+
+impl Packable for Score {
+    fn for_each_writer(&self, visit: &mut dyn FnMut(Replica)) {
+        match &self.0 {
+            ScoreForm::Written { tag: Tag { replica, .. }, .. }
+            | ScoreForm::Counted { replica, .. } => visit(*replica),
+            ScoreForm::Shared(shares) => shares.iter().for_each(|(replica, _)| visit(replica)),
+        }
     }
 
     fn heap_bytes(&self) -> usize {

@@ -33,6 +33,7 @@ mod repeats;
 mod retired;
 mod token_index;
 mod validate;
+mod view;
 
 pub use bodies::{
     ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, fields, put_fields,

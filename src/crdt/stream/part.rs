@@ -2,7 +2,8 @@
 
 use super::{PartKind, Stream, StreamEntries, StreamOrder};
 use crate::wire::{Decoder, Encoder};
-use crate::{Packer, Tombstones, Unpacker, Value, Write};
+use crate::{Counting, Mergeable, Packable};
+use crate::{Fold, FoldSearch, FoldStep, Packer, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
@@ -79,11 +80,8 @@ const WITH_TAG: u8 = 1;
 
 impl Value for StreamPart {
     const IS_QUEUE: bool = true;
-    const IS_STREAM: bool = true;
-
-    /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
-    /// From this size on, that form takes little more memory.
-    const PACKED_MAX: usize = 32;
+    const RECORDS_GAPS: bool = true;
+    const LOGS_REMOVALS: bool = true;
 
     type Index = StreamOrder;
     type Series = StreamEntries;
@@ -97,12 +95,39 @@ impl Value for StreamPart {
         index.end_merge(entries);
     }
 
+    fn search_foldable(stream: &Stream, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
+        let retired = &fold.writers;
+        stream
+            .search_parts(retired, (cursor, count), |name| stream.fold_of(name, retired).is_some())
+    }
+
+    fn fold_member(
+        stream: &mut Stream,
+        name: &[u8],
+        (step, fold): (FoldStep, &Fold),
+        tombstones: Tombstones,
+    ) -> bool {
+        let change = (step == FoldStep::Commit).then(|| stream.fold_of(name, &fold.writers));
+        change.flatten().is_some_and(|it| stream.fold_part(name, it, tombstones).is_some())
+    }
+
+    fn has_in_series(stream: &Stream, writer: Replica) -> bool {
+        stream.has_entries_of(writer)
+    }
+
+    /// A part has a single value, whichever replica wrote it, so it is removed as a whole.
+    fn remove_external(stream: &mut Stream, write: &Write, me: Replica, name: &[u8]) {
+        stream.remove_external_member(write, me, name);
+    }
+
     /// All parts are long-lived and may be renewed, except entries, pending entries and tokens.
     fn is_renewable(name: &[u8]) -> bool {
         let passing = [PartKind::Entry, PartKind::Pending, PartKind::Token];
         !passing.iter().any(|kind| name.first() == Some(&(*kind as u8)))
     }
+}
 
+impl Mergeable for StreamPart {
     fn merge(&mut self, other: &StreamPart) {
         other.writes.iter().for_each(|written| self.include(written.clone()));
     }
@@ -135,6 +160,14 @@ impl Value for StreamPart {
         part.keep_writes_of(&|writer| writer.node == node);
         part
     }
+}
+
+impl Counting for StreamPart {}
+
+impl Packable for StreamPart {
+    /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
+    /// From this size on, that form takes little more memory.
+    const PACKED_MAX: usize = 32;
 
     fn heap_bytes(&self) -> usize {
         let bodies: usize = self.writes.iter().map(|written| written.body.len()).sum();

@@ -40,9 +40,9 @@ impl Keys<'_> {
     /// Runs `look` without counting accesses or missing keys. OBJECT inspects a value, and must not
     /// make it look recently used.
     pub fn without_touching<R>(&mut self, look: impl FnOnce(&Keys<'_>) -> R) -> R {
-        let before = std::mem::replace(&mut self.no_touch, true);
+        let before = std::mem::replace(&mut self.author.no_touch, true);
         let result = look(self);
-        self.no_touch = before;
+        self.author.no_touch = before;
         self.missed.borrow_mut().clear();
         result
     }

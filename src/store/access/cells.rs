@@ -6,6 +6,8 @@
 
 use crate::forms::{AccessError, Entry, State, StringChange, StringEncoding, StringValue, extend};
 use crate::key::KeyRef;
+use crate::scope::Notice;
+use crate::scope::Written;
 use crate::scope::{ChangeOutcome, Keys};
 use headcount_base::Tag;
 use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
@@ -115,31 +117,38 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         bits: impl Iterator<Item = (u32, bool)> + Clone,
     ) -> Result<(), AccessError> {
+        self.write_bits(key, bits, Notice::ALL)
+    }
+
+    fn write_bits(
+        &mut self,
+        key: KeyRef<'_>,
+        bits: impl Iterator<Item = (u32, bool)> + Clone,
+        notice: Notice,
+    ) -> Result<(), AccessError> {
         if self.replicates_cells() {
             let seen = bits.clone();
             let is_seen = |entry: &Entry, now_ms| entry.shows_other_bits(now_ms, seen);
-            self.put_cells(key, is_seen, |whole, write| whole.put_bits(write, bits));
+            self.put_cells(key, notice, is_seen, |whole, write| whole.put_bits(write, bits));
             return Ok(());
         }
-        self.edit_string(key, |string| put_bits(string, bits)).map(|_| ())
+        self.edit_string(key, notice, |string| put_bits(string, bits)).map(|_| ())
     }
 
     /// BITFIELD: appends zeros to a string until it includes this bit. A missing key is created. As
     /// in Redis, this alone does not abort the transactions of clients that watch the key.
     pub fn extend_to(&mut self, key: KeyRef<'_>, bit: u32) -> Result<(), AccessError> {
-        self.is_quiet = true;
-        let extended = self.put_bits(key, std::iter::once((bit, false)));
-        self.is_quiet = false;
-        extended
+        self.write_bits(
+            key,
+            std::iter::once((bit, false)),
+            Notice { watchers: false, ..Notice::ALL },
+        )
     }
 
     /// BITFIELD: Redis encodes a string as `raw` even if the write fails on overflow. Clients that
     /// watch the key are not notified.
     pub fn make_raw(&mut self, key: KeyRef<'_>) {
-        self.change(key, |entry, _| {
-            entry.encoding = StringEncoding::Grown;
-            false
-        });
+        self.set_encoding(key, StringEncoding::Grown);
     }
 
     /// BITOP: replaces the key by this string without a deadline, as SET does. Redis encodes it as
@@ -159,16 +168,17 @@ impl Keys<'_> {
     pub(super) fn put_cells(
         &mut self,
         key: KeyRef<'_>,
+        notice: Notice,
         is_seen: impl FnOnce(&Entry, u64) -> bool,
         put: impl FnOnce(&mut Key, &Write),
     ) {
         let me = self.keyspace.me();
-        let writer = self.cell_writer.unwrap_or(me);
+        let writer = self.author.external.map_or(me, |node| me.of_guest(node));
         let put = |whole: &mut Key, write: &Write| {
             put(whole, &Write { tag: Tag::new(write.stamp(), writer), ..*write });
         };
         let (mut put, mut is_seen) = (Some(put), Some(is_seen));
-        let changed = self.change(key, |entry, write| {
+        let changed = self.change_part(key, Written::Anything, notice, |entry, write| {
             let (put, is_seen) = (put.take()?, is_seen.take()?);
             let is_seen = is_seen(entry, write.now_ms);
             let mut whole = entry.take_key(me);
@@ -183,7 +193,7 @@ impl Keys<'_> {
             let mut whole = Key::default();
             put(&mut whole, &write);
             entry.set_key(whole, me, self.now_ms);
-            self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
+            self.put_new(key, (entry.state.into_state(), Deadline::Keep), &write, notice);
             self.set_encoding(key, StringEncoding::Grown);
         }
     }
@@ -192,11 +202,12 @@ impl Keys<'_> {
     pub(super) fn edit_string<R: ChangeOutcome>(
         &mut self,
         key: KeyRef<'_>,
+        notice: Notice,
         edit: impl FnOnce(&mut Vec<u8>) -> (R, StringChange),
     ) -> Result<R, AccessError> {
         let is_unshared = self.needs_no_tombstones();
         let mut edit = Some(edit);
-        let changed = self.change(key, |entry, write| {
+        let changed = self.change_part(key, Written::Anything, notice, |entry, write| {
             entry.kind(write.now_ms).filter(|kind| *kind == Kind::String)?;
             entry.recall_values(write.replica(), write.now_ms);
             let edit = |string: &mut Vec<u8>| match edit.take() {
@@ -218,10 +229,15 @@ impl Keys<'_> {
             return Ok(result);
         }
         if self.shard_mut(key).find(key.hash, key.name).is_some() {
-            self.set_string(key, &string, Deadline::Keep);
+            self.put_string(key, &string, Deadline::Keep, notice);
         } else {
             let write = self.keyspace.write(self.now_ms);
-            self.put_new(key, State::edited(write.stamp(), string), Deadline::Keep, &write);
+            self.put_new(
+                key,
+                (State::edited(write.stamp(), string), Deadline::Keep),
+                &write,
+                notice,
+            );
         }
         self.set_encoding(key, StringEncoding::Grown);
         Ok(result)

@@ -1,7 +1,7 @@
 //! Records the claims of commands (see `table::claims`). A node without peers records none. Under
 //! `primary-quorum`, the elements of blocking pops are also noted for `pop_records`.
 
-use super::members::{EditTarget, MembersEdit, MembersView};
+use super::members::{EditTarget, MembersEdit};
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -10,6 +10,7 @@ use crate::table::{
 };
 use headcount_base::double::parse_f64;
 use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_crdt::MembersView;
 use headcount_crdt::{ConsumerGroup, End, StreamEntry, Value, position_stamp};
 
 /// Maximum length of a string that is taken for a count. Claiming it needs a copy.
@@ -167,7 +168,7 @@ impl<V: Value> MembersEdit<'_, V> {
     pub(super) fn latest_tag(&mut self, member: &[u8]) -> Option<Tag> {
         match &mut self.target {
             // The tombstone needs the full form anyway.
-            EditTarget::Members(members) => members.full_mut().latest_tag(member),
+            EditTarget::Members(members) => members.latest_tag(member),
             EditTarget::Whole(key) => {
                 key.members::<V>(self.write.now_ms).filter_map(|all| all.latest_tag(member)).max()
             }

@@ -18,7 +18,7 @@ use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_crdt::{Field, LocalContribution, LocalFloat, MemberDeadline, Score, Value};
+use headcount_crdt::{Counting, Field, LocalContribution, LocalFloat, MemberDeadline, Score};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -4,6 +4,7 @@ use super::value_snapshot::ValueSnapshot;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use crate::scope::Notice;
 use crate::table::{SHARDS_MAX, Shard, db_of, lock_number};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
@@ -212,31 +213,29 @@ impl Keys<'_> {
             return;
         }
         // The keys are moved, not created, so they cause no `new` events.
-        self.replaces = true;
+        let notice = Notice::REPLACEMENT;
         let (names_a, names_b) = (self.names(a), self.names(b));
         if self.needs_no_tombstones() {
             let from_a = names_a.iter().map(|name| KeyRef::new(a, name));
             let from_a: Vec<_> = from_a.map(|key| (key, self.take_deleted(key))).collect();
             for name in &names_b {
-                self.relocate(KeyRef::new(b, name), KeyRef::new(a, name));
+                self.relocate(KeyRef::new(b, name), KeyRef::new(a, name), notice);
             }
             for (key, entry) in from_a {
                 self.notify_watchers(key);
                 if let Some(entry) = entry {
-                    self.settle(KeyRef::new(b, key.name), entry);
+                    self.settle(KeyRef::new(b, key.name), entry, notice);
                 }
             }
-            self.replaces = false;
             return;
         }
         let from_a: Vec<_> = names_a.iter().filter_map(|n| self.take(KeyRef::new(a, n))).collect();
         for name in &names_b {
-            self.rename(KeyRef::new(b, name), KeyRef::new(a, name));
+            self.rename_with(KeyRef::new(b, name), KeyRef::new(a, name), notice);
         }
         for (name, value_snapshot) in names_a.iter().zip(&from_a) {
-            self.put(KeyRef::new(b, name), value_snapshot);
+            self.put(KeyRef::new(b, name), value_snapshot, notice);
         }
-        self.replaces = false;
     }
 
     /// Purges expired data of the keys that are watched in either shard: their watchers must not be

@@ -4,10 +4,10 @@
 //! data set with that of a real Redis server.
 
 use super::data_type::DataType;
-use super::members::MembersView;
 use crate::forms::{Entry, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use headcount_crdt::MembersView;
 use headcount_crdt::Value;
 use sha1::{Digest as _, Sha1};
 

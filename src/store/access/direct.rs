@@ -1,5 +1,6 @@
-//! Direct access to the keys of a pipeline, for commands that only read or increment one key. Up to
-//! 16 shards are locked shared at once, and each key is looked up once.
+//! Direct access to the keys of a pipeline, for frequent commands on one key. To read and increment,
+//! up to 16 shards are locked shared at once, and each key is looked up once. `direct_write` has the
+//! other writes.
 //!
 //! A scope would do the same for one key at a time, at several times the cost. Requests that need
 //! more, because a counter is missing or data has expired, are left to a scope.
@@ -8,7 +9,8 @@ use super::set::SetView;
 use crate::forms::{AccessError, AccessTime, DIRTY, Entry, StringValue};
 use crate::key::KeyRef;
 use crate::locks::sync::RwLockReadGuard;
-use crate::table::{Keyspace, Shard, shard_count};
+use crate::scope::Author;
+use crate::table::{Keyspace, Shard, ShardUse, load_shard, shard_count};
 use headcount_base::prefetch;
 use headcount_config::EventClasses;
 use smallvec::SmallVec;
@@ -19,10 +21,7 @@ pub const DIRECT_MAX_KEYS: usize = 16;
 /// The client and the time of a direct access.
 #[derive(Clone, Copy)]
 pub struct DirectAccess {
-    /// The client's id.
-    pub client: u64,
-    /// CLIENT NO-TOUCH: accesses do not count for LRU and LFU.
-    pub no_touch: bool,
+    pub author: Author,
     /// Whether a request may change its key, which decides what is prefetched.
     pub will_write: bool,
     /// The current time in Unix milliseconds, which decides what has expired.
@@ -30,19 +29,24 @@ pub struct DirectAccess {
 }
 
 /// What all keys of one direct access have in common.
-struct DirectContext<'k> {
-    keyspace: &'k Keyspace,
-    access: DirectAccess,
-    access_time: AccessTime,
+pub(super) struct DirectContext<'k> {
+    pub(super) keyspace: &'k Keyspace,
+    pub(super) access: DirectAccess,
+    pub(super) access_time: AccessTime,
 }
 
-/// A key whose shard is locked shared.
+/// A key whose shard is locked.
 pub struct DirectKey<'k> {
-    context: &'k DirectContext<'k>,
-    shard: &'k Shard,
-    /// The first entry whose hash may match the key's, which is nearly always the key's own.
-    candidate: Option<&'k Entry>,
-    key: KeyRef<'k>,
+    pub(super) context: &'k DirectContext<'k>,
+    pub(super) shard: HeldShard<'k>,
+    pub(super) key: KeyRef<'k>,
+}
+
+pub(super) enum HeldShard<'k> {
+    /// The shard, and the first entry whose hash may match the key's, which is nearly always the
+    /// key's own.
+    Shared(&'k Shard, Option<&'k Entry>),
+    Exclusive(&'k mut Shard),
 }
 
 /// A lookup in progress: the key's shard, its hash, and the first entry whose hash may match.
@@ -58,7 +62,7 @@ impl Keyspace {
         &self,
         access: DirectAccess,
         requests: &[(KeyRef<'n>, T)],
-        mut run: impl FnMut(&T, &DirectKey<'_>) -> bool,
+        mut run: impl FnMut(&T, &mut DirectKey<'_>) -> bool,
     ) -> usize {
         let shards = requests.first().map_or(&[][..], |(key, _)| self.shards_in_use(key.db));
         // Under the model checker, a thread cannot take a shared lock twice.
@@ -67,8 +71,10 @@ impl Keyspace {
         }
         let number = |key: &KeyRef<'_>| self.lock_of(*key) as usize % shard_count();
         let is_one_key = requests.iter().all(|(key, _)| key.hash == requests[0].0.hash);
+        let will_mark = access.will_write && self.history.tracks_changes();
         if !is_one_key {
-            requests.iter().for_each(|(key, _)| prefetch(&*shards[number(key)]));
+            let usage = if will_mark { ShardUse::Write } else { ShardUse::Read };
+            requests.iter().for_each(|(key, _)| load_shard(&shards[number(key)], usage));
         }
         let mut guards: SmallVec<[(usize, RwLockReadGuard<'_, Shard>); DIRECT_MAX_KEYS]> =
             SmallVec::new();
@@ -98,14 +104,15 @@ impl Keyspace {
             let entry = probes.first().and_then(|(shard, hash, _)| shard.probe(*hash));
             probes.iter_mut().for_each(|probe| probe.2 = entry);
         } else {
-            find(&mut probes, access.will_write && self.history.tracks_changes());
+            find(&mut probes, will_mark);
         }
         let access_time = self.access_clock.time(access.now_ms);
         let context = &DirectContext { keyspace: self, access, access_time };
         for (done, ((key, request), (shard, _, candidate))) in
             requests.iter().zip(&probes).enumerate()
         {
-            if !run(request, &DirectKey { context, shard, candidate: *candidate, key: *key }) {
+            let shard = HeldShard::Shared(shard, *candidate);
+            if !run(request, &mut DirectKey { context, shard, key: *key }) {
                 return done;
             }
         }
@@ -134,6 +141,18 @@ impl DirectKey<'_> {
     #[inline]
     pub fn name(&self) -> &[u8] {
         self.key.name
+    }
+
+    /// The time of the access in Unix milliseconds.
+    #[inline]
+    pub fn now_ms(&self) -> u64 {
+        self.context.access.now_ms
+    }
+
+    /// The deadline of a visible key, if it has one.
+    pub fn deadline(&self) -> Result<Option<u64>, AccessError> {
+        let entry = self.found().filter(|it| it.is_lasting(self.now_ms()));
+        Ok(entry.ok_or(AccessError::NeedsExclusive)?.deadline_ms(self.now_ms()))
     }
 
     /// The visible string of the key, for a command that reads it.
@@ -175,13 +194,13 @@ impl DirectKey<'_> {
             entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);
         if keyspace.is_unmarked(entry) {
-            keyspace.mark_counted(keyspace.lock_of(key), self.shard.dirty(), key.hash, entry);
+            keyspace.mark_counted(keyspace.lock_of(key), self.shard().dirty(), key.hash, entry);
         }
         let sum = atomic_counter.add(by)?;
         if keyspace.recording.has_history(key.name) {
-            keyspace.note_increment(self.shard, key, by, Some(sum), self.context.access.now_ms);
+            keyspace.note_increment(self.shard(), key, by, Some(sum), self.context.access.now_ms);
         }
-        keyspace.notify_change(self.shard, key, self.context.access.client);
+        keyspace.notify_change(self.shard(), key, self.context.access.author.client);
         Ok(sum)
     }
 
@@ -202,15 +221,24 @@ impl DirectKey<'_> {
     /// The entry of the key, visible or not.
     fn found(&self) -> Option<&Entry> {
         let KeyRef { name, hash, .. } = self.key;
-        match self.candidate {
-            Some(entry) if *entry.name != *name => self.shard.find(hash, name),
-            candidate => candidate,
+        match self.shard {
+            HeldShard::Shared(_, None) => None,
+            HeldShard::Shared(_, Some(entry)) if *entry.name == *name => Some(entry),
+            _ => self.shard().find(hash, name),
+        }
+    }
+
+    #[inline]
+    fn shard(&self) -> &Shard {
+        match &self.shard {
+            HeldShard::Shared(shard, _) => shard,
+            HeldShard::Exclusive(shard) => shard,
         }
     }
 
     /// Counts an access for the eviction policies.
     fn note_use(&self, entry: &Entry) {
-        if !self.context.access.no_touch {
+        if !self.context.access.author.no_touch {
             entry.usage.note(self.context.access_time);
         }
     }

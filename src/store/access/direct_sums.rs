@@ -5,7 +5,7 @@ use super::buckets::{GAUGE, lone_minute_field};
 use super::hash::HashView;
 use crate::forms::{DIRTY, State};
 use crate::key::KeyRef;
-use crate::table::{Keyspace, PendingSum, Shard};
+use crate::table::{Cause, Change, Keyspace, PendingSum, Shard};
 use headcount_base::Stamp;
 use headcount_base::derived_key::Derived;
 use headcount_base::hash::hash_history;
@@ -55,9 +55,10 @@ impl Keyspace {
         let (since, minute) = (self.clock.last(), lone_minute_field(at_ms));
         let count = fields.add_and_drain(&self.write(now_ms), &minute, sum)?;
         sink(&name, &Delta::FieldCount(id, &count), since);
-        entry.usage.note(self.access_clock.time(now_ms));
-        self.note_fingerprint(db, shard, position, now_ms);
-        self.notify_change(shard, history, 0);
+        // The sum has been sent, so the entry is no more dirty than after a merge.
+        let change =
+            Change { cause: Cause::Merge { fingerprint: None }, before: None, is_seen: true };
+        self.conclude(shard, (history, position), change, now_ms);
         Some(())
     }
 }

@@ -5,14 +5,16 @@ use super::external_lists::{pop, put_element, splice};
 use super::external_names::{NameEdit, edit_names};
 use super::stream_value::write_parts_external;
 use super::value_snapshot::Value;
+use crate::forms::Entry;
 use crate::forms::{AccessError, State, StoredType, StringEncoding, named_writer};
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use crate::scope::Notice;
 use headcount_base::number::parse_i64;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{
     Compact, End, ExternalWrite, Field, Key, Kind, List, ListWriter, MemberDeadline, Members,
-    PlainPart, Score, Value as _, Write,
+    Mergeable, PlainPart, Score, Write,
 };
 use std::sync::atomic::Ordering;
 
@@ -237,7 +239,7 @@ impl Keys<'_> {
     /// Attributes the bits and registers that this scope writes from now on to an external writer.
     /// `None` attributes them to this node again.
     pub fn write_cells_as(&mut self, external: Option<ExternalWriter>) {
-        self.cell_writer = external.map(|external| self.keyspace.me().of_guest(external.node));
+        self.author.external = external.map(|external| external.node);
     }
 
     /// Attributes a string to an external writer, after this node has edited it in place on that
@@ -330,7 +332,7 @@ impl Keys<'_> {
     ) -> bool {
         let (keyspace, now_ms, write) = (self.keyspace, self.now_ms, &external_write.write);
         let me = keyspace.me();
-        let mut entry = keyspace.new_entry(key.name, State::NOTHING);
+        let mut entry = Entry::new(key.name, State::NOTHING);
         match change.new_state(write).zip(named_writer(write.replica(), me)) {
             Some((state, writer)) => {
                 entry.state.set(state);
@@ -352,16 +354,16 @@ impl Keys<'_> {
             }
         }
         entry.usage.begin(keyspace.access_clock.time(now_ms));
-        self.insert(key, entry);
+        self.insert(key, entry, Notice::ALL);
         true
     }
 }
 
 impl ExternalChange<'_> {
-    /// The packed state of a new collection that has only this change. Returns `None` for changes
+    /// The state of a new collection that has only this change. Returns `None` for changes
     /// that have to be applied to a whole key.
     fn new_state(&self, write: &Write) -> Option<State> {
-        fn packed<V: StoredType>(
+        fn filled<V: StoredType>(
             write: &Write,
             fill: impl FnOnce(&mut Compact<V>),
         ) -> Option<State> {
@@ -372,19 +374,19 @@ impl ExternalChange<'_> {
         }
         let keep = MemberDeadline::Keep;
         match self {
-            ExternalChange::Add { names } => packed(write, |set| {
+            ExternalChange::Add { names } => filled(write, |set| {
                 for name in names {
                     set.change(write, name, keep, |()| {});
                 }
             }),
-            ExternalChange::WriteFields { fields } => packed(write, |hash| {
+            ExternalChange::WriteFields { fields } => filled(write, |hash| {
                 for (name, value) in fields {
                     hash.change(write, name, keep, |field: &mut Field| {
                         field.write(write.tag, value)
                     });
                 }
             }),
-            ExternalChange::WriteScores { scores } => packed(write, |set| {
+            ExternalChange::WriteScores { scores } => filled(write, |set| {
                 for (score, name) in scores {
                     set.change(write, name, keep, |known: &mut Score| {
                         known.write(write.tag, *score)

@@ -2,15 +2,15 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
-use super::members::{EditTarget, MembersEdit, MembersView, Missing};
+use super::members::{EditTarget, MembersEdit, Missing};
 use super::value_snapshot::{Value, deadlines};
-use crate::forms::{AccessError, Entry, StringValue};
+use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use either::{Either, Left, Right};
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
-use headcount_crdt::{Field, MemberDeadline, PackedValue, StringParts, Visible};
+use headcount_crdt::MembersView;
+use headcount_crdt::{Field, MemberDeadline, StringParts, Visible};
 
 /// A hash as a reader sees it.
 pub type HashView<'a> = MembersView<'a, Field>;
@@ -45,29 +45,6 @@ impl Entry {
     }
 }
 
-impl HashView<'_> {
-    /// The value of a field.
-    pub fn get(&self, name: &[u8]) -> Option<StringValue<'_>> {
-        match self.either() {
-            Left(hash) => Some(Visible::of_packed(hash.value(name)?).into()),
-            Right(hash) => Visible::of(hash.value(name)?).map(StringValue::from),
-        }
-    }
-
-    /// All fields with their values.
-    pub fn fields(&self) -> impl ExactSizeIterator<Item = (&[u8], StringValue<'_>)> + Clone {
-        self.either().map_either(
-            |hash| hash.values().map(|(name, field)| (name, Visible::of_packed(field).into())),
-            |hash| hash.values().map(|(name, field)| (name, shown(field))),
-        )
-    }
-}
-
-/// The visible value of a field. Every field in a hash has one.
-fn shown<'a>(field: Either<PackedValue<'a>, &'a Field>) -> StringValue<'a> {
-    Visible::of(field).map_or(StringValue::Borrowed(b""), StringValue::from)
-}
-
 impl HashEdit<'_> {
     /// HSET: returns whether the field is new.
     pub fn set(&mut self, name: &[u8], value: &[u8], deadline: MemberDeadline) -> bool {
@@ -76,7 +53,7 @@ impl HashEdit<'_> {
         let (write, deadline) = (&self.write, replaced.unwrap_or(deadline));
         let is_new = match &mut self.target {
             EditTarget::Members(hash) => {
-                hash.put(write, name, deadline, value, |field| field.write(write.tag, value))
+                hash.change(write, name, deadline, |field| field.write(write.tag, value))
             }
             EditTarget::Whole(key) => key.write_field(write, name, value, deadline),
         };
@@ -88,13 +65,15 @@ impl HashEdit<'_> {
         if let EditTarget::Members(hash) = &mut self.target
             && let Some(sum) = hash.count(&self.write, name, by)
         {
-            self.changed = true;
+            self.has_counted = true;
             return Ok(sum);
         }
-        let value = self.view().get(name).map(|value| value.integer()).transpose()?;
+        let value = self.view().get(name).map(|it| it.integer().ok_or(AccessError::NotInteger));
+        let value = value.transpose()?;
         self.note_if(value.is_none(), name);
         let sum = value.unwrap_or(0).checked_add(by).ok_or(AccessError::Overflow)?;
-        self.changed = true;
+        self.changed |= value.is_none();
+        self.has_counted = true;
         let (write, by) = (&self.write, i128::from(by));
         match &mut self.target {
             EditTarget::Members(hash) => {
@@ -104,7 +83,7 @@ impl HashEdit<'_> {
         }
         // The visible value may differ from the sum: if merges have taken the counter beyond 64
         // bits, the nearest 64-bit integer is shown.
-        let seen = self.view().get(name).and_then(|value| value.integer().ok());
+        let seen = self.view().get(name).and_then(|value| value.integer());
         Ok(seen.unwrap_or(sum))
     }
 

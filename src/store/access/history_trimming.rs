@@ -23,7 +23,7 @@ const TRIMMED_AT_ONCE: usize = 512;
 /// An empty minute is removed only this long after its last change, when the logs have that.
 const SETTLED_MS: u64 = MINUTE_MS;
 
-/// Which nodes of the group have all that the recorder had written before its round.
+/// Which nodes of the group have all that the recorder had written before its poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Confirmation {
     Minority,

@@ -2,33 +2,17 @@
 
 use crate::forms::{DeadlineWriter, Entry};
 use crate::key::KeyRef;
-use crate::scope::{Keys, Written};
+use crate::scope::{Keys, Notice, Written};
 use headcount_crdt::{Key, Write};
 
 impl Keys<'_> {
     /// EXPIRE, PERSIST: sets or removes the deadline; one that has passed removes the key. Returns
     /// false if the key does not exist, or if its type takes no deadline.
     pub fn set_deadline(&mut self, key: KeyRef<'_>, at_ms: Option<u64>) -> bool {
-        let me = self.keyspace.me();
-        self.skips_recorder = at_ms.is_none_or(|at_ms| at_ms > self.now_ms);
-        let visible = self.change_part(key, Written::Deadline, |entry, write| {
-            if !entry.kind(write.now_ms).is_some_and(|kind| kind.rules().takes_deadline) {
-                return false;
-            }
-            if entry.is_of_another() {
-                entry.set_deadline_of(DeadlineWriter::Me, write.stamp(), at_ms);
-            } else if entry.is_compact() {
-                entry.writer = None;
-                entry.set_deadline(write.stamp(), at_ms);
-            } else {
-                let mut whole = entry.take_key(me);
-                whole.set_deadline(write, at_ms);
-                entry.set_key(whole, me, write.now_ms);
-            }
-            true
-        });
-        self.skips_recorder = false;
-        visible.unwrap_or(false)
+        let notice =
+            Notice { members: at_ms.is_some_and(|at_ms| at_ms <= self.now_ms), ..Notice::ALL };
+        let set = |entry: &mut Entry, write: &Write| set_deadline(entry, write, at_ms);
+        self.change_part(key, Written::Deadline, notice, set).unwrap_or(false)
     }
 
     /// Leaves the deadline of an EXPIRE that has found no key, for a write of another node that is
@@ -62,15 +46,31 @@ impl Keys<'_> {
 
     /// Edits a key, which need not exist, in a way that users do not see.
     pub(super) fn edit_offers(&mut self, key: KeyRef<'_>, edit: impl FnOnce(&mut Key, &Write)) {
-        let was_quiet = std::mem::replace(&mut self.is_quiet, true);
+        let notice = Notice { watchers: false, members: false, ..Notice::ALL };
         if self.shard_mut(key).find(key.hash, key.name).is_none() {
-            self.insert(key, Entry::empty(key.name));
+            self.insert(key, Entry::empty(key.name), notice);
         }
-        self.skips_recorder = true;
-        self.change_part(key, Written::Deadline, |entry, write| {
+        self.change_part(key, Written::Deadline, notice, |entry, write| {
             entry.edit_key(write.replica(), write, |whole| edit(whole, write));
         });
-        self.skips_recorder = false;
-        self.is_quiet = was_quiet;
     }
+}
+
+/// Sets or removes the deadline of an entry. Returns false if it is invisible, or if its type takes
+/// no deadline.
+pub(super) fn set_deadline(entry: &mut Entry, write: &Write, at_ms: Option<u64>) -> bool {
+    if !entry.kind(write.now_ms).is_some_and(|kind| kind.rules().takes_deadline) {
+        return false;
+    }
+    if entry.is_of_another() {
+        entry.set_deadline_of(DeadlineWriter::Me, write.stamp(), at_ms);
+    } else if entry.is_compact() {
+        entry.writer = None;
+        entry.set_deadline(write.stamp(), at_ms);
+    } else {
+        let mut whole = entry.take_key(write.replica());
+        whole.set_deadline(write, at_ms);
+        entry.set_key(whole, write.replica(), write.now_ms);
+    }
+    true
 }

@@ -4,7 +4,7 @@
 use super::value_snapshot::deadlines;
 use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::scope::{Keys, Notice};
 use headcount_crdt::{Field, Kind, MemberDeadline, Score, StreamPart};
 
 /// The number of members beyond which a collection is large.
@@ -12,7 +12,12 @@ const SMALL_MAX: usize = 10_000;
 
 impl Keys<'_> {
     /// As [`Keys::copy`]. Returns `None` if `from` is no large collection.
-    pub(crate) fn copy_large(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> Option<()> {
+    pub(crate) fn copy_large(
+        &mut self,
+        from: KeyRef<'_>,
+        to: KeyRef<'_>,
+        notice: Notice,
+    ) -> Option<()> {
         self.purge_expired(from);
         let members = self.entry(from).ok()??.state.members().filter(|it| it.len() > SMALL_MAX)?;
         let fill = match members.kind() {
@@ -29,7 +34,7 @@ impl Keys<'_> {
         // removal comes first, because it may move and read other entries.
         self.vacate(to);
         let source = self.replace_entry(from, Entry::empty(from.name))?;
-        let filled = fill(self, to, &source);
+        let filled = fill(self, to, notice, &source);
         self.replace_entry(from, source);
         if expires_at_ms.is_some() {
             self.set_deadline(to, expires_at_ms);
@@ -41,43 +46,43 @@ impl Keys<'_> {
         Some(std::mem::replace(self.shard_mut(key).find_mut(key.hash, key.name)?, entry))
     }
 
-    fn fill_set(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+    fn fill_set(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
         let members = source.members::<()>(self.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<()>(to, |set| {
+        self.fill::<()>(to, notice, |set| {
             members
                 .iter()
                 .for_each(|name| _ = set.insert(name, MemberDeadline::Set(deadline(name))));
         })
     }
 
-    fn fill_hash(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+    fn fill_hash(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
         let members = source.members::<Field>(self.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<Field>(to, |hash| {
+        self.fill::<Field>(to, notice, |hash| {
             for (name, value) in members.fields() {
                 hash.set(name, &value, MemberDeadline::Set(deadline(name)));
             }
         })
     }
 
-    fn fill_sorted_set(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+    fn fill_sorted_set(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
         let members = source.members::<Score>(self.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<Score>(to, |set| {
+        self.fill::<Score>(to, notice, |set| {
             for (name, score) in members.range(0..members.len()) {
                 set.write_until(name, score, MemberDeadline::Set(deadline(name)));
             }
         })
     }
 
-    fn fill_list(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
-        source.list(self.now_ms).ok()?.map(|list| self.put_list(to, list.iter()))
+    fn fill_list(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
+        source.list(self.now_ms).ok()?.map(|list| self.put_list(to, notice, list.iter()))
     }
 
-    fn fill_stream(&mut self, to: KeyRef<'_>, source: &Entry) -> Option<()> {
+    fn fill_stream(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
         let members = source.members::<StreamPart>(self.now_ms).ok()??;
-        self.fill::<StreamPart>(to, |stream| {
+        self.fill::<StreamPart>(to, notice, |stream| {
             for (name, body, at_ms) in members.all().plain_parts() {
                 stream.put_named(&name, &body, at_ms);
             }

@@ -2,17 +2,12 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor};
-use super::members::{EditTarget, MembersEdit, MembersView, Missing};
+use super::members::{EditTarget, MembersEdit, Missing};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use either::{Left, Right};
-use headcount_base::Name;
 use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Reservation};
-use headcount_crdt::{HeldAmounts, LimitHolder, MemberDeadline, Packed, Write};
-
-/// A limit as a reader sees it.
-pub(crate) type LimitView<'a> = MembersView<'a, HeldAmounts>;
+use headcount_crdt::{HeldAmounts, LimitHolder, MemberDeadline, Write};
 
 /// A limit being changed.
 pub(crate) type LimitEdit<'e> = MembersEdit<'e, HeldAmounts>;
@@ -50,9 +45,8 @@ impl Keys<'_> {
         let wait_ms = |amount| {
             let (limit, max, now_ms) =
                 (self.members::<HeldAmounts>(key)?, request.max, self.now_ms);
-            Ok(match limit.as_ref().map(LimitView::either) {
-                Some(Left(packed)) => usage.wait_ms(reservations(packed), amount, max, now_ms),
-                Some(Right(full)) => full.index().wait_ms(usage, amount, max, now_ms),
+            Ok(match limit {
+                Some(limit) => limit.wait_ms(usage, amount, max, now_ms),
                 None => usage.wait_ms(std::iter::empty(), amount, max, now_ms),
             })
         };
@@ -108,67 +102,26 @@ impl Keys<'_> {
     }
 }
 
-/// The reservations of all holders of a packed limit.
-fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Reservation> {
-    limit.values().flat_map(|(_, taken)| HeldAmounts::packed_reservations(taken))
-}
-
-impl LimitView<'_> {
-    fn usage(&self, name: Option<&[u8]>, now_ms: u64) -> LimitUsage {
-        let own = name.and_then(|name| self.held_by(name)).unwrap_or_default();
-        match self.either() {
-            Left(packed) => LimitUsage::of(reservations(packed), own, now_ms),
-            Right(full) => full.index().usage(own, now_ms),
-        }
-    }
-
-    /// The reservation that a name holds.
-    fn held_by(&self, name: &[u8]) -> Option<Reservation> {
-        let name = LimitHolder::Name(name).to_name();
-        match self.either() {
-            Left(packed) => HeldAmounts::packed_reservations(packed.value(&name)?).next(),
-            Right(full) => full.get(&name)?.reservations().next(),
-        }
-    }
-
-    /// The name of the writing replica's window, and the window's buckets and deadline once the
-    /// reservation is added; `None` if the replica has no window yet.
-    fn add_to_window(
-        &self,
-        reservation: Reservation,
-        write: &Write,
-    ) -> Option<(Name, (Vec<u8>, u64))> {
-        let added = |buckets: &[u8]| HeldAmounts::added(buckets, reservation, write.now_ms);
-        match self.either() {
-            Left(packed) => {
-                let mut holders = packed.values();
-                let (name, taken) =
-                    holders.find(|(name, _)| LimitHolder::is_window_of(name, write.replica()))?;
-                Some((Name::from_slice(name), added(HeldAmounts::packed_buckets(taken))))
-            }
-            Right(full) => {
-                let name = full.index().window_of(write.replica())?;
-                Some((name.clone(), added(full.get(name)?.buckets())))
-            }
-        }
-    }
-}
-
 impl LimitEdit<'_> {
     /// Adds the reservation of an unnamed request to this replica's window.
     fn add(&mut self, reservation: Reservation) {
         let Write { now_ms, tag, .. } = self.write;
-        let known = self.view().add_to_window(reservation, &self.write);
-        let (name, (bytes, expires_at_ms)) = known.unwrap_or_else(|| {
-            let holder = LimitHolder::Window { replica: tag.replica, opened: tag.stamp };
-            (holder.to_name(), HeldAmounts::added(&[], reservation, now_ms))
+        let view = self.view();
+        let name = view.window_of(tag.replica).unwrap_or_else(|| {
+            LimitHolder::Window { replica: tag.replica, opened: tag.stamp }.to_name()
         });
+        let (buckets, expires_at_ms) = view.added(&name, reservation, now_ms);
+        drop(view);
         let deadline = MemberDeadline::Set(Some(expires_at_ms));
-        let edit = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
         self.changed = true;
         match &mut self.target {
-            EditTarget::Members(limit) => limit.put(&self.write, &name, deadline, &bytes, edit),
-            EditTarget::Whole(key) => key.change_member(&self.write, &name, deadline, edit),
+            EditTarget::Members(limit) => limit.change(&self.write, &name, deadline, |taken| {
+                *taken = HeldAmounts::window(tag, buckets);
+            }),
+            EditTarget::Whole(key) => {
+                let add = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
+                key.change_member(&self.write, &name, deadline, add)
+            }
         };
     }
 
@@ -208,10 +161,6 @@ impl DataType for HeldAmounts {
 
     /// A limit expires with its last reservation.
     fn implied_deadline_ms(entry: &Entry, now_ms: u64) -> Option<u64> {
-        let limit = entry.members::<HeldAmounts>(now_ms).ok()??;
-        match limit.either() {
-            Left(packed) => packed.iter().filter_map(|name| packed.deadline_ms(name)?).max(),
-            Right(full) => full.index().last_deadline_ms(),
-        }
+        entry.members::<HeldAmounts>(now_ms).ok()??.last_deadline_ms()
     }
 }

@@ -3,17 +3,15 @@
 use super::claims::Claimant;
 use super::data_type::DataType;
 use super::digest::{Digest, mix, mix_type};
-use super::list_view::{ListView, view};
 use super::members::{EditTarget, Missing};
 use super::value_snapshot::Value;
 use crate::forms::{AccessError, Entry, State};
 use crate::key::KeyRef;
-use crate::scope::{Edited, Keys, LoggedRemovals};
+use crate::scope::{Edited, Keys, LoggedRemovals, Notice};
 use crate::table::RemovalMarker;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
-    Compact, End, Kind, ListElement, ListWriter, Ordered, Sequence, Side, Tombstones,
-    position_stamp,
+    End, Kind, ListElement, ListView, ListWriter, Ordered, Side, Tombstones, position_stamp,
 };
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -41,30 +39,46 @@ impl Keys<'_> {
         missing: Missing,
         edit: impl FnOnce(&mut ListEdit<'_>) -> R,
     ) -> Result<Option<R>, AccessError> {
+        self.edit_list_with(key, missing, Notice::ALL, edit)
+    }
+
+    fn edit_list_with<R>(
+        &mut self,
+        key: KeyRef<'_>,
+        missing: Missing,
+        notice: Notice,
+        edit: impl FnOnce(&mut ListEdit<'_>) -> R,
+    ) -> Result<Option<R>, AccessError> {
         fn list_in(state: &mut State) -> Option<&mut State> {
-            ListView::of(state).is_some().then_some(state)
+            state.list().is_some().then_some(state)
         }
         let marker = self.keyspace.removal_marker(&key);
-        self.edit_or_create(key, Kind::List, missing, list_in, |target, write, removals| {
-            let mut list = ListEdit {
-                target,
-                writer: ListWriter::new(*write),
-                changed: false,
-                removals,
-                marker,
-            };
-            if let (false, EditTarget::Members(state)) =
-                (list.needs_no_tombstones(), &mut list.target)
-            {
-                // A chunked list has no room for the tombstones that deletions need now.
-                state.fill_list();
-            }
-            let result = edit(&mut list);
-            if let EditTarget::Members(state) = &mut list.target {
-                state.shorten_list();
-            }
-            Edited { result, changed: list.changed }
-        })
+        self.edit_or_create(
+            (key, Kind::List),
+            missing,
+            notice,
+            list_in,
+            |target, write, removals| {
+                let mut list = ListEdit {
+                    target,
+                    writer: ListWriter::new(*write),
+                    changed: false,
+                    removals,
+                    marker,
+                };
+                if let (false, EditTarget::Members(state)) =
+                    (list.needs_no_tombstones(), &mut list.target)
+                {
+                    // A chunked list has no room for the tombstones that deletions need now.
+                    state.fill_list();
+                }
+                let result = edit(&mut list);
+                if let EditTarget::Members(state) = &mut list.target {
+                    state.shorten_list();
+                }
+                Edited { result, changed: list.changed, has_only_counted: false }
+            },
+        )
     }
 
     /// SORT … STORE: replaces the key by a list of these elements, or deletes it if there are none.
@@ -74,22 +88,23 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         elements: impl Iterator<Item = &'t [u8]>,
     ) -> bool {
-        self.replaces = self.exists(key).unwrap_or(false);
-        self.put_list(key, elements);
-        std::mem::take(&mut self.replaces)
+        let exists = self.exists(key).unwrap_or(false);
+        self.put_list(key, Notice::replacing(exists), elements);
+        exists
     }
 
     /// Replaces the key by a list of these elements.
     pub(crate) fn put_list<'t>(
         &mut self,
         key: KeyRef<'_>,
+        notice: Notice,
         elements: impl Iterator<Item = &'t [u8]>,
     ) {
         self.vacate(key);
         let put =
             |list: &mut ListEdit<'_>| elements.for_each(|element| list.push(End::Right, element));
         // The key was just deleted, so it cannot have another type.
-        let _ = self.edit_list(key, Missing::Create, put);
+        let _ = self.edit_list_with(key, Missing::Create, notice, put);
     }
 }
 
@@ -167,7 +182,7 @@ impl ListEdit<'_> {
         let write = *self.writer.write();
         let (is_logged, drops) = (self.removals.is_allowed, write.tombstones == Tombstones::Drop);
         if let EditTarget::Members(state) = &mut self.target
-            && let Some(list) = sequence(state).filter(|_| is_logged || drops)
+            && let Some(list) = state.sequence().filter(|_| is_logged || drops)
         {
             for index in indexes.iter().rev() {
                 if is_logged {
@@ -199,10 +214,10 @@ impl ListEdit<'_> {
     /// Removes all elements outside of these indexes.
     pub fn keep(&mut self, indexes: Range<usize>) {
         let len = self.len();
-        if let EditTarget::Members(State::LongList(list)) = &mut self.target
+        if let EditTarget::Members(state) = &mut self.target
             && indexes.len() < len / 2
+            && state.keep_elements(indexes.clone())
         {
-            list.keep(indexes);
             self.removals.is_rewritten |= self.removals.is_allowed;
             self.changed = true;
             return;
@@ -216,9 +231,9 @@ impl ListEdit<'_> {
         let now_ms = self.writer.write().now_ms;
         match &self.target {
             EditTarget::Members(state) => {
-                ListView::of(state).unwrap_or_else(|| ListView::Joined(Box::default()))
+                state.list().unwrap_or_else(|| ListView::Joined(Box::default()))
             }
-            EditTarget::Whole(key) => view(key, now_ms),
+            EditTarget::Whole(key) => ListView::of_key(key, now_ms),
         }
     }
 
@@ -240,35 +255,25 @@ impl ListEdit<'_> {
         self.writer = writer;
         self.changed = true;
         let (write, can_be_long) = (writer.write(), self.needs_no_tombstones());
-        let state = match &mut self.target {
-            EditTarget::Whole(key) => return key.put_element(write, &name, element),
-            EditTarget::Members(state) => state,
-        };
-        let put = |state: &mut State| {
-            sequence(state).is_some_and(|list| list.insert_at(write, index, &name, element))
-        };
-        if put(state) {
-            return;
-        }
-        if can_be_long && matches!(state, State::List(Compact::Packed(_))) {
-            state.lengthen_list();
-            if put(state) {
-                return;
+        match &mut self.target {
+            EditTarget::Whole(key) => key.put_element(write, &name, element),
+            EditTarget::Members(state) => {
+                state.put_element(write, (index, &name), element, can_be_long)
             }
-        }
-        state.fill_list();
-        if let State::List(list) = state {
-            list.full_mut().put_in(write, &name, element);
         }
     }
 }
 
-/// The list of a state, if its form (packed or chunked) can be edited by index.
-fn sequence(state: &mut State) -> Option<&mut dyn Sequence> {
-    match state {
-        State::List(Compact::Packed(packed)) => Some(packed),
-        State::LongList(list) => Some(&mut **list),
-        _ => None,
+impl Entry {
+    /// The visible list of an entry whose expired data has been purged.
+    pub(crate) fn list(&self, now_ms: u64) -> Result<Option<ListView<'_>>, AccessError> {
+        match (self.kind(now_ms), &*self.state) {
+            (None, _) => Ok(None),
+            (Some(Kind::List), State::Whole(whole)) => {
+                Ok(Some(ListView::of_key(&whole.key, now_ms)))
+            }
+            (Some(_), state) => state.list().map(Some).ok_or(AccessError::WrongType),
+        }
     }
 }
 

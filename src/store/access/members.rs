@@ -1,15 +1,11 @@
 //! Access to collections of any type. The file of each type builds on this one.
 
-use crate::forms::{AccessError, Entry, State, StoredType};
+use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, StoredType};
 use crate::key::KeyRef;
-use crate::scope::{Edited, Keys, LoggedRemovals};
-use crate::table::{Recording, RemovalMarker};
-use either::{Either, Left, Right, for_both as either};
+use crate::scope::{Edited, Keys, LoggedRemovals, MemberHooks, Notice, Written};
+use crate::table::RemovalMarker;
 use headcount_base::Replica;
-use headcount_crdt::{
-    Collection, Compact, Deadline, Key, Kind, MemberDeadline, Packed, Tombstones, Value, Write,
-};
-use std::cell::OnceCell;
+use headcount_crdt::{Compact, Deadline, Key, Kind, MemberDeadline, MembersView, Value, Write};
 
 /// Whether `Keys::edit_members` creates a key that does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,24 +14,15 @@ pub enum Missing {
     Skip,
 }
 
-/// A collection as a reader sees it.
-pub enum MembersView<'a, V: Value> {
-    One(&'a Collection<V>),
-    /// A packed collection, and its unpacked copy once a read has needed one.
-    Packed(&'a Packed<V>, OnceCell<Box<Collection<V>>>),
-    /// The joined members of several incarnations. These coexist if nodes disagreed on whether the
-    /// key's deadline had passed.
-    Joined(Box<Collection<V>>),
-}
-
 /// A collection being changed.
 pub struct MembersEdit<'e, V: Value> {
     pub(crate) target: EditTarget<'e, Compact<V>>,
     pub write: Write,
     pub(crate) changed: bool,
     removals: &'e mut LoggedRemovals,
-    /// The key, if the edit tells the recorder which members appear and disappear.
-    recorded: Option<(&'e Recording, &'e KeyRef<'e>)>,
+    /// Whether a field that existed was incremented. That alone does not set `changed`.
+    pub(super) has_counted: bool,
+    hooks: Option<MemberHooks<'e>>,
     marker: Option<RemovalMarker<'e>>,
 }
 
@@ -63,71 +50,80 @@ impl Keys<'_> {
         missing: Missing,
         edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<Option<R>, AccessError> {
-        // In `hc:seen` the values matter too.
-        let names_members = matches!(V::KIND, Kind::Set | Kind::Hash | Kind::SortedSet)
-            && !matches!((V::KIND, key.name), (Kind::Hash, [b'h', b'c', b':', ..]))
-            && !self.skips_recorder;
-        let recorded = if names_members { Some((&self.keyspace.recording, &key)) } else { None };
+        self.edit_members_with(key, missing, Notice::ALL, edit)
+    }
+
+    #[inline]
+    fn edit_members_with<V: StoredType, R>(
+        &mut self,
+        key: KeyRef<'_>,
+        missing: Missing,
+        notice: Notice,
+        edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
+    ) -> Result<Option<R>, AccessError> {
+        let hooks = MemberHooks::of(self.keyspace, (&key, V::KIND), self.author);
         let marker =
             if V::KIND == Kind::SortedSet { self.keyspace.removal_marker(&key) } else { None };
-        self.skips_recorder |= names_members;
-        let result =
-            self.edit_or_create(key, V::KIND, missing, V::of_mut, |target, write, removals| {
-                let mut members = MembersEdit {
-                    target,
-                    write: *write,
-                    changed: false,
-                    removals,
-                    recorded,
-                    marker,
-                };
-                let result = edit(&mut members);
-                Edited { result, changed: members.changed }
-            });
-        self.skips_recorder &= !names_members;
-        result
+        let notice = Notice { members: hooks.is_none(), ..notice };
+        self.edit_or_create(
+            (key, V::KIND),
+            missing,
+            notice,
+            V::of_mut,
+            |target, write, removals| {
+                MembersEdit { marker, ..MembersEdit::new(target, write, removals, hooks) }.run(edit)
+            },
+        )
     }
 
     /// Replaces the key by a collection of the members that `fill` adds.
     pub(super) fn refill<V: StoredType>(
         &mut self,
         key: KeyRef<'_>,
+        notice: Notice,
         fill: impl FnOnce(&mut MembersEdit<'_, V>),
     ) {
         self.vacate(key);
         // The key was just deleted, so it cannot have another type.
-        self.fill(key, fill);
+        self.fill(key, notice, fill);
     }
 
     /// Lets `fill` add members to a key. Returns `None` if that has another type.
     pub(super) fn fill<V: StoredType>(
         &mut self,
         key: KeyRef<'_>,
+        notice: Notice,
         fill: impl FnOnce(&mut MembersEdit<'_, V>),
     ) -> Option<()> {
-        self.edit_members(key, Missing::Create, fill).ok()?
+        self.edit_members_with(key, Missing::Create, notice, fill).ok()?
     }
 
     /// Runs `edit` on a key of type `kind`, or on an empty collection that is then stored.
     /// `members_in` finds the collection in a state that can be changed in place.
     pub(super) fn edit_or_create<T, R>(
         &mut self,
-        key: KeyRef<'_>,
-        kind: Kind,
+        (key, kind): (KeyRef<'_>, Kind),
         missing: Missing,
+        notice: Notice,
         members_in: impl Fn(&mut State) -> Option<&mut T>,
         edit: impl FnOnce(EditTarget<'_, T>, &Write, &mut LoggedRemovals) -> Edited<R>,
     ) -> Result<Option<R>, AccessError> {
         let me = self.keyspace.me();
         let mut edit = Some(edit);
         let changed = self.log_removals(key, |keys, removals| {
-            keys.change(key, |entry, write| match entry.kind(write.now_ms) {
-                Some(other) if other != kind => Err(AccessError::WrongType),
-                None if missing == Missing::Skip => Ok(None),
-                visible => Ok(edit.take().map(|edit| {
-                    let edit = |target: EditTarget<'_, T>| edit(target, write, removals);
-                    entry.edit_members(me, write, visible.is_none(), &members_in, edit)
-                })),
+            keys.change_part(key, Written::Members, notice, |entry, write| {
+                let edited = match entry.kind(write.now_ms) {
+                    Some(other) if other != kind => Err(AccessError::WrongType),
+                    None if missing == Missing::Skip => Ok(None),
+                    visible => Ok(edit.take().map(|edit| {
+                        let edit = |target: EditTarget<'_, T>| edit(target, write, removals);
+                        entry.edit_members(me, write, visible.is_none(), &members_in, edit)
+                    })),
+                };
+                if !matches!(edited, Ok(Some(Edited { has_only_counted: true, .. }))) {
+                    entry.flags.lower(PARTLY_DIRTY);
+                }
+                edited
             })
         });
         if let Some(result) = changed {
@@ -142,7 +138,7 @@ impl Keys<'_> {
         let edited = members_in(&mut state)
             .map(|members| edit(EditTarget::Members(members), &write, &mut self.new_removals()));
         if state.members().is_some_and(|members| !members.is_empty()) {
-            self.put_new(key, state, Deadline::Keep, &write);
+            self.put_new(key, (state, Deadline::Keep), &write, notice);
         }
         Ok(edited.map(|edited| edited.result))
     }
@@ -158,7 +154,7 @@ impl Entry {
             (None, ..) => Ok(None),
             (Some(_), Some(members), _) => Ok(Some(MembersView::of(members))),
             (Some(kind), None, State::Whole(whole)) if kind == V::KIND => {
-                Ok(Some(view(&whole.key, now_ms)))
+                Ok(Some(MembersView::of_key(&whole.key, now_ms)))
             }
             _ => Err(AccessError::WrongType),
         }
@@ -186,139 +182,45 @@ impl Entry {
     }
 }
 
-pub(super) fn view<V: Value>(key: &Key, now_ms: u64) -> MembersView<'_, V> {
-    let mut members = key.members::<V>(now_ms);
-    match (members.next(), members.next()) {
-        (Some(only), None) => MembersView::One(only),
-        _ => {
-            // The members are joined only to be read, so the write needs no tag.
-            let write = Write::new(now_ms, Default::default(), Tombstones::Drop);
-            MembersView::Joined(V::joined(key, &write))
-        }
-    }
-}
-
-impl<'a, V: Value> MembersView<'a, V> {
-    pub(crate) fn of(members: &'a Compact<V>) -> MembersView<'a, V> {
-        match members {
-            Compact::Packed(packed) => MembersView::Packed(packed, OnceCell::new()),
-            Compact::Full(full) => MembersView::One(full),
-        }
+impl<'e, V: Value> MembersEdit<'e, V> {
+    #[inline]
+    pub(super) fn new(
+        target: EditTarget<'e, Compact<V>>,
+        write: &Write,
+        removals: &'e mut LoggedRemovals,
+        hooks: Option<MemberHooks<'e>>,
+    ) -> MembersEdit<'e, V> {
+        let (changed, has_counted) = (false, false);
+        MembersEdit { target, write: *write, changed, has_counted, removals, hooks, marker: None }
     }
 
-    /// The collection in the form in which it is stored: packed or full.
-    pub(crate) fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
-        match self {
-            MembersView::Packed(packed, _) => Left(packed),
-            MembersView::One(_) | MembersView::Joined(_) => Right(self.all()),
-        }
+    #[inline]
+    pub(super) fn run<R>(mut self, edit: impl FnOnce(&mut Self) -> R) -> Edited<R> {
+        let result = edit(&mut self);
+        let has_only_counted = self.has_counted
+            && !self.changed
+            && matches!(self.target, EditTarget::Members(_))
+            && self.hooks.is_some_and(MemberHooks::sends_counts_alone);
+        Edited { result, changed: self.changed || self.has_counted, has_only_counted }
     }
 
-    /// The collection in its full form. A packed one is unpacked at the first call.
-    pub fn all(&self) -> &Collection<V> {
-        match self {
-            MembersView::One(members) => members,
-            MembersView::Packed(packed, full) => {
-                full.get_or_init(|| Box::new(packed.to_collection()))
-            }
-            MembersView::Joined(members) => members,
-        }
-    }
-
-    pub fn len(&self) -> usize {
-        either!(self.either(), members => members.len())
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    pub fn contains(&self, member: &[u8]) -> bool {
-        either!(self.either(), members => members.contains(member))
-    }
-
-    /// The value of a member; `None` if there is no such member.
-    pub(crate) fn value(&self, member: &[u8]) -> Option<V> {
-        either!(self.either(), members => members.get(member))
-    }
-
-    /// Whether the collection has a member that the replica `by` has added.
-    pub(crate) fn has_added(&self, member: &[u8], by: Replica) -> bool {
-        either!(self.either(), members => members.has_added(member, by))
-    }
-
-    /// The deadline of a member: `None` if there is no such member, `Some(None)` if it does not
-    /// expire.
-    pub fn deadline(&self, member: &[u8]) -> Option<Option<u64>> {
-        either!(self.either(), members => members.deadline_ms(member))
-    }
-
-    /// Whether any member may have a deadline. If not, the caller need not look up each member's.
-    pub(crate) fn has_deadlines(&self) -> bool {
-        either!(self.either(), members => members.next_expiry_ms()).is_some()
-    }
-}
-
-impl<V: Value<Series = ()>> MembersView<'_, V> {
-    /// The names of the members.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
-        self.either().map_either(Packed::iter, Collection::iter)
-    }
-
-    /// The upper bound of the members' numbers, by which members are drawn at random. Not every
-    /// number has a member, and any change may renumber them.
-    pub fn numbers(&self) -> usize {
-        self.either().either(Packed::len, Collection::numbers)
-    }
-
-    /// The member with this number, if there is one.
-    pub fn numbered(&self, number: usize) -> Option<&[u8]> {
-        self.either().either(|packed| packed.at(number), |members| members.numbered(number))
-    }
-
-    /// SSCAN, HSCAN, ZSCAN: returns the next members, and the cursor to continue with (0 at the
-    /// end).
-    ///
-    /// A packed collection is scanned from its last position down. A removal moves the last member
-    /// into the gap, so a member that was not returned yet only ever moves down. If the collection
-    /// was packed or unpacked since the last call, the scan resumes near its beginning, and members
-    /// may be returned twice.
-    pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
-        let packed = match self.either() {
-            Left(packed) => packed,
-            Right(members) => return members.scan(cursor, count.max(1)),
-        };
-        let top = match cursor {
-            0 => packed.len(),
-            cursor => usize::try_from(cursor).unwrap_or(usize::MAX).min(packed.len()),
-        };
-        let bottom = top.saturating_sub(count.max(1));
-        let members = (bottom..top).rev().filter_map(|position| packed.at(position)).collect();
-        (bottom as u64, members)
-    }
-}
-
-impl<V: Value> MembersEdit<'_, V> {
-    /// Tells the recorder of a member if it `has_moved` in or out, and returns that flag.
+    /// Reports a member if it `has_moved` in or out, and returns that flag.
     #[inline(always)]
     pub(super) fn note_if(&self, has_moved: bool, member: &[u8]) -> bool {
-        if has_moved
-            && let Some((recording, key)) = self.recorded
-            && let Some(noted) = recording.noted(key)
-        {
-            noted.note_member(member);
+        if let Some(hooks) = self.hooks.filter(|_| has_moved) {
             // The last member may have hidden a value of another type.
-            if let EditTarget::Whole(key) = &self.target
-                && key.kind(self.write.now_ms).is_some_and(|kind| kind != V::KIND)
-            {
-                noted.note_whole();
-            }
+            hooks.note(member, || match &self.target {
+                EditTarget::Whole(key) => {
+                    key.kind(self.write.now_ms).is_some_and(|it| it != V::KIND)
+                }
+                EditTarget::Members(_) => false,
+            });
         }
         has_moved
     }
 
     /// Removes a member that has increments, before a write replaces its value. The collection then
-    /// needs no tombstone for those increments, and stays packed. Returns the deadline with which
+    /// needs no tombstone for those increments, and stays small. Returns the deadline with which
     /// to add the member again. Returns `None`, and changes nothing, if the member has no
     /// increments or the log cannot record removals by name.
     pub(crate) fn drop_counts(
@@ -327,11 +229,7 @@ impl<V: Value> MembersEdit<'_, V> {
         deadline: MemberDeadline,
     ) -> Option<MemberDeadline> {
         let EditTarget::Members(members) = &mut self.target else { return None };
-        let Compact::Packed(packed) = &**members else { return None };
-        if !self.removals.is_allowed || !packed.value(name)?.is_counted() {
-            return None;
-        }
-        let known = packed.deadline_ms(name)?;
+        let known = self.removals.is_allowed.then(|| members.removable_counts(name))??;
         self.removals.remove(members, name, self.write.tombstones);
         Some(deadline.given(Some(known)))
     }
@@ -390,7 +288,7 @@ impl<V: Value> MembersEdit<'_, V> {
     pub fn view(&self) -> MembersView<'_, V> {
         match &self.target {
             EditTarget::Members(members) => MembersView::of(members),
-            EditTarget::Whole(key) => view(key, self.write.now_ms),
+            EditTarget::Whole(key) => MembersView::of_key(key, self.write.now_ms),
         }
     }
 }

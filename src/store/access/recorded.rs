@@ -3,11 +3,11 @@
 
 use super::buckets::GAUGE;
 use super::hash::HashView;
-use super::roster::Roster;
 use crate::forms::Entry;
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
-use crate::scope::{Keys, Mode};
+use crate::scope::{Author, Keys, Mode};
+use crate::table::Roster;
 use crate::table::{Keyspace, RecordingMemory, db_of};
 use headcount_base::Name;
 use headcount_base::derived_key::{DISPLACED, Derived};
@@ -83,7 +83,7 @@ impl<'k> RecordedKeys<'k> {
             let (mode, wait) = (Mode::Exclusive, WaitPolicy::Beside);
             let scope = self.keyspace.open_keys(keys, mode, wait, self.now_ms);
             if let Some(mut scope) = scope.filter(|scope| !scope.needs_purge) {
-                (scope.no_touch, scope.skips_recorder) = (true, true);
+                scope.author = Author::RECORDER;
                 return scope;
             }
         }

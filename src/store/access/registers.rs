@@ -3,6 +3,7 @@
 use crate::forms::{AccessError, State, StringChange};
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use crate::scope::Notice;
 use headcount_crdt::hll::{self, HllEncoding, HllError};
 use headcount_crdt::{Key, Write};
 
@@ -20,7 +21,7 @@ impl Keys<'_> {
         let raise = |whole: &mut Key, write: &Write| {
             whole.raise_registers(write, raised.iter().copied());
         };
-        self.put_cells(key, |_, _| true, raise);
+        self.put_cells(key, Notice::ALL, |_, _| true, raise);
     }
 
     /// PFADD, PFMERGE on a node that edits the string in place: returns whether a register was
@@ -39,7 +40,7 @@ impl Keys<'_> {
             || raised.len() > LOGGED_ALONE_MAX
             || hll::form(string) != Ok(HllEncoding::Dense)
         {
-            return self.edit_string(key, |string| {
+            return self.edit_string(key, Notice::ALL, |string| {
                 let raised = raise(string, raised, is_merge, sparse_max_bytes);
                 let change =
                     if raised == Ok(false) { StringChange::Nothing } else { StringChange::All };
@@ -47,14 +48,14 @@ impl Keys<'_> {
             });
         }
         if hll::cardinality(string).is_some() {
-            self.edit_string(key, |string| {
+            self.edit_string(key, Notice::ALL, |string| {
                 hll::make_stale(string);
                 ((), StringChange::Part(hll::CARDINALITY))
             })?;
         }
         let mut rose = false;
         for (register, rank) in raised {
-            let raised = self.edit_string(key, |string| {
+            let raised = self.edit_string(key, Notice::ALL, |string| {
                 let raised = hll::raise(string, *register, *rank, sparse_max_bytes);
                 (raised, StringChange::Part(hll::dense_bytes(*register)))
             })?;
@@ -68,7 +69,7 @@ impl Keys<'_> {
 
     /// Makes a HyperLogLog dense, creating a missing key as an empty one.
     pub fn make_dense(&mut self, key: KeyRef<'_>) -> Result<Result<(), HllError>, AccessError> {
-        self.edit_string(key, |string| {
+        self.edit_string(key, Notice::ALL, |string| {
             if string.is_empty() {
                 *string = hll::empty();
             }
@@ -135,7 +136,7 @@ impl Keys<'_> {
         if !self.is_exclusive(key) {
             return Err(AccessError::NeedsExclusive);
         }
-        self.edit_string(key, |string| {
+        self.edit_string(key, Notice::ALL, |string| {
             hll::put_cardinality(string, count);
             ((), StringChange::Part(hll::CARDINALITY))
         })

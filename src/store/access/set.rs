@@ -2,13 +2,14 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor, xor_deadline};
-use super::members::{EditTarget, MembersEdit, MembersView, Missing};
+use super::members::{EditTarget, MembersEdit, Missing};
 use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::scope::{Keys, Notice};
 use headcount_base::Replica;
 use headcount_crdt::MemberDeadline;
+use headcount_crdt::MembersView;
 
 /// A set as a reader sees it.
 pub type SetView<'a> = MembersView<'a, ()>;
@@ -40,12 +41,12 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         members: impl IntoIterator<Item = &'m [u8]>,
     ) -> bool {
-        self.replaces = self.exists(key).unwrap_or(false);
+        let exists = self.exists(key).unwrap_or(false);
         let names = members.into_iter();
-        self.refill::<()>(key, |set| {
+        self.refill::<()>(key, Notice::replacing(exists), |set| {
             names.for_each(|name| _ = set.insert(name, MemberDeadline::Set(None)))
         });
-        std::mem::take(&mut self.replaces)
+        exists
     }
 }
 
@@ -53,7 +54,7 @@ impl SetEdit<'_> {
     /// Adds a member; returns whether it is new.
     pub fn insert(&mut self, member: &[u8], deadline: MemberDeadline) -> bool {
         let is_new = match &mut self.target {
-            EditTarget::Members(set) => set.put(&self.write, member, deadline, b"", |()| {}),
+            EditTarget::Members(set) => set.change(&self.write, member, deadline, |()| {}),
             EditTarget::Whole(key) => key.insert(&self.write, member, deadline),
         };
         self.changed |= is_new || matches!(deadline, MemberDeadline::Set(_));

@@ -2,17 +2,17 @@
 
 use super::data_type::DataType;
 use super::digest::{Digest, mix_type, xor_deadline, xor_pair};
-use super::members::{EditTarget, MembersEdit, MembersView, Missing};
+use super::members::{EditTarget, MembersEdit, Missing};
 use super::set::SetView;
 use super::value_snapshot::{Value, deadlines};
 use crate::forms::{AccessError, Entry};
 use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::scope::{Keys, Notice};
 use either::{Left, Right};
 use headcount_base::Replica;
 use headcount_base::double::format_f64_long;
+use headcount_crdt::MembersView;
 use headcount_crdt::{Kind, MemberDeadline, Score, ScoreRule};
-use std::ops::Range;
 
 /// A sorted set as a reader sees it.
 pub type SortedView<'a> = MembersView<'a, Score>;
@@ -60,50 +60,12 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         members: impl Iterator<Item = (&'m [u8], f64)>,
     ) -> bool {
-        self.replaces = self.exists(key).unwrap_or(false);
-        self.refill::<Score>(key, |set| {
+        let exists = self.exists(key).unwrap_or(false);
+        self.refill::<Score>(key, Notice::replacing(exists), |set| {
             members
                 .for_each(|(name, score)| set.write_until(name, score, MemberDeadline::Set(None)))
         });
-        std::mem::take(&mut self.replaces)
-    }
-}
-
-impl SortedView<'_> {
-    /// The score of a member; `None` if there is no such member.
-    pub fn score(&self, member: &[u8]) -> Option<f64> {
-        match self.either() {
-            Left(set) => set.value(member).map(Score::of_packed),
-            Right(set) => Score::visible(set.value(member)?),
-        }
-    }
-
-    /// The rank and the score of a member.
-    pub fn rank(&self, member: &[u8]) -> Option<(usize, f64)> {
-        let score = self.score(member)?;
-        Some((self.all().index().rank(score, member), score))
-    }
-
-    /// The number of members for which `is_before` holds. All of these must precede all others in
-    /// rank.
-    pub fn partition_point(&self, is_before: impl Fn(f64, &[u8]) -> bool) -> usize {
-        self.all().index().partition_point(is_before)
-    }
-
-    /// The members of these ranks, with their scores.
-    pub fn range(
-        &self,
-        ranks: Range<usize>,
-    ) -> impl DoubleEndedIterator<Item = (&[u8], f64)> + ExactSizeIterator {
-        self.all().index().range(ranks)
-    }
-
-    /// The members with their scores, in no particular order.
-    pub fn scores(&self) -> impl Iterator<Item = (&[u8], f64)> {
-        self.either().map_either(
-            |set| set.values().map(|(name, score)| (name, Score::of_packed(score))),
-            |set| set.values().filter_map(|(name, score)| Some((name, Score::visible(score)?))),
-        )
+        exists
     }
 }
 

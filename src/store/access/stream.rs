@@ -1,13 +1,12 @@
 //! Access to streams.
 
-use super::members::{EditTarget, MembersEdit, MembersView, Missing};
+use super::members::{EditTarget, MembersEdit, Missing};
 use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use either::{Left, Right};
-use headcount_base::Replica;
+use headcount_crdt::MembersView;
 use headcount_crdt::{
-    EntryId, GcEpoch, Ledger, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
+    EntryId, GcEpoch, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
 };
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -73,58 +72,6 @@ impl EntryIds {
     }
 }
 
-impl StreamView<'_> {
-    /// The highest id that any entry has had.
-    pub fn last_id(&self) -> EntryId {
-        match self.either() {
-            Right(full) => full.last_id(),
-            Left(packed) => {
-                let of_part = |name: &[u8]| match PartName::of(name)? {
-                    PartName::Entry(id) => Some(id),
-                    PartName::Ledger { .. } => {
-                        Some(Ledger::of_body(packed.get(name)?.body()).ok()?.last)
-                    }
-                    _ => None,
-                };
-                packed.iter().filter_map(of_part).max().unwrap_or_default()
-            }
-        }
-    }
-
-    /// Whether any replica keeps a count, in its ledger, of the entries that it adds.
-    fn has_counting_writers(&self) -> bool {
-        match self.either() {
-            Right(full) => full.presumed_counting_writers().next().is_some(),
-            Left(packed) => {
-                let names =
-                    packed.iter().filter(|it| it.first() == Some(&(PartKind::Ledger as u8)));
-                let parts = names.filter_map(|name| packed.get(name));
-                parts.filter_map(|it| NodeLedger::of_body(it.body()).ok()).any(|it| it.added > 0)
-            }
-        }
-    }
-
-    /// Number of entries that were added by replicas which keep such a count in their ledgers.
-    fn length_of_counting(&self) -> u64 {
-        if !self.has_counting_writers() {
-            return 0;
-        }
-        let length_of = |writer: Replica| self.all().length_of(writer);
-        self.all().presumed_counting_writers().map(length_of).sum()
-    }
-
-    /// Number of entries.
-    pub fn length(&self) -> usize {
-        match self.either() {
-            Right(full) => full.length(),
-            Left(packed) => {
-                let is_entry = |name: &&[u8]| name.first() == Some(&(PartKind::Entry as u8));
-                packed.iter().filter(is_entry).count()
-            }
-        }
-    }
-}
-
 impl StreamEdit<'_> {
     /// Writes a part of the stream that does not expire.
     pub fn put(&mut self, part: PartName<'_>, body: &[u8]) {
@@ -141,8 +88,8 @@ impl StreamEdit<'_> {
         if let EditTarget::Members(members) = &mut self.target
             && name.first() == Some(&(PartKind::Group as u8))
         {
-            // Nearly all commands on consumer groups need the full form.
-            members.full_mut();
+            // Nearly all commands on consumer groups need the index.
+            members.build_index();
         }
         let write = self.write;
         self.change(name, MemberDeadline::Set(at_ms), |value| value.write(&write, body));
@@ -200,7 +147,7 @@ impl StreamEdit<'_> {
         }
         let (last, counted_before) = (self.view().last_id(), self.view().length_of_counting());
         // Entries that have not arrived yet survive a trim, which thus leaves a hole in the stream.
-        let has_gaps = self.view().either().right().is_some_and(|all| all.has_gaps());
+        let has_gaps = self.view().has_gaps();
         let (mut count, mut highest) = (0, EntryId::MIN);
         for id in ids {
             if self.drop_part(PartName::Entry(id)) {

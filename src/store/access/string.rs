@@ -5,6 +5,7 @@ use crate::forms::{
     StringValue, extend,
 };
 use crate::key::KeyRef;
+use crate::scope::Notice;
 use crate::scope::{Keys, Written};
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
@@ -18,11 +19,21 @@ impl Keys<'_> {
 
     /// SET: replaces the key, whatever its type.
     pub fn set_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
+        self.put_string(key, value, deadline, Notice::ALL);
+    }
+
+    #[inline]
+    pub(super) fn put_string(
+        &mut self,
+        key: KeyRef<'_>,
+        value: &[u8],
+        deadline: Deadline,
+        notice: Notice,
+    ) {
         let me = self.keyspace.me();
         let needs_no_tombstones = self.needs_no_tombstones();
-        let replaces_string = deadline != Deadline::Keep && !needs_no_tombstones;
-        let written = if replaces_string { Written::String } else { Written::Anything };
-        let is_set = self.change_part(key, written, |entry, write| {
+        let written = written_by_set(deadline, needs_no_tombstones);
+        let is_set = self.change_part(key, written, notice, |entry, write| {
             // If no tombstones are needed, removing the old value is cheaper than resetting it.
             let is_removed_first = needs_no_tombstones && entry.state.only_string().is_none();
             if !is_removed_first {
@@ -32,11 +43,11 @@ impl Keys<'_> {
         });
         match is_set {
             Some(true) => {}
-            Some(false) => self.replace_by_string(key, value, deadline),
+            Some(false) => self.replace_by_string(key, value, deadline, notice),
             None => {
                 let write = self.keyspace.write(self.now_ms);
                 let state = State::string_until(write.stamp(), value, deadline);
-                self.put_new(key, state, deadline, &write);
+                self.put_new(key, (state, deadline), &write, notice);
             }
         }
     }
@@ -75,7 +86,13 @@ impl Keys<'_> {
     }
 
     /// As [`Keys::set_string`], but first removes the old entry, without a tombstone.
-    fn replace_by_string(&mut self, key: KeyRef<'_>, value: &[u8], deadline: Deadline) {
+    fn replace_by_string(
+        &mut self,
+        key: KeyRef<'_>,
+        value: &[u8],
+        deadline: Deadline,
+        notice: Notice,
+    ) {
         let me = self.keyspace.me();
         let old = self.entry(key).ok().flatten().filter(|_| matches!(deadline, Deadline::Keep));
         let kept = old.and_then(|entry| match entry.key() {
@@ -83,18 +100,24 @@ impl Keys<'_> {
             None => Some(entry.deadline(me)),
         });
         let deadline = kept.and_then(|kept| kept.at_ms()).map_or(deadline, Deadline::At);
-        let before = (self.replaces, self.is_quiet);
         // The removal has already notified the watchers of the key.
-        let was_visible = self.vacate(key);
-        (self.replaces, self.is_quiet) = (before.0 || was_visible, before.1 || was_visible);
+        let is_new = !self.vacate(key);
+        let notice =
+            if is_new { notice } else { Notice { watchers: false, new_key: false, ..notice } };
         let write = self.keyspace.write(self.now_ms);
-        self.put_new(key, State::string_until(write.stamp(), value, deadline), deadline, &write);
+        self.put_new(
+            key,
+            (State::string_until(write.stamp(), value, deadline), deadline),
+            &write,
+            notice,
+        );
         // A deadline that an external writer has set keeps its tag. With a new stamp it would win
         // over that writer's next change of the deadline.
         if let Some(kept) = kept.filter(|kept| kept.at_ms().is_some() && kept.tag().replica != me) {
-            self.change(key, |entry, _| entry.attribute_deadline(&kept, me));
+            self.change_part(key, Written::Anything, notice, |it, _| {
+                it.attribute_deadline(&kept, me)
+            });
         }
-        (self.replaces, self.is_quiet) = before;
     }
 
     /// APPEND, SETRANGE: writes `bytes` at `offset` of the string, fills a gap with zero bytes, and
@@ -107,7 +130,7 @@ impl Keys<'_> {
         offset: usize,
         bytes: &[u8],
     ) -> Result<usize, AccessError> {
-        self.edit_string(key, |string| {
+        self.edit_string(key, Notice::ALL, |string| {
             if string.is_empty() && offset == 0 {
                 // A string that is written in one piece will probably not grow.
                 string.reserve_exact(bytes.len());
@@ -124,8 +147,12 @@ impl Keys<'_> {
         Ok(self.entry(key)?.map(|entry| entry.encoding))
     }
 
+    /// Sets what OBJECT ENCODING shows. Watchers of the key are not notified.
     pub(crate) fn set_encoding(&mut self, key: KeyRef<'_>, encoding: StringEncoding) {
-        self.change(key, |entry, _| entry.encoding = encoding);
+        self.change(key, |entry, _| {
+            entry.encoding = encoding;
+            false
+        });
     }
 
     /// INCRBY: adds `by` and returns the new value. A missing key counts from 0, and the deadline
@@ -143,13 +170,13 @@ impl Keys<'_> {
             return Ok(sum);
         }
         let me = self.keyspace.me();
-        if let Some(result) =
-            self.change_part(key, Written::Count, |entry, write| add(entry, me, write, by))
+        if let Some(result) = self
+            .change_part(key, Written::Count, Notice::ALL, |entry, write| add(entry, me, write, by))
         {
             return result;
         }
         let write = self.keyspace.write(self.now_ms);
-        self.put_new(key, first_count(&write, by), Deadline::Keep, &write);
+        self.put_new(key, (first_count(&write, by), Deadline::Keep), &write, Notice::ALL);
         Ok(by)
     }
 
@@ -178,13 +205,26 @@ impl Keys<'_> {
         let write = self.keyspace.write(self.now_ms);
         let mut entry = Entry::empty(key.name);
         entry.set_written(move_to(Key::default(), &write)?, me, &write);
-        self.put_new(key, entry.state.into_state(), Deadline::Keep, &write);
+        self.put_new(key, (entry.state.into_state(), Deadline::Keep), &write, Notice::ALL);
         self.set_encoding(key, StringEncoding::Float);
         Ok(())
     }
 }
 
-fn set_string(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadline: Deadline) {
+/// What a SET writes.
+#[inline]
+pub(super) fn written_by_set(deadline: Deadline, needs_no_tombstones: bool) -> Written {
+    let replaces_string = deadline != Deadline::Keep && !needs_no_tombstones;
+    if replaces_string { Written::String } else { Written::Anything }
+}
+
+pub(super) fn set_string(
+    entry: &mut Entry,
+    me: Replica,
+    write: &Write,
+    value: &[u8],
+    deadline: Deadline,
+) {
     entry.encoding = StringEncoding::Plain;
     entry.recall_values(me, write.now_ms);
     // A later SET replaces a plain string without a trace.
@@ -194,8 +234,12 @@ fn set_string(entry: &mut Entry, me: Replica, write: &Write, value: &[u8], deadl
         whole.set_string(write, value, deadline);
         return entry.set_written(whole, me, write);
     }
-    let state = State::string_until(write.stamp(), value, deadline);
     entry.writer = None;
+    if matches!(deadline, Deadline::At(at_ms) if entry.overwrite_string(write.stamp(), value, at_ms))
+    {
+        return;
+    }
+    let state = State::string_until(write.stamp(), value, deadline);
     let expires_at_ms = match deadline {
         Deadline::Keep => {
             entry.store_deadline_stamp();
@@ -214,7 +258,9 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
             done => return done,
         }
     }
-    let visible = entry.string(write.now_ms)?.map_or(Ok(0), |value| value.integer())?;
+    let visible = entry
+        .string(write.now_ms)?
+        .map_or(Ok(0), |it| it.integer().ok_or(AccessError::NotInteger))?;
     visible.checked_add(by).ok_or(AccessError::Overflow)?;
     let mut whole = entry.take_key(me);
     whole.add(write, i128::from(by));
@@ -222,7 +268,7 @@ fn add(entry: &mut Entry, me: Replica, write: &Write, by: i64) -> Result<i64, Ac
     entry.encoding = StringEncoding::Plain;
     // The visible value may differ from the sum: if merges have taken the counter beyond 64 bits,
     // the nearest 64-bit integer is shown.
-    entry.string(write.now_ms)?.map_or(Ok(by), |value| value.integer())
+    entry.string(write.now_ms)?.map_or(Ok(by), |it| it.integer().ok_or(AccessError::NotInteger))
 }
 
 /// The state of a missing key after its first increment.

@@ -1,11 +1,13 @@
 //! Copies of visible values that are written elsewhere: COPY, RENAME, MOVE, SWAPDB, RESTORE.
 
 use super::data_type::DataType;
-use super::members::MembersView;
 use crate::forms::{Entry, StringEncoding, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
+use crate::scope::Notice;
 use headcount_base::Replica;
+use headcount_config::EventClasses;
+use headcount_crdt::MembersView;
 use headcount_crdt::{
     Deadline, Field, Key, MemberDeadline, PlainPart, Score, StreamPart, Tombstones,
 };
@@ -50,6 +52,33 @@ impl Keys<'_> {
         Some((value, expires_at_ms))
     }
 
+    /// Replaces `to` by a copy of the visible value of `from` and its deadlines. Returns false if
+    /// `from` does not exist. The copy is a new write of this node, because counts of other
+    /// replicas must not move between keys.
+    pub fn copy(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
+        self.copy_with(from, to, Notice::ALL)
+    }
+
+    fn copy_with(&mut self, from: KeyRef<'_>, to: KeyRef<'_>, notice: Notice) -> bool {
+        self.copy_large(from, to, notice).is_some()
+            || self.value_snapshot(from).inspect(|it| self.put(to, it, notice)).is_some()
+    }
+
+    /// RENAME, MOVE: moves the visible value of `from` to `to`, another key. Returns false if
+    /// `from` does not exist.
+    pub fn rename(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
+        self.rename_with(from, to, Notice::ALL)
+    }
+
+    pub(super) fn rename_with(&mut self, from: KeyRef<'_>, to: KeyRef<'_>, notice: Notice) -> bool {
+        if self.needs_no_tombstones() {
+            return self.relocate(from, to, notice);
+        }
+        // Counts of other replicas must not move between keys, so peers get a new write and a
+        // deletion.
+        self.copy_with(from, to, notice) && self.delete(from)
+    }
+
     /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, as new writes of this
     /// node. Members that have expired since are left out, and the key gets the deadline
     /// `expires_at_ms`. If nothing is left, deletes the key and returns false.
@@ -78,45 +107,51 @@ impl Keys<'_> {
             self.delete(key);
             return false;
         };
-        self.put(key, &ValueSnapshot { value, expires_at_ms, encoding: StringEncoding::Plain });
+        self.put(
+            key,
+            &ValueSnapshot { value, expires_at_ms, encoding: StringEncoding::Plain },
+            Notice::ALL,
+        );
         true
     }
 
     /// Replaces a key by a copied value, as new writes of this node.
-    pub(crate) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot) {
+    pub(crate) fn put(&mut self, key: KeyRef<'_>, value_snapshot: &ValueSnapshot, notice: Notice) {
         match &value_snapshot.value {
             Value::Text(string) => {
                 let deadline = value_snapshot.expires_at_ms.map_or(Deadline::Clear, Deadline::At);
                 let was_there = self.exists(key).unwrap_or(false);
-                self.set_string(key, string, deadline);
-                if was_there {
-                    self.notify_new(key);
+                self.put_string(key, string, deadline, notice);
+                if was_there && notice.new_key {
+                    self.notify(EventClasses::NEW, "new", key);
                 }
                 if value_snapshot.encoding != StringEncoding::Plain {
                     self.set_encoding(key, value_snapshot.encoding);
                 }
             }
-            Value::List(elements) => self.put_list(key, elements.iter().map(Vec::as_slice)),
-            Value::Set(members) => self.refill::<()>(key, |set| {
+            Value::List(elements) => self.put_list(key, notice, elements.iter().map(Vec::as_slice)),
+            Value::Set(members) => self.refill::<()>(key, notice, |set| {
                 for (name, at_ms) in members {
                     set.insert(name, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Hash(fields) => self.refill::<Field>(key, |hash| {
+            Value::Hash(fields) => self.refill::<Field>(key, notice, |hash| {
                 for (name, value, at_ms) in fields {
                     hash.set(name, value, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Sorted(members) => self.refill::<Score>(key, |set| {
+            Value::Sorted(members) => self.refill::<Score>(key, notice, |set| {
                 for (name, score, at_ms) in members {
                     set.write_until(name, *score, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Stream(parts) => self.refill::<StreamPart>(key, |stream| {
+            Value::Stream(parts) => self.refill::<StreamPart>(key, notice, |stream| {
                 parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));
             }),
             Value::Members(state) => match state.kind(self.now_ms) {
-                Some(kind) => _ = with_data_type!(kind, T => self.put_joined::<T>(key, state)),
+                Some(kind) => {
+                    _ = with_data_type!(kind, T => self.put_joined::<T>(key, state, notice))
+                }
                 None => _ = self.vacate(key),
             },
         }
@@ -127,8 +162,8 @@ impl Keys<'_> {
     }
 
     /// Replaces a key by the visible members of `state`, as if this node had just added them.
-    fn put_joined<V: DataType>(&mut self, key: KeyRef<'_>, state: &Key) {
-        self.refill::<V>(key, |members| {
+    fn put_joined<V: DataType>(&mut self, key: KeyRef<'_>, state: &Key, notice: Notice) {
+        self.refill::<V>(key, notice, |members| {
             let joined = V::joined(state, &members.write);
             for name in &joined.names() {
                 let deadline = MemberDeadline::Set(joined.deadline_ms(name).flatten());

@@ -4,36 +4,18 @@
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::{Keyspace, Part, Shard};
-use headcount_crdt::{DecodedState, Field, Key, Kind, Progress, Score};
+use headcount_crdt::{Field, Kind, Progress, Score};
 
 impl Keyspace {
-    /// Cancels what the merge of a state has shown to be repeated.
+    /// Cancels what a merge has shown to be repeated in these parts of a key.
     #[cold]
-    pub(super) fn cancel_merged(
+    pub(super) fn cancel_in_parts(
         &self,
         shard: &mut Shard,
         key: KeyRef<'_>,
-        theirs: &Key,
+        parts: &[Part],
         now_ms: u64,
     ) {
-        let parts = self.repeats.parts_among(key, |visit| theirs.for_each_member_name(visit));
-        parts.iter().for_each(|part| self.cancel_in_part(shard, key, part, now_ms));
-    }
-
-    /// As [`Keyspace::cancel_merged`], after a merge in place.
-    #[cold]
-    pub(super) fn cancel_merged_in_place(
-        &self,
-        shard: &mut Shard,
-        key: KeyRef<'_>,
-        theirs: &DecodedState<'_>,
-        now_ms: u64,
-    ) {
-        let parts = self.repeats.parts_among(key, |visit| match theirs {
-            DecodedState::Members(.., delta) => delta.for_each_name(visit),
-            DecodedState::Key(state) => state.for_each_member_name(visit),
-            DecodedState::Plain(_) | DecodedState::Count(_) => {}
-        });
         parts.iter().for_each(|part| self.cancel_in_part(shard, key, part, now_ms));
     }
 

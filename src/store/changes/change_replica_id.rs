@@ -1,8 +1,10 @@
 //! Changes the replica id under which the node writes.
 
 use super::Baseline;
+use crate::forms::Entry;
 use crate::forms::{DIRTY, GROUPED, PARTLY_DIRTY, State};
 use crate::key::KeyRef;
+use crate::scope::Notice;
 use crate::scope::{Guards, Keys};
 use crate::table::{Garbage, Keyspace, db_of};
 use headcount_base::{Name, Replica};
@@ -142,8 +144,8 @@ impl Keys<'_> {
         keyspace.observe(state.max_stamp());
         let mut state = state.clone();
         state.mark_all_unsent(keyspace.tombstones());
-        let mut entry = keyspace.new_entry(key.name, State::whole(Key::default()));
+        let mut entry = Entry::new(key.name, State::whole(Key::default()));
         entry.set_key(state, keyspace.me(), now_ms);
-        self.insert(key, entry);
+        self.insert(key, entry, Notice::ALL);
     }
 }

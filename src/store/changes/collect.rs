@@ -257,7 +257,7 @@ impl Keyspace {
         } else if !after.key_tombstones && entry.noted() != self.gc_epoch().0 {
             entry.clear_gc_epochs();
         }
-        shard.note_change(key, before, after, now_ms, &self.sweep);
+        shard.note_change(position, before, after, now_ms, &self.sweep);
         shard.retain_stable_deadlines(key, self.me(), now_ms);
         if is_gone {
             shard.remove(key.hash, key.name);

@@ -4,7 +4,7 @@
 use crate::key::KeyRef;
 use crate::table::{Claim, ClaimKind, Contestable, Created, Keyspace, RING_CLAIMS};
 use headcount_base::Tag;
-use headcount_crdt::{DecodedState, EntryId, Key, MembersDelta, StreamPart, Value};
+use headcount_crdt::{DecodedState, EntryId, Key, MembersDelta, Mergeable, StreamPart};
 
 impl Keyspace {
     /// Looks for concurrent writes in a state that was just merged, if its key is contestable.

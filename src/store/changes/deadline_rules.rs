@@ -4,6 +4,7 @@
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, PARTLY_DIRTY, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
+use crate::table::{Cause, Change};
 use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
 
 /// How many of the incarnations that were set aside last a merge searches for an expired offer.
@@ -140,7 +141,8 @@ impl Keyspace {
         edit: impl FnOnce(&mut Entry, &mut Key, &Write) -> bool,
     ) -> bool {
         self.purge_expired(shard, key, now_ms);
-        let Some((entry, dirty)) = shard.find_to_change(key.hash, key.name) else { return false };
+        let Some(position) = shard.position(key.hash, key.name) else { return false };
+        let Some((entry, dirty)) = shard.at_to_change(position) else { return false };
         let before = EntrySummary::of(entry);
         let recorded = self.amendments.are_recorded().then(|| entry.to_full_key(self.me()));
         let mut state = entry.take_key(self.me());
@@ -148,7 +150,6 @@ impl Keyspace {
         // The next command has to win over the tags that `edit` has derived from others.
         state.incarnations().iter().for_each(|it| self.observe(it.deadline().tag().stamp));
         entry.set_key(state, self.me(), now_ms);
-        self.account(key.db, entry, &before, now_ms);
         if has_changed {
             entry.flags.lower(PARTLY_DIRTY);
             self.mark(self.lock_of(key), dirty, key.hash, entry);
@@ -163,8 +164,7 @@ impl Keyspace {
                 collected_ms: None,
             });
         }
-        let after = EntrySummary::of(entry);
-        shard.note_change(key, before, after, now_ms, &self.sweep);
+        self.conclude(shard, (key, position), Change::unseen(Cause::Upkeep, before), now_ms);
         has_changed
     }
 }

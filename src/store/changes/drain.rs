@@ -8,13 +8,12 @@
 //! delaying everybody's writes, a partial drain skips the shards that the script holds. The script
 //! releases its shards only between two partial drains.
 
-use super::merge::is_stable;
+use super::merge_key::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
 use crate::locks::sync::{RwLockWriteGuard, leave_to_others};
 use crate::table::{
     AT_ONCE, Dirty, Garbage, Keyspace, Recording, Shard, db_of, lock_number, shard_count,
 };
-use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use headcount_crdt::{
     Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain,
@@ -331,7 +330,7 @@ impl Peers<'_> {
     #[inline]
     fn omit_other_counts_of(self, entry: &Entry) -> bool {
         match *entry.state {
-            State::Hash(_) => Derived::History.may_name(&entry.name),
+            State::Hash(_) => true,
             _ => self.recording.has_history(&entry.name) && entry.can_omit_other_counts(),
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
+use crate::table::{Cause, Change};
 use crate::table::{EntrySummary, Keyspace, ListedKey, NotedKeys, db_of};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Tag};
@@ -138,15 +139,13 @@ impl Keyspace {
         entry.recall_unexpired(&mut state, now_ms);
         state.restore_unexpired(now_ms);
         entry.set_key(state, self.me(), now_ms);
-        self.account(key.db, entry, &before, now_ms);
-        let after = EntrySummary::of(entry);
+        let is_seen = entry.kind(now_ms).is_some();
         // The expiry tree may have no time for the entry, whatever its state says.
-        let before = EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before };
-        shard.note_change(key, before, after, now_ms, &self.sweep);
-        if after.visible {
-            self.note_fingerprint(key.db, &mut shard, position, now_ms);
-            self.recording.noted(&key).into_iter().for_each(|noted| noted.note_whole());
-            self.notify_change(&shard, key, 0);
+        let before = Some(EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before });
+        let cause = if is_seen { Cause::Replay } else { Cause::Upkeep };
+        self.conclude(&mut shard, (key, position), Change { cause, before, is_seen }, now_ms);
+        if is_seen {
+            self.recording.note_whole(&key);
         }
     }
 

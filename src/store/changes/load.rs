@@ -6,6 +6,7 @@
 use super::Readers;
 use crate::forms::{Entry, State, StringChange};
 use crate::key::KeyRef;
+use crate::table::{Cause, Change};
 use crate::table::{EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{DecodedState, KeyDelta, StringPatch};
@@ -132,10 +133,7 @@ impl Keyspace {
         }
         let before = EntrySummary::of(entry);
         if entry.apply_patch(patch, self.me()) {
-            self.account(key.db, entry, &before, now_ms);
-            let after = EntrySummary::of(entry);
-            self.note_fingerprint(key.db, shard, position, now_ms);
-            shard.note_change(key, before, after, now_ms, &self.sweep);
+            self.conclude(shard, (key, position), Change::unseen(Cause::Replay, before), now_ms);
         }
     }
 
@@ -153,10 +151,7 @@ impl Keyspace {
                 entry.set_key(whole, self.me(), now_ms);
             }
         }
-        self.account(key.db, entry, &before, now_ms);
-        let after = EntrySummary::of(entry);
-        self.note_fingerprint(key.db, shard, position, now_ms);
-        shard.note_change(key, before, after, now_ms, &self.sweep);
+        self.conclude(shard, (key, position), Change::unseen(Cause::Replay, before), now_ms);
     }
 }
 

@@ -15,6 +15,8 @@ mod gc_epochs;
 mod large_collections;
 mod load;
 mod merge;
+mod merge_hooks;
+mod merge_key;
 mod old_names;
 mod restore;
 mod restored_tokens;

@@ -1,5 +1,6 @@
 //! Merges a state from a backup, for RESTORE … MERGE.
 
+use crate::forms::Entry;
 use crate::forms::State;
 use crate::key::KeyRef;
 use crate::scope::Keys;
@@ -92,7 +93,7 @@ impl Keys<'_> {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         let is_new = self.shard_mut(key).find(key.hash, key.name).is_none();
         if is_new {
-            let entry = keyspace.new_entry(key.name, State::whole(Key::default()));
+            let entry = Entry::new(key.name, State::whole(Key::default()));
             self.shard_mut(key).insert(key.hash, entry);
         }
         keyspace.observe(theirs.max_stamp());

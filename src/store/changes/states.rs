@@ -1,6 +1,6 @@
 //! Reads the states that this node sends to other replicas.
 
-use super::merge::is_stable;
+use super::merge_key::is_stable;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;

@@ -6,10 +6,10 @@ use super::extras::StateAndExtras;
 use super::flags::{EXPIRED, EntryFlags};
 use super::form::Form;
 use super::state::{State, with_form};
-use super::string_value::StringValue;
 use super::usage::AccessStats;
 use headcount_base::name_table::Named;
 use headcount_base::{Name, Replica, ReplicaIndex, prefetch};
+use headcount_crdt::StringValue;
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
 
 /// The expiry time of what never expires.

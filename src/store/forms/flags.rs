@@ -25,8 +25,8 @@ pub(crate) const SHARES_STRING_STAMP: u8 = 32;
 /// cache line.
 pub(crate) const STALE: u8 = 64;
 /// The entry is dirty, but only its deadline or this replica's counter cell has changed since the
-/// last drain. So the next delta may leave out a string, and the cells of inactive replicas. A
-/// history has the flag if only increments of such a counter have changed it.
+/// last drain. So the next delta may leave out a string, and the cells of inactive replicas. A hash
+/// has the flag if only increments of its fields have changed it.
 pub(crate) const PARTLY_DIRTY: u8 = 128;
 
 impl EntryFlags {

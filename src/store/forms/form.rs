@@ -2,8 +2,8 @@
 
 use super::access_error::AccessError;
 use super::atomic_counter::SharedCounter;
-use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp, Tag, prefetch};
+use headcount_crdt::StringValue;
 use headcount_crdt::{
     Counter, DeadlineRegister, Kind, LocalContribution, Plain, PlainCell, PlainCells,
 };

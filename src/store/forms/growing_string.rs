@@ -3,8 +3,8 @@
 use super::access_error::AccessError;
 use super::changed_parts::ChangedParts;
 use super::form::{Form, plain};
-use super::string_value::StringValue;
 use headcount_base::{Replica, Stamp};
+use headcount_crdt::StringValue;
 use headcount_crdt::{Plain, StringPatch};
 use std::ops::Range;
 

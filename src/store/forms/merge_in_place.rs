@@ -6,7 +6,7 @@
 use super::entry::Entry;
 use super::extras::{CompactId, DeadlineWriter};
 use super::merged_count::MergedRising;
-use super::smallest_form::{Compacted, named_deadline_writer};
+use super::smallest_form::{Compacted, named_deadline_writer, named_writer};
 use super::state::State;
 use super::{EXPIRED, VISIBLE};
 use headcount_base::derived_key::Derived;
@@ -50,33 +50,35 @@ impl Entry {
         Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
     }
 
-    /// Merges one later count of a counter or of a history's minute, as nodes send them for
-    /// recorded keys. That changes neither deadlines nor tombstones, and the key stays visible.
+    /// Merges a state that changes neither members, deadlines nor tombstones of a visible key: later
+    /// counts of a counter or of a field. Returns whether the entry has changed.
     #[inline]
-    pub(crate) fn raise_count(
+    pub(crate) fn merge_values(
         &mut self,
         theirs: &DecodedState<'_>,
         me: Replica,
         now_ms: u64,
-    ) -> Option<()> {
+    ) -> Option<bool> {
         let is_same = |entry: &Entry, id: Tag, deadline: &DeadlineRegister| {
-            entry.is_lasting(now_ms) && entry.id() == id && entry.deadline(me) == *deadline
+            entry.is_lasting(now_ms) && entry.has_id_and_deadline(id, deadline, me)
         };
         match theirs {
             DecodedState::Count(Count { id, deadline, created, cells }) => {
-                let ([(by, cell)], known) = (&**cells, self.state.created()) else { return None };
+                let known = self.state.created();
                 (*created <= known && is_same(self, *id, deadline)).then_some(())?;
                 match self.state.in_place()? {
-                    State::MergedRising { count, .. } => count.raise(known, *by, *cell),
-                    State::Merged { count, .. } => count.raise(known, *by, *cell),
+                    State::MergedRising { count, .. } => count.raise(known, cells, me),
+                    State::Merged { count, .. } => count.raise(known, cells, me),
                     _ => None,
                 }
             }
             DecodedState::Members(id, deadline, MembersDelta::Hash(delta)) => {
-                (Derived::History.may_name(&self.name) && is_same(self, *id, deadline))
-                    .then_some(())?;
+                // The values in the other derived keys matter to the recorder.
+                let is_history = Derived::History.may_name(&self.name);
+                let is_derived = self.name.starts_with(b"hc:");
+                (is_history == is_derived && is_same(self, *id, deadline)).then_some(())?;
                 let State::Hash(hash) = self.state.in_place()? else { return None };
-                hash.merge_count(delta)
+                hash.merge_count(delta, is_history).map(|()| true)
             }
             _ => None,
         }
@@ -127,6 +129,14 @@ impl Entry {
         }
         if deadline.is_past(context.now_ms) {
             return None;
+        }
+        if let (Some(at_ms), Some(writer)) =
+            (deadline.at_ms(), named_writer(theirs.replica, context.me))
+            && deadline.tag() == Tag::new(theirs.created, theirs.replica)
+            && self.overwrite_string(theirs.created, string, at_ms)
+        {
+            self.writer = writer;
+            return Some(true);
         }
         let until = deadline.at_ms().map_or(Deadline::Keep, Deadline::At);
         let state = State::string_until(theirs.created, string, until);

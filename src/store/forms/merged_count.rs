@@ -4,11 +4,11 @@ use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};
 use super::form::{Form, FormContext};
 use super::rising_counter::RisingCounter;
-use super::string_value::StringValue;
 use headcount_base::codec::{
     Malformed, Reader, put_signed, put_varint, put_varint_128, varint_len, write_varint,
 };
-use headcount_base::{Replica, ReplicaIndex, Stamp};
+use headcount_base::{Replica, ReplicaIndex, Scratch, Stamp};
+use headcount_crdt::StringValue;
 use headcount_crdt::{Counter, CounterCell, LocalContribution, PlainCell, PlainCells};
 
 /// A counter that was never set or reset. It holds the cells of the other replicas as of the last
@@ -78,7 +78,7 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
         let is_shown = |value: &i64| !matches!(*value, i64::MIN | i64::MAX) && !cells.is_empty();
         let value = i64::try_from(value).ok().filter(is_shown)?;
         let atomic_counter = C::of(value, own.map_or(0, |own| own.subtracted))?;
-        let mut bytes = Vec::with_capacity(32);
+        let mut bytes = Scratch::new();
         match own {
             Some(own) => put_stamp(&mut bytes, created, own.opened),
             None => bytes.push(0),
@@ -90,24 +90,45 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
             .then(|| MergedCount { atomic_counter, contributions: Contributions::new(&bytes) })
     }
 
-    /// Merges a later state of another replica's cell, which has only further additions. Returns
-    /// `None`, and changes nothing, for any other cell, or if the cell would take more bytes.
-    pub(crate) fn raise(&mut self, created: Stamp, by: Replica, theirs: PlainCell) -> Option<()> {
-        let bytes = self.contributions.bytes_mut();
+    /// Merges cells that the counter has, of which one of another replica may have further
+    /// additions. Returns whether the counter has changed. Returns `None`, and changes nothing, for
+    /// any other cells, or if they would take more bytes.
+    #[inline]
+    pub(crate) fn raise(
+        &mut self,
+        created: Stamp,
+        theirs: &[(Replica, PlainCell)],
+        me: Replica,
+    ) -> Option<bool> {
+        let (bytes, counter) = (self.contributions.bytes_mut(), self.atomic_counter.shared());
         let mut reader = Reader::new(bytes);
-        let _ = take_stamp(&mut reader, created);
-        let (_, mine) =
-            std::iter::from_fn(|| take(&mut reader, created).ok()).find(|it| it.0 == by)?;
-        let more = theirs.added.checked_sub(mine.added).filter(|more| *more > 0)?;
-        let is_rising = |it: PlainCell| it.subtracted == 0 && it.added < 1 << 63;
-        let len = varint_len(theirs.added << 1);
-        let fits = mine.opened == theirs.opened && len == varint_len(mine.added << 1);
-        (fits && is_rising(mine) && is_rising(theirs)).then_some(())?;
-        let (end, counter) = (bytes.len() - reader.rest().len(), self.atomic_counter.shared());
-        let value = counter.value().checked_add_unsigned(more).filter(|it| *it != i64::MAX)?;
-        self.atomic_counter = C::of(value, counter.subtracted())?;
-        write_varint(&mut bytes[end - len..end], theirs.added << 1);
-        Some(())
+        let opened = take_stamp(&mut reader, created).ok();
+        let (mut sum, mut known, mut raised) = (0, 0, None);
+        while let Ok((by, mine)) = take(&mut reader, created) {
+            sum += mine.value();
+            let Some((_, cell)) = theirs.iter().find(|it| it.0 == by) else { continue };
+            (cell.opened == mine.opened && cell.subtracted <= mine.subtracted).then_some(())?;
+            if cell.added > mine.added {
+                let end = bytes.len() - reader.rest().len();
+                raised.replace((end, mine, cell.added)).is_none().then_some(())?;
+            }
+            known += 1;
+        }
+        let is_own = |(by, cell): &(Replica, PlainCell)| {
+            let subtracted = counter.subtracted();
+            let added = i128::from(counter.value()) - sum + i128::from(subtracted);
+            let is_known = i128::from(cell.added) <= added && cell.subtracted <= subtracted;
+            *by == me && Some(cell.opened) == opened && is_known
+        };
+        (known + usize::from(theirs.iter().any(is_own)) == theirs.len()).then_some(())?;
+        let Some((end, mine, added)) = raised else { return Some(false) };
+        let len = varint_len(added << 1);
+        (mine.subtracted == 0 && added < 1 << 63 && len == varint_len(mine.added << 1))
+            .then_some(())?;
+        let value = counter.value().checked_add_unsigned(added - mine.added);
+        self.atomic_counter = C::of(value.filter(|it| *it != i64::MAX)?, counter.subtracted())?;
+        write_varint(&mut bytes[end - len..end], added << 1);
+        Some(true)
     }
 
     /// The cells of the other replicas, and this replica's with its latest increments.

@@ -7,10 +7,10 @@ use super::access_error::AccessError;
 use super::entry::Entry;
 use super::form::{Form, FormContext};
 use super::state::State;
-use super::string_value::StringValue;
 use headcount_base::codec::{Reader, put_bytes};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, SlimBytes, Stamp, prefetch};
+use headcount_crdt::StringValue;
 use headcount_crdt::{Counter, LocalFloat, StringParts, Visible};
 use smallvec::SmallVec;
 

@@ -2,9 +2,9 @@
 
 use super::access_error::AccessError;
 use super::form::{Form, plain};
-use super::string_value::StringValue;
 use headcount_base::{SlimBytes, Stamp, prefetch};
 use headcount_crdt::Plain;
+use headcount_crdt::StringValue;
 
 const STAMP_BYTES: usize = 8;
 
@@ -39,6 +39,19 @@ impl StampedString {
 
     pub(super) fn suffix(&self) -> &[u8] {
         if self.suffix_len == 0 { &[] } else { &self.bytes[self.suffix_start()..] }
+    }
+
+    /// Replaces all three parts if their lengths stay the same, and returns whether they do.
+    #[inline]
+    pub(super) fn overwrite(&mut self, stamp: Stamp, string: &[u8], suffix: &[u8]) -> bool {
+        let start = self.suffix_start();
+        let fits = start == STAMP_BYTES + string.len() && suffix.len() == self.suffix_len.into();
+        if fits {
+            self.bytes[..STAMP_BYTES].copy_from_slice(&stamp.0.to_le_bytes());
+            self.bytes[STAMP_BYTES..start].copy_from_slice(string);
+            self.bytes[start..].copy_from_slice(suffix);
+        }
+        fits
     }
 
     /// Replaces the suffix. One of another length needs a copy of the string.

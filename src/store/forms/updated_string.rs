@@ -2,9 +2,9 @@
 
 use super::access_error::AccessError;
 use super::form::{Form, FormContext};
-use super::string_value::StringValue;
 use headcount_base::Tag;
 use headcount_crdt::Counter;
+use headcount_crdt::StringValue;
 
 #[derive(Debug)]
 pub(crate) struct UpdatedString {

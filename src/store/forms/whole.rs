@@ -3,7 +3,7 @@
 use super::access_error::AccessError;
 use super::cached_cardinality::CachedCardinality;
 use super::form::{Form, FormContext};
-use super::string_value::StringValue;
+use headcount_crdt::StringValue;
 use headcount_crdt::{Key, Kind, LocalContribution};
 
 #[derive(Debug)]

@@ -1,11 +1,9 @@
-//! Keyspace events that commands cause, including `keymiss`, and what the recorder hears of them.
+//! Keyspace events that commands cause, including `keymiss`.
 
 use super::keys::Keys;
-use crate::forms::Entry;
 use crate::key::KeyRef;
 use headcount_base::Name;
 use headcount_config::EventClasses;
-use headcount_crdt::Kind;
 
 impl Keys<'_> {
     /// Publishes an event of a key that the scope holds, if `notify-keyspace-events` includes its
@@ -21,17 +19,6 @@ impl Keys<'_> {
         self.keyspace.observed.all_changed();
     }
 
-    /// Tells the recorder of an entry that is inserted or removed as a whole.
-    #[inline(always)]
-    pub(crate) fn note_for_recorder(&self, key: &KeyRef<'_>, entry: &Entry) {
-        if !self.skips_recorder
-            && let Some(noted) = self.keyspace.recording.noted(key)
-            && entry.kind(self.now_ms) != Some(Kind::String)
-        {
-            noted.note_whole();
-        }
-    }
-
     /// Whether any events are reported. Callers check this before they compute what an event needs.
     #[inline]
     pub fn reports_events(&self) -> bool {
@@ -43,13 +30,6 @@ impl Keys<'_> {
     pub fn notify_deleted(&self, was_there: bool, key: KeyRef<'_>) {
         if was_there {
             self.notify(EventClasses::GENERIC, "del", key);
-        }
-    }
-
-    /// Publishes the event `new`, unless the key replaces another one.
-    pub(crate) fn notify_new(&self, key: KeyRef<'_>) {
-        if !self.replaces {
-            self.notify(EventClasses::NEW, "new", key);
         }
     }
 

@@ -5,16 +5,15 @@
 //! no command function takes a lock. Nothing that has expired at `now_ms` is visible through the
 //! scope.
 
+use super::author::Author;
 use super::guards::{Guard, Guards};
-use super::outcome::ChangeOutcome;
-use super::written::Written;
-use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, VISIBLE};
+use crate::forms::{AccessError, Entry, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
 use crate::locks::sync::RwLockReadGuard;
-use crate::table::{AT_ONCE, EntrySummary, Garbage, Keyspace, Shard, load_entries};
-use headcount_base::{Name, Replica};
-use headcount_crdt::{Deadline, Kind, Write};
+use crate::table::{AT_ONCE, Garbage, Keyspace, Shard, load_entries};
+use headcount_base::Name;
+use headcount_crdt::Kind;
 use std::cell::{Cell, RefCell};
 
 /// How a scope locks its shards.
@@ -24,36 +23,17 @@ pub enum Mode {
     Exclusive,
 }
 
-/// Whether a command writes a key again after deleting it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Afterwards {
-    StaysDeleted,
-    IsWritten,
-}
-
 /// Locked access to keys.
 pub struct Keys<'k> {
     pub(crate) keyspace: &'k Keyspace,
     pub(crate) now_ms: u64,
-    /// CLIENT NO-TOUCH: reads and writes do not count as accesses for LRU and LFU.
-    pub no_touch: bool,
-    /// Id of the client that runs the command; 0 if there is none.
-    pub by: u64,
+    pub author: Author,
     hits: Cell<u32>,
     misses: Cell<u32>,
     /// Whether the scope has changed anything that users see.
     pub(crate) has_changed: Cell<bool>,
     /// Missing keys that were looked up, recorded only while `keymiss` events are enabled.
     pub(crate) missed: RefCell<Vec<(u16, Name)>>,
-    /// Whether a key inserted now replaces an old one, so that it causes no `new` event.
-    pub(crate) replaces: bool,
-    /// Whether to hide changes from clients that watch or cache the keys.
-    pub(crate) is_quiet: bool,
-    /// Whether a change does not make the recorder compare all members of its key, because the
-    /// caller knows better.
-    pub(crate) skips_recorder: bool,
-    /// The replica of the external writer to which overlay cells are attributed at present, if any.
-    pub(crate) cell_writer: Option<Replica>,
     pub(crate) guards: Guards<'k>,
     /// The multi-key lock, held by a command on several keys. It makes one drain take all of the
     /// command's writes, and keeps the command from seeing half of a peer's batch.
@@ -80,16 +60,11 @@ impl<'k> Keys<'k> {
         Keys {
             keyspace,
             now_ms,
-            no_touch: false,
-            by: 0,
+            author: Author::default(),
             hits: Cell::new(0),
             misses: Cell::new(0),
             has_changed: Cell::new(false),
             missed: RefCell::default(),
-            replaces: false,
-            is_quiet: false,
-            skips_recorder: false,
-            cell_writer: None,
             guards,
             multi_key: None,
             script_guard,
@@ -166,60 +141,6 @@ impl<'k> Keys<'k> {
         !self.trash.is_empty()
     }
 
-    /// DEL: returns whether the key existed.
-    pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
-        self.outrank_unseen_strings(key);
-        self.delete_before(key, Afterwards::StaysDeleted)
-    }
-
-    /// Deletes a key; returns whether it existed.
-    pub(super) fn delete_before(&mut self, key: KeyRef<'_>, afterwards: Afterwards) -> bool {
-        if let [b'h', b'c', b':', ..] = key.name {
-            // Earlier increments must not outlast a history that is deleted or replaced.
-            self.write_sums(self.keyspace.lock_of(key));
-        }
-        if self.needs_no_tombstones() {
-            return self.remove(key);
-        }
-        if let Some(marker) = self.keyspace.removal_marker(&key)
-            && matches!(self.kind(key), Ok(Some(Kind::List | Kind::SortedSet)))
-        {
-            marker.mark(None, self.now_ms);
-        }
-        let me = self.keyspace.me();
-        let visible = self.change(key, |entry, write| {
-            let visible = entry.kind(write.now_ms).is_some();
-            entry.delete(me, write);
-            if afterwards == Afterwards::StaysDeleted {
-                entry.state.shrink_emptied();
-            }
-            visible
-        });
-        visible.unwrap_or(false)
-    }
-
-    /// Replaces `to` by a copy of the visible value of `from` and its deadlines. Returns false if
-    /// `from` does not exist. The copy is a new write of this node, because counts of other
-    /// replicas must not move between keys.
-    pub fn copy(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
-        if self.copy_large(from, to).is_some() {
-            return true;
-        }
-        let value_snapshot = self.value_snapshot(from);
-        value_snapshot.as_ref().inspect(|value_snapshot| self.put(to, value_snapshot)).is_some()
-    }
-
-    /// RENAME, MOVE: moves the visible value of `from` to `to`, another key. Returns false if
-    /// `from` does not exist.
-    pub fn rename(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
-        if self.needs_no_tombstones() {
-            return self.relocate(from, to);
-        }
-        // Counts of other replicas must not move between keys, so peers get a new write and a
-        // deletion.
-        self.copy(from, to) && self.delete(from)
-    }
-
     /// Purges expired data of a key, so that it can be read. Opening an exclusive scope does this
     /// for its keys; a scope on the whole keyspace calls it for each key.
     pub fn purge_expired(&mut self, key: KeyRef<'_>) {
@@ -255,7 +176,7 @@ impl<'k> Keys<'k> {
         let entry = self.entry(key)?;
         self.note_lookup(key, entry.is_some());
         if let Some(entry) = entry
-            && !self.no_touch
+            && !self.author.no_touch
         {
             entry.usage.note(self.keyspace.access_clock.time(self.now_ms));
         }
@@ -280,119 +201,6 @@ impl<'k> Keys<'k> {
         matches!(self.guard(key), Some(Guard::Exclusive(_)))
     }
 
-    /// Changes an existing entry, visible or not, after purging its expired data, and removes the
-    /// entry if nothing remains. The [`ChangeOutcome`] of `change` tells whether users see a
-    /// difference.
-    pub(crate) fn change<R: ChangeOutcome>(
-        &mut self,
-        key: KeyRef<'_>,
-        change: impl FnOnce(&mut Entry, &Write) -> R,
-    ) -> Option<R> {
-        self.change_part(key, Written::Anything, change)
-    }
-
-    /// As [`Keys::change`]. A compact form of another replica is converted to a whole key
-    /// first, unless it can hold what is `written`.
-    pub(crate) fn change_part<R: ChangeOutcome>(
-        &mut self,
-        key: KeyRef<'_>,
-        written: Written,
-        change: impl FnOnce(&mut Entry, &Write) -> R,
-    ) -> Option<R> {
-        let (keyspace, now_ms, no_touch) = (self.keyspace, self.now_ms, self.no_touch);
-        let (by, is_quiet) = (self.by, self.is_quiet);
-        let noted = if self.skips_recorder { None } else { keyspace.recording.noted(&key) };
-        let lock = keyspace.lock_of(key);
-        let is_grouped = self.groups_write(lock, key.hash);
-        let shard = self.shard_by_lock(lock);
-        let (mut entry, mut dirty) = shard.find_to_change(key.hash, key.name)?;
-        if entry.first_expiry_ms() <= now_ms {
-            keyspace.purge_expired(shard, key, now_ms);
-            (entry, dirty) = shard.find_to_change(key.hash, key.name)?;
-        }
-        if keyspace.is_unmarked(entry) {
-            if keyspace.history.drains_patches() {
-                entry.note_parts();
-            }
-            keyspace.mark(lock, dirty, key.hash, entry);
-            entry.flags.put(PARTLY_DIRTY, true);
-        }
-        if is_grouped {
-            keyspace.group(lock, key.hash, entry);
-        }
-        written.prepare(entry, keyspace, now_ms);
-        let before = EntrySummary::of(entry);
-        let had_members = noted.is_some() && entry.has_members(now_ms);
-        let result = change(entry, &keyspace.write(now_ms));
-        if let Some(noted) = noted
-            && result.has_changed()
-            && (had_members || entry.has_members(now_ms))
-        {
-            noted.note_whole();
-        }
-        if !no_touch {
-            entry.usage.note(keyspace.access_clock.time(now_ms));
-        }
-        keyspace.account(key.db, entry, &before, now_ms);
-        let (gone, after) = (keyspace.is_gone(entry, now_ms), EntrySummary::of(entry));
-        shard.note_change(key, before, after, now_ms, &keyspace.sweep);
-        let has_changed = result.has_changed() && !is_quiet;
-        if has_changed {
-            keyspace.notify_change(shard, key, by);
-        }
-        if gone {
-            shard.remove(key.hash, key.name);
-        }
-        self.has_changed.set(self.has_changed.get() || has_changed);
-        if after.visible && !before.visible {
-            self.notify_new(key);
-        }
-        if before.visible && !after.visible && !gone {
-            self.drop_remains(key);
-        }
-        Some(result)
-    }
-
-    /// Inserts an entry for a key that has none.
-    pub(crate) fn put_new(
-        &mut self,
-        key: KeyRef<'_>,
-        state: State,
-        deadline: Deadline,
-        write: &Write,
-    ) {
-        let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        let mut entry = keyspace.new_entry(key.name, state);
-        entry.write_deadline(write, deadline);
-        if entry.expires_at_ms() <= now_ms && !keyspace.history.keeps_invisible_entries() {
-            return;
-        }
-        entry.usage.begin(keyspace.access_clock.time(now_ms));
-        self.insert(key, entry);
-    }
-
-    pub(crate) fn insert(&mut self, key: KeyRef<'_>, mut entry: Entry) {
-        self.note_for_recorder(&key, &entry);
-        let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        let lock = keyspace.lock_of(key);
-        let is_grouped = self.groups_write(lock, key.hash);
-        let shard = self.shard_by_lock(lock);
-        keyspace.mark_new(lock, shard.dirty(), key.hash, &entry);
-        if is_grouped {
-            keyspace.group(lock, key.hash, &entry);
-        }
-        keyspace.account(key.db, &mut entry, &EntrySummary::NOTHING, now_ms);
-        let after = EntrySummary::of(&entry);
-        shard.insert(key.hash, entry);
-        shard.note_change(key, EntrySummary::NOTHING, after, now_ms, &keyspace.sweep);
-        if !self.is_quiet {
-            self.notify_watchers(key);
-        }
-        if after.visible {
-            self.notify_new(key);
-        }
-    }
-
     /// Marks an entry as dirty before it is incremented with its shard locked shared.
     #[inline]
     pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) {
@@ -410,7 +218,7 @@ impl<'k> Keys<'k> {
     pub fn notify_watchers(&self, key: KeyRef<'_>) {
         self.has_changed.set(true);
         if let Some(guard) = self.guard(key) {
-            self.keyspace.notify_change(guard.shard(), key, self.by);
+            self.keyspace.notify_change(guard.shard(), key, self.author.client);
         }
     }
 

@@ -9,6 +9,8 @@ pub(crate) trait ChangeOutcome {
 pub(crate) struct Edited<R> {
     pub(crate) result: R,
     pub(crate) changed: bool,
+    /// Whether the edit has only incremented fields that existed.
+    pub(crate) has_only_counted: bool,
 }
 
 impl<R> ChangeOutcome for Edited<R> {

@@ -1,7 +1,8 @@
-//! Removes keys and members without leaving tombstones, where no other node needs them.
+//! Deletes keys, and removes keys and members without tombstones where no other node needs them.
 //! `table/removals.rs` explains how the log records that.
 
-use super::keys::{Afterwards, Keys};
+use super::author::Notice;
+use super::keys::Keys;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::{Garbage, Removal};
@@ -46,7 +47,37 @@ impl LoggedRemovals {
     }
 }
 
+/// Whether a command writes a key again after deleting it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Afterwards {
+    StaysDeleted,
+    IsWritten,
+}
+
 impl<'k> Keys<'k> {
+    /// DEL: returns whether the key existed.
+    pub fn delete(&mut self, key: KeyRef<'_>) -> bool {
+        self.outrank_unseen_strings(key);
+        self.delete_before(key, Afterwards::StaysDeleted)
+    }
+
+    fn delete_before(&mut self, key: KeyRef<'_>, afterwards: Afterwards) -> bool {
+        self.before_deletion(key);
+        if self.needs_no_tombstones() {
+            return self.remove(key);
+        }
+        let me = self.keyspace.me();
+        let visible = self.change(key, |entry, write| {
+            let visible = entry.kind(write.now_ms).is_some();
+            entry.delete(me, write);
+            if afterwards == Afterwards::StaysDeleted {
+                entry.state.shrink_emptied();
+            }
+            visible
+        });
+        visible.unwrap_or(false)
+    }
+
     /// Precedes a deletion. Under `primary-quorum`, a SET that this node has not seen was never
     /// acknowledged. It must not undo a logout, so the string gets a later tag first.
     #[inline]
@@ -65,13 +96,17 @@ impl<'k> Keys<'k> {
 
     /// Removes an entry from its shard, and records its name for the log if there is one.
     pub(crate) fn take_entry(&mut self, key: KeyRef<'_>) -> Option<Entry> {
+        self.take_unnoted(key).inspect(|entry| self.note_all_members(&key, entry))
+    }
+
+    /// As [`Keys::take_entry`], for an entry whose members have all been reported as gone.
+    fn take_unnoted(&mut self, key: KeyRef<'_>) -> Option<Entry> {
         let (keyspace, lock) = (self.keyspace, self.keyspace.lock_of(key));
         let shard = self.shard_by_lock(lock);
         let entry = shard.remove(key.hash, key.name)?;
         if keyspace.history.tracks_changes() {
             keyspace.note_removal(lock, shard, Removal { key: entry.name.clone(), member: None });
         }
-        self.note_for_recorder(&key, &entry);
         Some(entry)
     }
 
@@ -134,8 +169,11 @@ impl<'k> Keys<'k> {
     /// Removes the entry of a key that has become invisible, unless its tombstones are needed.
     #[cold]
     pub(crate) fn drop_remains(&mut self, key: KeyRef<'_>) {
-        if self.needs_no_tombstones() {
-            drop(self.take_deleted(key));
+        if self.needs_no_tombstones()
+            && self.take_unnoted(key).is_some()
+            && self.keyspace.history.tracks_changes()
+        {
+            self.note_deletion(self.keyspace.lock_of(key));
         }
     }
 
@@ -167,20 +205,20 @@ impl<'k> Keys<'k> {
 
     /// Moves the entry of a visible key to the name `to`, replacing any key there. Returns false if
     /// `from` does not exist.
-    pub(crate) fn relocate(&mut self, from: KeyRef<'_>, to: KeyRef<'_>) -> bool {
+    pub(crate) fn relocate(&mut self, from: KeyRef<'_>, to: KeyRef<'_>, notice: Notice) -> bool {
         self.purge_expired(from);
         if self.exists(from) != Ok(true) {
             return false;
         }
         let Some(entry) = self.take_deleted(from) else { return false };
         self.notify_watchers(from);
-        self.settle(to, entry);
+        self.settle(to, entry, notice);
         true
     }
 
     /// Inserts an entry that was removed under another name as the key `to`, replacing any key
     /// there.
-    pub(crate) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry) {
+    pub(crate) fn settle(&mut self, to: KeyRef<'_>, mut entry: Entry, notice: Notice) {
         self.vacate(to);
         if self.keyspace.history.tracks_changes() {
             // Even if `to` had no entry, the log may hold a tombstone for it that is later than the
@@ -188,7 +226,7 @@ impl<'k> Keys<'k> {
             self.log_removal(to, None);
         }
         entry.rename(to.name, self.keyspace.tombstones());
-        self.insert(to, entry);
+        self.insert(to, entry, notice);
     }
 
     /// Removes all keys of a shard at once.

@@ -13,6 +13,8 @@ pub(crate) enum Written {
     Deadline,
     /// An integer increment.
     Count,
+    /// Members of a collection. The edit itself says whether peers need more than its increments.
+    Members,
 }
 
 impl Written {
@@ -20,7 +22,9 @@ impl Written {
     #[inline]
     pub(super) fn prepare(self, entry: &mut Entry, keyspace: &Keyspace, now_ms: u64) {
         let is_in_place = self == Written::Count && entry.atomic_counter(now_ms).is_some();
-        if self != Written::Deadline && !is_in_place {
+        if self == Written::Members {
+            entry.make_changeable(keyspace.me(), now_ms);
+        } else if self != Written::Deadline && !is_in_place {
             entry.flags.lower(PARTLY_DIRTY);
             let replaces = self == Written::String && entry.state.only_string().is_some();
             if !replaces || entry.is_past(now_ms) {

@@ -1,9 +1,10 @@
 //! Bookkeeping of every change to an entry: its write stamp, its visibility, and its tombstones.
 
+use super::change::{Cause, Change};
 use super::keyspace::Keyspace;
 use super::listed_keys::ListedKey;
 use super::shard::{EntrySummary, Shard};
-use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, State, VISIBLE};
+use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::{KeyRef, may_have_tokens};
 use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Tag};
@@ -43,20 +44,14 @@ impl Keyspace {
         self.is_flushing.load(Ordering::SeqCst)
     }
 
-    /// Creates an entry for a key that has none.
-    pub(crate) fn new_entry(&self, name: &[u8], state: State) -> Entry {
-        Entry::new(name, state)
-    }
-
     /// Whether the entry can be removed, because it is invisible and no tombstones are retained.
     pub(crate) fn is_gone(&self, entry: &Entry, now_ms: u64) -> bool {
         !self.history.keeps_invisible_entries() && entry.kind(now_ms).is_none()
     }
 
     /// Updates the flags of an entry after a change, and queues new tombstones for garbage
-    /// collection. `before` is the entry's summary from before the change. The caller then calls
-    /// [`Shard::note_change`](super::shard::Shard::note_change).
-    pub(crate) fn account(&self, db: u16, entry: &mut Entry, before: &EntrySummary, now_ms: u64) {
+    /// collection. `before` is the entry's summary from before the change.
+    pub(super) fn account(&self, db: u16, entry: &mut Entry, before: &EntrySummary, now_ms: u64) {
         let had_tombstones = before.tombstones != 0 && self.history.keeps_invisible_entries();
         if !self.update_flags(db, entry, now_ms) && !had_tombstones {
             return;
@@ -112,9 +107,8 @@ impl Keyspace {
         let Some(expired_ms) = entry.last_accounted_expiry_ms() else { return };
         let (name, before) = (entry.name.clone(), EntrySummary::of(entry));
         entry.set_aside(self.me(), expired_ms);
-        self.account(db, entry, &before, expired_ms);
-        let after = EntrySummary::of(entry);
-        shard.note_change(KeyRef::new(db, &name), before, after, expired_ms, &self.sweep);
+        let change = Change::unseen(Cause::Upkeep, before);
+        self.conclude(shard, (KeyRef::new(db, &name), position), change, expired_ms);
     }
 
     /// Queues the key for garbage collection after the current GC epoch. `is_new` means that it has

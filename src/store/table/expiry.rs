@@ -9,11 +9,12 @@
 //! purge runs in steps. Between two steps the shard is unlocked, and the thread serves its other
 //! connections ([`Keyspace::try_open_once`]).
 
+use super::change::{Cause, Change};
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};
 use super::shard::{EntrySummary, Shard};
 use super::stats::RemovalCounts;
-use crate::forms::{DIRTY, EXPIRED, Entry, NEVER_EXPIRES, VISIBLE};
+use crate::forms::{DIRTY, EXPIRED, Entry, NEVER_EXPIRES};
 use crate::key::KeyRef;
 use headcount_config::EventClasses;
 use headcount_crdt::Kind;
@@ -253,23 +254,18 @@ impl Keyspace {
             entry.state.shrink_emptied();
         }
         let is_fully_expired = entry.is_fully_expired() && !entry.flags.has(DIRTY);
-        if is_fully_expired {
-            entry.flags.put(VISIBLE, false);
-        } else {
-            self.account(key.db, entry, &before, now_ms);
-        }
-        let after = EntrySummary::of(entry);
-        if !entry.flags.has(DIRTY) {
-            self.note_fingerprint(key.db, shard, position, now_ms);
-        }
-        shard.note_change(key, before, after, now_ms, &self.sweep);
+        let key_expired = gone && before.visible;
+        let (cause, is_seen) =
+            (Cause::Expiry { is_final: is_fully_expired }, expired > 0 || key_expired);
+        self.conclude(
+            shard,
+            (key, position),
+            Change { cause, before: Some(before), is_seen },
+            now_ms,
+        );
         self.set_aside_superseded(key.db, shard, position);
         RemovalCounts::add(&self.counts.expired_members, expired);
-        RemovalCounts::add(&self.counts.expired_keys, usize::from(gone && before.visible));
-        let key_expired = gone && before.visible;
-        if expired > 0 || key_expired {
-            self.notify_change(shard, key, 0);
-        }
+        RemovalCounts::add(&self.counts.expired_keys, usize::from(key_expired));
         if is_fully_expired || gone && !self.history.keeps_invisible_entries() {
             let removed = shard.remove(key.hash, key.name).filter(Entry::is_large);
             self.free_later(removed.map(Garbage::Entry).into_iter().collect());

@@ -8,20 +8,40 @@ use super::keyspace::{Keyspace, db_of};
 use super::shard::Shard;
 use crate::forms::{Entry, STALE, State, VISIBLE};
 use crate::locks::sync::leave_to_others;
-use headcount_base::{Replica, key_slot};
-use headcount_crdt::Packed;
+use headcount_base::{Replica, key_slot, prefetch};
+use smallvec::SmallVec;
 
 /// The number of entries and members whose fingerprints are computed before others can lock their
 /// shard.
 const AT_ONCE: usize = 1024;
 
+/// The highest number of members that are read for the fingerprint of one collection.
+const READ_MAX: usize = 128;
+
 /// The fingerprints of a shard's entries, by their positions in the table. They are stored outside
 /// the entries, so that they take no memory on a node without peers.
 #[derive(Debug, Default)]
+#[repr(C)]
 pub(crate) struct Fingerprints {
+    /// The bits of each position. Every merge and drain reads them, so those of a small shard are
+    /// in the shard itself.
+    bits: SmallVec<[Bits; 2]>,
+    /// No position in the `bits` from this index on is stale.
+    stale_end: usize,
     values: Vec<u64>,
-    /// One bit for each position, which is set if its fingerprint is stale.
-    stale: Vec<u64>,
+}
+
+/// What is known of the fingerprints at 64 positions without reading them.
+#[derive(Clone, Copy, Debug, Default)]
+struct Bits {
+    /// The positions whose fingerprint is not 0.
+    present: u64,
+    stale: u64,
+}
+
+/// Sets or clears the bit of a position in its word.
+fn put_bit(word: &mut u64, position: usize, is_set: bool) {
+    *word = *word & !(1 << (position % 64)) | u64::from(is_set) << (position % 64);
 }
 
 impl Fingerprints {
@@ -31,27 +51,41 @@ impl Fingerprints {
     }
 
     fn is_stale(&self, position: usize) -> bool {
-        self.stale.get(position / 64).is_some_and(|word| word >> (position % 64) & 1 != 0)
+        self.bits.get(position / 64).is_some_and(|bits| bits.stale >> (position % 64) & 1 != 0)
     }
 
-    fn set_stale(&mut self, position: usize, is_stale: bool) {
-        if is_stale && self.stale.len() <= position / 64 {
-            self.stale.resize(position / 64 + 1, 0);
-        }
-        if let Some(word) = self.stale.get_mut(position / 64) {
-            *word = *word & !(1 << (position % 64)) | u64::from(is_stale) << (position % 64);
-        }
+    /// Marks a fingerprint as stale. Returns false, and does nothing, if it is 0.
+    #[inline]
+    fn mark_stale(&mut self, position: usize) -> bool {
+        let Some(bits) = self.bits.get_mut(position / 64) else { return false };
+        let bit = bits.present & 1 << (position % 64);
+        bits.stale |= bit;
+        self.stale_end = self.stale_end.max(position / 64 + 1);
+        bit != 0
     }
 
     /// The last position whose fingerprint is stale.
     fn last_stale(&mut self) -> Option<usize> {
-        while self.stale.pop_if(|word| *word == 0).is_some() {}
-        self.stale.last().map(|word| 64 * (self.stale.len() - 1) + word.ilog2() as usize)
+        let last = self.bits.iter().take(self.stale_end).rposition(|bits| bits.stale != 0);
+        self.stale_end = last.map_or(0, |last| last + 1);
+        last.map(|last| 64 * last + self.bits[last].stale.ilog2() as usize)
+    }
+
+    /// Prefetches the bits of a position.
+    #[inline]
+    pub(super) fn load(&self, position: usize) {
+        self.bits.get(position / 64).into_iter().for_each(prefetch);
     }
 
     /// Replaces the fingerprint of the entry at `position` and returns the previous one.
     fn replace(&mut self, position: usize, fingerprint: u64) -> u64 {
-        self.set_stale(position, false);
+        if fingerprint != 0 && self.bits.len() <= position / 64 {
+            self.bits.resize(position / 64 + 1, Bits::default());
+        }
+        if let Some(bits) = self.bits.get_mut(position / 64) {
+            put_bit(&mut bits.present, position, fingerprint != 0);
+            put_bit(&mut bits.stale, position, false);
+        }
         let (values, needed) = (&mut self.values, position + 1);
         if fingerprint != 0 && values.len() < needed {
             if values.capacity() < needed {
@@ -65,20 +99,25 @@ impl Fingerprints {
     /// Mirrors a removal from the table, which has moved the entry at `last` to `position`.
     pub(crate) fn remove(&mut self, position: usize, last: usize) {
         let (moved, is_stale) = (self.get(last), self.is_stale(last));
+        self.replace(last, 0);
         self.values.truncate(last);
-        self.set_stale(last, false);
+        self.bits.truncate(last.div_ceil(64));
         if position != last {
             self.replace(position, moved);
-            self.set_stale(position, is_stale);
+            if is_stale {
+                self.mark_stale(position);
+            }
         }
         if self.values.len() < self.values.capacity() / 4 {
             self.values.shrink_to(self.values.len() * 2);
+            self.bits.shrink_to_fit();
         }
     }
 }
 
 impl Keyspace {
     /// Records that the live state of the entry at a position in its shard may have changed.
+    #[inline]
     pub(crate) fn note_fingerprint(
         &self,
         db: u16,
@@ -97,9 +136,8 @@ impl Keyspace {
             return;
         }
         entry.flags.put(STALE, true);
-        match is_live && shard.fingerprints.get(position) != 0 {
-            true => shard.fingerprints.set_stale(position, true),
-            false => self.refresh_fingerprint(db, shard, position, now_ms),
+        if !(is_live && shard.fingerprints.mark_stale(position)) {
+            self.refresh_fingerprint(db, shard, position, now_ms);
         }
     }
 
@@ -149,14 +187,14 @@ impl Keyspace {
     /// members. Returns their number.
     pub(super) fn refresh_shard(&self, lock: u32, budget: usize) -> usize {
         let mut done = 0;
-        while done < budget && !self.shard(lock).read().fingerprints.stale.is_empty() {
+        while done < budget && self.shard(lock).read().fingerprints.stale_end > 0 {
             let (mut shard, end) = (self.shard(lock).write(), budget.min(done + AT_ONCE));
             while done < end
                 && let Some(position) = shard.fingerprints.last_stale()
             {
                 // A large collection has a running digest, so its members are not read.
                 let members = shard.at(position).and_then(|entry| entry.state.members());
-                done += 1 + members.map_or(0, |members| members.len().min(Packed::<()>::MAX_LEN));
+                done += 1 + members.map_or(0, |members| members.len().min(READ_MAX));
                 // An expired key counts until it is reclaimed, which computes its fingerprint.
                 self.refresh_fingerprint(db_of(lock), &mut shard, position, 0);
             }
@@ -196,7 +234,7 @@ mod tests {
         let mut fingerprints = Fingerprints::default();
         assert_eq!([1, 3].map(|at| fingerprints.replace(at, at as u64 * 10)), [0, 0]);
         assert_eq!(fingerprints.replace(1, 11), 10);
-        [1, 3].into_iter().for_each(|at| fingerprints.set_stale(at, true));
+        assert_eq!([1, 2, 3].map(|at| fingerprints.mark_stale(at)), [true, false, true]);
         // Of five entries, the last has no fingerprint.
         fingerprints.remove(1, 4);
         assert_eq!([0, 1, 2, 3].map(|at| fingerprints.get(at)), [0, 0, 0, 30]);
@@ -211,6 +249,6 @@ mod tests {
         let mut fingerprints = Fingerprints::default();
         fingerprints.replace(100, 0);
         fingerprints.remove(7, 100);
-        assert_eq!(fingerprints.values.capacity() + fingerprints.stale.capacity(), 0);
+        assert_eq!((fingerprints.values.capacity(), fingerprints.bits.spilled()), (0, false));
     }
 }

@@ -28,12 +28,24 @@ pub(crate) type DirtyList = Mutex<DirtyEntries>;
 /// The hashes of dirty entries, and their baselines if the history policy keeps those.
 #[derive(Debug, Default)]
 pub(crate) struct DirtyEntries {
+    /// Between two drains most shards get at most one dirty entry, which so needs no further cache
+    /// miss.
+    first: Option<Dirty>,
     hashes: Vec<u64>,
     baselines: Vec<(LocalContribution, Stamp)>,
 }
 
 impl DirtyEntries {
-    pub(crate) fn hashes(&self) -> &[u64] {
+    pub(crate) fn len(&self) -> usize {
+        usize::from(self.first.is_some()) + self.hashes.len()
+    }
+
+    pub(crate) fn hashes(&self) -> impl Iterator<Item = u64> {
+        self.first.iter().map(|first| first.hash).chain(self.hashes.iter().copied())
+    }
+
+    /// The hashes of all entries but the first.
+    pub(crate) fn later_hashes(&self) -> &[u64] {
         &self.hashes
     }
 
@@ -45,17 +57,19 @@ impl DirtyEntries {
 
     /// Prefetches the place where the next entry will be added.
     pub(crate) fn prefetch_end(&mut self) {
-        self.hashes.spare_capacity_mut().first().inspect(|place| prefetch(*place));
-        self.baselines.spare_capacity_mut().first().inspect(|place| prefetch(*place));
+        if self.first.is_some() {
+            self.hashes.spare_capacity_mut().first().inspect(|place| prefetch(*place));
+            self.baselines.spare_capacity_mut().first().inspect(|place| prefetch(*place));
+        }
     }
 
     /// Takes the entries out, with their baselines.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = Dirty> {
         let mut baselines = self.baselines.drain(..);
-        self.hashes.drain(..).map(move |hash| {
+        self.first.take().into_iter().chain(self.hashes.drain(..).map(move |hash| {
             let (baseline, since) = baselines.next().unwrap_or_default();
             Dirty { hash, baseline, since }
-        })
+        }))
     }
 
     /// Frees the memory of a drained list that had many entries.
@@ -66,10 +80,15 @@ impl DirtyEntries {
 
     /// Adds entries back to the list that a drain has left dirty.
     pub(crate) fn keep(&mut self, hashes: Vec<u64>) {
-        self.hashes.extend(hashes);
+        hashes.into_iter().for_each(|hash| self.push(hash, None));
     }
 
     fn push(&mut self, hash: u64, before: Option<(LocalContribution, Stamp)>) {
+        if self.first.is_none() {
+            let (baseline, since) = before.unwrap_or_default();
+            self.first = Some(Dirty { hash, baseline, since });
+            return;
+        }
         self.hashes.push(hash);
         self.baselines.extend(before);
     }

@@ -2,7 +2,7 @@
 
 use super::keyspace::Keyspace;
 use super::pending_sums::GAUGE;
-use super::shard::Shard;
+use super::shard::{Shard, ShardUse, load_shard};
 use super::shard_count::shard_count;
 use crate::forms::Entry;
 use crate::key::KeyRef;
@@ -24,7 +24,7 @@ pub(crate) fn load_entries<'s>(
 ) -> SmallVec<[&'s Entry; AT_ONCE]> {
     keys.clone().for_each(|(shard, hash)| shard.load_bucket(hash));
     let mut entries = SmallVec::<[&Entry; AT_ONCE]>::new();
-    for entry in keys.filter_map(|(shard, hash)| shard.probe(hash)) {
+    for entry in keys.filter_map(|(shard, hash)| shard.probe_to_merge(hash)) {
         prefetch(entry);
         entries.push(entry);
     }
@@ -50,7 +50,8 @@ impl Keyspace {
         let shard =
             |hash| &shards[self.lock_of(KeyRef { db, name: b"", hash }) as usize % shard_count()];
         for hashes in hashes.chunks(AT_ONCE) {
-            hashes.iter().for_each(|&hash| prefetch(&**shard(hash)));
+            let usage = if will_write { ShardUse::Write } else { ShardUse::Merge };
+            hashes.iter().for_each(|&hash| load_shard(shard(hash), usage));
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
             held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).try_read()?, hash))));
             let entries = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
@@ -74,13 +75,13 @@ impl Keyspace {
     pub(crate) fn prefetch_dirty(&self, db: u16, shards: &[usize]) {
         let all = self.shards_in_use(db);
         let shards = shards.iter().filter_map(|shard| all.get(*shard));
-        shards.clone().for_each(|shard| prefetch(&**shard));
+        shards.clone().for_each(|shard| load_shard(shard, ShardUse::Write));
         let held: SmallVec<[_; AT_ONCE]> = shards.filter_map(|shard| shard.try_read()).collect();
         held.iter().for_each(|shard| shard.dirty().lock().prefetch());
         let mut keys: SmallVec<[(&Shard, u64); AT_ONCE * OF_EACH]> = SmallVec::new();
         for shard in &held {
             let dirty = shard.dirty().lock();
-            keys.extend(dirty.hashes().iter().take(OF_EACH).map(|hash| (&**shard, *hash)));
+            keys.extend(dirty.hashes().take(OF_EACH).map(|hash| (&**shard, hash)));
         }
         let is_recording = self.recording.rules().is_some();
         if is_recording {

@@ -199,6 +199,12 @@ impl Recording {
         self.changes.lock().is_incomplete = true;
     }
 
+    /// Notes that any member of a key may have appeared or disappeared.
+    #[inline]
+    pub(crate) fn note_whole(&self, key: &KeyRef<'_>) {
+        self.noted(key).into_iter().for_each(NotedKey::note_whole);
+    }
+
     /// Returns a handle for noting the changes of a key, if the recorder needs them.
     #[inline(always)]
     pub(crate) fn noted<'a>(&'a self, key: &KeyRef<'a>) -> Option<NotedKey<'a>> {

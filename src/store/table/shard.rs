@@ -10,45 +10,67 @@ use super::removals::Removal;
 use super::stable_deadlines::StableDeadlines;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::KeyRef;
+use crate::locks::sync::RwLock;
 use crate::watchers::WatchTable;
 use headcount_base::hash::hash_name;
 use headcount_base::name_table::NameTable;
-use headcount_base::{Replica, Tag};
+use headcount_base::{Replica, Tag, prefetch_start};
 use headcount_crdt::GcEpoch;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
+use std::mem::offset_of;
 
 /// The entries whose hashes map to this shard, under one lock. Frequent operations on existing
 /// counters need the lock only shared.
 ///
-/// `repr(C)` keeps the table first, in the same cache line as the lock.
+/// `repr(C)` keeps the fields that most operations read within its first cache lines.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Shard {
     table: NameTable<Entry>,
-    /// Has a time for each entry that is no later than [`Entry::next_sweep_ms`].
-    pub(super) expiry_tree: ExpiryTree,
+    /// Clients that watch keys of this shard or are blocked on them; see
+    /// `watchers::watch`.
+    pub(crate) watched: Option<Box<WatchTable>>,
+    pub(crate) stable_deadlines: StableDeadlines,
     visible: usize,
     with_deadline: usize,
     key_tombstones: usize,
-    dirty: DirtyList,
-    pub(crate) sums: parking_lot::Mutex<PendingSums>,
     /// Fingerprints of the live states as peers know them: as of the last drain, merge or expiry,
     /// unless they are stale.
     pub(crate) fingerprints: Fingerprints,
+    dirty: DirtyList,
+    pub(crate) sums: parking_lot::Mutex<PendingSums>,
+    /// Has a time for each entry that is no later than [`Entry::next_sweep_ms`].
+    pub(super) expiry_tree: ExpiryTree,
     /// Removals without tombstones since the last drain, if a log has to record them.
     pub(crate) removed: Vec<Removal>,
     /// The former contents of the shard, once for each FLUSHDB since the last drain.
     pub(crate) flushed: Vec<Shard>,
     /// While a flush has yet to reach the shard, the hashes of the keys that it has to leave alone.
     pub(crate) flushed_early: Option<BTreeSet<u64>>,
-    pub(crate) stable_deadlines: StableDeadlines,
-    /// Clients that watch keys of this shard or are blocked on them; see
-    /// `watchers::watch`.
-    pub(crate) watched: Option<Box<WatchTable>>,
     /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
     pub(crate) collected: GcEpoch,
+}
+
+/// How much of a shard an operation reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ShardUse {
+    Read,
+    Merge,
+    /// A command's write, or a drain.
+    Write,
+}
+
+/// Prefetches a shard's lock, and the fields that an operation reads.
+#[inline]
+pub(crate) fn load_shard(shard: &RwLock<Shard>, usage: ShardUse) {
+    let end = match usage {
+        ShardUse::Read => offset_of!(Shard, stable_deadlines),
+        ShardUse::Merge => offset_of!(Shard, dirty) - size_of::<Vec<u64>>(),
+        ShardUse::Write => offset_of!(Shard, expiry_tree),
+    };
+    prefetch_start(shard, size_of::<usize>() + end);
 }
 
 impl Shard {
@@ -68,6 +90,12 @@ impl Shard {
         name: &[u8],
     ) -> Option<(&mut Entry, &DirtyList)> {
         Some((self.table.find_mut(hash, name)?, &self.dirty))
+    }
+
+    /// The entry at a position, which is about to be changed, and the shard's dirty list.
+    #[inline]
+    pub(crate) fn at_to_change(&mut self, position: usize) -> Option<(&mut Entry, &DirtyList)> {
+        Some((self.table.at_mut(position)?, &self.dirty))
     }
 
     /// The position of an entry in the table. Positions change with every removal.
@@ -100,7 +128,7 @@ impl Shard {
     pub(crate) fn drain_dirty(&mut self, mut drain: impl FnMut(&mut Shard, Dirty)) {
         let mut dirty = std::mem::take(self.dirty.get_mut());
         // `Keyspace::prefetch_dirty` has loaded the first few.
-        for hashes in dirty.hashes().get(OF_EACH..).unwrap_or_default().chunks(AT_ONCE) {
+        for hashes in dirty.later_hashes().get(OF_EACH - 1..).unwrap_or_default().chunks(AT_ONCE) {
             load_entries(hashes.iter().map(|hash| (&*self, *hash)));
         }
         dirty.drain().for_each(|dirty| drain(self, dirty));
@@ -115,7 +143,7 @@ impl Shard {
     }
 
     pub(crate) fn dirty_len(&self) -> u64 {
-        self.dirty.lock().hashes().len() as u64
+        self.dirty.lock().len() as u64
     }
 
     /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
@@ -151,8 +179,17 @@ impl Shard {
     }
 
     /// The first entry whose hash may match, which is nearly always the right one.
+    #[inline]
     pub(crate) fn probe(&self, hash: u64) -> Option<&Entry> {
-        self.table.iter_hash(hash).next()
+        self.table.at(self.table.position(hash, |_| true)?)
+    }
+
+    /// As [`Shard::probe`], and prefetches what marks the entry's fingerprint as stale.
+    #[inline]
+    pub(super) fn probe_to_merge(&self, hash: u64) -> Option<&Entry> {
+        let position = self.table.position(hash, |_| true)?;
+        self.fingerprints.load(position);
+        self.table.at(position)
     }
 
     /// Prefetches the bucket where the search for an entry begins.
@@ -265,11 +302,12 @@ impl Shard {
         self.expiry_tree.earliest_ms()
     }
 
-    /// Updates the counts, the expiry tree and the `sweep` after an entry of the table changed at
-    /// `now_ms`.
+    /// Updates the counts, the expiry tree and the `sweep` after the entry at a position changed
+    /// at `now_ms`.
+    #[inline]
     pub(crate) fn note_change(
         &mut self,
-        key: KeyRef<'_>,
+        position: usize,
         before: EntrySummary,
         after: EntrySummary,
         now_ms: u64,
@@ -288,7 +326,7 @@ impl Shard {
             true => before.next_sweep_ms <= after.next_sweep_ms,
             false => after.next_sweep_ms <= now_ms,
         };
-        if !is_noted && let Some(position) = self.position(key.hash, key.name) {
+        if !is_noted {
             self.expiry_tree.lower(position, after.next_sweep_ms);
             sweep.lower(after.next_sweep_ms);
         }

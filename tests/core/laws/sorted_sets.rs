@@ -64,11 +64,11 @@ impl Subject for Score {
     }
 
     fn merge(&mut self, other: &Self) {
-        Value::merge(self, other);
+        Mergeable::merge(self, other);
     }
 
     fn max_stamp(&self) -> Stamp {
-        Value::max_stamp(self)
+        Mergeable::max_stamp(self)
     }
 }
 

@@ -45,6 +45,47 @@ const COMMANDS: &[&str] = &[
     "SISMEMBER a x",
     "PERSIST a",
     "RENAME a c",
+    "SADDEX s 1 x",
+    "SADDEX s 5 y z",
+    "SADDEX s 0 x",
+    "SADDEX s KEEPTTL 5 x",
+    "SADDEX s PX 2 MEMBERS 2 x w",
+    "SADDEX s PXAT 1 MEMBERS 1 x",
+    "SADDEX s MXX EX 1 MEMBERS 1 z",
+    "SADDEX s MEMBERS 1 x",
+    "SADDEX a 5 x",
+    "SCARD s",
+    "SCARD a",
+    "SPTTL s MEMBERS 2 x w",
+    "EXPIRE a 5",
+    "EXPIRE s 0",
+    "EXPIRE b 9 NX",
+    "PEXPIRE b 2 LT",
+    "PEXPIRE b -1 XX",
+    "EXPIREAT c -5",
+    "EXPIRE a x",
+    "PTTL a",
+    "PTTL b",
+    "GETEX b PX 2",
+    "GETEX a EX 7",
+    "GETEX b PERSIST",
+    "GETEX b PXAT 1",
+    "GETEX s EX 1",
+    "GETEX b EX 0",
+    "SET b more PX 2",
+    "SET b less EX 9",
+    "SET b then KEEPTTL",
+    "SET b gone PXAT 1",
+    "SET b only XX GET",
+    "HINCRBY h f 2",
+    "HINCRBY h g -1",
+    "HINCRBY h f 9223372036854775807",
+    "HINCRBY h f x",
+    "HINCRBY s f 1",
+    "HSET h g text",
+    "HPEXPIRE h 2 FIELDS 1 f",
+    "HDEL h f g",
+    "HGETALL h",
 ];
 
 /// Commands that change how later ones are run, answered or shown.
@@ -201,4 +242,25 @@ fn frequent_requests_run_directly() {
     assert!(
         replies[0].starts_with(":2\r\n$1\r\n2\r\n$4\r\ntext\r\n$-1\r\n:0\r\n:0\r\n:1\r\n:1\r\n")
     );
+}
+
+#[test]
+fn heartbeats_deadlines_and_fields_run_directly_also_for_a_restricted_user() {
+    let mut node = Watched::new(ChangeHistory::Replicated, false);
+    let first =
+        ["ACL SETUSER default -@admin", "SADDEX s 9 x", "SET t text", "HINCRBY h f 1", "INCR a"];
+    node.pipeline(&first, NOW_MS, true);
+    let lines = [
+        "SADDEX s 60 x y",
+        "SADDEX s EX 60 MEMBERS 1 z",
+        "SCARD s",
+        "INCR a",
+        "EXPIRE a 60",
+        "SET t more EX 9",
+        "GETEX t EX 60",
+        "HINCRBY h f 2",
+    ];
+    let replies = node.pipeline(&lines, NOW_MS, true);
+    assert_eq!(replies[0], ":1\r\n:1\r\n:3\r\n:2\r\n:1\r\n+OK\r\n$4\r\nmore\r\n:3\r\n");
+    assert_eq!(node.served_directly, lines.len());
 }

@@ -14,8 +14,8 @@ pub use chunk::ChunkSize;
 pub(crate) use range::EntryRange;
 pub use range::StreamEntry;
 
-use super::{EntryId, PartKind, PartName, Stream, StreamOrder, StreamPart};
-use crate::{Member, PartFold, ReplicaMap, RetiredWriters, Series};
+use super::{EntryId, PartKind, PartName, StreamOrder, StreamPart};
+use crate::{Member, ReplicaMap, Series};
 use chunk::EntryChunk;
 use either::{Left, Right};
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -254,10 +254,6 @@ impl Series<StreamPart> for StreamEntries {
         true
     }
 
-    fn has_writer(stream: &Stream, writer: Replica) -> bool {
-        stream.has_entries_of(writer)
-    }
-
     /// An entry that survives its node without its token would be added again by a retry.
     fn companions(&self, index: &StreamOrder) -> Vec<Name> {
         let Some((first, last)) = self.chunks.keys().next().zip(self.top()) else {
@@ -273,14 +269,6 @@ impl Series<StreamPart> for StreamEntries {
             let before = std::mem::take(self);
             before.iter_from(&[]).for_each(|(name, member)| self.put(&name, member));
         }
-    }
-
-    fn fold_of(
-        stream: &Stream,
-        name: &[u8],
-        retired: &RetiredWriters,
-    ) -> Option<PartFold<StreamPart>> {
-        stream.fold_of(name, retired)
     }
 
     /// Estimates the size of all chunks from a sample of the first ones.

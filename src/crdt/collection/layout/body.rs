@@ -1,0 +1,435 @@
+//! The body of a member's record: its dots and its value.
+//!
+//! | bytes | contents |
+//! |---|---|
+//! | 1 | index of the first dot's replica, flags, and the kind of the value |
+//! | 0–3 | the index, if it is too large for the byte before |
+//! | 1–13 | the dot's stamp, relative to that of the collection |
+//! | 0–21 | the dot's [`Expiry`], relative to its stamp |
+//! | | further dots in the same way |
+//! | | the value ([`super::value`]) |
+//!
+//! A body of two zeros is stored as an empty one. It means that the first replica wrote a member
+//! without a value when it created the collection.
+//!
+//! If this node has incremented the value since the last delta, the body may also hold the earlier
+//! value, the baseline. The value is then preceded by its length, and followed by the kind and the
+//! bytes of the baseline.
+
+use super::value::{PackedValue, Packer, Unpacker};
+use crate::collection::Value;
+use crate::collection::dots::{Dot, DotState, Dots};
+use crate::collection::expiry::{self, Expiry};
+use crate::collection::member::Member;
+use headcount_base::codec::{Reader, put_varint, varint_len};
+use headcount_base::{Replica, Stamp, Tag};
+use smallvec::SmallVec;
+
+const REPLICA_MASK: u8 = 0b111;
+/// The value of the replica bits that says that the index follows as a varint.
+const FAR_REPLICA: u8 = REPLICA_MASK;
+const HAS_DEADLINE: u8 = 1 << 3;
+const HAS_MORE_DOTS: u8 = 1 << 4;
+/// The flag in the first dot that says that the body has a baseline.
+const HAS_BASELINE: u8 = 1 << 5;
+/// The two highest bits of the first dot hold the kind of the value.
+const KIND_SHIFT: u32 = 6;
+
+/// The number of replicas up to which a linear search is fast.
+const UNORDERED_MAX: usize = 16;
+
+/// The parts of the collection's header that its records refer to.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PackedHeader {
+    /// The stamp to which the stamps in the records are relative.
+    pub(crate) base: Stamp,
+    pub(crate) replicas: SmallVec<[Replica; 4]>,
+    /// The indexes in the order of their replicas, if a table has many.
+    pub(crate) order: Option<Box<[u16]>>,
+}
+
+/// The bytes of a record after its name.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecordBody<'a>(pub(in crate::collection) &'a [u8]);
+
+/// A live dot as a record stores it.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::collection) struct PackedDot {
+    /// The index of the dot's replica in the header.
+    pub(in crate::collection) by: u16,
+    pub(in crate::collection) stamp: Stamp,
+    pub(in crate::collection) expiry: Expiry,
+}
+
+/// An iterator over the dots of a record.
+pub(in crate::collection) struct PackedDots<'a> {
+    reader: Reader<'a>,
+    base: Stamp,
+    has_more: bool,
+}
+
+impl Iterator for PackedDots<'_> {
+    type Item = PackedDot;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<PackedDot> {
+        let reader = self.has_more.then_some(&mut self.reader)?;
+        let head = reader.byte().unwrap_or_default();
+        let by = match head & REPLICA_MASK {
+            FAR_REPLICA => reader.varint().unwrap_or_default() as u16,
+            near => near.into(),
+        };
+        let stamp = read_stamp(reader, self.base);
+        let expiry = match head & HAS_DEADLINE {
+            0 => Expiry::NONE,
+            _ => Expiry::read(reader, stamp).unwrap_or_default(),
+        };
+        self.has_more = head & HAS_MORE_DOTS != 0;
+        Some(PackedDot { by, stamp, expiry })
+    }
+}
+
+impl PackedDots<'_> {
+    /// The number of bytes that follow the dots which have been read.
+    pub(in crate::collection) fn bytes_left(&self) -> usize {
+        self.reader.rest().len()
+    }
+}
+
+impl PackedDot {
+    /// The number of bytes before the dot's stamp.
+    pub(in crate::collection) fn head_len(self) -> usize {
+        if self.by < FAR_REPLICA.into() { 1 } else { 1 + varint_len(self.by.into()) }
+    }
+
+    fn tag(self, header: &PackedHeader) -> Tag {
+        Tag::new(self.stamp, header.replica(self.by))
+    }
+
+    /// Appends the dot, with `flags` in its first byte.
+    #[inline]
+    fn append(self, out: &mut Vec<u8>, flags: u8, base: Stamp) {
+        let has_deadline = if self.expiry != Expiry::NONE { HAS_DEADLINE } else { 0 };
+        out.push(self.by.min(FAR_REPLICA.into()) as u8 | has_deadline | flags);
+        if self.by >= FAR_REPLICA.into() {
+            put_varint(out, self.by.into());
+        }
+        put_stamp(out, self.stamp, base);
+        if has_deadline != 0 {
+            self.expiry.append(out, self.stamp);
+        }
+    }
+
+    /// Begins the body of a member that has only this dot. A value of kind 0 has to follow.
+    pub(in crate::collection) fn append_only(self, out: &mut Vec<u8>, base: Stamp) {
+        self.append(out, 0, base);
+    }
+}
+
+impl<'a> RecordBody<'a> {
+    /// The dots, whose stamps are relative to `base`.
+    pub(in crate::collection) fn dots(self, base: Stamp) -> PackedDots<'a> {
+        PackedDots { reader: Reader::new(self.0), base, has_more: true }
+    }
+
+    /// The tag of the latest dot.
+    pub(in crate::collection) fn latest(self, header: &PackedHeader) -> Tag {
+        self.dots(header.base).map(|dot| dot.tag(header)).max().unwrap_or_default()
+    }
+
+    pub(in crate::collection) fn deadline_ms<V: Value>(self, header: &PackedHeader) -> Option<u64> {
+        self.expiry::<V>(header).at_ms
+    }
+
+    /// Computes [`Member::expiry`], without unpacking the member if its latest dot decides.
+    pub(in crate::collection) fn expiry<V: Value>(self, header: &PackedHeader) -> Expiry {
+        let dots = self.dots(header.base);
+        if !V::LEAVES_TOMBSTONES {
+            return Expiry::unstamped(dots.filter_map(|dot| dot.expiry.at_ms).max());
+        }
+        let mut set_at = Stamp::NEVER;
+        let dots = dots.inspect(|dot| set_at = set_at.max(dot.expiry.set_at));
+        let latest = dots.max_by_key(|dot| dot.tag(header)).map_or(Expiry::NONE, |dot| dot.expiry);
+        match latest.set_at == set_at && !latest.is_offer() {
+            true => latest,
+            false => self.member::<V>(header).expiry(),
+        }
+    }
+
+    /// Whether no dot has a deadline, or the stamp at which one was cleared.
+    #[inline]
+    pub(in crate::collection) fn has_no_expiry(self) -> bool {
+        self.first() & (HAS_DEADLINE | HAS_MORE_DOTS) == 0
+            || self.find_head(|head, _| head & HAS_DEADLINE != 0).is_err()
+    }
+
+    /// The dot, if the body has only one.
+    #[inline]
+    pub(in crate::collection) fn only_dot(self, base: Stamp) -> Option<PackedDot> {
+        (self.first() & HAS_MORE_DOTS == 0).then(|| self.dots(base).next())?
+    }
+
+    #[inline]
+    pub(in crate::collection) fn value(self) -> PackedValue<'a> {
+        self.values(&self.0[self.dots_len()..]).0
+    }
+
+    /// The value, once all `dots` have been read.
+    #[inline]
+    pub(in crate::collection) fn value_after(self, dots: &PackedDots<'a>) -> PackedValue<'a> {
+        self.values(dots.reader.rest()).0
+    }
+
+    /// The value before this node's unsent increments, if the body stores that.
+    pub(in crate::collection) fn baseline(self) -> Option<PackedValue<'a>> {
+        self.has_baseline().then(|| self.values(&self.0[self.dots_len()..]).1)?
+    }
+
+    pub(in crate::collection) fn has_baseline(self) -> bool {
+        self.first() & HAS_BASELINE != 0
+    }
+
+    /// Appends the dots, with `new` in place of that of its replica. Returns the dot that it has
+    /// replaced, or `None` if there is none. A value has to follow.
+    pub(in crate::collection) fn append_dots_with(
+        self,
+        out: &mut Vec<u8>,
+        new: PackedDot,
+        base: Stamp,
+    ) -> Option<PackedDot> {
+        let (at, first) = (self.find_dot(1 << new.by).ok()?, out.len());
+        let mut dots = RecordBody(&self.0[at..]).dots(base);
+        let replaced = dots.next();
+        out.extend_from_slice(&self.0[..at]);
+        new.append(out, if dots.has_more { HAS_MORE_DOTS } else { 0 }, base);
+        if dots.has_more {
+            let later = dots.reader.rest();
+            out.extend_from_slice(&later[..RecordBody(later).dots_len()]);
+        }
+        // The other bits of the first dot describe the old value.
+        out[first] &= REPLICA_MASK | HAS_DEADLINE | HAS_MORE_DOTS;
+        replaced
+    }
+
+    /// Whether one of `replicas` has written the member after `since`. `replicas` is a mask with a
+    /// bit for each index.
+    #[inline]
+    pub(in crate::collection) fn is_written_after(
+        mut self,
+        since: Stamp,
+        mut replicas: u64,
+        base: Stamp,
+    ) -> bool {
+        while replicas != 0
+            && let Ok(at) = self.find_dot(replicas)
+            && let Some(dot) = RecordBody(&self.0[at..]).dots(base).next()
+        {
+            if dot.stamp > since {
+                return true;
+            }
+            (self.0, replicas) = (&self.0[at..], replicas & !(1 << dot.by));
+        }
+        false
+    }
+
+    /// Appends a copy of the body without its baseline.
+    pub(in crate::collection) fn append_without_baseline(self, out: &mut Vec<u8>) {
+        let (dots, rest) = self.0.split_at(self.dots_len());
+        out.push(self.first() & !HAS_BASELINE);
+        out.extend_from_slice(dots.get(1..).unwrap_or(&[0]));
+        out.extend_from_slice(self.values(rest).0.bytes);
+    }
+
+    pub(in crate::collection) fn unpacker(self, header: &'a PackedHeader) -> Unpacker<'a> {
+        Unpacker { value: self.value(), latest: self.latest(header), header }
+    }
+
+    pub(in crate::collection) fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
+        let mut all = Dots::new();
+        let (mut dots, mut latest) = (self.dots(header.base), Tag::default());
+        for dot in dots.by_ref() {
+            let tag = dot.tag(header);
+            latest = latest.max(tag);
+            all.push(Dot::new(tag.replica, tag.stamp, DotState::Live(dot.expiry)));
+        }
+        let (value, _) = self.values(dots.reader.rest());
+        Member::new(all, V::unpack(&Unpacker { value, latest, header }))
+    }
+
+    fn first(self) -> u8 {
+        self.0.first().copied().unwrap_or_default()
+    }
+
+    /// The number of bytes that the dots take.
+    #[inline]
+    fn dots_len(self) -> usize {
+        let (Ok(end) | Err(end)) = self.find_dot(0);
+        end
+    }
+
+    /// Returns the offset of the first dot of one of `replicas`, which is a mask with a bit for
+    /// each index. If there is none, the error is the offset after all dots. No dot is decoded.
+    #[inline(always)]
+    fn find_dot(self, replicas: u64) -> Result<usize, usize> {
+        self.find_head(|_, by| by < u64::BITS as u8 && replicas >> by & 1 != 0)
+    }
+
+    /// As [`RecordBody::find_dot`], for a condition on a dot's first byte and its replica's index.
+    #[inline(always)]
+    fn find_head(self, is_wanted: impl Fn(u8, u8) -> bool) -> Result<usize, usize> {
+        let skip = |mut at: usize, varints: u8| {
+            for _ in 0..varints {
+                while self.0[at] >= 0x80 {
+                    at += 1;
+                }
+                at += 1;
+            }
+            at
+        };
+        let mut at = 0;
+        while let Some(head) = self.0.get(at) {
+            let is_far = head & REPLICA_MASK == FAR_REPLICA;
+            let by = if is_far { self.0[at + 1] } else { head & REPLICA_MASK };
+            if is_wanted(*head, by) {
+                return Ok(at);
+            }
+            at = skip(at + 1, is_far.into());
+            // A stamp that equals the base is one varint, and any other stamp is two.
+            at = skip(at, if self.0[at] == 0 { 1 } else { 2 });
+            if head & HAS_DEADLINE != 0 {
+                at = skip(at, if self.0[at] & expiry::LONG == 0 { 1 } else { 3 });
+            }
+            if head & HAS_MORE_DOTS == 0 {
+                return Err(at);
+            }
+        }
+        // An empty body has a dot of the first replica.
+        if is_wanted(0, 0) { Ok(at) } else { Err(at) }
+    }
+
+    /// Splits the bytes after the dots into the value and the baseline.
+    #[inline]
+    fn values(self, rest: &'a [u8]) -> (PackedValue<'a>, Option<PackedValue<'a>>) {
+        let kind = self.first() >> KIND_SHIFT;
+        if !self.has_baseline() {
+            return (PackedValue { kind, bytes: rest }, None);
+        }
+        let mut reader = Reader::new(rest);
+        let bytes = reader.bytes().unwrap_or_default();
+        let before = reader.byte().unwrap_or_default();
+        (PackedValue { kind, bytes }, Some(PackedValue { kind: before, bytes: reader.rest() }))
+    }
+}
+
+/// Appends the body of a member. Returns `None` if the member has a dead dot, a replica that the
+/// header lacks, or a value without a packed form. The caller must then discard the appended bytes.
+pub(in crate::collection) fn append<V: Value>(
+    out: &mut Vec<u8>,
+    member: &Member<V>,
+    baseline: Option<PackedValue<'_>>,
+    header: &PackedHeader,
+) -> Option<()> {
+    let (first, last) = (out.len(), member.dots().len().checked_sub(1)?);
+    for (at, dot) in member.dots().iter().enumerate() {
+        let DotState::Live(expiry) = dot.state() else { return None };
+        let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, expiry };
+        dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
+    }
+    append_value(out, first, baseline, |out| {
+        member.value.pack(&mut Packer { out, latest: tag_of(member.dots()), header })
+    })
+}
+
+/// Completes a body whose dots begin at `first`. `value` appends the value and returns its kind.
+pub(in crate::collection) fn append_value(
+    out: &mut Vec<u8>,
+    first: usize,
+    baseline: Option<PackedValue<'_>>,
+    value: impl FnOnce(&mut Vec<u8>) -> Option<u8>,
+) -> Option<()> {
+    if baseline.is_some() {
+        out.push(0);
+    }
+    let begin = out.len();
+    let kind = value(out)?;
+    out[first] |= kind << KIND_SHIFT;
+    if let Some(PackedValue { kind, bytes }) = baseline {
+        // The length has to fit into the one byte of a varint that was reserved for it.
+        out[begin - 1] = u8::try_from(out.len() - begin).ok().filter(|len| *len < 0x80)?;
+        out[first] |= HAS_BASELINE;
+        out.push(kind);
+        out.extend_from_slice(bytes);
+    }
+    Some(())
+}
+
+/// The tag of the latest dot.
+#[inline]
+pub(in crate::collection) fn tag_of(dots: &[Dot]) -> Tag {
+    dots.iter().map(Dot::tag).max().unwrap_or_default()
+}
+
+impl PackedHeader {
+    #[inline]
+    pub(crate) fn replica(&self, index: u16) -> Replica {
+        self.replicas.get(usize::from(index)).copied().unwrap_or_default()
+    }
+
+    /// Returns the index of a replica, and adds the replica if it is new. Returns `None` if there
+    /// are too many.
+    pub(crate) fn index_for(&mut self, replica: Replica) -> Option<u16> {
+        let known = self.index_of(replica);
+        if known.is_some() || self.replicas.len() == usize::from(u16::MAX) {
+            return known;
+        }
+        let index = self.replicas.len() as u16;
+        self.replicas.push(replica);
+        if self.replicas.len() > UNORDERED_MAX {
+            let mut order = self.order.take().map(Vec::from).unwrap_or_default();
+            for new in order.len() as u16..=index {
+                order
+                    .insert(order.partition_point(|it| self.replica(*it) < self.replica(new)), new);
+            }
+            self.order = Some(order.into());
+        }
+        Some(index)
+    }
+
+    #[inline]
+    pub(crate) fn index_of(&self, replica: Replica) -> Option<u16> {
+        match &self.order {
+            None => self.replicas.iter().position(|it| *it == replica).map(|index| index as u16),
+            Some(order) => self.search(order, replica),
+        }
+    }
+
+    #[inline(never)]
+    fn search(&self, order: &[u16], replica: Replica) -> Option<u16> {
+        order.binary_search_by_key(&replica, |index| self.replica(*index)).ok().map(|at| order[at])
+    }
+}
+
+/// Writes a stamp relative to `base`: 0 if they are equal, and otherwise the signed difference in
+/// milliseconds and the stamp's logical count.
+#[inline]
+pub(in crate::collection) fn put_stamp(out: &mut Vec<u8>, stamp: Stamp, base: Stamp) {
+    if stamp == base {
+        return out.push(0);
+    }
+    stamp_varints(stamp, base).into_iter().for_each(|number| put_varint(out, number));
+}
+
+/// The two numbers by which [`put_stamp`] writes a stamp that differs from `base`.
+#[inline]
+pub(in crate::collection) fn stamp_varints(stamp: Stamp, base: Stamp) -> [u64; 2] {
+    let since_ms = stamp.ms() as i64 - base.ms() as i64;
+    [((since_ms << 1) ^ (since_ms >> 63)) as u64 + 1, stamp.count()]
+}
+
+#[inline(always)]
+pub(in crate::collection) fn read_stamp(reader: &mut Reader<'_>, base: Stamp) -> Stamp {
+    let Some(zigzag) = reader.varint().unwrap_or_default().checked_sub(1) else { return base };
+    let since_ms = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);
+    let count = reader.varint().unwrap_or_default();
+    Stamp::new(base.ms().wrapping_add_signed(since_ms), count).unwrap_or_default()
+}

@@ -1,0 +1,326 @@
+//! Long sequences, split into chunks that are each a small [`Packed`] collection.
+//!
+//! Chunks are grouped into runs of up to [`RUN_CHUNKS`], so that a write or a search visits few of
+//! them: a million members take about a hundred runs. A search by index starts at the nearer end.
+//!
+//! This form cannot hold tombstones, so only nodes without peers use it.
+
+mod values;
+
+use super::{Packed, plain_bytes};
+use crate::collection::tracking::DeltaTracking;
+use crate::collection::{Member, Ordered, Value};
+use headcount_base::{Name, Replica, Stamp, Tag};
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::collections::VecDeque;
+use std::ops::Deref;
+
+const RUN_CHUNKS: usize = 128;
+/// The maximum number of members in a chunk. Only a chunk with a single member exceeds
+/// `CHUNK_BYTES`.
+const CHUNK_MEMBERS: usize = 64;
+const CHUNK_BYTES: usize = 2 << 10;
+
+pub(in crate::collection) const REWRITTEN: usize = usize::MAX;
+
+/// A long sequence without tombstones and deadlines.
+#[derive(Clone, Debug)]
+pub struct Chunked<V> {
+    pub(in crate::collection) created: Stamp,
+    pub(in crate::collection) len: usize,
+    pub(in crate::collection) runs: VecDeque<ChunkRun<V>>,
+    /// `None` if neither peers nor a log receive changes. The names of changed members are not
+    /// recorded, because their stamps identify them.
+    pub(in crate::collection) tracking: Option<Box<DeltaTracking>>,
+    /// The number of members that were removed since the last delta, each of which the log records.
+    /// It is [`REWRITTEN`] if the log has recorded the removal of the whole key instead.
+    pub(in crate::collection) removals: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::collection) struct ChunkRun<V> {
+    pub(in crate::collection) len: usize,
+    /// An upper bound of the stamps in the run.
+    pub(in crate::collection) latest: Stamp,
+    pub(in crate::collection) chunks: VecDeque<SequenceChunk<V>>,
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::collection) struct SequenceChunk<V> {
+    pub(in crate::collection) latest: Stamp,
+    pub(in crate::collection) members: Packed<V>,
+}
+
+/// The position of a member in a chunked sequence, or of the gap between two members.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::collection) struct ChunkedPosition {
+    run: usize,
+    chunk: usize,
+    at: usize,
+}
+
+impl<V: Value> Ordered for Chunked<V> {
+    fn count(&self) -> usize {
+        self.len
+    }
+
+    fn name_at(&self, index: usize) -> Option<Name> {
+        let position = self.position(index)?;
+        self.chunk(position)?.members.name_at(position.at)
+    }
+}
+
+impl<V: Value> Chunked<V> {
+    /// Creates a sequence of these members. Returns `None` if a chunk cannot hold one of them.
+    pub(in crate::collection) fn new(
+        created: Stamp,
+        tracking: Option<Box<DeltaTracking>>,
+        members: impl Iterator<Item = (impl Deref<Target = [u8]>, impl Borrow<Member<V>>)>,
+    ) -> Option<Chunked<V>> {
+        let mut all = Chunked { created, len: 0, runs: VecDeque::new(), tracking, removals: 0 };
+        for (name, member) in members {
+            let (tag, bytes) = plain_bytes(member.borrow())?;
+            all.put(all.end(), tag, &name, &bytes).then_some(())?;
+        }
+        Some(all)
+    }
+
+    /// The packed value of the member at an index.
+    pub fn value_at(&self, index: usize) -> Option<&[u8]> {
+        let position = self.position(index)?;
+        self.runs[position.run].chunks[position.chunk].members.value_at(position.at)
+    }
+
+    pub(in crate::collection) fn chunks(&self) -> impl Iterator<Item = &SequenceChunk<V>> {
+        self.runs.iter().flat_map(|run| &run.chunks)
+    }
+
+    pub(in crate::collection) fn members(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.chunks().flat_map(|chunk| chunk.members.members())
+    }
+
+    /// Removes the member at `index`, which is at an end of the sequence. Removes its whole chunk
+    /// if that has no more than `most` members.
+    pub(in crate::collection) fn drop_chunk_or(&mut self, index: usize, most: usize) {
+        let Some(position) = self.position(index) else { return };
+        let run = &mut self.runs[position.run];
+        let len = run.chunks[position.chunk].members.len();
+        if len > most {
+            return self.take(position);
+        }
+        run.chunks[position.chunk].members = Packed::default();
+        run.len -= len;
+        self.len -= len;
+        self.drop_if_empty(position);
+    }
+
+    /// The latest stamp that `me` has written. The search begins with the newest chunks, so that it
+    /// can skip most others.
+    pub(in crate::collection) fn latest_of(&self, me: Replica) -> Stamp {
+        let mut latest = Stamp::NEVER;
+        for run in self.runs.iter().max_by_key(|run| run.latest).into_iter().chain(&self.runs) {
+            let newest = run.chunks.iter().max_by_key(|chunk| chunk.latest);
+            for chunk in newest.into_iter().chain(&run.chunks) {
+                if chunk.latest > latest {
+                    latest = latest.max(chunk.members.latest_of(me));
+                }
+            }
+        }
+        latest
+    }
+
+    /// The position of the member at an index.
+    pub(in crate::collection) fn position(&self, index: usize) -> Option<ChunkedPosition> {
+        let (run, index) = find(&self.runs, index, self.len, |run| run.len)?;
+        let (chunks, len) = (&self.runs[run].chunks, self.runs[run].len);
+        let (chunk, at) = find(chunks, index, len, |chunk| chunk.members.len())?;
+        Some(ChunkedPosition { run, chunk, at })
+    }
+
+    /// The position after the last member.
+    pub(in crate::collection) fn end(&self) -> ChunkedPosition {
+        let run = self.runs.len().saturating_sub(1);
+        let chunks = self.runs.back().map(|run| &run.chunks);
+        let chunk = chunks.map_or(0, |chunks| chunks.len() - 1);
+        let at = chunks.and_then(VecDeque::back).map_or(0, |chunk| chunk.members.len());
+        ChunkedPosition { run, chunk, at }
+    }
+
+    /// The position at which a name is or belongs, and whether the sequence has that member.
+    pub(in crate::collection) fn position_of(&self, name: &[u8]) -> (ChunkedPosition, bool) {
+        let end = self.end();
+        let last = self.len.checked_sub(1).and_then(|last| self.name_at(last));
+        if last.is_none_or(|last| *last < *name) {
+            return (end, false);
+        }
+        let is_before = |chunk: &SequenceChunk<V>| {
+            let first = chunk.members.name_at(0);
+            first.is_some_and(|first| *first <= *name)
+        };
+        let run = self.runs.partition_point(|run| run.chunks.front().is_some_and(is_before));
+        let run = run.saturating_sub(1);
+        let chunk = self.runs[run].chunks.partition_point(is_before).saturating_sub(1);
+        let members = &self.runs[run].chunks[chunk].members;
+        let orders = members.names().map(|known| (*known).cmp(name));
+        let order = orders.enumerate().find(|(_, order)| order.is_ge());
+        let (at, order) = order.unwrap_or((members.len(), Ordering::Greater));
+        (ChunkedPosition { run, chunk, at }, order.is_eq())
+    }
+
+    pub(in crate::collection) fn member(&self, position: ChunkedPosition) -> Option<Member<V>> {
+        self.chunk(position)?.members.members().nth(position.at).map(|(_, member)| member)
+    }
+
+    fn chunk(&self, position: ChunkedPosition) -> Option<&SequenceChunk<V>> {
+        self.runs.get(position.run)?.chunks.get(position.chunk)
+    }
+
+    /// Inserts a member that was written with `tag`. Returns false if it is too long.
+    pub(in crate::collection) fn put(
+        &mut self,
+        mut position: ChunkedPosition,
+        tag: Tag,
+        name: &[u8],
+        bytes: &[u8],
+    ) -> bool {
+        let has_room = |position: &ChunkedPosition| {
+            self.chunk(*position).is_some_and(|SequenceChunk { members, .. }| {
+                members.len() < CHUNK_MEMBERS
+                    && members.heap_bytes() + bytes.len() <= CHUNK_BYTES
+                    && members.has_room_for(tag.replica)
+            })
+        };
+        if has_room(&position) {
+            // The member fits into the chunk at its position.
+        } else if let Some(before) = self.before(position).filter(has_room) {
+            position = before;
+        } else {
+            position = self.add_chunk(position, tag.stamp);
+        }
+        let run = &mut self.runs[position.run];
+        let chunk = &mut run.chunks[position.chunk];
+        if !chunk.members.put_at(tag, position.at, name, bytes) {
+            self.drop_if_empty(position);
+            return false;
+        }
+        chunk.latest = chunk.latest.max(tag.stamp);
+        run.latest = run.latest.max(tag.stamp);
+        run.len += 1;
+        self.len += 1;
+        true
+    }
+
+    /// If `position` is at the start of a chunk, returns the end of the previous chunk.
+    fn before(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
+        let ChunkedPosition { run, chunk, at: 0 } = position else { return None };
+        let (run, chunk) = match chunk.checked_sub(1) {
+            Some(chunk) => (run, chunk),
+            None => (run.checked_sub(1)?, self.runs[run - 1].chunks.len() - 1),
+        };
+        Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].members.len() })
+    }
+
+    /// Inserts an empty chunk at `position`, splitting the chunk there if necessary. Returns the
+    /// position of the new chunk.
+    fn add_chunk(&mut self, position: ChunkedPosition, created: Stamp) -> ChunkedPosition {
+        let ChunkedPosition { mut run, mut chunk, at } = position;
+        if let Some(parted) = self.runs.get_mut(run)
+            && let Some(left) = parted.chunks.get_mut(chunk)
+            && at > 0
+        {
+            let (latest, members) = (left.latest, left.members.split_off(at));
+            chunk += 1;
+            if !members.is_empty() {
+                parted.chunks.insert(chunk, SequenceChunk { latest, members });
+            }
+        }
+        if self.runs.get(run).is_none_or(|run| run.chunks.len() >= RUN_CHUNKS) {
+            (run, chunk) = self.add_run(run, chunk);
+        }
+        let members = Packed::new(created, false);
+        self.runs[run].chunks.insert(chunk, SequenceChunk { latest: created, members });
+        ChunkedPosition { run, chunk, at: 0 }
+    }
+
+    /// Makes room for a chunk in a run that is full. Returns the run and the index for the chunk.
+    fn add_run(&mut self, run: usize, chunk: usize) -> (usize, usize) {
+        if let Some(before) = run.checked_sub(1).filter(|_| chunk == 0)
+            && self.runs[before].chunks.len() < RUN_CHUNKS
+        {
+            return (before, self.runs[before].chunks.len());
+        }
+        let Some(left) = self.runs.get_mut(run) else {
+            self.runs.push_back(ChunkRun::of(VecDeque::new()));
+            return (run, 0);
+        };
+        let right = ChunkRun::of(left.chunks.split_off(chunk));
+        left.len -= right.len;
+        let run = run + usize::from(chunk > 0);
+        match (chunk, right.len) {
+            // All chunks of the run come after the new one.
+            (0, _) => self.runs.insert(run + 1, right),
+            (_, 0) => self.runs.insert(run, right),
+            _ => {
+                self.runs.insert(run, right);
+                self.runs.insert(run, ChunkRun::of(VecDeque::new()));
+            }
+        }
+        (run, 0)
+    }
+
+    /// Removes the member at a position.
+    pub(in crate::collection) fn take(&mut self, position: ChunkedPosition) {
+        let run = &mut self.runs[position.run];
+        let members = &mut run.chunks[position.chunk].members;
+        members.span_of(position.at).into_iter().for_each(|span| members.remove_record(span));
+        run.len -= 1;
+        self.len -= 1;
+        self.drop_if_empty(position);
+    }
+
+    fn drop_if_empty(&mut self, position: ChunkedPosition) {
+        let run = &mut self.runs[position.run];
+        if run.chunks[position.chunk].members.is_empty() {
+            run.chunks.remove(position.chunk);
+        }
+        if run.chunks.is_empty() {
+            self.runs.remove(position.run);
+        }
+    }
+}
+
+impl<V: Value> ChunkRun<V> {
+    fn of(chunks: VecDeque<SequenceChunk<V>>) -> ChunkRun<V> {
+        ChunkRun {
+            len: chunks.iter().map(|chunk| chunk.members.len()).sum(),
+            latest: chunks.iter().map(|chunk| chunk.latest).max().unwrap_or_default(),
+            chunks,
+        }
+    }
+}
+
+/// Returns which of `parts` has the member at `index`, and the member's index within that part.
+/// `len` is the number of members in all parts. The search starts at the nearer end.
+fn find<T>(
+    parts: &VecDeque<T>,
+    index: usize,
+    len: usize,
+    len_of: impl Fn(&T) -> usize,
+) -> Option<(usize, usize)> {
+    if index < len / 2 {
+        let mut left = index;
+        for (at, part) in parts.iter().enumerate() {
+            match left.checked_sub(len_of(part)) {
+                Some(rest) => left = rest,
+                None => return Some((at, left)),
+            }
+        }
+        return None;
+    }
+    let mut start = if index < len { len } else { return None };
+    parts.iter().enumerate().rev().find_map(|(at, part)| {
+        start -= len_of(part);
+        Some((at, index.checked_sub(start)?))
+    })
+}

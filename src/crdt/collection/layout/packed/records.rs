@@ -1,0 +1,210 @@
+//! Finds, writes and removes the records of a packed collection.
+
+use super::super::body::PackedHeader;
+use super::super::record::{self, PackedRecord};
+use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
+use crate::collection::{Member, Value};
+use headcount_base::{Scratch, Tag};
+use std::cmp::Ordering;
+use std::ops::Range;
+
+/// The maximum number of spare bytes. They are room for a baseline, and for stamps whose length
+/// varies, so that a busy collection stays in its allocation.
+const SPARE_MAX: usize = 16;
+
+/// How [`Packed::upsert`] stores a member.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::collection) struct Upsert {
+    /// Whether the value from before becomes the baseline, unless the record has one.
+    pub(in crate::collection) saves_baseline: bool,
+}
+
+impl<V: Value> Packed<V> {
+    /// Adds or changes a member, and returns whether its record has changed. `edit` gets the member
+    /// and whether it exists. If `edit` returns `None` or the result cannot be packed, the error is
+    /// the edited member, and the records are unchanged.
+    #[inline]
+    pub(in crate::collection) fn upsert(
+        &mut self,
+        name: &[u8],
+        edit: impl FnOnce(&mut Member<V>, bool) -> Option<Upsert>,
+    ) -> Result<bool, Member<V>> {
+        let (mut header, found) = (self.header(), self.locate(name));
+        let mut member = found.as_ref().map(|(_, it)| it.member(&header)).unwrap_or_default();
+        let mut span = found.map(|(span, _)| span);
+        let has_room = span.is_ok() || self.len() < V::PACKED_MAX;
+        let Some(upsert) = edit(&mut member, span.is_ok()).filter(|_| has_room) else {
+            return Err(member);
+        };
+        if member.dots().iter().any(|dot| header.index_of(dot.replica).is_none()) {
+            // If the header has no room for a replica, packing the member fails below.
+            let _ = self.add_replicas_of(&member);
+            (header, span) = (self.header(), self.locate(name).map(|(span, _)| span));
+        }
+        let known = span.as_ref().ok().map(|it| PackedRecord::at(&self.block, it.start).0.body());
+        let baseline = known
+            .and_then(|it| it.baseline().or_else(|| upsert.saves_baseline.then(|| it.value())));
+        let mut record = Scratch::new();
+        if record::append(&mut record, name, &member, baseline, &header).is_none() {
+            return Err(member);
+        }
+        if span.as_ref().is_ok_and(|span| self.block[span.clone()] == **record) {
+            return Ok(false);
+        }
+        if V::IS_SEQUENCE && self.block.len() + record.len() > BLOCK_BYTES_MAX {
+            return Err(member);
+        }
+        self.put_record(span, &record);
+        self.note_deadline(member.deadline_ms());
+        Ok(true)
+    }
+
+    /// Removes a member and leaves no tombstone; returns whether it existed.
+    pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
+        let span = self.locate(name).ok().map(|(span, _)| span);
+        span.map(|span| self.remove_record(span)).is_some()
+    }
+
+    /// Removes up to `max` expired members, and leaves no tombstones. Returns their number.
+    pub(crate) fn drop_expired(
+        &mut self,
+        now_ms: u64,
+        max: usize,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> usize {
+        let (mut at, mut expired) = (self.records_at(), 0);
+        while expired < max && at < self.end() {
+            let (record, end) = PackedRecord::at(&self.block, at);
+            if self.deadline_of(record).is_some_and(|at_ms| at_ms <= now_ms) {
+                visit(record.name());
+                // The removal moves the last member to this offset, so the search continues here.
+                self.remove_record(at..end);
+                expired += 1;
+            } else {
+                at = end;
+            }
+        }
+        self.renew_expiry();
+        expired
+    }
+
+    pub(in crate::collection) fn remove_record(&mut self, span: Range<usize>) {
+        // The last member moves into the gap, as in a table, so that scans miss no member.
+        let last = if V::IS_SEQUENCE { None } else { self.records().last() };
+        let (last, len) = (last.map_or(0, |record| record.len()), self.end());
+        self.block[MEMBERS] -= 1;
+        if span.end < len {
+            self.block[span.start..len].rotate_right(last);
+        }
+        let moved = if span.end < len { last } else { 0 };
+        self.block.splice(span.start + moved..span.end + moved, &[]);
+    }
+
+    /// The record of a member and its byte range in the block. If the member is absent, returns the
+    /// offset at which it belongs.
+    pub(in crate::collection) fn locate(
+        &self,
+        name: &[u8],
+    ) -> Result<(Range<usize>, PackedRecord<'_>), usize> {
+        let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
+        let (block, mut at) = (&self.block[..self.end()], self.records_at());
+        while at < block.len() {
+            let (record, end) = PackedRecord::at(block, at);
+            let order = match (V::IS_SEQUENCE, record.name()) {
+                (true, _) => (*record.full_name::<V>(&header)).cmp(name),
+                // Names with a common prefix mostly differ in their last byte.
+                (false, known) if known.last() == name.last() && known == name => Ordering::Equal,
+                (false, _) => Ordering::Less,
+            };
+            match order {
+                Ordering::Less => at = end,
+                Ordering::Equal => return Ok((at..end, record)),
+                Ordering::Greater => return Err(at),
+            }
+        }
+        Err(at)
+    }
+
+    /// Gives a collection without members these `len` records.
+    pub(in crate::collection) fn fill(&mut self, records: &[u8], len: usize) {
+        self.block.append(records);
+        self.block[MEMBERS] = len as u8;
+    }
+
+    /// Overwrites the record in the byte range `Ok(span)`, or inserts a record at the offset
+    /// `Err(at)`.
+    pub(in crate::collection) fn put_record(
+        &mut self,
+        span: Result<Range<usize>, usize>,
+        record: &[u8],
+    ) {
+        self.block[MEMBERS] += u8::from(span.is_err());
+        let span = span.unwrap_or_else(|at| at..at);
+        if span.len() == record.len() {
+            return self.block[span].copy_from_slice(record);
+        }
+        let (end, size) = (self.end(), self.block.len());
+        let spare = size.checked_sub(end + record.len() - span.len());
+        let most = if self.is_tracked() && !V::IS_SEQUENCE { SPARE_MAX } else { 0 };
+        self.lower_flags(SPARE);
+        let Some(spare) = spare.filter(|spare| *spare <= most) else {
+            self.block.splice(end..size, &[]);
+            return self.block.splice(span, record);
+        };
+        self.block.copy_within(span.end..end, span.start + record.len());
+        self.block[span.start..][..record.len()].copy_from_slice(record);
+        if spare > 0 {
+            self.raise_flags(SPARE);
+            self.block[size - 1] = spare as u8;
+        }
+    }
+
+    /// The offset after the last record.
+    #[inline]
+    fn end(&self) -> usize {
+        let spare = self.block.last().filter(|_| self.flags() & SPARE != 0);
+        self.block.len() - spare.map_or(0, |spare| usize::from(*spare))
+    }
+
+    /// The records that may have changed since the last delta, by [`Packed::changed_mark`].
+    #[inline]
+    pub(in crate::collection) fn marked(&self) -> impl Iterator<Item = PackedRecord<'_>> {
+        self.marked_by(self.changed_mark())
+    }
+
+    #[inline]
+    fn marked_by(&self, mark: Option<u8>) -> impl Iterator<Item = PackedRecord<'_>> {
+        self.records()
+            .filter(move |it| mark.is_none_or(|mark| record::mark_of_name(it.name()) == mark))
+    }
+
+    /// The records that the replica of `drained` has written after its stamp, or all if `is_all`.
+    pub(in crate::collection) fn changed(
+        &self,
+        drained: Tag,
+        is_all: bool,
+    ) -> impl Iterator<Item = PackedRecord<'_>> {
+        let (base, own) = (self.created(), self.indexes_of(drained.replica));
+        self.marked_by(self.changed_mark().filter(|_| !is_all))
+            .filter(move |it| is_all || it.body().is_written_after(drained.stamp, own, base))
+    }
+
+    pub(in crate::collection) fn drop_baselines(&mut self) {
+        let mut at = self.records_at();
+        for _ in 0..self.len() {
+            let record = PackedRecord::at(&self.block, at).0;
+            let mut len = record.len();
+            if record.body().has_baseline() {
+                let mut shorter = Scratch::new();
+                // Packing cannot fail, because the record only gets shorter.
+                let _ = record::append_with::<V, _>(&mut shorter, record.name(), |out| {
+                    record.body().append_without_baseline(out);
+                    Some(())
+                });
+                self.put_record(Ok(at..at + len), &shorter);
+                len = shorter.len();
+            }
+            at += len;
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Packed sequences, whose members are addressed by index.
+
+use super::super::body::PackedDot;
+use super::super::record;
+use super::{MEMBERS, Packed};
+use crate::collection::{Member, Ordered, Value};
+use headcount_base::{Name, Replica, Scratch, SlimBytes, Stamp, Tag};
+use std::marker::PhantomData;
+use std::ops::Range;
+
+impl<V: Value> Ordered for Packed<V> {
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn name_at(&self, index: usize) -> Option<Name> {
+        let record = self.records().nth(index)?;
+        Some(Name::from_slice(&record.full_name::<V>(&self.header())))
+    }
+}
+
+impl<V: Value> Packed<V> {
+    /// The full names of all members.
+    pub(in crate::collection) fn names(&self) -> impl Iterator<Item = Name> {
+        let header = self.header();
+        self.records().map(move |record| Name::from_slice(&record.full_name::<V>(&header)))
+    }
+
+    /// The packed value of the member at an index.
+    pub fn value_at(&self, index: usize) -> Option<&[u8]> {
+        self.records().nth(index).map(|record| record.body().value().bytes)
+    }
+
+    /// Inserts a member that was written with `tag`. Returns false if it cannot be packed.
+    pub(in crate::collection) fn put_at(
+        &mut self,
+        tag: Tag,
+        index: usize,
+        name: &[u8],
+        bytes: &[u8],
+    ) -> bool {
+        let Some(by) = self.index_of(tag.replica) else { return false };
+        let mut short = Vec::new();
+        V::pack_name(name, tag, &mut short);
+        let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
+        let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
+        let next = (index < self.len()).then(|| self.span_of(index)).flatten();
+        self.put_record(Err(next.map_or(self.block.len(), |span| span.start)), &record);
+        true
+    }
+
+    /// The record of a member with a single dot and a value of kind 0; `None` if it is too long.
+    /// `name` is already packed by [`Packable::pack_name`](crate::Packable::pack_name).
+    fn simple_record(&self, name: &[u8], dot: PackedDot, bytes: &[u8]) -> Option<Scratch> {
+        let mut record = Scratch::new();
+        record::append_with::<V, _>(&mut record, name, |out| {
+            dot.append_only(out, self.created());
+            out.extend_from_slice(bytes);
+            Some(())
+        })?;
+        Some(record)
+    }
+
+    /// Moves the members from `index` on into a new block, which starts with a copy of the header.
+    pub(in crate::collection) fn split_off(&mut self, index: usize) -> Packed<V> {
+        let Some(span) = self.span_of(index) else { return Packed::default() };
+        let mut right = self.block[..self.records_at()].to_vec();
+        right.extend_from_slice(&self.block[span.start..]);
+        right[MEMBERS] -= index as u8;
+        self.block.splice(span.start..self.block.len(), &[]);
+        self.block[MEMBERS] = index as u8;
+        Packed { block: SlimBytes::new(right.into()), values: PhantomData }
+    }
+
+    /// The latest stamp that `me` has written.
+    pub(in crate::collection) fn latest_of(&self, me: Replica) -> Stamp {
+        let own = self.indexes_of(me);
+        let dots = self.records().flat_map(|record| record.body().dots(self.created()));
+        dots.filter(|dot| own & 1 << dot.by != 0).map(|dot| dot.stamp).max().unwrap_or_default()
+    }
+
+    /// The members that the replica of `drained` has written after its stamp, or all members if
+    /// `is_all`.
+    pub(in crate::collection) fn written_after(
+        &self,
+        drained: Tag,
+        is_all: bool,
+    ) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.unpacked(self.changed(drained, is_all))
+    }
+
+    /// The byte range of the record at `index` in the block.
+    pub(in crate::collection) fn span_of(&self, index: usize) -> Option<Range<usize>> {
+        let mut records = self.records();
+        let before: usize = records.by_ref().take(index).map(|record| record.len()).sum();
+        let start = self.records_at() + before;
+        records.next().map(|record| start..start + record.len())
+    }
+}

@@ -1,0 +1,162 @@
+//! The record of one member, in a packed collection or in a block of a table.
+//!
+//! | bytes | contents |
+//! |---|---|
+//! | 1, or 4 | length of what follows: one byte, or [`LONG`] and three bytes |
+//! | 1 or 4, then the name | length of the name, which [`Packable::pack_name`] may have shortened |
+//! | | the dots and the value ([`body`]) |
+
+use super::body::{self, PackedHeader, RecordBody, tag_of};
+use super::value::PackedValue;
+use crate::collection::Value;
+use crate::collection::member::Member;
+use either::Either;
+use headcount_base::Name;
+use std::ops::Range;
+
+/// The first byte of a length that follows in three more bytes.
+pub(in crate::collection) const LONG: u8 = u8::MAX;
+/// The maximum length of a record of a type that sets [`Packable::PACKS_LONG_MEMBERS`].
+const LONG_MAX: usize = 15 << 20;
+/// The maximum length of a name in a record.
+const NAME_MAX: usize = 1 << 10;
+
+/// The bytes of one member, without their length prefix.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PackedRecord<'a>(pub(in crate::collection) &'a [u8]);
+
+/// The byte range of a record or a name whose length prefix is at `at`.
+#[inline]
+pub(in crate::collection) fn part_at(bytes: &[u8], at: usize) -> Range<usize> {
+    if bytes[at] != LONG {
+        return at + 1..at + 1 + bytes[at] as usize;
+    }
+    at + 4..at + 4 + u32::from_le_bytes([bytes[at + 1], bytes[at + 2], bytes[at + 3], 0]) as usize
+}
+
+/// Writes the length of all that follows `at`, where a byte is reserved for it.
+fn put_len(out: &mut Vec<u8>, at: usize) {
+    let len = out.len() - at - 1;
+    out[at] = u8::try_from(len).unwrap_or(LONG);
+    if out[at] == LONG {
+        out.splice(at + 1..at + 1, len.to_le_bytes().into_iter().take(3));
+    }
+}
+
+impl<'a> PackedRecord<'a> {
+    /// The record that begins at `at` in a block, and where it ends.
+    #[inline]
+    pub(in crate::collection) fn at(block: &'a [u8], at: usize) -> (PackedRecord<'a>, usize) {
+        let Range { start, end } = part_at(block, at);
+        (PackedRecord(&block[start..end]), end)
+    }
+
+    #[inline]
+    pub(crate) fn name(&self) -> &'a [u8] {
+        &self.0[part_at(self.0, 0)]
+    }
+
+    #[inline]
+    pub(crate) fn body(&self) -> RecordBody<'a> {
+        RecordBody(&self.0[part_at(self.0, 0).end..])
+    }
+
+    /// The member's name, with the parts restored that [`Packable::pack_name`] has left out.
+    pub(crate) fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
+        V::unpack_name(self.name(), || self.body().latest(header))
+    }
+
+    pub(crate) fn member<V: Value>(&self, header: &PackedHeader) -> Member<V> {
+        self.body().member(header)
+    }
+
+    /// The length of the record in its block.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len() + if self.0.len() < usize::from(LONG) { 1 } else { 4 }
+    }
+}
+
+#[derive(Clone)]
+pub(in crate::collection) struct PackedRecords<'a> {
+    pub(in crate::collection) block: &'a [u8],
+    /// The offset of the next record.
+    pub(in crate::collection) at: usize,
+    pub(in crate::collection) left: usize,
+}
+
+impl<'a> Iterator for PackedRecords<'a> {
+    type Item = PackedRecord<'a>;
+
+    #[inline]
+    fn next(&mut self) -> Option<PackedRecord<'a>> {
+        self.left = self.left.checked_sub(1)?;
+        let (record, end) = PackedRecord::at(self.block, self.at);
+        self.at = end;
+        Some(record)
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        (self.left, Some(self.left))
+    }
+}
+
+impl ExactSizeIterator for PackedRecords<'_> {}
+
+/// Appends a record to a packed collection. `name` is already packed by [`Packable::pack_name`], and
+/// `body` appends the body. Returns `None` if `body` does or if the record is too long. The caller
+/// must then discard the appended bytes.
+pub(in crate::collection) fn append_with<V: Value, R>(
+    out: &mut Vec<u8>,
+    name: &[u8],
+    body: impl FnOnce(&mut Vec<u8>) -> Option<R>,
+) -> Option<R> {
+    append_up_to(max_len::<V>(), out, name, |out| out.extend_from_slice(name), body)
+}
+
+/// Like [`append_with`], for a member and its full name.
+pub(in crate::collection) fn append<V: Value>(
+    out: &mut Vec<u8>,
+    name: &[u8],
+    member: &Member<V>,
+    baseline: Option<PackedValue<'_>>,
+    header: &PackedHeader,
+) -> Option<()> {
+    let pack_name = |out: &mut Vec<u8>| V::pack_name(name, tag_of(member.dots()), out);
+    append_up_to(max_len::<V>(), out, name, pack_name, |out| {
+        body::append(out, member, baseline, header)
+    })
+}
+
+/// The maximum length of a record in a packed collection.
+fn max_len<V: Value>() -> usize {
+    if V::PACKS_LONG_MEMBERS { LONG_MAX } else { usize::from(LONG) - 1 }
+}
+
+/// Like [`append_with`], for a record of at most `max` bytes. `put_name` appends the name.
+pub(in crate::collection) fn append_up_to<R>(
+    max: usize,
+    out: &mut Vec<u8>,
+    name: &[u8],
+    put_name: impl FnOnce(&mut Vec<u8>),
+    body: impl FnOnce(&mut Vec<u8>) -> Option<R>,
+) -> Option<R> {
+    let begin = (name.len() <= NAME_MAX).then_some(out.len())?;
+    out.extend_from_slice(&[0, 0]);
+    put_name(out);
+    put_len(out, begin + 1);
+    let body_at = out.len();
+    let result = body(out)?;
+    // An empty body means the same as two zeros, so a member of a set may be just its name.
+    if out[body_at..] == [0, 0] {
+        out.truncate(body_at);
+    }
+    (out.len() - begin - 1 <= max).then(|| put_len(out, begin))?;
+    Some(result)
+}
+
+/// A quick hash of a name, which is never 0. Names with a common prefix mostly differ at their end.
+#[inline]
+pub(in crate::collection) fn mark_of_name(name: &[u8]) -> u8 {
+    let end = name.last_chunk().copied().unwrap_or([0, name.last().copied().unwrap_or(0)]);
+    end[0].wrapping_mul(29).wrapping_add(end[1]).max(1)
+}

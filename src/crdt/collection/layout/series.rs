@@ -1,0 +1,80 @@
+//! Series: type-specific storage for live members, beside the hash table.
+//!
+//! The entries of a stream resemble each other and are read in order, so a form of their own takes
+//! much less memory. A type chooses that form by [`Value::Series`], and the name of a member
+//! decides whether the form holds it. Members with a deadline are always in the table.
+
+use crate::ReplicaMap;
+use crate::collection::{Member, Value};
+use headcount_base::{Name, Replica, Stamp};
+use std::fmt::Debug;
+
+/// Type-specific storage for similar members, ordered by name.
+pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
+    /// Whether the type has a series, so that its table does not hold all members.
+    const EXISTS: bool = true;
+
+    /// Whether a member with this name belongs in the series.
+    fn takes(_name: &[u8]) -> bool {
+        false
+    }
+
+    fn len(&self) -> usize {
+        0
+    }
+
+    fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn contains(&self, _name: &[u8]) -> bool {
+        false
+    }
+
+    fn get(&self, _name: &[u8]) -> Option<Member<V>> {
+        None
+    }
+
+    /// Adds a member, or replaces it.
+    fn put(&mut self, _name: &[u8], _member: Member<V>) {}
+
+    fn remove(&mut self, _name: &[u8]) {}
+
+    /// All members, in the order of their names.
+    fn iter(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.iter_from(&[])
+    }
+
+    /// The members from a name on, or all if the series does not take that name.
+    fn iter_from(&self, _name: &[u8]) -> impl Iterator<Item = (Name, Member<V>)> {
+        std::iter::empty()
+    }
+
+    /// The names of the members that may have dead dots or reset parts.
+    fn partly_reset(&self) -> Vec<Name> {
+        Vec::new()
+    }
+
+    /// Drops members that a reset vector covers, as far as that is possible without reading them.
+    /// Returns whether it has dropped any.
+    fn drop_covered(&mut self, _index: &mut V::Index, _vector: &ReplicaMap<Stamp>) -> bool {
+        false
+    }
+
+    /// The names of the members of the table that have to arrive with this part of a series.
+    fn companions(&self, _index: &V::Index) -> Vec<Name> {
+        Vec::new()
+    }
+
+    /// Drops what is known of these writers, which have no members.
+    fn drop_writers(&mut self, _index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
+
+    fn heap_bytes(&self) -> usize {
+        0
+    }
+}
+
+/// The empty series, for types that keep all members in the table.
+impl<V: Value> Series<V> for () {
+    const EXISTS: bool = false;
+}

@@ -1,0 +1,341 @@
+//! The blocks of a member table. A block is a hash bucket: its members share the low bits of their
+//! hashes. Each [`record`] in a block is preceded by a *mark*: eight other bits of the hash, which
+//! spare a search most comparisons of names.
+
+use super::super::body::{self, PackedHeader};
+use super::super::record::{self, PackedRecord, part_at};
+use super::super::{PackedValue, Unpacker};
+use crate::collection::Value;
+use crate::collection::member::Member;
+use either::Either::{self, Left, Right};
+use headcount_base::hash::hash_name;
+use headcount_base::{Name, Scratch, SlimBox, SlimBytes, prefetch};
+use std::borrow::Cow;
+use std::ops::Range;
+
+/// The maximum length of a record. Longer members are stored unpacked, so that they are not moved
+/// whenever their block changes.
+const RECORD_MAX: usize = 1 << 10;
+/// The bits that count the members of a block, which has a few thousand at worst.
+const LEN_BITS: u32 = 20;
+/// The number of times that a block can tell apart.
+pub(super) const TIMES: u64 = 1 << (u32::BITS - LEN_BITS);
+
+/// One bucket of a member table. Nearly all of its members are records in one allocation.
+#[derive(Clone, Debug, Default)]
+pub(super) struct MemberBlock<V> {
+    records: SlimBytes,
+    /// The members that have no record, because they are very long or partly reset.
+    others: Option<SlimBox<Vec<Unpacked<V>>>>,
+    /// The number of members, and in the bits above it [`MemberBlock::written`].
+    counts: u32,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Unpacked<V> {
+    name: Name,
+    member: Member<V>,
+}
+
+/// The position of a member in a block.
+#[derive(Clone, Debug)]
+pub(super) enum BlockPosition {
+    Record(Range<usize>),
+    Other(usize),
+    Absent,
+}
+
+/// A reference to a member in a table.
+#[derive(Debug)]
+pub(crate) enum MemberRef<'a, V> {
+    Packed(PackedRecord<'a>, &'a PackedHeader),
+    Unpacked(&'a Unpacked<V>),
+}
+
+impl<V> Clone for MemberRef<'_, V> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<V> Copy for MemberRef<'_, V> {}
+
+impl<'a, V: Value> MemberRef<'a, V> {
+    pub(crate) fn name(self) -> &'a [u8] {
+        match self {
+            MemberRef::Packed(record, _) => record.name(),
+            MemberRef::Unpacked(other) => &other.name,
+        }
+    }
+
+    pub(crate) fn member(self) -> Cow<'a, Member<V>> {
+        match self {
+            MemberRef::Packed(record, header) => Cow::Owned(record.body().member(header)),
+            MemberRef::Unpacked(other) => Cow::Borrowed(&other.member),
+        }
+    }
+
+    pub(super) fn copied(self) -> (Name, Member<V>) {
+        (Name::from_slice(self.name()), self.member().into_owned())
+    }
+
+    /// The value, packed or not, as it is stored.
+    pub(crate) fn value(self) -> Either<PackedValue<'a>, &'a V> {
+        match self {
+            MemberRef::Packed(record, _) => Left(record.body().value()),
+            MemberRef::Unpacked(other) => Right(&other.member.value),
+        }
+    }
+
+    /// The value: an [`Unpacker`] if it is packed, and otherwise the value itself.
+    pub(crate) fn unpacker(self) -> Either<Unpacker<'a>, &'a V> {
+        match self {
+            MemberRef::Packed(record, header) => Left(record.body().unpacker(header)),
+            MemberRef::Unpacked(other) => Right(&other.member.value),
+        }
+    }
+
+    /// The heap bytes of the name and the value, unless they are stored in the block.
+    pub(crate) fn spilled_bytes(self) -> usize {
+        match self {
+            MemberRef::Packed(..) => 0,
+            MemberRef::Unpacked(other) => other.name.heap_bytes() + other.member.value.heap_bytes(),
+        }
+    }
+
+    /// The decoded value.
+    pub(crate) fn unpacked(self) -> Cow<'a, V> {
+        self.unpacker().either(|packed| Cow::Owned(V::unpack(&packed)), Cow::Borrowed)
+    }
+
+    pub(crate) fn deadline_ms(self) -> Option<u64> {
+        match self {
+            MemberRef::Packed(record, header) => record.body().deadline_ms::<V>(header),
+            MemberRef::Unpacked(other) => other.member.deadline_ms(),
+        }
+    }
+}
+
+impl<V: Value> MemberBlock<V> {
+    /// Finds the member whose name has this hash and satisfies `is_it`.
+    #[inline]
+    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
+        // Each record tells where the next one begins, so their cache misses would not overlap.
+        self.load();
+        let (records, mark, mut at) = (&*self.records, mark_of(hash), 0);
+        while at < records.len() {
+            let end = part_at(records, at + 1).end;
+            if records[at] == mark && is_it(PackedRecord::at(records, at + 1).0.name()) {
+                return BlockPosition::Record(at..end);
+            }
+            at = end;
+        }
+        let other = self.others().iter().position(|other| is_it(&other.name));
+        other.map_or(BlockPosition::Absent, BlockPosition::Other)
+    }
+
+    #[inline]
+    pub(super) fn load(&self) {
+        prefetch(&*self.records);
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        (self.counts % (1 << LEN_BITS)) as usize
+    }
+
+    /// The time of the table at the last write to this block, modulo [`TIMES`] (see `stamps`).
+    pub(super) fn written(&self) -> u64 {
+        (self.counts >> LEN_BITS).into()
+    }
+
+    pub(super) fn set_written(&mut self, time: u64) {
+        self.counts = (time as u32) << LEN_BITS | self.len() as u32;
+    }
+
+    pub(crate) fn get<'a>(
+        &'a self,
+        position: &BlockPosition,
+        header: &'a PackedHeader,
+    ) -> Option<MemberRef<'a, V>> {
+        match position {
+            BlockPosition::Record(span) => {
+                Some(MemberRef::Packed(PackedRecord::at(&self.records, span.start + 1).0, header))
+            }
+            BlockPosition::Other(at) => self.others().get(*at).map(MemberRef::Unpacked),
+            BlockPosition::Absent => None,
+        }
+    }
+
+    /// Returns the member at a position for a change. An unpacked member is moved out, so the
+    /// caller has to put it back or remove it.
+    pub(crate) fn open(
+        &mut self,
+        position: &BlockPosition,
+        header: &PackedHeader,
+    ) -> Option<Member<V>> {
+        match position {
+            BlockPosition::Other(at) => {
+                self.others.as_mut()?.get_mut(*at).map(|other| std::mem::take(&mut other.member))
+            }
+            _ => self.get(position, header).map(|member| member.member().into_owned()),
+        }
+    }
+
+    pub(crate) fn iter<'a>(
+        &'a self,
+        header: &'a PackedHeader,
+    ) -> impl Iterator<Item = MemberRef<'a, V>> + Clone {
+        let (records, mut at) = (&*self.records, 0);
+        let packed = std::iter::from_fn(move || {
+            let record;
+            (record, at) = (at < records.len()).then(|| PackedRecord::at(records, at + 1))?;
+            Some(MemberRef::Packed(record, header))
+        });
+        packed.chain(self.others().iter().map(MemberRef::Unpacked))
+    }
+
+    /// Adds a member, or replaces the one at `position`.
+    pub(crate) fn put(
+        &mut self,
+        position: &BlockPosition,
+        hash: u64,
+        name: &[u8],
+        member: Member<V>,
+        header: &mut PackedHeader,
+    ) {
+        let record = encode(hash, name, &member, header).or_else(|| {
+            let before = header.replicas.len();
+            member.value.for_each_writer(&mut |writer| _ = header.index_for(writer));
+            (header.replicas.len() > before).then(|| encode(hash, name, &member, header))?
+        });
+        if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
+            return self.records.splice(span.clone(), record);
+        }
+        self.remove(position);
+        self.counts += 1;
+        match record {
+            Some(record) => self.records.append(&record),
+            None => self.join_others(vec![Unpacked { name: Name::from_slice(name), member }]),
+        }
+    }
+
+    /// Replaces a record by one of the same name, which begins with its length.
+    pub(super) fn replace(&mut self, position: &BlockPosition, record: &[u8]) {
+        if let BlockPosition::Record(span) = position {
+            self.records.splice(span.start + 1..span.end, record);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, position: &BlockPosition) {
+        if !matches!(position, BlockPosition::Absent) {
+            self.counts -= 1;
+        }
+        match position {
+            BlockPosition::Record(span) => self.records.splice(span.clone(), &[]),
+            BlockPosition::Other(at) => {
+                if let Some(others) = &mut self.others {
+                    others.remove(*at);
+                    self.others.take_if(|others| others.is_empty());
+                }
+            }
+            BlockPosition::Absent => {}
+        }
+    }
+
+    /// Moves the members whose hashes satisfy `is_out` into a new block.
+    pub(crate) fn split_off(&mut self, is_out: impl Fn(u64) -> bool) -> MemberBlock<V> {
+        let (mut kept, mut out) = (Vec::new(), MemberBlock::default());
+        let (mut out_records, mut at) = (Vec::new(), 0);
+        while at < self.records.len() {
+            let (record, end) = PackedRecord::at(&self.records, at + 1);
+            let is_out = is_out(hash_name(record.name()));
+            out.counts += u32::from(is_out);
+            let part = if is_out { &mut out_records } else { &mut kept };
+            part.extend_from_slice(&self.records[at..end]);
+            at = end;
+        }
+        self.counts -= out.counts;
+        out.set_written(self.written());
+        self.records = SlimBytes::new(kept.into());
+        out.records = SlimBytes::new(out_records.into());
+        if let Some(others) = self.others.take() {
+            let is_out = |other: &Unpacked<V>| is_out(hash_name(&other.name));
+            let (more, kept): (Vec<_>, _) = others.into_box().into_iter().partition(is_out);
+            self.counts -= more.len() as u32;
+            out.counts += more.len() as u32;
+            self.join_others(kept);
+            out.join_others(more);
+        }
+        out
+    }
+
+    /// Adds the members of another block.
+    pub(crate) fn join(&mut self, other: MemberBlock<V>) {
+        self.counts += other.len() as u32;
+        self.records.append(&other.records);
+        self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
+    }
+
+    fn join_others(&mut self, more: Vec<Unpacked<V>>) {
+        if !more.is_empty() {
+            self.others.get_or_insert_with(|| SlimBox::new(Vec::new())).extend(more);
+        }
+    }
+
+    /// Removes and returns the members that are not stored as records.
+    pub(crate) fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
+        let others = self.others.take().map(|others| *others.into_box()).unwrap_or_default();
+        self.counts -= others.len() as u32;
+        others.into_iter().map(|other| (other.name, other.member))
+    }
+
+    /// The members that have no packed form.
+    pub(crate) fn unpacked(&self) -> impl Iterator<Item = (&[u8], &Member<V>)> {
+        self.others().iter().map(|other| (&*other.name, &other.member))
+    }
+
+    /// The heap bytes of the block, without those of unpacked names and values.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let others = self.others.as_ref().map_or(0, |others| {
+            size_of::<Vec<Unpacked<V>>>() + others.capacity() * size_of::<Unpacked<V>>()
+        });
+        self.records.len() + others
+    }
+
+    fn others(&self) -> &[Unpacked<V>] {
+        self.others.as_ref().map_or(&[], |others| others)
+    }
+}
+
+fn mark_of(hash: u64) -> u8 {
+    (hash >> 56) as u8
+}
+
+/// Encodes the mark and the record of a member. Returns `None` if the record would be too long, or
+/// if the member has a dead dot or a value without a packed form.
+fn encode<V: Value>(
+    hash: u64,
+    name: &[u8],
+    member: &Member<V>,
+    header: &mut PackedHeader,
+) -> Option<Scratch> {
+    for dot in member.dots().iter().filter(|dot| dot.is_live()) {
+        header.index_for(dot.replica)?;
+    }
+    let mut out = Scratch::new();
+    out.push(mark_of(hash));
+    let body = |out: &mut Vec<u8>| body::append(out, member, None, header);
+    record::append_up_to(RECORD_MAX, &mut out, name, |out| out.extend_from_slice(name), body)?;
+    Some(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A large set has one block for every few members, so the size of the struct matters.
+    #[test]
+    fn a_block_takes_little_besides_its_members() {
+        assert_eq!(size_of::<MemberBlock<()>>(), 24);
+    }
+}

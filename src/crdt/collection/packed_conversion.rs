@@ -1,0 +1,124 @@
+//! Converts a collection between its packed and its full form.
+
+use super::layout::packed::{BLOCK_BYTES_MAX, REWRITTEN};
+use super::layout::record;
+use super::packed_deltas::{baseline_of, is_changed};
+use super::tracking::DeltaTracking;
+use super::{Collection, Index, Member, Packed, Value};
+use headcount_base::{Replica, Stamp};
+
+/// The estimated average length of a record.
+const RECORD_BYTES: usize = 24;
+
+impl<V: Value> Packed<V> {
+    /// Packs a collection. Returns `None` if it is too large, or has tombstones, unsent changes or
+    /// a causal gap.
+    pub(crate) fn of(full: &Collection<V>) -> Option<Packed<V>> {
+        // A merge in place may leave an empty block. A collection that records gaps gets none.
+        let is_small = (usize::from(V::RECORDS_GAPS)..=V::PACKED_MAX).contains(&full.len());
+        if !is_small || full.has_tombstones() || full.index.is_kept() {
+            return None;
+        }
+        let is_settled = |it: &DeltaTracking| !it.has_gap() && it.has_no_changes();
+        if !full.tracking.as_deref().is_none_or(is_settled) || Packed::is_too_long(full) {
+            return None;
+        }
+        let mut packed = Packed::new(full.created, full.tracking.is_some());
+        if let Some(tracking) = &full.tracking {
+            if tracking.seen.iter().nth(1).is_some()
+                && let Some(creator) = full.live().find_map(|(_, it)| creator_of(&it, full.created))
+            {
+                packed.index_of(creator)?;
+            }
+            packed.set_tracking(tracking)?;
+        }
+        for (_, member) in full.live() {
+            packed.add_replicas_of(&member)?;
+            // The packed form would take a later dot of this node for an unsent change.
+            (!is_changed(&member, packed.drained())).then_some(())?;
+        }
+        let (header, mut records) =
+            (packed.header(), Vec::with_capacity(RECORD_BYTES * full.len()));
+        for (name, member) in full.in_order() {
+            record::append(&mut records, &name, &member, None, &header)?;
+            if V::IS_SEQUENCE && records.len() > BLOCK_BYTES_MAX {
+                return None;
+            }
+        }
+        packed.fill(&records, full.len());
+        if full.next_expiry_ms().is_some() {
+            packed.renew_expiry();
+        }
+        Some(packed)
+    }
+
+    /// Whether the values of a collection are too long to be packed. Every drain and merge of a
+    /// full collection tries to pack it, and this finds out without decoding a member.
+    fn is_too_long(full: &Collection<V>) -> bool {
+        let values = full.members.iter().map(|member| member.value());
+        let mut lengths = values.map(|value| value.either(|it| it.bytes.len(), V::heap_bytes));
+        match V::IS_SEQUENCE {
+            true => lengths.sum::<usize>() > BLOCK_BYTES_MAX,
+            false => !V::PACKS_LONG_MEMBERS && lengths.any(|len| len >= usize::from(u8::MAX)),
+        }
+    }
+
+    /// Converts the collection into its full form.
+    pub fn to_collection(&self) -> Collection<V> {
+        let mut full = Collection { created: self.created(), ..Collection::default() };
+        full.tracking = self.tracking();
+        let (header, drained) = (self.header(), self.drained());
+        for record in self.records() {
+            let member: Member<V> = record.member(&header);
+            let is_changed = is_changed(&member, drained);
+            let name = record.full_name::<V>(&header);
+            full.put(&name, member);
+            if let (true, Some(tracking)) = (is_changed, &mut full.tracking) {
+                tracking.note(&name, usize::MAX);
+                if let Some(baseline) = baseline_of::<V>(record, &header, drained.replica) {
+                    tracking.note_baseline(&name, baseline);
+                }
+            }
+        }
+        full
+    }
+
+    /// The causal context and the drained stamp as a [`DeltaTracking`], without the names of
+    /// changed members.
+    pub(super) fn tracking(&self) -> Option<Box<DeltaTracking>> {
+        let mut tracking = self.is_tracked().then(Box::<DeltaTracking>::default)?;
+        for (replica, seen) in self.replicas() {
+            tracking.raise_seen(replica, seen);
+        }
+        tracking.drained = self.drained();
+        if self.is_rewritten() {
+            tracking.note_all();
+        }
+        Some(tracking)
+    }
+
+    /// Stores the state that [`Packed::tracking`] returns. Returns `None` if it has too many
+    /// replicas.
+    pub(super) fn set_tracking(&mut self, tracking: &DeltaTracking) -> Option<()> {
+        for (replica, seen) in tracking.seen.iter() {
+            let index = self.index_of(replica)?;
+            self.put_seen(index, *seen);
+        }
+        let drained = tracking.drained;
+        if drained.replica != Replica::NOBODY {
+            let by = self.index_of(drained.replica)?;
+            self.put_drained(by, drained.stamp);
+        }
+        if tracking.is_all_unsent() {
+            self.raise_flags(REWRITTEN);
+        }
+        Some(())
+    }
+}
+
+/// The writer of a member that has no deadline and dates from the creation of its collection. That
+/// replica comes first in the header, so that the records of such members need not store their dot.
+pub(super) fn creator_of<V: Value>(member: &Member<V>, created: Stamp) -> Option<Replica> {
+    let [dot] = member.dots() else { return None };
+    (dot.stamp == created && member.deadline_ms().is_none()).then_some(dot.replica)
+}

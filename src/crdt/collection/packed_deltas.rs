@@ -1,0 +1,138 @@
+//! The deltas and the digest of a packed collection.
+
+use super::dots::Dot;
+use super::layout::body::PackedHeader;
+use super::layout::packed::{LOGGED, REMOVALS, REWRITTEN};
+use super::layout::record::PackedRecord;
+use super::renewal::UnsentResets;
+use super::tracking::{self, DotRange};
+use super::wire::{CollectionHead, encode_member};
+use super::{Collection, Member, Packed, Unpacker, Value};
+use crate::LocalContribution;
+use crate::wire::Encoder;
+use headcount_base::{Replica, Tag};
+use smallvec::SmallVec;
+
+impl<V: Value> Packed<V> {
+    /// The sum of the digests of all members. It is 0 on a node that drops tombstones.
+    pub(crate) fn digest(&self) -> u64 {
+        if !self.is_tracked() {
+            return 0;
+        }
+        self.members()
+            .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
+    }
+
+    /// Visits the baselines: for each member that this node has incremented since the last delta,
+    /// its contribution before these increments.
+    pub(crate) fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
+        for record in self.marked().filter(|record| record.body().has_baseline()) {
+            let baseline = baseline_of::<V>(record, &self.header(), self.drained().replica);
+            baseline.inspect(|baseline| visit(record.name(), baseline));
+        }
+    }
+
+    /// Takes the delta for the batch log of `me`, as [`Collection::take_delta`] does. Returns
+    /// `None` if the header has no room for that replica.
+    #[must_use]
+    pub(crate) fn take_delta(&mut self, me: Replica) -> Option<Collection<V>> {
+        if !self.is_tracked() {
+            let whole = self.to_collection();
+            self.lower_flags(REWRITTEN | REMOVALS);
+            return Some(whole);
+        }
+        self.begin_dot_range(me)?;
+        let part = self.to_collection().take_delta(me);
+        self.finish_delta();
+        Some(part)
+    }
+
+    /// Prepares [`Packed::encode_delta`]. Returns false if the delta has to be taken by
+    /// [`Packed::take_delta`].
+    pub(crate) fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
+        if !self.is_tracked() || self.begin_dot_range(me).is_none() {
+            return false;
+        }
+        self.raise_flags(if has_peers { 0 } else { LOGGED });
+        true
+    }
+
+    /// Makes the next delta the whole collection, because no peer has received any of it.
+    pub(crate) fn mark_all_unsent(&mut self) {
+        self.raise_flags(REWRITTEN);
+    }
+
+    /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
+    /// call [`Packed::finish_delta`] afterwards.
+    pub(crate) fn encode_delta(&self, out: &mut Encoder) {
+        self.encode_parts(out, |_, _| None);
+    }
+
+    /// As [`Packed::encode_delta`]. `part_of` may return what is sent of a member of a type that
+    /// does not pack its names.
+    pub(super) fn encode_parts(
+        &self,
+        out: &mut Encoder,
+        part_of: impl Fn(PackedRecord<'_>, &DotRange) -> Option<Member<V>>,
+    ) {
+        let (mut header, is_all) = (None, self.is_rewritten());
+        let changed: SmallVec<[_; 4]> = self.changed(self.drained(), is_all).collect();
+        let tracking = if is_all { self.tracking() } else { None };
+        let seen = tracking.as_ref().map(|tracking| &tracking.seen);
+        let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());
+        CollectionHead { created: self.created(), reset_vector: None, seen, dot_range, members }
+            .encode(out);
+        for record in changed {
+            if let Some(part) = dot_range.and_then(|range| part_of(record, &range)) {
+                encode_member(out, record.name(), &part);
+                continue;
+            }
+            let header = header.get_or_insert_with(|| self.header());
+            let member: Member<V> = record.member(header);
+            let renewal = dot_range.and_then(|range| range.renewal_of(&member, UnsentResets::NONE));
+            encode_member(out, &record.full_name::<V>(header), renewal.as_ref().unwrap_or(&member));
+        }
+    }
+
+    /// Marks all changes so far as sent.
+    pub(crate) fn finish_delta(&mut self) {
+        let upto = self.dot_range().upto;
+        self.put_drained(self.drained_by(), upto);
+        self.lower_flags(REWRITTEN | REMOVALS);
+        if V::COUNTS {
+            self.drop_baselines();
+        }
+        self.put_changed_mark(None);
+    }
+
+    /// Whether the next delta would be empty.
+    pub(crate) fn reports_nothing(&self) -> bool {
+        let dot_range = self.dot_range();
+        self.is_tracked() && !self.is_rewritten() && dot_range.since == dot_range.upto
+    }
+
+    /// The range of dots that the next delta covers.
+    fn dot_range(&self) -> DotRange {
+        let drained = self.drained();
+        let seen = self.seen(self.drained_by());
+        // `drained` exceeds `seen` if a crash has lost earlier dots but not the latest one.
+        DotRange { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
+    }
+}
+
+/// The contribution of `me` before its unsent increments, if the record stores that baseline.
+pub(super) fn baseline_of<V: Value>(
+    record: PackedRecord<'_>,
+    header: &PackedHeader,
+    me: Replica,
+) -> Option<LocalContribution> {
+    let value = record.body().baseline()?;
+    Some(V::unpack_own(&Unpacker { value, latest: Tag::default(), header }, me))
+}
+
+/// Whether the member was changed after the last delta was taken.
+pub(super) fn is_changed<V: Value>(member: &Member<V>, drained: Tag) -> bool {
+    let is_new =
+        |dot: &Dot| dot.stamp > drained.stamp && drained.replica.has_written_as(dot.replica);
+    member.dots().iter().any(is_new)
+}

@@ -1,0 +1,128 @@
+//! Local writes to a packed collection, in place.
+
+use super::layout::packed::{BLOCK_BYTES_MAX, LOGGED, ONE_REMOVAL, REMOVALS, REWRITTEN, Upsert};
+use super::layout::record;
+use super::packed_deltas::is_changed;
+use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Value};
+use crate::{LocalContribution, Tombstones, Write};
+use headcount_base::{Replica, Stamp};
+
+impl<V: Value> Packed<V> {
+    /// Whether the write can be tried in place. [`Packed::change`] may still find that the member
+    /// cannot be packed.
+    pub(crate) fn takes(&self, write: &Write) -> bool {
+        let tracks = write.tombstones != Tombstones::Drop;
+        self.has_no_header() || self.is_tracked() == tracks && self.len() < V::PACKED_MAX
+    }
+
+    /// Adds a member or changes its value, for a write that [`Packed::takes`] has accepted. Returns
+    /// true if the member is new. If the member cannot be packed, the error is the changed value,
+    /// and the members are unchanged.
+    pub(crate) fn change(
+        &mut self,
+        write: &Write,
+        name: &[u8],
+        deadline: MemberDeadline,
+        edit: impl FnOnce(&mut V),
+    ) -> Result<bool, V> {
+        let me = self.begin_write(write);
+        let (drained, needs_baselines) = (self.drained(), V::COUNTS && self.needs_baselines());
+        let mut is_new = false;
+        let upserted = self.upsert(name, |member, is_known| {
+            let has_own = || member.value.own(write.replica()) != LocalContribution::default();
+            let saves_baseline = needs_baselines && !is_changed(member, drained) && has_own();
+            is_new = member.write(write, deadline, is_known, edit);
+            me.map(|_| Upsert { saves_baseline })
+        });
+        upserted.map_err(|member| member.value)?;
+        me.inspect(|me| self.note_written(*me, write.stamp(), name));
+        Ok(is_new)
+    }
+
+    /// Prepares the header for a write, and returns the index of its replica. Returns `None` if the
+    /// header has no room for it.
+    pub(super) fn begin_write(&mut self, write: &Write) -> Option<usize> {
+        if self.is_empty() {
+            let created = self.created().max(write.stamp());
+            *self = Packed::new(created, write.tombstones != Tombstones::Drop);
+        }
+        self.begin_dot_range(write.replica())
+    }
+
+    /// Records that the replica with the index `me` has written a member.
+    pub(super) fn note_written(&mut self, me: usize, stamp: Stamp, name: &[u8]) {
+        if self.is_tracked() {
+            let (seen, mark) = (self.seen(me), record::mark_of_name(name));
+            let is_only = seen <= self.drained().stamp || self.changed_mark() == Some(mark);
+            self.put_changed_mark((is_only && !V::IS_SEQUENCE).then_some(mark));
+            self.put_seen(me, seen.max(stamp));
+        }
+    }
+
+    /// Whether the next delta needs the baselines of the members that this node increments.
+    pub(super) fn needs_baselines(&self) -> bool {
+        self.is_tracked() && self.flags() & LOGGED == 0
+    }
+
+    /// Removes a member without a tombstone, on a node whose log records such removals.
+    pub(crate) fn remove_logged(&mut self, name: &[u8]) -> MemberRemoval {
+        if !self.remove(name) {
+            return MemberRemoval::Absent;
+        }
+        self.note_removal()
+    }
+
+    /// Counts a removal without a tombstone, and returns what the log has to record.
+    pub(super) fn note_removal(&mut self) -> MemberRemoval {
+        if self.is_rewritten() {
+            return MemberRemoval::Done;
+        }
+        // In the log, a removal takes about as much as two members. So once a third of the members
+        // are gone, it is shorter to log the whole collection again.
+        let (flags, most) = (self.flags(), self.len() / 2);
+        if flags & REMOVALS != REMOVALS && usize::from(flags / ONE_REMOVAL) < most {
+            self.put_flags(flags + ONE_REMOVAL);
+            return MemberRemoval::Logged;
+        }
+        self.raise_flags(REWRITTEN);
+        MemberRemoval::Rewritten
+    }
+
+    /// Starts the dot ranges of `me` before its first change, and returns the index of that
+    /// replica. Returns `None` if the header has no room for it.
+    pub(super) fn begin_dot_range(&mut self, me: Replica) -> Option<usize> {
+        let index = self.index_of(me)?;
+        if self.is_tracked() && self.drained_by() != index {
+            let drained = self.latest_of(me).max(self.seen(index));
+            self.put_drained(index, drained);
+        }
+        Some(index)
+    }
+}
+
+impl<V: Value> Sequence for Packed<V> {
+    fn insert_at(&mut self, write: &Write, index: usize, name: &[u8], bytes: &[u8]) -> bool {
+        let is_small = self.heap_bytes() + bytes.len() < BLOCK_BYTES_MAX;
+        if !self.takes(write) || !is_small {
+            return false;
+        }
+        let Some(me) = self.begin_write(write) else { return false };
+        let is_in = self.put_at(write.tag, index, name, bytes);
+        if is_in {
+            self.note_written(me, write.stamp(), name);
+        }
+        is_in
+    }
+
+    fn remove_at(&mut self, index: usize) {
+        if let Some(span) = self.span_of(index) {
+            self.remove_record(span);
+        }
+    }
+
+    fn remove_at_logged(&mut self, index: usize) -> MemberRemoval {
+        let Some(span) = self.span_of(index) else { return MemberRemoval::Absent };
+        self.remove_record(span);
+        self.note_removal()
+    }
+}

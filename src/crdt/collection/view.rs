@@ -1,0 +1,130 @@
+//! Reads a collection, whatever its layout.
+
+use super::{Collection, Compact, Packed, Value};
+use crate::{Key, Tombstones, Write};
+use either::{Either, Left, Right, for_both as either};
+use headcount_base::Replica;
+use std::cell::OnceCell;
+
+/// A collection as a reader sees it.
+pub enum MembersView<'a, V: Value> {
+    One(&'a Collection<V>),
+    /// A packed collection, and its unpacked copy once a read has needed one.
+    Packed(&'a Packed<V>, OnceCell<Box<Collection<V>>>),
+    /// The joined members of several incarnations. These coexist if nodes disagreed on whether the
+    /// key's deadline had passed.
+    Joined(Box<Collection<V>>),
+}
+
+impl<'a, V: Value> MembersView<'a, V> {
+    pub fn of(members: &'a Compact<V>) -> MembersView<'a, V> {
+        match members {
+            Compact::Packed(packed) => MembersView::Packed(packed, OnceCell::new()),
+            Compact::Full(full) => MembersView::One(full),
+        }
+    }
+
+    /// The visible members of a whole key.
+    pub fn of_key(key: &'a Key, now_ms: u64) -> MembersView<'a, V> {
+        let mut members = key.members::<V>(now_ms);
+        match (members.next(), members.next()) {
+            (Some(only), None) => MembersView::One(only),
+            _ => {
+                // The members are joined only to be read, so the write needs no tag.
+                let write = Write::new(now_ms, Default::default(), Tombstones::Drop);
+                MembersView::Joined(V::joined(key, &write))
+            }
+        }
+    }
+
+    /// The collection in the form in which it is stored: packed or full.
+    pub(crate) fn either(&self) -> Either<&'a Packed<V>, &Collection<V>> {
+        match self {
+            MembersView::Packed(packed, _) => Left(packed),
+            MembersView::One(_) | MembersView::Joined(_) => Right(self.all()),
+        }
+    }
+
+    /// The collection in its full form. A packed one is unpacked at the first call.
+    pub fn all(&self) -> &Collection<V> {
+        match self {
+            MembersView::One(members) => members,
+            MembersView::Packed(packed, full) => {
+                full.get_or_init(|| Box::new(packed.to_collection()))
+            }
+            MembersView::Joined(members) => members,
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        either!(self.either(), members => members.len())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub fn contains(&self, member: &[u8]) -> bool {
+        either!(self.either(), members => members.contains(member))
+    }
+
+    /// The value of a member; `None` if there is no such member.
+    pub fn value(&self, member: &[u8]) -> Option<V> {
+        either!(self.either(), members => members.get(member))
+    }
+
+    /// Whether the collection has a member that the replica `by` has added.
+    pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
+        either!(self.either(), members => members.has_added(member, by))
+    }
+
+    /// The deadline of a member: `None` if there is no such member, `Some(None)` if it does not
+    /// expire.
+    pub fn deadline(&self, member: &[u8]) -> Option<Option<u64>> {
+        either!(self.either(), members => members.deadline_ms(member))
+    }
+
+    /// Whether any member may have a deadline. If not, the caller need not look up each member's.
+    pub fn has_deadlines(&self) -> bool {
+        either!(self.either(), members => members.next_expiry_ms()).is_some()
+    }
+}
+
+impl<V: Value<Series = ()>> MembersView<'_, V> {
+    /// The names of the members.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
+        self.either().map_either(Packed::iter, Collection::iter)
+    }
+
+    /// The upper bound of the members' numbers, by which members are drawn at random. Not every
+    /// number has a member, and any change may renumber them.
+    pub fn numbers(&self) -> usize {
+        self.either().either(Packed::len, Collection::numbers)
+    }
+
+    /// The member with this number, if there is one.
+    pub fn numbered(&self, number: usize) -> Option<&[u8]> {
+        self.either().either(|packed| packed.at(number), |members| members.numbered(number))
+    }
+
+    /// SSCAN, HSCAN, ZSCAN: returns the next members, and the cursor to continue with (0 at the
+    /// end).
+    ///
+    /// A packed collection is scanned from its last position down. A removal moves the last member
+    /// into the gap, so a member that was not returned yet only ever moves down. If the collection
+    /// was packed or unpacked since the last call, the scan resumes near its beginning, and members
+    /// may be returned twice.
+    pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
+        let packed = match self.either() {
+            Left(packed) => packed,
+            Right(members) => return members.scan(cursor, count.max(1)),
+        };
+        let top = match cursor {
+            0 => packed.len(),
+            cursor => usize::try_from(cursor).unwrap_or(usize::MAX).min(packed.len()),
+        };
+        let bottom = top.saturating_sub(count.max(1));
+        let members = (bottom..top).rev().filter_map(|position| packed.at(position)).collect();
+        (bottom as u64, members)
+    }
+}

@@ -1,0 +1,134 @@
+//! Direct writes that need their shard exclusively: heartbeats, deadlines, increments of fields.
+//!
+//! The keys of a pipeline are prefetched together, and then locked one at a time. Each write
+//! applies to a visible key of which nothing has expired. For any other it returns
+//! [`AccessError::NeedsExclusive`] before it has an effect, and is left to a scope.
+
+use super::direct::{DirectAccess, DirectContext, DirectKey, HeldShard};
+use super::key_deadlines::set_deadline;
+use super::members::{EditTarget, MembersEdit};
+use super::string::{set_string, written_by_set};
+use crate::forms::{AccessError, Entry, PARTLY_DIRTY, StoredType};
+use crate::key::KeyRef;
+use crate::locks::WaitPolicy;
+use crate::scope::{ChangeOutcome, EntryWrite, LoggedRemovals, MemberHooks, Notice, Written};
+use crate::table::Keyspace;
+use headcount_crdt::{Deadline, Field, MemberDeadline, Write};
+use smallvec::SmallVec;
+
+const NEEDS_SCOPE: AccessError = AccessError::NeedsExclusive;
+
+impl Keyspace {
+    /// As [`Keyspace::access_directly`], with each shard locked exclusively in its turn.
+    pub fn write_directly<T>(
+        &self,
+        access: DirectAccess,
+        requests: &[(KeyRef<'_>, T)],
+        mut run: impl FnMut(&T, &mut DirectKey<'_>) -> bool,
+    ) -> usize {
+        let Some((first, _)) = requests.first().filter(|(it, _)| self.is_in_use(it.db)) else {
+            return 0;
+        };
+        let mut hashes: SmallVec<[u64; super::DIRECT_MAX_KEYS]> =
+            requests.iter().map(|(key, _)| key.hash).collect();
+        hashes.dedup();
+        if hashes.len() > 1 {
+            self.prefetch(first.db, &hashes, true);
+        }
+        let access_time = self.access_clock.time(access.now_ms);
+        let (context, mut done) = (&DirectContext { keyspace: self, access, access_time }, 0);
+        for of_key in requests.chunk_by(|(one, _), (next, _)| one.hash == next.hash) {
+            let shard = self.shard(self.lock_of(of_key[0].0));
+            let locked = self.locks.write(shard, WaitPolicy::Briefly);
+            let Some(mut shard) = locked.filter(|_| !self.is_flushing()) else { break };
+            for (key, request) in of_key {
+                let shard = HeldShard::Exclusive(&mut shard);
+                if !run(request, &mut DirectKey { context, shard, key: *key }) {
+                    return done;
+                }
+                done += 1;
+            }
+        }
+        done
+    }
+}
+
+impl DirectKey<'_> {
+    /// SADDEX: adds members to a set, or renews them. Returns the number of new ones.
+    pub fn add_members(
+        &mut self,
+        members: &mut dyn Iterator<Item = &[u8]>,
+        deadline: MemberDeadline,
+    ) -> Result<usize, AccessError> {
+        self.edit_members::<(), _>(|set| members.filter(|it| set.insert(it, deadline)).count())
+    }
+
+    /// HINCRBY on a hash without a history: returns the new value of the field.
+    pub fn add_to_field(&mut self, name: &[u8], by: i64) -> Result<i64, AccessError> {
+        if self.context.keyspace.recording.has_history(self.key.name) {
+            return Err(NEEDS_SCOPE);
+        }
+        self.edit_members::<Field, _>(|hash| hash.add(name, by))?
+    }
+
+    /// EXPIRE: gives the key a deadline in the future.
+    pub fn set_deadline(&mut self, at_ms: u64) -> Result<(), AccessError> {
+        let now_ms = self.now_ms();
+        let applies = |it: &Entry| {
+            at_ms > now_ms && it.kind(now_ms).is_some_and(|it| it.rules().takes_deadline)
+        };
+        let set = |entry: &mut Entry, write: &Write| set_deadline(entry, write, Some(at_ms));
+        self.write(Written::Deadline, applies, set).map(drop)
+    }
+
+    /// SET: replaces a plain string. A deadline must be in the future.
+    pub fn set_string(&mut self, value: &[u8], deadline: Deadline) -> Result<(), AccessError> {
+        let (history, now_ms) = (&self.context.keyspace.history, self.now_ms());
+        let written = written_by_set(deadline, history.deletes_without_tombstones(now_ms));
+        let is_past = matches!(deadline, Deadline::At(at_ms) if at_ms <= now_ms);
+        let applies = |entry: &Entry| !is_past && entry.state.only_string().is_some();
+        self.write(written, applies, |it, write| {
+            set_string(it, write.replica(), write, value, deadline)
+        })
+    }
+
+    /// Runs an edit that removes no member, on a key that holds only a collection of its type.
+    #[inline]
+    fn edit_members<V: StoredType, R>(
+        &mut self,
+        edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
+    ) -> Result<R, AccessError> {
+        let (DirectContext { keyspace, access, .. }, key) = (self.context, self.key);
+        let hooks = MemberHooks::of(keyspace, (&key, V::KIND), access.author).ok_or(NEEDS_SCOPE)?;
+        let applies = |entry: &Entry| V::of(&entry.state).is_some();
+        let edited = self.write(Written::Members, applies, |entry, write| {
+            let target = EditTarget::Members(entry.state.in_place().and_then(V::of_mut)?);
+            let mut removals = LoggedRemovals::default();
+            let edited = MembersEdit::new(target, write, &mut removals, Some(hooks)).run(edit);
+            if !edited.has_only_counted {
+                entry.flags.lower(PARTLY_DIRTY);
+            }
+            Some(edited)
+        });
+        Ok(edited?.ok_or(NEEDS_SCOPE)?.result)
+    }
+
+    /// Changes the entry, if the write `applies` to it. No member may come or go unreported.
+    #[inline]
+    fn write<R: ChangeOutcome>(
+        &mut self,
+        written: Written,
+        applies: impl FnOnce(&Entry) -> bool,
+        edit: impl FnOnce(&mut Entry, &Write) -> R,
+    ) -> Result<R, AccessError> {
+        let (&DirectContext { keyspace, access, .. }, key) = (self.context, self.key);
+        let DirectAccess { author, now_ms, .. } = access;
+        let HeldShard::Exclusive(shard) = &mut self.shard else { return Err(NEEDS_SCOPE) };
+        let position = shard.position(key.hash, key.name).ok_or(NEEDS_SCOPE)?;
+        shard.at(position).filter(|it| it.is_lasting(now_ms) && applies(it)).ok_or(NEEDS_SCOPE)?;
+        let (notice, is_grouped) = (Notice { members: false, ..Notice::ALL }, false);
+        let write =
+            EntryWrite { keyspace, key, position, author, written, notice, is_grouped, now_ms };
+        Ok(write.apply(shard, edit).ok_or(NEEDS_SCOPE)?.result)
+    }
+}

@@ -1,0 +1,342 @@
+//! The parts of an entry that most entries do not need.
+
+mod entry;
+
+use super::entry::NEVER_EXPIRES;
+use super::later_window::{LaterWindow, Window};
+use super::smallest_form::named_writer;
+use super::stamped_string::StampedString;
+use super::state::State;
+use super::superseded::Superseded;
+use headcount_base::{Replica, ReplicaIndex, Stamp, Tag, prefetch};
+use headcount_crdt::{Deadline, Members};
+use std::ops::Deref;
+
+/// The optional parts of an entry: its deadline, the id of its incarnation, and what garbage
+/// collection needs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Extras {
+    deadline: StampedDeadline,
+    deadline_writer: DeadlineWriter,
+    tombstones: TombstoneEpochs,
+    id: CompactId,
+}
+
+/// The id of the incarnation in a compact form. The default is that of a key's first one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CompactId {
+    /// The stamp, as bytes so that it needs no alignment.
+    stamp: [u8; 8],
+    replica: Option<ReplicaIndex>,
+}
+
+impl CompactId {
+    /// Returns `None` if the table of replica indexes is full.
+    pub(super) fn of(id: Tag) -> Option<CompactId> {
+        let replica = named_writer(id.replica, Replica::NOBODY)?;
+        Some(CompactId { stamp: id.stamp.0.to_le_bytes(), replica })
+    }
+
+    fn tag(self) -> Tag {
+        let replica = self.replica.map_or(Replica::NOBODY, ReplicaIndex::replica);
+        Tag::new(Stamp(u64::from_le_bytes(self.stamp)), replica)
+    }
+}
+
+/// The replica that wrote the deadline of a compact form.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum DeadlineWriter {
+    /// The deadline was written by the replica that [`Entry::writer`] returns.
+    #[default]
+    Writer,
+    Me,
+    Other(ReplicaIndex),
+}
+
+/// When the visible key expires, and the stamp of the write that set this deadline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct StampedDeadline {
+    ms: u64,
+    stamp: Stamp,
+}
+
+/// The GC epochs of an entry's tombstones: see [`Entry::noted`] and [`Entry::renewed`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct TombstoneEpochs {
+    noted: u32,
+    renewed: u32,
+}
+
+impl Default for StampedDeadline {
+    fn default() -> Self {
+        StampedDeadline { ms: NEVER_EXPIRES, stamp: Stamp::NEVER }
+    }
+}
+
+/// The state of an entry and its [`Extras`]; dereferences to the state. If all extras have their
+/// default values, the state is stored inline. So is a [`State::String`] that has only a deadline,
+/// which is in its suffix. Otherwise, a box holds both.
+#[derive(Debug)]
+pub(crate) struct StateAndExtras(StateStorage);
+
+#[derive(Debug)]
+enum StateStorage {
+    Inline(State),
+    WithDeadline(Box<(StampedDeadline, State)>),
+    WithWindow(Box<(LaterWindow, State)>),
+    WithAll(Box<(Extras, State)>),
+    WithSuperseded(Box<(Extras, State, Superseded)>),
+}
+
+impl Extras {
+    fn has_only_deadline(&self) -> bool {
+        *self == Extras { deadline: self.deadline, ..Extras::default() }
+    }
+
+    /// The extras in less room, if they are only the id and the deadline of a later incarnation.
+    fn window(&self) -> Option<LaterWindow> {
+        let Extras { deadline, id, .. } = *self;
+        let is_all = id.replica.is_some() && *self == Extras { deadline, id, ..Extras::default() };
+        let id = is_all.then_some((Stamp(u64::from_le_bytes(id.stamp)), id.replica))?;
+        LaterWindow::of(Window { id, set_at: deadline.stamp, expires_at_ms: deadline.ms })
+    }
+
+    #[inline(never)]
+    fn of_window(window: LaterWindow) -> Extras {
+        let Window { id: (stamp, replica), set_at, expires_at_ms: ms } = window.get();
+        let id = CompactId { stamp: stamp.0.to_le_bytes(), replica };
+        Extras { deadline: StampedDeadline { ms, stamp: set_at }, id, ..Extras::default() }
+    }
+
+    /// Stores the deadline in the suffix of a string: its time, its stamp and its writer. The
+    /// suffix ends early if the rest is as in the string, which it is after SET with an expiry.
+    fn store_in(&self, string: &mut StampedString) {
+        let (len, writer) = match self.deadline_writer {
+            DeadlineWriter::Writer if self.deadline == StampedDeadline::default() => {
+                return string.set_suffix(&[]);
+            }
+            DeadlineWriter::Writer if self.deadline.stamp == string.stamp() => {
+                return string.set_suffix(&self.deadline.ms.to_le_bytes());
+            }
+            DeadlineWriter::Writer => (16, [0; 2]),
+            DeadlineWriter::Me => (18, [0; 2]),
+            DeadlineWriter::Other(replica) => (18, replica.to_bytes()),
+        };
+        let mut suffix = [0; 18];
+        suffix[..8].copy_from_slice(&self.deadline.ms.to_le_bytes());
+        suffix[8..16].copy_from_slice(&self.deadline.stamp.0.to_le_bytes());
+        suffix[16..].copy_from_slice(&writer);
+        string.set_suffix(&suffix[..len]);
+    }
+
+    /// Reads what [`Extras::store_in`] has stored.
+    fn of(string: &StampedString) -> Extras {
+        let Some((ms, rest)) = string.suffix().split_first_chunk() else {
+            return Extras::default();
+        };
+        let stamp = rest.first_chunk().map_or(string.stamp(), |at| Stamp(u64::from_le_bytes(*at)));
+        let deadline_writer = match *rest {
+            [_, _, _, _, _, _, _, _, low, high] => ReplicaIndex::from_bytes([low, high])
+                .map_or(DeadlineWriter::Me, DeadlineWriter::Other),
+            _ => DeadlineWriter::Writer,
+        };
+        let deadline = StampedDeadline { ms: u64::from_le_bytes(*ms), stamp };
+        Extras { deadline, deadline_writer, ..Extras::default() }
+    }
+}
+
+impl State {
+    /// As [`State::string`], but with room for the deadline of SET, so that the string need not be
+    /// copied when its entry stores that.
+    pub(crate) fn string_until(stamp: Stamp, string: &[u8], deadline: Deadline) -> State {
+        match deadline {
+            Deadline::At(at_ms) if string.len() <= StampedString::MAX_LEN => {
+                State::String(StampedString::new(stamp, string, &at_ms.to_le_bytes()))
+            }
+            _ => State::string(stamp, string),
+        }
+    }
+
+    /// The stamp of the SET on which the state is based, even if that string is deleted by now.
+    fn string_stamp(&self) -> Option<Stamp> {
+        match self {
+            State::String(string) => Some(string.stamp()),
+            State::Based(count) => Some(count.base_stamp),
+            State::Packed(number) => number.base_stamp(),
+            State::Deleted(deleted) => deleted.string_stamp(),
+            _ => None,
+        }
+    }
+}
+
+impl StateAndExtras {
+    pub(crate) fn new(state: State) -> StateAndExtras {
+        StateAndExtras(StateStorage::Inline(state))
+    }
+
+    /// Drops the extras and returns the state.
+    pub(crate) fn into_state(mut self) -> State {
+        self.change(|extras| *extras = Extras::default());
+        self.take()
+    }
+
+    /// The state, to be changed in place. Returns `None` for a string that may hold the deadline,
+    /// which an assignment would lose: [`StateAndExtras::set`] replaces every form.
+    #[inline]
+    pub(crate) fn in_place(&mut self) -> Option<&mut State> {
+        match &mut self.0 {
+            StateStorage::Inline(State::String(_)) => None,
+            StateStorage::Inline(state) => Some(state),
+            StateStorage::WithDeadline(boxed) => Some(&mut boxed.1),
+            StateStorage::WithWindow(boxed) => Some(&mut boxed.1),
+            StateStorage::WithAll(boxed) => Some(&mut boxed.1),
+            StateStorage::WithSuperseded(boxed) => Some(&mut boxed.1),
+        }
+    }
+
+    pub(crate) fn members_mut(&mut self) -> Option<&mut dyn Members> {
+        self.in_place()?.members_mut()
+    }
+
+    /// Replaces the state, and keeps the extras.
+    pub(crate) fn set(&mut self, state: State) {
+        self.put(self.extras(), state);
+    }
+
+    /// Moves the state out. A string takes the deadline with it.
+    fn take(&mut self) -> State {
+        let state = match &mut self.0 {
+            StateStorage::Inline(state) => state,
+            StateStorage::WithDeadline(boxed) => &mut boxed.1,
+            StateStorage::WithWindow(boxed) => &mut boxed.1,
+            StateStorage::WithAll(boxed) => &mut boxed.1,
+            StateStorage::WithSuperseded(boxed) => &mut boxed.1,
+        };
+        std::mem::replace(state, State::NOTHING)
+    }
+
+    /// Replaces the state and the extras. A box is used again if it has the right size.
+    fn put(&mut self, extras: Extras, mut state: State) {
+        let mut rest = extras;
+        if let State::String(string) = &mut state {
+            let is_inline = extras.tombstones == TombstoneEpochs::default()
+                && extras.id == CompactId::default()
+                && self.superseded().is_none();
+            let stored = if is_inline { std::mem::take(&mut rest) } else { Extras::default() };
+            stored.store_in(string);
+        }
+        match (&mut self.0, rest.has_only_deadline()) {
+            (StateStorage::WithSuperseded(boxed), _) => (boxed.0, boxed.1) = (rest, state),
+            (storage, _) if rest == Extras::default() => *storage = StateStorage::Inline(state),
+            (StateStorage::WithDeadline(boxed), true) => **boxed = (rest.deadline, state),
+            (storage, true) => {
+                *storage = StateStorage::WithDeadline(Box::new((rest.deadline, state)));
+            }
+            (storage, false) => match (storage, rest.window()) {
+                (StateStorage::WithAll(boxed), None) => **boxed = (rest, state),
+                (storage, None) => *storage = StateStorage::WithAll(Box::new((rest, state))),
+                (StateStorage::WithWindow(boxed), Some(it)) => **boxed = (it, state),
+                (storage, Some(it)) => *storage = StateStorage::WithWindow(Box::new((it, state))),
+            },
+        }
+    }
+
+    fn extras(&self) -> Extras {
+        match &self.0 {
+            StateStorage::Inline(State::String(string)) => Extras::of(string),
+            StateStorage::Inline(_) => Extras::default(),
+            StateStorage::WithDeadline(boxed) => Extras { deadline: boxed.0, ..Extras::default() },
+            StateStorage::WithWindow(boxed) => Extras::of_window(boxed.0),
+            StateStorage::WithAll(boxed) => boxed.0,
+            StateStorage::WithSuperseded(boxed) => boxed.0,
+        }
+    }
+
+    /// The extras, if the entry has more than a deadline. This does not read a string's suffix.
+    #[inline]
+    fn rare_extras(&self) -> Option<Extras> {
+        match &self.0 {
+            StateStorage::WithWindow(boxed) => Some(Extras::of_window(boxed.0)),
+            StateStorage::WithAll(boxed) => Some(boxed.0),
+            StateStorage::WithSuperseded(boxed) => Some(boxed.0),
+            _ => None,
+        }
+    }
+
+    fn epochs(&self) -> TombstoneEpochs {
+        self.rare_extras().map(|extras| extras.tombstones).unwrap_or_default()
+    }
+
+    #[inline]
+    pub(super) fn superseded(&self) -> Option<&Superseded> {
+        match &self.0 {
+            StateStorage::WithSuperseded(boxed) => Some(&boxed.2),
+            _ => None,
+        }
+    }
+
+    /// Changes the superseded incarnations. They take no room if there are none.
+    pub(super) fn edit_superseded<R>(&mut self, edit: impl FnOnce(&mut Superseded) -> R) -> R {
+        let mut new = Superseded::default();
+        let result = match &mut self.0 {
+            StateStorage::WithSuperseded(boxed) => edit(&mut boxed.2),
+            _ => edit(&mut new),
+        };
+        if !new.is_empty() || self.superseded().is_some_and(Superseded::is_empty) {
+            let (extras, state) = (self.extras(), self.take());
+            self.0 = match new.is_empty() {
+                true => StateStorage::Inline(State::NOTHING),
+                false => StateStorage::WithSuperseded(Box::new((extras, State::NOTHING, new))),
+            };
+            self.put(extras, state);
+        }
+        result
+    }
+
+    fn change(&mut self, change: impl FnOnce(&mut Extras)) {
+        let before = self.extras();
+        let mut extras = before;
+        change(&mut extras);
+        if extras != before {
+            let state = self.take();
+            self.put(extras, state);
+        }
+    }
+
+    /// Prefetches the box that holds the state, if there is one.
+    #[inline]
+    pub(crate) fn load_box(&self) {
+        match &self.0 {
+            StateStorage::Inline(_) => {}
+            StateStorage::WithDeadline(boxed) => prefetch(&**boxed),
+            StateStorage::WithWindow(boxed) => prefetch(&**boxed),
+            StateStorage::WithAll(boxed) => prefetch(&**boxed),
+            StateStorage::WithSuperseded(boxed) => prefetch(&**boxed),
+        }
+    }
+
+    /// Heap bytes of the box.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        match &self.0 {
+            StateStorage::Inline(_) => 0,
+            StateStorage::WithDeadline(_) => size_of::<(StampedDeadline, State)>(),
+            StateStorage::WithWindow(_) => size_of::<(LaterWindow, State)>(),
+            StateStorage::WithAll(_) => size_of::<(Extras, State)>(),
+            StateStorage::WithSuperseded(boxed) => size_of_val(&**boxed) + boxed.2.heap_bytes(),
+        }
+    }
+}
+
+impl Deref for StateAndExtras {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        match &self.0 {
+            StateStorage::Inline(state) => state,
+            StateStorage::WithDeadline(boxed) => &boxed.1,
+            StateStorage::WithWindow(boxed) => &boxed.1,
+            StateStorage::WithAll(boxed) => &boxed.1,
+            StateStorage::WithSuperseded(boxed) => &boxed.1,
+        }
+    }
+}
