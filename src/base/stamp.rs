@@ -4,6 +4,7 @@
 //! back, and the stamp of a write exceeds every stamp that the written key holds.
 
 use super::Replica;
+use crate::UnixMs;
 use serde::{Deserialize, Serialize};
 
 /// A point in hybrid logical time. `Stamp::NEVER` (0) is before every real stamp.
@@ -27,6 +28,16 @@ impl Stamp {
     /// The physical part, in milliseconds since the Unix epoch.
     pub const fn ms(self) -> u64 {
         self.0 >> COUNT_BITS
+    }
+
+    /// The first stamp of a point in time.
+    pub const fn at(time: UnixMs) -> Stamp {
+        Stamp::at_ms(time.get())
+    }
+
+    /// The physical part, as a point in time.
+    pub const fn time(self) -> UnixMs {
+        UnixMs::new(self.ms())
     }
 
     /// The stamp with this time and count, or `None` if either is out of range.

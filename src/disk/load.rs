@@ -5,7 +5,7 @@ use super::tail;
 use crossbeam::channel::{Receiver, Sender, bounded};
 use headcount_log::{Recovered, SnapshotReader, StoredBlock};
 use headcount_node::Node;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::wall_ms;
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::{self, JournalReplay};
 use headcount_replication::saving::{self, SIZES};
@@ -58,7 +58,7 @@ pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String>
         );
     }
     if let Some(since_ms) = replica_state.as_ref().and_then(ReplicaState::stale_since_ms) {
-        let ago_s = unix_ms().saturating_sub(since_ms) / 1000;
+        let ago_s = wall_ms().since(since_ms) / 1000;
         tracing::warn!(
             "The server crashed or was killed, and kept no log (appendonly no): everything written \
              after its last snapshot, {ago_s} seconds ago, is lost"
@@ -73,7 +73,7 @@ fn merge_all(node: &Node, file: &str, blocks: &Receiver<StoredBlock>) -> Result<
         let bytes = block.open().map_err(|error| error.to_string())?;
         let states = EncodedStates { bytes: &bytes, count: block.entries };
         // A snapshot has whole keys, so there are no causal gaps.
-        replay::merge(&node.keyspace, states, LoadPartition::WHOLE, unix_ms())
+        replay::merge(&node.keyspace, states, LoadPartition::WHOLE, wall_ms())
             .map(drop)
             .map_err(|fault| at_block(file, &block, &fault))
     };
@@ -166,7 +166,7 @@ impl Loader<'_> {
         let read = match block.kind {
             // Each key takes at least one byte of the file.
             SIZES => saving::make_room(keyspace, &payload, bytes),
-            kind => self.replay.apply(keyspace, kind, &payload, unix_ms()),
+            kind => self.replay.apply(keyspace, kind, &payload, wall_ms()),
         };
         read.map_err(|fault| at_block(file, block, &fault))
     }

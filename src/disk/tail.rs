@@ -11,7 +11,7 @@ use crossbeam::channel::{Receiver, Sender, bounded};
 use crossbeam::sync::WaitGroup;
 use headcount_log::{LogRecord, Recovered, replay};
 use headcount_node::Node;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::wall_ms;
 use headcount_replication::InputFault;
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::{
@@ -119,7 +119,7 @@ impl StateChunk {
         part: LoadPartition,
         gap_records: &mut Vec<u64>,
     ) -> Result<(), String> {
-        let now_ms = unix_ms();
+        let now_ms = wall_ms();
         for record in &self.records {
             let bytes = self.bytes.get(record.bytes.clone()).unwrap_or_default();
             let states = EncodedStates { bytes, count: record.count };
@@ -194,7 +194,7 @@ impl<'t> Tail<'t> {
     fn change(&mut self, change: RecordedChange) -> Result<Result<(), InputFault>, String> {
         self.distribute()?;
         self.wait_for_merges()?;
-        Ok(self.replay.change(self.keyspace, change, unix_ms()))
+        Ok(self.replay.change(self.keyspace, change, wall_ms()))
     }
 
     fn distribute(&mut self) -> Result<(), String> {

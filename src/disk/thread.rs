@@ -4,7 +4,7 @@ use super::files::{DataFiles, DiskStartError};
 use super::load::load;
 use super::work::LogWriterLoop;
 use headcount_log::{LogIdentity, LogSettings, LogWriter};
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::{unix_ms, wall_ms};
 use headcount_node::{Cluster, Disk, Node, ShutdownRequest};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -55,7 +55,7 @@ impl DiskThread {
             return Err(DiskStartError::Unread { directory: directory() });
         }
         let disk = Arc::new(Disk::without_files(cluster));
-        disk.cluster.engine.lock().begin_journal(unix_ms());
+        disk.cluster.engine.lock().begin_journal(wall_ms());
         let work = begin(node, &disk, &files).and_then(|work| {
             let shared = disk.clone();
             let work = move || {
@@ -140,12 +140,12 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
             engine.resume_journal();
             disk.set_logging(true);
         } else {
-            engine.suspend_journal(unix_ms());
+            engine.suspend_journal(wall_ms());
         }
         // This has an effect only if the data was loaded under another replica id.
         keyspace.rewrite_as(engine.writes_as(), unix_ms());
         let settings = engine.settings();
-        LogIdentity { node: settings.node, incarnation: settings.incarnation }
+        LogIdentity { node: settings.node.get(), incarnation: settings.incarnation }
     };
     let (storage, seed) = (files.directory.clone(), rand::random());
     let identity = files.identity().unwrap_or(written_by);

@@ -47,7 +47,7 @@ pub(crate) async fn show(
         let peers = overview.get_mut("peers").and_then(Value::as_array_mut);
         add_loads(&cluster, peers.into_iter().flatten());
         overview.insert("time_ms".to_owned(), unix_ms().into());
-        overview.insert("started_ms".to_owned(), app.node.started_ms.into());
+        overview.insert("started_ms".to_owned(), app.node.started_ms.get().into());
         overview.insert("keys".to_owned(), own_keys(&cluster));
         overview.insert("cluster".to_owned(), cluster);
         overview.insert("limits".to_owned(), limits(&app));

@@ -70,6 +70,7 @@ pub(crate) use tracking::Tracking;
 pub use tracking::{Overlap, Remember, TrackingOptions};
 pub use view::{Receipts, View};
 
+use headcount_base::UnixMs;
 use headcount_config::Config;
 use headcount_net::Tls;
 use headcount_replication::DrainProgress;
@@ -159,7 +160,7 @@ pub struct Node {
     /// When the server started, on the monotonic clock.
     pub(crate) started: Instant,
     /// When the server started, in Unix milliseconds.
-    pub started_ms: u64,
+    pub started_ms: UnixMs,
     /// Allocated bytes before the first client connected.
     startup_bytes: u64,
     /// A random id of 40 hexadecimal digits, new at every start.
@@ -224,7 +225,7 @@ impl Node {
             is_importing: AtomicBool::new(false),
             are_timers_paused: AtomicBool::new(false),
             started: Instant::now(),
-            started_ms: clock::unix_ms(),
+            started_ms: clock::wall_ms(),
             startup_bytes: headcount_store::allocator::used_bytes(),
             run_id: random_hex_40(),
         }

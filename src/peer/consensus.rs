@@ -2,6 +2,7 @@
 
 use super::shared::{PeerContext, PeerLink};
 use super::wire::LinkError;
+use headcount_base::NodeId;
 use headcount_node::Consensus;
 use headcount_paxos::router::PeerId;
 use headcount_replication::EncodedFrame;
@@ -24,7 +25,7 @@ pub(crate) fn send(shared: &PeerContext) {
     let links = shared.engine(|engine, _| engine.links_to());
     for outgoing in waiting {
         let frame = EncodedFrame::new(KIND_ENVELOPES, outgoing.envelope);
-        let is_meant = |peer: u32| outgoing.to.is_none_or(|to| to.0 == peer);
+        let is_meant = |peer: NodeId| outgoing.to.is_none_or(|to| to == PeerId(peer.get()));
         for (_, link) in links.iter().filter(|(peer, _)| is_meant(*peer)) {
             shared.post(*link, &frame);
         }
@@ -35,7 +36,7 @@ pub(crate) fn send(shared: &PeerContext) {
 pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     link.shared.engine(|engine, now| engine.heard(link.id, now))?;
     if let Some(consensus) = &link.shared.node.consensus {
-        consensus.receive(PeerId(link.peer), payload.to_vec());
+        consensus.receive(PeerId(link.peer.get()), payload.to_vec());
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use super::shared::{PeerContext, PeerLink};
 use super::wire::{FramedSocket, LinkError};
 use super::{outgoing, secure, sources};
+use headcount_base::NodeId;
 use headcount_config::{Config, TlsCluster};
 use headcount_net::Stream;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
@@ -75,7 +76,7 @@ struct Attempt<'a> {
     address: &'a str,
     socket: SocketAddr,
     /// The node that has to answer, if not any will do.
-    node: Option<u32>,
+    node: Option<NodeId>,
 }
 
 /// Tries all addresses of a name, and then the source of the peer that announces it (see

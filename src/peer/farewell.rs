@@ -1,5 +1,6 @@
 //! Decides how long a node that stops waits for peers that lack some of its writes.
 
+use headcount_base::NodeId;
 use headcount_replication::{PeerStatus, Service, Status};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub(crate) enum OwnData {
 pub(crate) struct Farewell {
     data: OwnData,
     /// The nodes that were connected while data would have been lost.
-    receivers: BTreeSet<u32>,
+    receivers: BTreeSet<NodeId>,
     /// When writes that would be lost were last seen to advance, and the bytes sent by then.
     advanced: (Duration, u64),
 }
@@ -94,13 +95,14 @@ impl Farewell {
 mod tests {
     use super::*;
     use crate::shared::tests::engine;
+    use headcount_base::{MonoMs, UnixMs};
     use headcount_replication::Now;
 
     /// The status of a node whose only peer lacks a batch.
     fn with_lagging_peer() -> Status {
-        let now = Now::new(1, 0);
-        let mut mine = engine(1, now);
-        mine.accept(1, engine(2, now).greeting(), now).expect("admission");
+        let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
+        let mut mine = engine(NodeId::new(1), now);
+        mine.accept(1, engine(NodeId::new(2), now).greeting(), now).expect("admission");
         let mut status = mine.status_without_keys(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
         Status { is_only_source: false, ..status }

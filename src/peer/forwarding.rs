@@ -27,7 +27,8 @@ const SOURCE_TIMEOUT: Duration = Duration::from_millis(500);
 /// # Errors
 /// The node cannot be reached, or refuses this one.
 pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
-    match open(node, address, Forwarder { node: node.keyspace.me().node, is_link: true }).await {
+    match open(node, address, Forwarder { node: node.keyspace.me().node_id(), is_link: true }).await
+    {
         Ok(stream) => {
             set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
             Ok(Some(stream))

@@ -1,5 +1,6 @@
 //! The identity of a node, kept in `dir` so that it survives a restart.
 
+use headcount_base::{NodeId, UnixMs};
 use headcount_config::Config;
 use headcount_replication::ReplicationSettings;
 use std::fs::{self, File};
@@ -13,7 +14,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// A node's id and its incarnation. A node that has lost its state gets a later incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredIdentity {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) incarnation: u64,
 }
 
@@ -53,15 +54,16 @@ impl IdentityFile {
     /// cannot be read or, for an id that is not configured, written.
     pub(crate) fn begin(
         &self,
-        configured: Option<u32>,
-        drawn: u32,
-        now_ms: u64,
+        configured: Option<NodeId>,
+        drawn: NodeId,
+        now_ms: UnixMs,
     ) -> Result<StoredIdentity, IdentityError> {
         let kept = self.read()?;
         let node = configured.or(kept.map(|kept| kept.node)).unwrap_or(drawn);
         // The incarnation has to be later than the last one, even if the clock was set back.
         let last = kept.filter(|kept| kept.node == node).map_or(0, |kept| kept.incarnation);
-        let identity = StoredIdentity { node, incarnation: now_ms.max(last.saturating_add(1)) };
+        let identity =
+            StoredIdentity { node, incarnation: now_ms.get().max(last.saturating_add(1)) };
         match self.keep(identity) {
             Err(error) if configured.is_none() => {
                 Err(IdentityError::Write { path: self.shown(), error })
@@ -149,7 +151,7 @@ fn parse(text: &str) -> Option<StoredIdentity> {
     let (node, incarnation) = text.strip_suffix('\n')?.split_once('\n')?;
     let node = u32::from_str_radix(node.strip_prefix("node ")?, 16).ok()?;
     let incarnation = incarnation.strip_prefix("incarnation ")?.parse().ok()?;
-    (node != 0).then_some(StoredIdentity { node, incarnation })
+    (node != 0).then_some(StoredIdentity { node: NodeId::new(node), incarnation })
 }
 
 #[cfg(test)]
@@ -165,14 +167,14 @@ mod tests {
     fn the_id_stays_and_the_memory_is_a_later_one() {
         let folder = tempfile::tempdir().unwrap();
         let file = file(&folder);
-        let first = file.begin(None, 7, 1000).unwrap();
-        assert_eq!(first, StoredIdentity { node: 7, incarnation: 1000 });
+        let first = file.begin(None, NodeId::new(7), UnixMs::new(1000)).unwrap();
+        assert_eq!(first, StoredIdentity { node: NodeId::new(7), incarnation: 1000 });
         // The clock was set back.
-        let second = file.begin(None, 8, 500).unwrap();
-        assert_eq!(second, StoredIdentity { node: 7, incarnation: 1001 });
+        let second = file.begin(None, NodeId::new(8), UnixMs::new(500)).unwrap();
+        assert_eq!(second, StoredIdentity { node: NodeId::new(7), incarnation: 1001 });
         assert_eq!(
-            file.begin(None, 9, 5000).unwrap(),
-            StoredIdentity { node: 7, incarnation: 5000 }
+            file.begin(None, NodeId::new(9), UnixMs::new(5000)).unwrap(),
+            StoredIdentity { node: NodeId::new(7), incarnation: 5000 }
         );
     }
 
@@ -180,9 +182,15 @@ mod tests {
     fn a_configured_id_counts_more() {
         let folder = tempfile::tempdir().unwrap();
         let file = file(&folder);
-        file.begin(None, 7, 9000).unwrap();
-        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), StoredIdentity { node: 5, incarnation: 1 });
-        assert_eq!(file.begin(Some(5), 8, 1).unwrap(), StoredIdentity { node: 5, incarnation: 2 });
+        file.begin(None, NodeId::new(7), UnixMs::new(9000)).unwrap();
+        assert_eq!(
+            file.begin(Some(NodeId::new(5)), NodeId::new(8), UnixMs::new(1)).unwrap(),
+            StoredIdentity { node: NodeId::new(5), incarnation: 1 }
+        );
+        assert_eq!(
+            file.begin(Some(NodeId::new(5)), NodeId::new(8), UnixMs::new(1)).unwrap(),
+            StoredIdentity { node: NodeId::new(5), incarnation: 2 }
+        );
     }
 
     #[test]
@@ -191,7 +199,7 @@ mod tests {
         let file = file(&folder);
         for text in ["", "node 1", "node 1\nincarnation x\n", "node 0\nincarnation 1\n"] {
             fs::write(&file.path, text).unwrap();
-            let error = file.begin(None, 7, 1).expect_err(text);
+            let error = file.begin(None, NodeId::new(7), UnixMs::new(1)).expect_err(text);
             assert!(matches!(error, IdentityError::Malformed { .. }), "{text}: {error}");
             assert_eq!(fs::read_to_string(&file.path).unwrap(), text);
         }
@@ -204,17 +212,21 @@ mod tests {
         // A directory in the place of the temporary file makes writing fail for every user, even
         // root.
         fs::create_dir(folder.path().join("node-7000.id.new")).unwrap();
-        let error = file.begin(None, 7, 1).expect_err("nowhere to keep it");
+        let error =
+            file.begin(None, NodeId::new(7), UnixMs::new(1)).expect_err("nowhere to keep it");
         assert!(error.to_string().contains("cluster-node-id"), "{error}");
-        assert_eq!(file.begin(Some(5), 7, 1).unwrap().node, 5);
+        assert_eq!(
+            file.begin(Some(NodeId::new(5)), NodeId::new(7), UnixMs::new(1)).unwrap().node,
+            NodeId::new(5)
+        );
     }
 
     #[test]
     fn a_new_id_is_written_once_that_is_possible() {
         let folder = tempfile::tempdir().unwrap();
         let (file, now) = (file(&folder), Instant::now());
-        let first = file.begin(None, 7, 1000).unwrap();
-        let second = StoredIdentity { node: 8, incarnation: 2000 };
+        let first = file.begin(None, NodeId::new(7), UnixMs::new(1000)).unwrap();
+        let second = StoredIdentity { node: NodeId::new(8), incarnation: 2000 };
         let mut saver = IdentitySaver::new(file.clone(), first);
         let obstacle = folder.path().join("node-7000.id.new");
         fs::create_dir(&obstacle).unwrap();

@@ -236,6 +236,7 @@ impl PeerLink {
 mod tests {
     use super::*;
     use crate::shared::tests::engine;
+    use headcount_base::{MonoMs, NodeId, UnixMs};
     use headcount_config::Config;
     use headcount_node::{Cluster, InternalConnector, Node};
     use headcount_replication::{EncodedFrame, Now, Post};
@@ -246,14 +247,15 @@ mod tests {
 
     #[tokio::test]
     async fn a_turn_takes_several_small_frames_but_not_all() {
-        let now = Now::new(1, 0);
-        let mut mine = engine(1, now);
-        mine.accept(1, engine(2, now).greeting(), now).expect("admission");
-        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);
+        let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
+        let mut mine = engine(NodeId::new(1), now);
+        mine.accept(1, engine(NodeId::new(2), now).greeting(), now).expect("admission");
+        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms.get());
         let node = Arc::new(Node::new(Config::default(), keyspace, 1));
         let cluster = Arc::new(Cluster::new(mine));
         let shared = PeerContext::new(node, cluster.clone(), InternalConnector::new().0);
-        let link = PeerLink::new(shared, (1, 2), false, String::new(), &Config::default());
+        let link =
+            PeerLink::new(shared, (1, NodeId::new(2)), false, String::new(), &Config::default());
 
         let (near, far) = tokio::net::UnixStream::pair().expect("two sockets");
         let [mut near, mut far] =

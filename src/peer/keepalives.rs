@@ -83,7 +83,8 @@ async fn send_during_stalls(node: &Arc<Node>) {
 /// Sends keepalives until the task is cancelled. A peer that is stalled too answers a later dial.
 async fn send_to(node: Arc<Node>, address: String) {
     loop {
-        if let Ok(mut stream) = open(&node, &address, BusyNode(node.keyspace.me().node)).await {
+        if let Ok(mut stream) = open(&node, &address, BusyNode(node.keyspace.me().node_id())).await
+        {
             while stream.write_all(&[0]).await.is_ok() && stream.flush().await.is_ok() {
                 sleep(INTERVAL).await;
             }

@@ -2,10 +2,10 @@
 
 use super::announce;
 use super::identity::{IdentityError, IdentityFile, StoredIdentity};
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::{AppendFsync, Config};
 use headcount_node::Cluster;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::wall_ms;
 use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
 use std::num::NonZeroU32;
 
@@ -25,7 +25,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     if is_standalone && !config.keeps_data() {
         return Ok(None);
     }
-    let now = Now::new(unix_ms(), 0);
+    let now = Now::new(wall_ms(), MonoMs::ZERO);
     let StoredIdentity { node, incarnation } = identity(config, has_files, now.wall_ms)?;
     let address = if is_standalone { String::new() } else { announce::address(config) };
     if !is_standalone {
@@ -47,9 +47,9 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
 /// Creates the replication engine of a node without a `cluster-port` that begins to keep its data
 /// on disk while it runs. `me` is the replica as which the node has written in memory so far.
 pub fn make_standalone_cluster(config: &Config, me: Replica) -> Cluster {
-    let now = Now::new(unix_ms(), 0);
-    let Replica { node, epoch } = me;
-    let (incarnation, address) = (now.wall_ms, String::new());
+    let now = Now::new(wall_ms(), MonoMs::ZERO);
+    let (node, epoch) = (me.node_id(), me.epoch);
+    let (incarnation, address) = (now.wall_ms.get(), String::new());
     let id = NodeIdentity { node, epoch, incarnation, address, survives: true };
     Cluster::new(ReplicationEngine::new(standalone_settings(config, id), rand::random(), now))
 }
@@ -66,10 +66,10 @@ fn standalone_settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
 fn identity(
     config: &Config,
     has_files: bool,
-    now_ms: u64,
+    now_ms: UnixMs,
 ) -> Result<StoredIdentity, IdentityError> {
-    let drawn = rand::random::<NonZeroU32>().get();
-    let (file, configured) = (IdentityFile::of(config), config.cluster_member.id);
+    let drawn = NodeId::new(rand::random::<NonZeroU32>().get());
+    let (file, configured) = (IdentityFile::of(config), config.cluster_member.id.map(NodeId::new));
     match (config.cluster_port, has_files) {
         (_, true) => {
             // The engine later adopts the identity in the log. It refuses a log that is older than
@@ -77,7 +77,9 @@ fn identity(
             let known = file.read()?.unwrap_or(StoredIdentity { node: drawn, incarnation: 0 });
             Ok(StoredIdentity { node: configured.unwrap_or(known.node), ..known })
         }
-        (0, false) => Ok(StoredIdentity { node: configured.unwrap_or(drawn), incarnation: now_ms }),
+        (0, false) => {
+            Ok(StoredIdentity { node: configured.unwrap_or(drawn), incarnation: now_ms.get() })
+        }
         (_, false) => file.begin(configured, drawn, now_ms),
     }
 }
@@ -85,7 +87,7 @@ fn identity(
 /// The settings of the replication engine that identify the node. They do not follow from the
 /// configuration alone.
 pub(crate) struct NodeIdentity {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) epoch: u32,
     pub(crate) incarnation: u64,
     pub(crate) address: String,

@@ -3,6 +3,7 @@
 
 use super::repeated_errors::RepeatedErrors;
 use super::wire::LinkError;
+use headcount_base::{MonoMs, NodeId};
 use headcount_config::Config;
 use headcount_node::clock::follow_clocks;
 use headcount_node::{Cluster, InternalConnector, Node};
@@ -50,7 +51,7 @@ pub(crate) struct PeerContext {
     /// Whether a long-running script kept the thread from the keys the last time.
     meets_script: Cell<bool>,
     /// The time until which the ticker sleeps (monotonic ms).
-    pub(crate) planned_ms: Cell<u64>,
+    pub(crate) planned_ms: Cell<MonoMs>,
     /// Notified when the engine has to be ticked before `planned_ms`.
     pub(crate) replanned: Notify,
 }
@@ -151,7 +152,7 @@ impl PeerContext {
         let mut engine = self.cluster.engine.lock();
         let answer = ask(&mut engine, self.cluster.now());
         if engine.next_wake_ms() < self.planned_ms.get() {
-            self.planned_ms.set(0);
+            self.planned_ms.set(MonoMs::ZERO);
             self.replanned.notify_one();
         }
         answer
@@ -198,7 +199,7 @@ impl PeerContext {
     /// if a script is in the way.
     pub(crate) fn probe(&self) -> bool {
         let Some(beside) = self.block_scripts() else { return false };
-        self.planned_ms.set(0);
+        self.planned_ms.set(MonoMs::ZERO);
         let probed = self.engine_with_keys(&beside, ReplicationEngine::probe);
         drop(beside);
         probed.into_iter().for_each(|peer| self.follow_up_with(peer));
@@ -220,7 +221,7 @@ impl PeerContext {
     }
 
     /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
-    pub(crate) fn follow_up_with(&self, peer: u32) {
+    pub(crate) fn follow_up_with(&self, peer: NodeId) {
         let (link, is_full) = self.engine(|engine, _| {
             (engine.link_with_frames_to(peer), engine.journal_bytes() >= JOURNAL_BYTES)
         });
@@ -306,7 +307,7 @@ pub(crate) struct PeerLink {
     pub(crate) shared: Rc<PeerContext>,
     pub(crate) id: LinkId,
     /// The peer's node id.
-    pub(crate) peer: u32,
+    pub(crate) peer: NodeId,
     pub(crate) signals: Rc<LinkSignals>,
 }
 
@@ -315,7 +316,7 @@ impl PeerLink {
     /// dialled it. `config` is the configuration whose secret the peer has proven.
     pub(crate) fn new(
         shared: Rc<PeerContext>,
-        (id, peer): (LinkId, u32),
+        (id, peer): (LinkId, NodeId),
         sends: bool,
         title: String,
         config: &Config,
@@ -375,12 +376,13 @@ impl Drop for PeerLink {
 pub(crate) mod tests {
     use super::*;
     use crate::settings::{NodeIdentity, settings};
+    use headcount_base::UnixMs;
     use headcount_node::Disk;
     use headcount_store::ChangeHistory;
 
-    pub(crate) fn engine(node: u32, now: Now) -> ReplicationEngine {
+    pub(crate) fn engine(node: NodeId, now: Now) -> ReplicationEngine {
         let address = format!("node-{node}:7000");
-        let id = NodeIdentity { node, epoch: node, incarnation: 1, address, survives: true };
+        let id = NodeIdentity { node, epoch: node.get(), incarnation: 1, address, survives: true };
         ReplicationEngine::new(settings(&Config::default(), id), 1, now)
     }
 
@@ -388,10 +390,10 @@ pub(crate) mod tests {
     /// `-LOADING` for that long, because a node tells a new member nothing before its log names it.
     #[test]
     fn a_new_member_wakes_the_disk_thread() {
-        let now = Now::new(1, 0);
-        let (mut mine, mut other) = (engine(1, now), engine(2, now));
+        let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
+        let (mut mine, mut other) = (engine(NodeId::new(1), now), engine(NodeId::new(2), now));
         mine.keep_journal();
-        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms);
+        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms.get());
         let cluster = Arc::new(Cluster::new(mine));
         let disk = Arc::new(Disk::without_files(cluster.clone()));
         let node = Node::new(Config::default(), keyspace, 1);

@@ -5,6 +5,7 @@
 //! These are only hints, so the file is not synced, and invalid lines are ignored.
 
 use super::shared::PeerContext;
+use headcount_base::NodeId;
 use headcount_config::Config;
 use headcount_node::AddressBook;
 use std::fs;
@@ -56,7 +57,7 @@ fn parse(text: &str) -> AddressBook {
         if let [node, socket, address] = line.splitn(3, ' ').collect::<Vec<_>>()[..]
             && let (Ok(node), Ok(socket)) = (u32::from_str_radix(node, 16), socket.parse())
         {
-            book.restore(address, node, socket);
+            book.restore(address, NodeId::new(node), socket);
         }
     }
     book
@@ -66,13 +67,14 @@ fn parse(text: &str) -> AddressBook {
 mod tests {
     use super::*;
     use crate::shared::tests::engine;
+    use headcount_base::{MonoMs, UnixMs};
     use headcount_replication::{Greeting, Now};
     use std::net::SocketAddr;
 
     const NAME: &str = "node-1:7000";
 
-    fn greeting(node: u32) -> Greeting {
-        engine(node, Now::new(1, 0)).greeting()
+    fn greeting(node: NodeId) -> Greeting {
+        engine(node, Now::new(UnixMs::new(1), MonoMs::ZERO)).greeting()
     }
 
     fn socket(host: u8) -> SocketAddr {
@@ -88,15 +90,18 @@ mod tests {
     #[test]
     fn commands_go_to_a_source_only_while_its_peer_is_connected_there() {
         let mut book = AddressBook::default();
-        book.note_source(&greeting(1), "[::ffff:10.0.0.1]:50000".parse().expect("an address"));
-        book.note_source(&greeting(2), socket(2));
+        book.note_source(
+            &greeting(NodeId::new(1)),
+            "[::ffff:10.0.0.1]:50000".parse().expect("an address"),
+        );
+        book.note_source(&greeting(NodeId::new(2)), socket(2));
         let state = |book: &AddressBook| {
             (book.connected_source(NAME), book.belongs_to_other("node-2:7000", socket(1)))
         };
         assert_eq!(state(&book), (None, false));
-        book.note_reached(&greeting(1), "balancer:7000", socket(9), 4);
+        book.note_reached(&greeting(NodeId::new(1)), "balancer:7000", socket(9), 4);
         assert_eq!(state(&book), (None, false));
-        book.note_reached(&greeting(1), NAME, socket(1), 5);
+        book.note_reached(&greeting(NodeId::new(1)), NAME, socket(1), 5);
         book.note_closed(4);
         assert_eq!(state(&book), (Some(socket(1)), true));
         book.note_closed(5);
@@ -106,9 +111,12 @@ mod tests {
     #[test]
     fn a_proxy_is_not_bypassed() {
         let mut book = AddressBook::default();
-        book.note_reached(&greeting(1), NAME, socket(9), 1);
-        book.note_source(&greeting(1), socket(1));
-        book.note_source(&Greeting { address: socket(8).to_string(), ..greeting(2) }, socket(2));
+        book.note_reached(&greeting(NodeId::new(1)), NAME, socket(9), 1);
+        book.note_source(&greeting(NodeId::new(1)), socket(1));
+        book.note_source(
+            &Greeting { address: socket(8).to_string(), ..greeting(NodeId::new(2)) },
+            socket(2),
+        );
         assert_eq!(to_text(&book), "");
     }
 }

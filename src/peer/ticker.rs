@@ -6,6 +6,7 @@ use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
 use super::shared::{PeerContext, SECRET_CHANGED};
+use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::{Dial, PrimarySettings};
@@ -19,7 +20,7 @@ use tokio::time::sleep_until;
 pub(crate) struct Ticker {
     shared: Rc<PeerContext>,
     /// When the directory of peers has to be updated, if no tick comes before (monotonic ms).
-    directory_due_ms: u64,
+    directory_due_ms: MonoMs,
     config: CachedConfig,
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
@@ -34,7 +35,7 @@ impl Ticker {
         let ticker = Ticker {
             _keepalives: KeepaliveThread::start(shared.node.clone()),
             shared,
-            directory_due_ms: 0,
+            directory_due_ms: MonoMs::ZERO,
             config: CachedConfig::default(),
             identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
             applied,
@@ -75,7 +76,7 @@ impl Ticker {
 
     /// Runs a tick, and returns the addresses to dial.
     pub(crate) fn tick(&mut self) -> Vec<Dial> {
-        self.shared.planned_ms.set(0);
+        self.shared.planned_ms.set(MonoMs::ZERO);
         self.shared.node.keyspace.written.lower();
         self.follow_configuration();
         let shared = &self.shared;

@@ -1,21 +1,23 @@
 //! The types that the engine and its caller exchange besides messages: the time, connection ids,
 //! and addresses to dial.
 
+use headcount_base::{MonoMs, UnixMs};
+
 /// The clocks of a node, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
     /// Unix time, which may jump. It is `system_ms` unless most clocks of the cluster disagree with
     /// that ([`CheckedClock`](headcount_base::clock::CheckedClock)).
-    pub wall_ms: u64,
+    pub wall_ms: UnixMs,
     /// Unix time by the machine's own clock, which nodes tell each other.
-    pub system_ms: u64,
+    pub system_ms: UnixMs,
     /// Monotonic time since an arbitrary start. All timers use this clock.
-    pub mono_ms: u64,
+    pub mono_ms: MonoMs,
 }
 
 impl Now {
     /// The time on a node that goes by its machine's clock.
-    pub const fn new(wall_ms: u64, mono_ms: u64) -> Now {
+    pub const fn new(wall_ms: UnixMs, mono_ms: MonoMs) -> Now {
         Now { wall_ms, system_ms: wall_ms, mono_ms }
     }
 }

@@ -6,6 +6,7 @@
 
 use crate::caller::Now;
 use crate::wire::VersionVector;
+use headcount_base::{MonoMs, UnixMs};
 use headcount_crdt::{Fold, FoldStep, GcEpoch, RetiredWriters};
 use headcount_store::{FoldScan, Foldable, Keyspace};
 
@@ -27,13 +28,13 @@ pub(crate) struct Folding {
     /// The digest of the facts from which the retired writers were last computed.
     facts: u64,
     /// When the next scan is due (monotonic ms), and how long it has then been waited for.
-    due_ms: Option<u64>,
+    due_ms: Option<MonoMs>,
     delay_ms: u64,
     pub(crate) pass: Option<Box<FoldPass>>,
     /// Whether the pass waits for a member, the disk or a restore.
     pub(crate) is_paused: bool,
     /// When a lost group was restored (Unix ms), if that was recently.
-    pub(crate) restored_ms: Option<u64>,
+    pub(crate) restored_ms: Option<UnixMs>,
 }
 
 /// A scan of all keys, with the folds that it leads to.
@@ -134,17 +135,17 @@ impl Folding {
     }
 
     fn schedule(&mut self, delay_ms: u64, now: Now) {
-        self.due_ms = Some(self.due_ms.unwrap_or(u64::MAX).min(now.mono_ms + delay_ms));
+        self.due_ms = Some(self.due_ms.unwrap_or(MonoMs::NEVER).min(now.mono_ms + delay_ms));
         self.delay_ms = delay_ms.max(DELAY_MS);
     }
 }
 
 impl FoldPass {
     fn propose(&mut self, keyspace: &Keyspace, budget: usize, now: Now) {
-        let found = self.scan.step(keyspace, &self.fold, budget, now.wall_ms);
+        let found = self.scan.step(keyspace, &self.fold, budget, now.wall_ms.get());
         self.read += budget;
         for foldable in found.into_iter().filter(|_| self.is_leader) {
-            keyspace.fold(&foldable, FoldStep::Propose, &self.fold, now.wall_ms);
+            keyspace.fold(&foldable, FoldStep::Propose, &self.fold, now.wall_ms.get());
             self.chunk += foldable.size();
             self.proposed.push(foldable);
         }
@@ -159,7 +160,7 @@ impl FoldPass {
         while self.chunk > left
             && let Some(foldable) = self.proposed.pop()
         {
-            keyspace.fold(&foldable, FoldStep::Commit, &self.fold, now.wall_ms);
+            keyspace.fold(&foldable, FoldStep::Commit, &self.fold, now.wall_ms.get());
             self.chunk -= foldable.size();
         }
         if self.proposed.is_empty() {

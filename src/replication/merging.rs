@@ -67,14 +67,14 @@ impl Merger {
         for states in of_databases().filter(|of_one| of_one[0].db == TOKENS) {
             self.merge_of_database(keyspace, slots, states, &mut merged, now);
         }
-        keyspace.find_repeats(now.wall_ms);
+        keyspace.find_repeats(now.wall_ms.get());
         for states in of_databases().filter(|of_one| of_one[0].db != TOKENS) {
             self.merge_of_database(keyspace, slots, states, &mut merged, now);
         }
-        keyspace.cancel_repeats(now.wall_ms);
-        if keyspace.claims.has_contestable(now.wall_ms) {
+        keyspace.cancel_repeats(now.wall_ms.get());
+        if keyspace.claims.has_contestable(now.wall_ms.get()) {
             for ReceivedState { db, name, state } in states {
-                keyspace.claim_contested(*db, name, state, now.wall_ms);
+                keyspace.claim_contested(*db, name, state, now.wall_ms.get());
             }
         }
         merged
@@ -96,7 +96,7 @@ impl Merger {
             }
             for (ReceivedState { db, name, state }, hash) in states.iter().zip(hashes) {
                 let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
-                let outcome = keyspace.merge_state(key, state, readers, now.wall_ms);
+                let outcome = keyspace.merge_state(key, state, readers, now.wall_ms.get());
                 self.type_conflicts += u64::from(outcome.conflict);
                 if outcome.has_changed
                     && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name))

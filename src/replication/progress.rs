@@ -1,6 +1,7 @@
 //! Tracks how far peers and the disk have confirmed this node's writes. WAIT and WAITAOF read this
 //! without the engine's lock.
 
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -8,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// The last drain that a peer `has` completely, and the last one that it `keeps` after a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Confirmed {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     /// Whether the peer counts for WAIT. Nodes of other groups get batches without the keys, and a
     /// node that is not connected may have lost what it had confirmed.
     pub(crate) counts: bool,
@@ -95,7 +96,7 @@ impl DrainProgress {
     }
 
     /// Whether a member of any group has yet to confirm the drain with this number.
-    pub fn lacks(&self, node: u32, drain: u64) -> bool {
+    pub fn lacks(&self, node: NodeId, drain: u64) -> bool {
         let peers = self.peers.lock();
         let at = peers.binary_search_by_key(&node, |peer| peer.node);
         at.ok().and_then(|at| peers.get(at)).is_some_and(|peer| peer.has < drain)

@@ -1,5 +1,6 @@
 //! The settings of the replication engine.
 
+use headcount_base::NodeId;
 use headcount_config::{Config, Prefixes};
 use headcount_crdt::ScanBudget;
 
@@ -56,7 +57,7 @@ impl PrimarySettings {
 /// The identity of a node, and the limits and intervals of its engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationSettings {
-    pub node: u32,
+    pub node: NodeId,
     pub epoch: u32,
     pub incarnation: u64,
     /// Where other nodes dial this one; empty if the node has no peers.
@@ -123,7 +124,7 @@ impl ReplicationSettings {
     #[cfg(test)]
     pub(crate) fn for_tests(node: u32) -> ReplicationSettings {
         ReplicationSettings {
-            node,
+            node: NodeId::new(node),
             epoch: 1,
             incarnation: 1,
             address: "a:1".to_owned(),

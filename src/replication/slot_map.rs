@@ -5,7 +5,7 @@
 //! Maps merge by maximum, so nodes that have heard of the same events agree. `groups::moves` has
 //! the protocol that advances a move.
 
-use headcount_base::{FIRST_GROUP, KEY_SLOTS, Replica, Stamp};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS, NodeId, Replica, Stamp};
 use headcount_store::SlotSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +114,7 @@ pub struct HandingOver {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotMap {
     /// The groups of the nodes that are not in `main`, each with the node's incarnation.
-    groups: Arc<BTreeMap<u32, (u64, String)>>,
+    groups: Arc<BTreeMap<NodeId, (u64, String)>>,
     /// The assignments by the first slot of their range. Slots before the first range were never
     /// moved.
     assignments: BTreeMap<u16, SlotAssignment>,
@@ -127,11 +127,11 @@ pub struct SlotMap {
 pub(crate) struct GroupNodes {
     is_first: bool,
     /// The ids of the group's nodes or, for the first group, of all others, in their order.
-    listed: Vec<u32>,
+    listed: Vec<NodeId>,
 }
 
 impl GroupNodes {
-    pub(crate) fn contains(&self, node: u32) -> bool {
+    pub(crate) fn contains(&self, node: NodeId) -> bool {
         self.listed.binary_search(&node).is_ok() != self.is_first
     }
 }
@@ -154,7 +154,7 @@ impl SlotMap {
     }
 
     /// Records the group of a node.
-    pub(crate) fn join_group(&mut self, node: u32, incarnation: u64, group: &str) {
+    pub(crate) fn join_group(&mut self, node: NodeId, incarnation: u64, group: &str) {
         if group != FIRST_GROUP || self.groups.contains_key(&node) {
             Arc::make_mut(&mut self.groups).insert(node, (incarnation, group.to_owned()));
             self.rehash();
@@ -162,12 +162,12 @@ impl SlotMap {
     }
 
     /// The group of a node.
-    pub(crate) fn group_of(&self, node: u32) -> &str {
+    pub(crate) fn group_of(&self, node: NodeId) -> &str {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
     }
 
     /// The nodes of the group that `node` is in.
-    pub(crate) fn nodes_with(&self, node: u32) -> GroupNodes {
+    pub(crate) fn nodes_with(&self, node: NodeId) -> GroupNodes {
         let group = self.group_of(node);
         let is_first = group == FIRST_GROUP;
         let listed = self.groups.iter().filter(|(_, (_, theirs))| (theirs == group) != is_first);
@@ -402,10 +402,14 @@ mod tests {
     fn a_map_is_read_as_it_was_written() {
         let mut map = SlotMap::default();
         assert!(!map.is_divided());
-        map.join_group(7, 1, FIRST_GROUP);
+        map.join_group(NodeId::new(7), 1, FIRST_GROUP);
         assert!(!map.is_divided());
-        map.join_group(7, 1, "b");
-        assert!(map.is_divided() && map.group_of(7) == "b" && map.group_of(8) == FIRST_GROUP);
+        map.join_group(NodeId::new(7), 1, "b");
+        assert!(
+            map.is_divided()
+                && map.group_of(NodeId::new(7)) == "b"
+                && map.group_of(NodeId::new(8)) == FIRST_GROUP
+        );
         map.assign(&set(9..=10), "b", by(1, 1)).expect("a move");
         let bytes = [map.to_bytes(), b"later fields".to_vec()].concat();
         assert_eq!(SlotMap::read(&bytes), Some(map.clone()));

@@ -1,8 +1,9 @@
 //! The timer of events and history. It tells the recorder when it must not write, and runs it on a
 //! node without a `cluster-port`.
 
+use headcount_base::MonoMs;
 use headcount_node::Node;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::{unix_ms, wall_ms};
 use headcount_replication::{EventRecorder, Now};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,10 +17,10 @@ const SUMS_MS: u64 = 500;
 /// Runs at each of the `ticks`, and sooner if the recorder has work.
 pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
     let (keyspace, started) = (&node.keyspace, Instant::now());
-    let mono_ms = || u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
-    let (mut recorder, mut sums_ms) = (EventRecorder::default(), 0);
+    let mono_ms = || MonoMs::new(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
+    let (mut recorder, mut sums_ms) = (EventRecorder::default(), MonoMs::ZERO);
     loop {
-        match recorder.due_ms().map(|due_ms| due_ms.saturating_sub(mono_ms())) {
+        match recorder.due_ms().map(|due_ms| due_ms.since(mono_ms())) {
             Some(left_ms) => sleep(Duration::from_millis(left_ms).max(PAUSE)).await,
             None => _ = ticks.tick().await,
         }
@@ -31,7 +32,7 @@ pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
         if !keyspace.has_peers()
             && let Some(_beside_scripts) = keyspace.locks.block_scripts_for(PAUSE)
         {
-            let now = Now::new(unix_ms(), mono_ms());
+            let now = Now::new(wall_ms(), mono_ms());
             recorder.advance_alone(keyspace, now);
             if now.mono_ms >= sums_ms || recorder.is_idle(keyspace) {
                 keyspace.write_all_sums();

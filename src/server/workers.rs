@@ -7,6 +7,7 @@ use super::link::{Executor, Links, ServedChannel, send_last_verdicts, settle_pop
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
+use headcount_base::NodeId;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
 use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, Recorder};
@@ -50,7 +51,7 @@ pub(crate) enum ConnectionKind {
         tls: Option<Arc<ServerConfig>>,
     },
     /// The node with this id, as a link for the clients of one of its threads.
-    Link(u32),
+    Link(NodeId),
 }
 
 /// The registration of a client with its node: in the list of clients, and for pub/sub, MONITOR and

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
 use crate::support::{Server, eventually, free_port, patience};
+use headcount_base::NodeId;
 use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
 use headcount_replication::{EncodedFrame, FrameReader, Greeting, PeerFrame};
 use rustix::process::Signal;
@@ -92,7 +93,7 @@ impl RawClient {
 fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
     let address = "127.0.0.1:1".to_owned();
     let greeting = Greeting {
-        node,
+        node: NodeId::new(node),
         epoch: 1,
         incarnation: 1,
         address,

@@ -3,7 +3,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at};
-use headcount_base::Stamp;
+use headcount_base::{NodeId, Stamp};
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_replication::message::KIND_CONTROL;
 use headcount_store::{End, KeyRef, Keys, Missing, Mode, Scope, TOKENS};
@@ -97,13 +97,13 @@ impl Group {
 
     fn on<R>(&mut self, node: usize, act: impl FnOnce(&mut Keys<'_>, KeyRef<'_>) -> R) -> R {
         let (key, keyspace) = (KeyRef::new(0, b"k"), &self.mesh.nodes[node].keyspace);
-        let result = act(&mut keyspace.open(key, Mode::Exclusive, at(self.ms).wall_ms), key);
+        let result = act(&mut keyspace.open(key, Mode::Exclusive, at(self.ms).wall_ms.get()), key);
         self.rest(100);
         result
     }
 
     fn forget(&mut self) {
-        assert!(self.mesh.nodes[0].engine.forget(LOST as u32 + 1));
+        assert!(self.mesh.nodes[0].engine.forget(NodeId::new(LOST as u32 + 1)));
         self.rest(15_000);
     }
 
@@ -117,7 +117,8 @@ impl Group {
     }
 
     fn archives(&self) -> Vec<Vec<u8>> {
-        let keys = self.mesh.nodes[0].keyspace.open(Scope::Scan, Mode::Shared, at(self.ms).wall_ms);
+        let keys =
+            self.mesh.nodes[0].keyspace.open(Scope::Scan, Mode::Shared, at(self.ms).wall_ms.get());
         keys.scan(TOKENS, 0, 100_000, &mut |_, _| true).names
     }
 }
@@ -249,7 +250,7 @@ fn a_node_that_dials_all_the_time_waits_until_its_archive_is_written() {
             keys.edit_set(key, Missing::Create, |it| { names }.all(|name| it.remove(&name)))
         ));
     });
-    assert!(group.mesh.nodes[0].engine.forget(LOST as u32 + 1));
+    assert!(group.mesh.nodes[0].engine.forget(NodeId::new(LOST as u32 + 1)));
     assert!((0..300).any(|_| {
         group.rest(50);
         !group.archives().is_empty()
@@ -272,7 +273,7 @@ fn the_deadlines_in_an_archive_have_no_stamps() {
     let keyspace = &group.mesh.nodes[0].keyspace;
     assert!(keyspace.stamps_deadlines());
     let state = keyspace.state(TOKENS, &group.archives()[0]).expect("an archive");
-    let set = state.sets(at(group.ms).wall_ms).next().expect("a set");
+    let set = state.sets(at(group.ms).wall_ms.get()).next().expect("a set");
     let stamps: Vec<_> = set.additions().map(|(.., expiry)| expiry.set_at).collect();
     assert_eq!(stamps, [Stamp::NEVER]);
 }

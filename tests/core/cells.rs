@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 fn on<R>(node: &Node, name: &[u8], ms: u64, act: impl FnOnce(&mut Keys<'_>, KeyRef<'_>) -> R) -> R {
     let key = KeyRef::new(0, name);
-    act(&mut node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms), key)
+    act(&mut node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()), key)
 }
 
 fn set_bit(node: &Node, name: &[u8], place: u32, bit: bool, ms: u64) {

@@ -40,7 +40,7 @@ impl Clocked {
 
     fn set(&self, text: &[u8], ms: u64) {
         let key = KeyRef::new(0, b"text");
-        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, self.now(ms).wall_ms);
+        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, self.now(ms).wall_ms.get());
         keys.set_string(key, text, Deadline::Clear);
     }
 
@@ -163,7 +163,7 @@ fn a_clock_that_jumps_ahead_changes_no_stamps() {
     mesh.nodes[1].count(1_000);
     mesh.nodes[1].set(b"ahead", 1_000);
     let last_ms = mesh.nodes[1].node.keyspace.last_stamp().ms();
-    assert!(last_ms < at(2_000).wall_ms, "{last_ms}");
+    assert!(last_ms < at(2_000).wall_ms.get(), "{last_ms}");
     mesh.run(1_000..3_000);
     mesh.nodes[0].set(b"later", 3_000);
     mesh.nodes[1].ahead_ms = 0;
@@ -204,7 +204,7 @@ fn stamps_of_the_future_do_not_spread_where_an_older_release_is_connected() {
     mesh.run(2_000..6_000);
     mesh.nodes[0].set(b"text", 6_000);
     assert_eq!(mesh.nodes[0].shows(6_000), ["", "text"]);
-    assert!(mesh.nodes[0].node.keyspace.last_stamp().ms() < at(7_000).wall_ms);
+    assert!(mesh.nodes[0].node.keyspace.last_stamp().time() < at(7_000).wall_ms);
     // The node with the older release is upgraded.
     mesh.nodes[1].is_old = false;
     mesh.run(6_000..9_000);

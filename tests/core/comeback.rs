@@ -3,7 +3,7 @@
 //! own.
 
 use crate::seeds::effort;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
 use headcount_replication::{
     FrameReader, KnownBatchLog, LinkId, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
@@ -18,12 +18,12 @@ const DATABASES: u16 = 16;
 const WINDOW_BYTES: usize = 64 << 20;
 
 fn at(ms: u64) -> Now {
-    Now::new(1_000_000 + ms, ms)
+    Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
 fn node(node: u32) -> (ReplicationEngine, Keyspace) {
     let settings = ReplicationSettings {
-        node,
+        node: NodeId::new(node),
         epoch: 1,
         incarnation: 1,
         address: format!("n{node}:1"),
@@ -47,19 +47,19 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         databases: 1,
     };
     let me = Replica { node, epoch: 1 };
-    let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, at(0).wall_ms);
+    let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, at(0).wall_ms.get());
     (ReplicationEngine::new(settings, u64::from(node), at(0)), keyspace)
 }
 
 fn count(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) {
     let key = KeyRef::new(db, name);
-    let counted = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms).add(key, 1);
+    let counted = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()).add(key, 1);
     counted.expect("it is a counter");
 }
 
 fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
     let key = KeyRef::new(db, name);
-    let scope = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+    let scope = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
     let text = scope.string(key).expect("it is a counter");
     text.map_or(0, |text| String::from_utf8_lossy(&text).parse().expect("a number"))
 }
@@ -180,7 +180,7 @@ fn nothing_counted_after_reset_was_answered_is_lost() {
             }
         },
     );
-    assert_eq!(engine.settings().incarnation, at(1_200).wall_ms);
+    assert_eq!(engine.settings().incarnation, at(1_200).wall_ms.get());
     assert_eq!(value(&keyspace, 0, b"a", 1_300), counted);
 }
 
@@ -204,13 +204,13 @@ fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() 
     let key = KeyRef::new(0, b"a");
     engine.reset(&keyspace, false, at(5));
     let bits = [(0, true)].into_iter();
-    let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms).put_bits(key, bits);
+    let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms.get()).put_bits(key, bits);
     put.expect("there is nothing else");
     engine.tick(&keyspace, at(1_200));
-    theirs.open(key, Mode::Exclusive, at(3).wall_ms).set_string(key, b"abc", Deadline::Clear);
+    theirs.open(key, Mode::Exclusive, at(3).wall_ms.get()).set_string(key, b"abc", Deadline::Clear);
     let state = keyspace.state(0, b"a").expect("the bit stays");
-    theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms);
-    let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms);
+    theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms.get());
+    let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms.get());
     let text = keys.string(key).expect("it is a text").map(|text| text.to_vec());
     assert_eq!(text.as_deref(), Some(&b"\xe1bc"[..]));
 }
@@ -235,7 +235,7 @@ fn what_is_born_during_a_drain_is_told_once() {
                 hand_over(&mut a, &mut b, &theirs, 1, ms);
                 wait_for_one(counted);
             }
-            assert!(b.forget(1));
+            assert!(b.forget(NodeId::new(1)));
             let refused = b.accept(2, a.greeting(), at(110));
             let Err(PeerRefusal::Removed(told)) = refused else { panic!("it was forgotten") };
             upto = told.batch_logs[0].upto;
@@ -247,7 +247,7 @@ fn what_is_born_during_a_drain_is_told_once() {
         come_back(&mut a, &keyspace, upto, 200);
         for name in names() {
             if let Some(state) = keyspace.state(0, &name) {
-                theirs.merge_delta(0, &name, &state, at(300).wall_ms);
+                theirs.merge_delta(0, &name, &state, at(300).wall_ms.get());
             }
             assert_eq!(value(&theirs, 0, &name, 300), 2, "{}", String::from_utf8_lossy(&name));
         }

@@ -48,7 +48,7 @@ fn count_in_hash(mesh: &Mesh, ms: u64) {
     let mut nodes = mesh.nodes.iter().cycle().skip(turn % 11).take(mesh.nodes.len());
     if let Some(node) = nodes.find(serves) {
         let key = KeyRef::new(0, &name);
-        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let field = [(turn % 13) as u8];
         keys.edit_hash(key, Missing::Create, |hash| hash.add(&field, 1).is_ok()).expect("a hash");
     }
@@ -56,7 +56,7 @@ fn count_in_hash(mesh: &Mesh, ms: u64) {
 
 fn count_pair(node: &Node, ms: u64) {
     let pair = PAIR.map(|name| KeyRef::new(0, name));
-    let mut keys = node.keyspace.open(Scope::Keys(&pair), Mode::Exclusive, at(ms).wall_ms);
+    let mut keys = node.keyspace.open(Scope::Keys(&pair), Mode::Exclusive, at(ms).wall_ms.get());
     pair.into_iter().for_each(|key| assert!(keys.add(key, 1).is_ok()));
 }
 
@@ -127,7 +127,7 @@ fn count_with_token(node: &Node, names: &[u8], count: Count, ms: u64) {
     let token = format!("token:{names:?}:{ms}");
     let all = names.chunks(1).chain([token.as_bytes()]).map(|name| KeyRef::new(0, name));
     let all: Vec<_> = all.collect();
-    let mut keys = node.keyspace.open(Scope::Keys(&all), Mode::Exclusive, at(ms).wall_ms);
+    let mut keys = node.keyspace.open(Scope::Keys(&all), Mode::Exclusive, at(ms).wall_ms.get());
     all.iter().for_each(|key| assert!(count(&mut keys, *key, ms)));
 }
 

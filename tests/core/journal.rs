@@ -2,7 +2,7 @@
 //! written.
 
 use crate::seeds::effort;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::Deadline;
 use headcount_replication::replay::{JournalReplay, RecordStates, ReplayStep, merge};
@@ -23,7 +23,7 @@ struct Node {
 }
 
 fn at(ms: u64) -> Now {
-    Now::new(START_MS + ms, ms)
+    Now::new(UnixMs::new(START_MS + ms), MonoMs::new(ms))
 }
 
 fn settings(epoch: u32) -> ReplicationSettings {
@@ -46,7 +46,7 @@ fn start(log: &[JournalRecord], epoch: u32, ms: u64) -> (Node, Option<ReplicaSta
 
 fn empty(epoch: u32, ms: u64, history: ChangeHistory) -> Keyspace {
     let me = Replica { node: 1, epoch };
-    Keyspace::new(4, me, history, at(ms).wall_ms)
+    Keyspace::new(4, me, history, at(ms).wall_ms.get())
 }
 
 fn start_in(
@@ -129,31 +129,31 @@ impl Node {
 
     fn incr(&self, name: &[u8], ms: u64) -> i64 {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         keys.add(key, 1).expect("a number")
     }
 
     fn expire(&self, name: &[u8], ms: u64, in_ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        keys.set_deadline(key, Some(at(ms).wall_ms + in_ms));
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
+        keys.set_deadline(key, Some((at(ms).wall_ms + in_ms).get()));
     }
 
     fn set(&self, name: &[u8], text: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         keys.set_string(key, text, Deadline::Clear);
     }
 
     fn del(&self, name: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms).delete(key);
+        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()).delete(key);
     }
 
     /// Adds a member to a set of database 1 or removes it, as `dice` falls.
     fn change_set(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(1, NAMES[dice as usize % 4]);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let member = [b'0' + (dice / 4 % 3) as u8];
         let edited = match dice / 12 % 2 {
             0 => keys.edit_set(key, Missing::Create, |set| {
@@ -170,7 +170,7 @@ impl Node {
     /// Changes a list or a hash of database 3, as `dice` falls.
     fn change_list_or_hash(&self, dice: u64, ms: u64) {
         let (list, hash) = (KeyRef::new(3, b"list"), KeyRef::new(3, b"hash"));
-        let mut keys = self.keyspace.open(&[list, hash], Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(&[list, hash], Mode::Exclusive, at(ms).wall_ms.get());
         let text = [b'0' + (dice / 8 % 3) as u8];
         let edited = match dice % 8 {
             0 => keys.edit_list(list, Missing::Create, |list| list.push(End::Left, &text)),
@@ -194,7 +194,7 @@ impl Node {
     /// Writes a bit, as `dice` falls. The string is logged whole until it is longer than 2 kB.
     fn put_bit(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(3, b"bits");
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let bit = (dice as u32 % 19 * 1_000, (dice / 19).is_multiple_of(2));
         match dice / 38 {
             0 => drop(keys.delete(key)),
@@ -205,14 +205,14 @@ impl Node {
     /// Writes a part of a long string of database 1, or its deadline, as `dice` falls.
     fn change_text(&self, dice: u64, ms: u64) {
         let key = KeyRef::new(1, NAMES[dice as usize % 4]);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let Ok(len) = keys.string(key).map(|text| text.map_or(0, |text| text.len())) else {
             return;
         };
         let text = [b'a' + (dice / 4 % 26) as u8; 3];
         match dice / 104 {
             0 => keys.set_string(key, &text.repeat(200), Deadline::Keep),
-            1 => drop(keys.set_deadline(key, Some(at(ms).wall_ms + 3_000))),
+            1 => drop(keys.set_deadline(key, Some((at(ms).wall_ms + 3_000).get()))),
             2 => drop(keys.set_deadline(key, None)),
             3..7 => drop(keys.overwrite(key, len, &text)),
             _ => drop(keys.overwrite(key, dice as usize * 31 % (len + 50), &text)),
@@ -224,7 +224,8 @@ impl Node {
         let db = (dice / 16 % 2) as u16;
         let (from, to) = (NAMES[dice as usize % 4], NAMES[dice as usize / 4 % 4]);
         let (from, to) = (KeyRef::new(db, from), KeyRef::new(db, to));
-        let mut keys = self.keyspace.open(Scope::All(&[1, 2]), Mode::Exclusive, at(ms).wall_ms);
+        let mut keys =
+            self.keyspace.open(Scope::All(&[1, 2]), Mode::Exclusive, at(ms).wall_ms.get());
         match dice / 32 % 16 {
             0 => keys.flush(db),
             1 => keys.swap(1, 2),
@@ -242,11 +243,11 @@ const NAMES: [&[u8]; 4] = [b"a", b"b", b"c", b"d"];
 
 /// Returns the visible values of database 0, its digest, and a digest of all that is visible.
 fn shown(node: &Node, ms: u64) -> (Vec<Option<String>>, u64, Digest) {
-    node.keyspace.expire(at(ms).wall_ms, usize::MAX);
-    let all = node.keyspace.open(Scope::All(&[]), Mode::Exclusive, at(ms).wall_ms).digest();
+    node.keyspace.expire(at(ms).wall_ms.get(), usize::MAX);
+    let all = node.keyspace.open(Scope::All(&[]), Mode::Exclusive, at(ms).wall_ms.get()).digest();
     let values = NAMES.map(|name| {
         let key = KeyRef::new(0, name);
-        let keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let text = keys.string(key).expect("a text")?;
         Some(String::from_utf8_lossy(&text).into_owned())
     });
@@ -265,7 +266,7 @@ fn a_life_that_was_dropped_does_not_end_the_one_that_was_created_again() {
     assert_eq!(node.incr(b"a", 10_000), 1);
     node.tick(11_000);
     let (again, memory) = start(&node.log, 2, 12_000);
-    assert_eq!(memory.expect("a memory").node(), 1);
+    assert_eq!(memory.expect("a memory").node(), NodeId::new(1));
     assert_eq!(shown(&again, 12_000), shown(&node, 12_000));
     assert_eq!(again.incr(b"a", 12_000), 2, "it counts on");
 }
@@ -296,7 +297,7 @@ fn stamps_do_not_go_back_with_the_clock_over_a_restart() {
     node.tick(100_000);
     let last = node.keyspace.last_stamp();
     // A stamp that is not in the log may already have reached other nodes.
-    let given = node.keyspace.stamp(at(101_000).wall_ms);
+    let given = node.keyspace.stamp(at(101_000).wall_ms.get());
     let (again, _) = start(&node.log, 2, 1_000);
     assert!(given > last && again.keyspace.last_stamp() > given);
 }
@@ -327,7 +328,7 @@ fn a_renamed_key_has_one_of_its_names_wherever_the_log_ends() {
     node.tick(1_000);
     let written = node.log.len();
     let (a, b) = (KeyRef::new(0, b"a"), KeyRef::new(0, b"b"));
-    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(1_000).wall_ms).rename(a, b));
+    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(1_000).wall_ms.get()).rename(a, b));
     node.tick(2_000);
     for end in written..=node.log.len() {
         let mut next = begin(&node.log[..end], 2);
@@ -354,7 +355,7 @@ fn a_key_can_be_renamed_to_a_name_whose_tombstone_was_collected() {
     (1..10).for_each(|second| node.tick(1_000 * second));
     assert_eq!(node.keyspace.tombstones_waiting(), 0, "collected");
     let (a, b) = (KeyRef::new(0, b"a"), KeyRef::new(0, b"b"));
-    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(10_000).wall_ms).rename(a, b));
+    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(10_000).wall_ms.get()).rename(a, b));
     node.tick(11_000);
     let (values, ..) = shown(&begin(&node.log, 2), 12_000);
     assert_eq!(values[..2], [None, Some("1".to_owned())]);
@@ -376,7 +377,7 @@ fn what_was_written_down_is_there(is_alone: bool, mut seed: u64) {
         match random(22) {
             0..6 => drop(
                 node.keyspace
-                    .open(KeyRef::new(0, name), Mode::Exclusive, at(ms).wall_ms)
+                    .open(KeyRef::new(0, name), Mode::Exclusive, at(ms).wall_ms.get())
                     .add(KeyRef::new(0, name), 1),
             ),
             6 => node.expire(name, ms, 1 + random(3_000)),
@@ -384,7 +385,7 @@ fn what_was_written_down_is_there(is_alone: bool, mut seed: u64) {
             8 => node.del(name, ms),
             9 if is_alone => {
                 let evict = MaxmemoryPolicy::AllkeysRandom;
-                evicted += usize::from(node.keyspace.evict(evict, 5, at(ms).wall_ms));
+                evicted += usize::from(node.keyspace.evict(evict, 5, at(ms).wall_ms.get()));
             }
             10..13 => node.change_set(random(24), ms),
             13 => node.move_keys(random(512), ms),
@@ -421,9 +422,10 @@ fn what_was_collected_before_a_restart_stays_deleted() {
     let (mut again, _) = start(&node.log[last..=last], 2, 7_000);
     again.tick(7_000);
     let (key, collected) = (KeyRef::new(0, b"a"), again.engine.collected());
-    let mut keys = again.keyspace.open(key, Mode::Exclusive, at(7_000).wall_ms);
+    let mut keys = again.keyspace.open(key, Mode::Exclusive, at(7_000).wall_ms.get());
     let admits = |upto| collected.admit(&kept.origin, upto, at(7_000));
-    let refused = keys.merge(key, BackupState::new(kept.state.clone(), kept.read_ms), &[], admits);
+    let refused =
+        keys.merge(key, BackupState::new(kept.state.clone(), kept.read_ms.get()), &[], admits);
     assert_eq!(refused, Err(NotMerged::NotAdmitted(NotAdmitted::Stale)));
 }
 

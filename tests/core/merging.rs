@@ -4,6 +4,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, run, settings};
+use headcount_base::NodeId;
 use headcount_crdt::{Fold, FoldStep, RetiredWriters};
 use headcount_replication::{Loss, NotAdmitted, Payload, ReplicationSettings};
 use headcount_store::{BackupState, Deadline, FoldScan, KeyRef, Mode, NotMerged};
@@ -28,7 +29,7 @@ fn merge(
     ms: u64,
 ) -> Result<(), NotMerged<NotAdmitted>> {
     let (key, collected) = (KeyRef::new(0, name), node.engine.collected());
-    let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+    let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
     collected.merge(&mut keys, key, payload.clone(), Loss::Unstated, at(ms))
 }
 
@@ -38,8 +39,8 @@ fn count_times(node: &Node, name: &[u8], times: u64, ms: u64) {
 
 fn expire(node: &Node, name: &[u8], ms: u64, in_ms: u64) {
     let key = KeyRef::new(0, name);
-    let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-    assert!(keys.set_deadline(key, Some(at(ms + in_ms).wall_ms)));
+    let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
+    assert!(keys.set_deadline(key, Some(at(ms + in_ms).wall_ms.get())));
 }
 
 /// Returns nodes 1, 2, …, fully connected, after enough ticks for them to know each other.
@@ -121,7 +122,7 @@ fn a_node_that_was_away_when_a_deletion_was_collected_cannot_undo_it() {
     run(&mut a, &mut b, [1, 2], 1_000..2_000);
     a.closed(&[1, 2], 2_000);
     b.closed(&[1, 2], 2_000);
-    assert!(a.engine.forget(2));
+    assert!(a.engine.forget(NodeId::new(2)));
     a.delete(b"k", 2_100);
     (2_100..5_000).step_by(50).for_each(|ms| a.tick(ms));
     assert_eq!(a.tombstones(5_000), 0, "it is collected");
@@ -229,8 +230,8 @@ fn a_life_that_goes_on_keeps_its_deadline() {
     assert_eq!(merge(&mesh.nodes[0], b"k", &payload, 2_000), Ok(()));
     mesh.run(2_000..2_500);
     for node in &mesh.nodes {
-        let keys = node.keyspace.open(KeyRef::new(0, b"k"), Mode::Shared, at(2_500).wall_ms);
-        assert_eq!(keys.deadline(KeyRef::new(0, b"k")), Ok(Some(Some(at(60_010).wall_ms))));
+        let keys = node.keyspace.open(KeyRef::new(0, b"k"), Mode::Shared, at(2_500).wall_ms.get());
+        assert_eq!(keys.deadline(KeyRef::new(0, b"k")), Ok(Some(Some(at(60_010).wall_ms.get()))));
     }
 }
 
@@ -239,7 +240,7 @@ fn a_set_is_told_whole() {
     let mut mesh = mesh(2);
     let members = |node: &Node, names: &[&str], ms: u64| {
         let key = KeyRef::new(0, b"s");
-        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let done = keys.edit_set(key, headcount_store::Missing::Create, |set| {
             for name in names {
                 set.insert(name.as_bytes(), headcount_crdt::MemberDeadline::Keep);
@@ -262,7 +263,7 @@ fn a_set_is_told_whole() {
     mesh.run(3_000..3_500);
     for node in &mesh.nodes {
         let key = KeyRef::new(0, b"s");
-        let keys = node.keyspace.open(key, Mode::Exclusive, at(3_500).wall_ms);
+        let keys = node.keyspace.open(key, Mode::Exclusive, at(3_500).wall_ms.get());
         let set = keys.set(key).expect("a set").expect("it is there");
         assert_eq!(set.iter().collect::<Vec<_>>(), [b"d"], "what was seen is deleted");
     }
@@ -278,8 +279,10 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let key = KeyRef::new(0, b"k");
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
     keys.set_string(key, b"7", Deadline::Clear);
-    let merged = keys
-        .merge(key, BackupState::new(payload.state, payload.read_ms), &[], |_| Ok::<(), ()>(()));
+    let merged =
+        keys.merge(key, BackupState::new(payload.state, payload.read_ms.get()), &[], |_| {
+            Ok::<(), ()>(())
+        });
     assert_eq!(merged, Err(NotMerged::NoTombstones));
 }
 
@@ -301,7 +304,7 @@ fn cut_off_with_a_backup() -> (Node, Node, Payload) {
 }
 
 fn come_back(a: &mut Node, b: &mut Node, ms: u64) {
-    assert!(a.engine.forget(2));
+    assert!(a.engine.forget(NodeId::new(2)));
     // It takes A some time to be certain what the members have of B's batch log.
     (ms..ms + 3_000).step_by(50).for_each(|ms| a.tick(ms));
     let ms = ms + 3_000;
@@ -345,10 +348,10 @@ fn backups_around_a_fold() -> [Payload; 3] {
     mesh.run(100..3_000);
     let (met, fold) = (dump(&mut mesh.nodes[0], b"k", 3_000), Fold { writers, id: 0 });
     let (store, now_ms) = (&mesh.nodes[0].keyspace, at(3_000).wall_ms);
-    let foldable = &FoldScan::default().step(store, &fold, usize::MAX, now_ms)[0];
+    let foldable = &FoldScan::default().step(store, &fold, usize::MAX, now_ms.get())[0];
     [FoldStep::Propose, FoldStep::Commit]
         .into_iter()
-        .for_each(|step| store.fold(foldable, step, &fold, now_ms));
+        .for_each(|step| store.fold(foldable, step, &fold, now_ms.get()));
     mesh.run(3_000..9_000);
     [apart, met, dump(&mut mesh.nodes[0], b"k", 9_000)]
 }

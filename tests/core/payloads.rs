@@ -1,6 +1,6 @@
 //! Payloads with arbitrary bytes are refused or accepted, and never cause a panic.
 
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica, UnixMs};
 use headcount_crdt::MemberDeadline;
 use headcount_replication::{Payload, PayloadError, PayloadOrigin};
 use headcount_store::{ChangeHistory, Deadline, KeyRef, Keyspace, Missing, Mode};
@@ -36,8 +36,9 @@ fn bodies() -> Vec<Vec<u8>> {
         nodes[0].merge_delta(0, name.as_bytes(), &theirs, 1_699_999_999_500);
         let state = nodes[0].state(0, name.as_bytes()).expect("a state");
         let (holds, may) = ([(a, 5), (b, 9)].into(), [(b, 10)].into());
-        let origin = PayloadOrigin { holds, may, met: vec![(1, 3), (2, 4)] };
-        let payload = Payload { read_ms: 1_699_999_999_600, origin, state };
+        let origin =
+            PayloadOrigin { holds, may, met: vec![(NodeId::new(1), 3), (NodeId::new(2), 4)] };
+        let payload = Payload { read_ms: UnixMs::new(1_699_999_999_600), origin, state };
         let bytes = payload.encode();
         assert_eq!(Payload::decode(&bytes), Ok(payload));
         is_usable_or_refused(&bytes);

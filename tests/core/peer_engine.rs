@@ -1,7 +1,7 @@
 //! The replication of two nodes, with messages delivered by hand: what happens on connections that
 //! are slow, or that only one side knows to be open.
 
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
 use headcount_replication::batch::{self, AnswerKind};
 use headcount_replication::message::{
@@ -19,12 +19,12 @@ struct Node {
 }
 
 fn at(ms: u64) -> Now {
-    Now::new(1_000_000 + ms, ms)
+    Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
 fn node(id: u32) -> Node {
     let settings = ReplicationSettings {
-        node: id,
+        node: NodeId::new(id),
         epoch: 1,
         incarnation: 1,
         address: format!("n{id}:1"),
@@ -61,13 +61,13 @@ impl Node {
 
     fn set(&self, name: &[u8], text: &[u8]) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(0).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(0).wall_ms.get());
         keys.set_string(key, text, Deadline::Clear);
     }
 
     fn has(&self, name: &[u8], ms: u64) -> bool {
         let key = KeyRef::new(0, name);
-        self.keyspace.open(key, Mode::Shared, at(ms).wall_ms).exists(key).expect("access")
+        self.keyspace.open(key, Mode::Shared, at(ms).wall_ms.get()).exists(key).expect("access")
     }
 
     fn syncs(&self, ms: u64) -> bool {
@@ -280,7 +280,11 @@ fn an_answer_by_names_is_bounded() {
 fn what_is_asked_of_a_database_that_is_not_there_is_not_answered_from_another_one() {
     let (_a, mut b) = pair();
     let key = KeyRef::new(15, b"key");
-    b.keyspace.open(key, Mode::Exclusive, at(0).wall_ms).set_string(key, b"", Deadline::Clear);
+    b.keyspace.open(key, Mode::Exclusive, at(0).wall_ms.get()).set_string(
+        key,
+        b"",
+        Deadline::Clear,
+    );
     assert_eq!(ask_named(&mut b, vec![(16, b"key".to_vec())]), (1, 0));
     assert_eq!(ask_named(&mut b, vec![(15, b"key".to_vec())]), (1, 1));
 }
@@ -293,7 +297,7 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
     let insert = |a: &Node, member: &[u8]| {
         for name in [b"1", b"2", b"3"] {
             let key = KeyRef::new(0, name);
-            let mut keys = a.keyspace.open(key, Mode::Exclusive, at(0).wall_ms);
+            let mut keys = a.keyspace.open(key, Mode::Exclusive, at(0).wall_ms.get());
             let inserted = keys.edit_set(key, Missing::Create, |set| {
                 set.insert(member, MemberDeadline::Keep);
             });
@@ -315,7 +319,7 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
     }
     let members = |b: &Node, name: &[u8]| {
         let key = KeyRef::new(0, name);
-        let keys = b.keyspace.open(key, Mode::Shared, at(0).wall_ms);
+        let keys = b.keyspace.open(key, Mode::Shared, at(0).wall_ms.get());
         keys.set(key).expect("a set").map_or(0, |set| set.len())
     };
     assert_eq!([b"1", b"2", b"3"].map(|name| members(&b, name)), [1; 3]);

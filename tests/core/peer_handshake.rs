@@ -1,6 +1,7 @@
 //! The handshake between peers: a peer that knows the secret is admitted, and any other learns
 //! nothing.
 
+use headcount_base::NodeId;
 use headcount_replication::handshake::{
     Challenged, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, HandshakeServer,
     Nonce, Proven, Rejected,
@@ -20,7 +21,7 @@ const WELCOME: u8 = 0xF3;
 fn greeting(node: u32) -> Greeting {
     let address = format!("node-{node}.example:7000");
     Greeting {
-        node,
+        node: NodeId::new(node),
         epoch: 5,
         incarnation: 1 << 40,
         address,

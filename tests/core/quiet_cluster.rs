@@ -3,6 +3,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, run, settings};
+use headcount_base::NodeId;
 use headcount_replication::message::ControlMessage;
 use headcount_replication::{ClientAddress, ReplicationSettings, Service};
 use std::sync::Arc;
@@ -157,7 +158,7 @@ fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
         frames.filter(|_| !is_lost).for_each(|frame| deliver(&frame, witness, link, BEGUN_MS));
     }
     mesh.cut_off(0, BEGUN_MS);
-    assert!(mesh.nodes[1].engine.forget(1));
+    assert!(mesh.nodes[1].engine.forget(NodeId::new(1)));
     mesh.nodes[1].delete(b"views", BEGUN_MS);
     mesh.run_on_demand(BEGUN_MS..BEGUN_MS + 100);
     assert_eq!(mesh.nodes[1].tombstones(BEGUN_MS + 100), 1);
@@ -170,8 +171,8 @@ fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
 #[test]
 fn looking_for_retries_creates_no_database() {
     let node = Node::with(settings(1, 1), 0);
-    node.keyspace.cancel_repeats(at(0).wall_ms);
-    node.keyspace.measure_tokens(at(0).wall_ms);
+    node.keyspace.cancel_repeats(at(0).wall_ms.get());
+    node.keyspace.measure_tokens(at(0).wall_ms.get());
     assert_eq!(node.keyspace.databases_in_use(), [0u16; 0]);
 }
 

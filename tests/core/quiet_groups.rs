@@ -2,7 +2,7 @@
 
 use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, WINDOW_BYTES, at, deliver, hand_over, settings};
-use headcount_base::key_slot;
+use headcount_base::{NodeId, key_slot};
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_STATES};
 use headcount_replication::{ClientAddress, ReplicationSettings, Service, Status};
 use std::ops::Range;
@@ -102,9 +102,9 @@ fn what_another_group_needs_is_sent_and_confirmed_at_once() {
     progress.note_awaited();
     count_during(&mut mesh, ms..ms + 5);
     assert_eq!(mesh.nodes[2].value(b"remote", ms), "1");
-    assert!(progress.lacks(3, drain));
+    assert!(progress.lacks(NodeId::new(3), drain));
     count_during(&mut mesh, ms + 5..ms + 10);
-    assert!(!progress.lacks(3, drain));
+    assert!(!progress.lacks(NodeId::new(3), drain));
     assert_eq!(status(&mesh, 2, ms).sync_rounds, rounds, "the earlier batches left no gap");
 }
 
@@ -189,7 +189,7 @@ fn nodes_that_wait_for_a_move_sleep_until_a_report_arrives() {
     first.engine.assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS)).expect("no move");
     mesh.run_on_demand(BEGUN_MS..BEGUN_MS + 200);
     assert!(mesh.nodes[1].engine.slot_map().is_moving());
-    assert!(mesh.nodes[1].engine.next_wake_ms() > BEGUN_MS + 205);
+    assert!(mesh.nodes[1].engine.next_wake_ms() > at(BEGUN_MS + 205).mono_ms);
     mesh.speed_up(BEGUN_MS + 200);
     mesh.run_on_demand(BEGUN_MS + 200..BEGUN_MS + 400);
     assert!(!mesh.nodes[1].engine.slot_map().is_moving());

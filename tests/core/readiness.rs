@@ -2,6 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, hand_over_one, run, settings};
+use headcount_base::NodeId;
 use headcount_replication::message::{ControlMessage, KIND_STATES};
 use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{KeyRef, Mode};
@@ -192,8 +193,8 @@ fn what_a_newcomer_counts_on_what_has_just_expired_counts() {
     let (mut a, mut b) = (Node::new(1, 1, 1), newcomer(&["node-1:7000"], MET_MS));
     a.count(b"k", 0);
     let key = KeyRef::new(0, b"k");
-    let mut keys = a.keyspace.open(key, Mode::Exclusive, at(0).wall_ms);
-    assert!(keys.set_deadline(key, Some(at(MET_MS - 10).wall_ms)));
+    let mut keys = a.keyspace.open(key, Mode::Exclusive, at(0).wall_ms.get());
+    assert!(keys.set_deadline(key, Some(at(MET_MS - 10).wall_ms.get())));
     drop(keys);
     a.tick(5);
     a.tick(MET_MS - 100);
@@ -298,7 +299,7 @@ fn who_was_removed_and_comes_back_answers_when_it_has_everything() {
     run(&mut a, &mut b, [1, 2], MET_MS..2_000);
     a.closed(&[1, 2], 2_000);
     b.closed(&[1, 2], 2_000);
-    assert!(a.engine.forget(2));
+    assert!(a.engine.forget(NodeId::new(2)));
     b.count(b"new", 2_001);
     assert!(is_ready(&b));
     assert!(matches!(dial(&mut b, &mut a, 3, 2_100), Err(PeerRefusal::Removed { .. })));

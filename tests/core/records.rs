@@ -3,7 +3,7 @@
 
 use crate::faulty_storage::FaultyStorage;
 
-use headcount_base::{Replica, Stamp};
+use headcount_base::{MonoMs, Replica, Stamp, UnixMs};
 use headcount_config::MaxmemoryPolicy;
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_log::{
@@ -33,7 +33,7 @@ const OWN: u8 = 32;
 const COMPRESSED: u8 = 64;
 
 fn at(ms: u64) -> Now {
-    Now::new(NOW_MS - 100_000 + ms, ms)
+    Now::new(UnixMs::new(NOW_MS - 100_000 + ms), MonoMs::new(ms))
 }
 
 fn settings() -> ReplicationSettings {
@@ -53,19 +53,19 @@ fn write(keyspace: &Keyspace, ms: u64) {
     let now_ms = at(ms).wall_ms;
     let on = |db: u16, name: &[u8], run: &dyn Fn(&mut headcount_store::Keys<'_>, KeyRef<'_>)| {
         let key = KeyRef::new(db, name);
-        run(&mut keyspace.open(key, Mode::Exclusive, now_ms), key);
+        run(&mut keyspace.open(key, Mode::Exclusive, now_ms.get()), key);
     };
     on(0, b"count", &|keys, key| _ = keys.add(key, 5));
     on(1, b"count", &|keys, key| _ = keys.add(key, -7));
     on(2, b"text", &|keys, key| keys.set_string(key, b"hello", Deadline::Clear));
     on(0, b"long", &|keys, key| keys.set_string(key, &[b'x'; 20_000], Deadline::Clear));
     on(0, b"ends", &|keys, key| {
-        keys.set_string(key, b"1", Deadline::At(now_ms + 1_500));
+        keys.set_string(key, b"1", Deadline::At((now_ms + 1_500).get()));
     });
     on(3, b"set", &|keys, key| {
         let edited = keys.edit_set(key, Missing::Create, |set| {
             for member in [&b"x"[..], b"y", b"z"] {
-                set.insert(member, MemberDeadline::Set(Some(now_ms + 1_500)));
+                set.insert(member, MemberDeadline::Set(Some((now_ms + 1_500).get())));
             }
             set.remove(b"y")
         });
@@ -87,7 +87,7 @@ fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
             write(keyspace, ms);
         }
         if ms == 9_000 {
-            keyspace.evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms);
+            keyspace.evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms.get());
         }
         engine.tick(keyspace, at(ms));
         while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
@@ -187,7 +187,7 @@ fn start(files: &[(String, Vec<u8>)]) -> bool {
         replay(&storage, &found, |record| {
             let written = &WRITTEN[record.number as usize - 1];
             assert_eq!((record.kind, record.payload), (written.0, &written.1[..]));
-            let taken = state.apply(&keyspace, record.kind, record.payload, NOW_MS);
+            let taken = state.apply(&keyspace, record.kind, record.payload, UnixMs::new(NOW_MS));
             taken.expect("as it was written");
         })
     });
@@ -207,7 +207,7 @@ fn what_was_written_is_of_all_kinds_and_is_taken() {
     assert!(WRITTEN.iter().any(|(kind, _)| kind & COMPRESSED != 0));
     let (keyspace, mut replay) = (empty(), JournalReplay::default());
     for (kind, payload) in &*WRITTEN {
-        replay.apply(&keyspace, *kind, payload, NOW_MS).expect("as it was written");
+        replay.apply(&keyspace, *kind, payload, UnixMs::new(NOW_MS)).expect("as it was written");
     }
     is_a_state(&keyspace);
 }
@@ -219,7 +219,8 @@ fn lives_in_a_database_that_is_not_there_are_refused() {
         let incarnations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
         let payload = postcard::to_stdvec(&incarnations).expect("plain");
         for kind in [STABLE, DROPPED] {
-            let taken = JournalReplay::default().apply(&empty(), kind, &payload, NOW_MS);
+            let taken =
+                JournalReplay::default().apply(&empty(), kind, &payload, UnixMs::new(NOW_MS));
             assert_eq!(taken.is_ok(), is_taken, "kind {kind}, database {db}");
         }
     }

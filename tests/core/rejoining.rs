@@ -2,6 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, settings};
+use headcount_base::NodeId;
 use headcount_replication::{PeerRefusal, ReplicationSettings};
 
 /// The node that is cut off until it is removed.
@@ -33,7 +34,7 @@ fn return_removed(mesh: &mut Mesh, ms: u64) -> Result<(), PeerRefusal> {
 
 fn awaited(mesh: &Mesh, ms: u64) -> Vec<u32> {
     let Node { engine, keyspace } = &mesh.nodes[LOST];
-    engine.status(keyspace, at(ms)).awaited
+    engine.status(keyspace, at(ms)).awaited.into_iter().map(NodeId::get).collect()
 }
 
 fn values(mesh: &Mesh, nodes: &[usize], ms: u64) -> Vec<String> {
@@ -142,7 +143,7 @@ fn a_removed_node_does_not_rejoin_at_a_newcomer_that_has_removed_it() {
     // The newcomer meets the node, but does not get its view.
     assert!(mesh.dial(4, LOST, 3_000).is_ok());
     mesh.cut_off(4, 3_000);
-    assert!(mesh.nodes[4].engine.forget(4));
+    assert!(mesh.nodes[4].engine.forget(NodeId::new(4)));
     let before = mesh.nodes[LOST].engine.settings().incarnation;
     for ms in [4_000, 20_000] {
         assert!(matches!(mesh.dial(LOST, 4, ms), Err(PeerRefusal::Removed(_))));
@@ -186,7 +187,7 @@ fn a_node_whose_address_another_one_has_taken_is_removed() {
         let peers = |mesh: &Mesh, ms| {
             let Node { engine, keyspace } = &mesh.nodes[0];
             let peers = engine.status(keyspace, at(ms)).peers;
-            peers.iter().map(|peer| peer.node).collect::<Vec<u32>>()
+            peers.iter().map(|peer| peer.node.get()).collect::<Vec<u32>>()
         };
         mesh.run(3_000..50_000);
         assert_eq!(peers(&mesh, 50_000).len(), 2, "it may have moved, and come back");
@@ -209,7 +210,7 @@ fn a_member_keeps_its_data_when_another_is_removed_right_after_they_agreed() {
     mesh.nodes.push(Node::new(4, 4, WINDOW_BYTES));
     mesh.connect(3, 1, 700);
     mesh.run(700..800);
-    assert!(mesh.nodes[3].engine.forget(1));
+    assert!(mesh.nodes[3].engine.forget(NodeId::new(1)));
     mesh.connect(3, 2, 800);
     mesh.run(800..900);
     assert!(!mesh.nodes[2].engine.greeting().is_outdated);

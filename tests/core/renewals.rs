@@ -58,7 +58,7 @@ impl Group {
 
     fn with_key<R>(&self, node: usize, act: impl FnOnce(&mut Keys<'_>, KeyRef<'_>) -> R) -> R {
         let (key, keyspace) = (KeyRef::new(0, b"online"), &self.mesh.nodes[node].keyspace);
-        act(&mut keyspace.open(key, Mode::Exclusive, at(self.ms).wall_ms), key)
+        act(&mut keyspace.open(key, Mode::Exclusive, at(self.ms).wall_ms.get()), key)
     }
 
     fn write(&self, node: usize, write: Write, member: u16) {

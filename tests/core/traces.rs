@@ -5,7 +5,7 @@ mod describe;
 
 use crate::engines::{Node, at, deliver, dial, settings};
 use describe::Describer;
-use headcount_base::key_slot;
+use headcount_base::{NodeId, key_slot};
 use headcount_replication::{LinkId, PeerRefusal, ReplicationSettings, Sender};
 use std::error::Error;
 
@@ -138,7 +138,9 @@ impl goldenscript::Runner for Cluster {
                 }
             }
             Command::Dial(from, to) => return Ok(self.dial(*from, *to)),
-            Command::Forget(on, node) => assert!(self.nodes[on - 1].engine.forget(*node)),
+            Command::Forget(on, node) => {
+                assert!(self.nodes[on - 1].engine.forget(NodeId::new(*node)))
+            }
             Command::Move(on, key, group) => {
                 let Node { engine, keyspace } = &mut self.nodes[on - 1];
                 let slots = [key_slot(key.as_bytes())].into_iter().collect();

@@ -2,6 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, hand_over, run, settings};
+use headcount_base::NodeId;
 use headcount_replication::{FrameReader, InputFault, PeerRefusal, ReplicationSettings};
 
 /// Returns how many tombstones two nodes still have, five minutes after one of them crashed, was
@@ -50,7 +51,7 @@ fn an_expired_key_is_kept_until_a_paused_peer_has_marked_it_stable() {
     a.expire(b"k", 100, 5_000);
     run(&mut a, &mut b, [1, 2], 150..3_000);
     assert_eq!(b.value(b"k", 3_000), "1");
-    b.keyspace.sweep.pause_until(at(200_000).wall_ms);
+    b.keyspace.sweep.pause_until(at(200_000).wall_ms.get());
     run(&mut a, &mut b, [1, 2], 3_000..200_000);
     assert_eq!(a.tombstones(200_000), 1, "b still has the key");
     run(&mut a, &mut b, [1, 2], 200_000..500_000);
@@ -91,10 +92,10 @@ fn what_was_pulled_before_it_was_drained_is_not_written_again() {
         seen += 1;
         a.closed(&[1, 2], 1_401);
         b.closed(&[1, 2], 1_401);
-        assert!(b.engine.forget(1));
+        assert!(b.engine.forget(NodeId::new(1)));
         assert!(matches!(dial(&mut a, &mut b, 3, 1_500), Err(PeerRefusal::Removed(_))));
         if let Some(state) = a.keyspace.state(0, b"y") {
-            b.keyspace.merge_delta(0, b"y", &state, at(1_600).wall_ms);
+            b.keyspace.merge_delta(0, b"y", &state, at(1_600).wall_ms.get());
         }
         assert_eq!(b.value(b"y", 1_700), "3", "counted {later_ms} ms later");
     }

@@ -94,7 +94,7 @@ impl Run<'_> {
         let held: Vec<_> = once_tokens::to_lock(token).into_iter().chain([key(counter)]).collect();
         let now_ms = self.world.now(node).wall_ms;
         (process.engine.readiness().is_ready() && !self.world.is_paused(node))
-            .then(|| process.keyspace.open(&held[..], Mode::Exclusive, now_ms))
+            .then(|| process.keyspace.open(&held[..], Mode::Exclusive, now_ms.get()))
     }
 
     /// The reply to a command that a node has just run.

@@ -46,7 +46,7 @@ impl Machine {
         let settings =
             ReplicationSettings { survives: true, seeds, incarnation, ..settings(node, epoch) };
         let me = Replica { node, epoch };
-        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms);
+        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get());
         let mut engine = ReplicationEngine::new(settings, u64::from(epoch), at(ms));
         engine.keep_journal();
         let (mut replay, now_ms) = (JournalReplay::default(), at(ms).wall_ms);
@@ -65,7 +65,7 @@ impl Machine {
         if let Some(memory) = replay.into_replica_state() {
             engine.resume(&keyspace, memory, at(ms)).expect("the last memory");
         }
-        keyspace.rewrite_as(engine.writes_as(), now_ms);
+        keyspace.rewrite_as(engine.writes_as(), now_ms.get());
         let Disk { snapshot, states, log } = disk;
         let mut machine = Machine { node: Node { engine, keyspace }, snapshot, states, log };
         machine.keep(ms);
@@ -110,7 +110,7 @@ impl Machine {
 
     fn meet(&self, round: u64, ms: u64) {
         let key = KeyRef::new(0, SET);
-        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let edited = keys.edit_set(key, Missing::Create, |set| {
             set.insert(&[(round % MEMBERS) as u8], MemberDeadline::Keep);
             set.remove(&[((round + 3) % MEMBERS) as u8]);
@@ -211,7 +211,7 @@ fn trap_2_a_node_that_starts_a_thousand_times_keeps_no_more_than_one_that_starte
         for machine in &three.machines {
             assert!(machine.is_ready(), "round {round}");
             counted += machine.count(ms);
-            machine.meet(round + u64::from(machine.node.engine.settings().node), ms);
+            machine.meet(round + u64::from(machine.node.engine.settings().node.get()), ms);
         }
         three.machines.iter_mut().for_each(|machine| machine.node.tick(ms));
         // The first node's writes have reached one or both of the others, and the node has not made

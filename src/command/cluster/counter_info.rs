@@ -5,6 +5,7 @@ use super::BASE;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::decimal::Decimal;
+use headcount_base::{NodeId, UnixMs};
 use headcount_replication::CounterReport;
 use headcount_resp::ReplyWriter;
 use headcount_store::{AccessError, KeyRef, Kind, LimitReport, Mode};
@@ -67,7 +68,7 @@ fn limit_info(call: &mut Call<'_, '_>, key: KeyRef<'_>) -> Result<bool, CommandE
 fn write_limit(
     reply: &mut ReplyWriter<'_>,
     report: &LimitReport,
-    heard_ms: &[(u32, Option<u64>)],
+    heard_ms: &[(NodeId, Option<u64>)],
     now_ms: u64,
 ) {
     let integer = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
@@ -76,7 +77,10 @@ fn write_limit(
     reply.bulk(b"value");
     reply.bulk(in_use.to_string().as_bytes());
     reply.bulk(b"contributions");
-    by_node(reply, &report.nodes, |reply, amount| reply.bulk(amount.to_string().as_bytes()));
+    let amounts = report.nodes.iter().map(|(node, amount)| (NodeId::new(*node), amount));
+    by_node(reply, &amounts.collect::<Vec<_>>(), |reply, amount| {
+        reply.bulk(amount.to_string().as_bytes())
+    });
     reply.bulk(b"names");
     reply.map(report.names.len());
     for (name, held, node) in &report.names {
@@ -100,8 +104,8 @@ fn report_without_engine(
     let keys = call.node.keyspace.open(key, Mode::Shared, now_ms);
     let state = keys.state(key)?;
     match field {
-        None => CounterReport::of(&state, now_ms),
-        Some(field) => CounterReport::of_field(state, field, now_ms),
+        None => CounterReport::of(&state, UnixMs::new(now_ms)),
+        Some(field) => CounterReport::of_field(state, field, UnixMs::new(now_ms)),
     }
 }
 
@@ -138,7 +142,7 @@ fn write_heard(reply: &mut ReplyWriter<'_>, ago_ms: &Option<u64>) {
 /// Writes a map whose keys are node ids, in the 8 hexadecimal digits of `cluster-node-id`.
 fn by_node<T>(
     reply: &mut ReplyWriter<'_>,
-    rows: &[(u32, T)],
+    rows: &[(NodeId, T)],
     value: impl Fn(&mut ReplyWriter<'_>, &T),
 ) {
     reply.map(rows.len());
@@ -180,9 +184,12 @@ mod tests {
         let report = CounterReport {
             value: b"17".to_vec(),
             base: Some(b"10".to_vec()),
-            contributions: vec![(0xa, Decimal::from(9)), (0xb, Decimal::from(-2))],
-            unconfirmed: vec![(0xb, Some(Decimal::from(4))), (0xc, None)],
-            heard_ms: vec![(0xb, Some(12)), (0xc, None)],
+            contributions: vec![
+                (NodeId::new(0xa), Decimal::from(9)),
+                (NodeId::new(0xb), Decimal::from(-2)),
+            ],
+            unconfirmed: vec![(NodeId::new(0xb), Some(Decimal::from(4))), (NodeId::new(0xc), None)],
+            heard_ms: vec![(NodeId::new(0xb), Some(12)), (NodeId::new(0xc), None)],
         };
         assert_eq!(
             written(Protocol::Resp3, &report),

@@ -5,6 +5,7 @@ use super::nodes::{NodeLine, lines};
 use super::{ADMINISTRATION, BASE, gets_tls_ports, long_id, status};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
+use headcount_base::NodeId;
 
 pub(crate) const LINKS: Command = Command {
     name: "links",
@@ -57,7 +58,7 @@ fn links(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         .peers
         .iter()
         .flat_map(|peer| [("to", peer.node, peer.out_age_ms), ("from", peer.node, peer.in_age_ms)]);
-    let links: Vec<(&str, u32, u64)> = directions
+    let links: Vec<(&str, NodeId, u64)> = directions
         .filter_map(|(direction, node, age_ms)| Some((direction, node, age_ms?)))
         .collect();
     call.reply.array(links.len());
@@ -102,10 +103,10 @@ fn replicas(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn known_node(call: &Call<'_, '_>) -> Result<u32, CommandError> {
+fn known_node(call: &Call<'_, '_>) -> Result<NodeId, CommandError> {
     let (status, word) = (status(call)?, &call.args[2]);
     let is_known =
-        |node: &u32| *node == status.node || status.peers.iter().any(|peer| peer.node == *node);
+        |node: &NodeId| *node == status.node || status.peers.iter().any(|peer| peer.node == *node);
     node_id(word).filter(is_known).ok_or_else(|| {
         CommandError::text(format!("ERR Unknown node {}", String::from_utf8_lossy(word)))
     })

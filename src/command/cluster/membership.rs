@@ -3,6 +3,7 @@
 use super::{ADMINISTRATION, BASE, cluster, status};
 use crate::table::{Command, Flags};
 use crate::{After, Args, Call, CommandError, subcommand_refused};
+use headcount_base::NodeId;
 use headcount_base::number::parse_i64;
 use headcount_config::peer_address;
 
@@ -96,10 +97,10 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Parses a node id, either in the 40 digits of CLUSTER NODES or in the 8 of INFO.
-pub(crate) fn node_id(word: &[u8]) -> Option<u32> {
+pub(crate) fn node_id(word: &[u8]) -> Option<NodeId> {
     let digits = std::str::from_utf8(word).ok()?;
     let fits = digits.len() <= MAX_ID_DIGITS && digits.bytes().all(|it| it.is_ascii_hexdigit());
-    u32::from_str_radix(digits, 16).ok().filter(|_| fits)
+    u32::from_str_radix(digits, 16).ok().filter(|_| fits).map(NodeId::new)
 }
 
 /// Implements CLUSTER RESET: the node leaves the cluster and continues without peers. As in Redis,
@@ -170,7 +171,7 @@ mod tests {
     #[test]
     fn node_ids_may_have_8_or_40_digits() {
         for word in ["ab", "000000AB", "00000000000000000000000000000000000000ab"] {
-            assert_eq!(node_id(word.as_bytes()), Some(0xab), "{word}");
+            assert_eq!(node_id(word.as_bytes()), Some(0xab).map(NodeId::new), "{word}");
         }
         for word in ["", "x", "+1", "100000000", "6e03803ed4a0a07f3b41cf84c9d76ae53e6aa972"] {
             assert_eq!(node_id(word.as_bytes()), None, "{word}");

@@ -17,6 +17,7 @@ mod voter;
 use super::shared::cluster_members::has_tls_ports;
 use super::table::{Command, CommandGroup, Flags, Reach, Route};
 use super::{Call, CommandError};
+use headcount_base::NodeId;
 use headcount_node::Cluster;
 use headcount_replication::Status;
 
@@ -103,6 +104,6 @@ fn gets_tls_ports(call: &Call<'_, '_>) -> bool {
 }
 
 /// Formats a node id in Redis's 40 hexadecimal digits, of which only the last 8 are used.
-fn long_id(node: u32) -> String {
+fn long_id(node: NodeId) -> String {
     format!("{node:040x}")
 }

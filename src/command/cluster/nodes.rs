@@ -4,6 +4,7 @@ use super::{ALWAYS, BASE, gets_tls_ports, long_id, status};
 use crate::shared::cluster_members::{MemberState, of_peer, shards};
 use crate::table::Command;
 use crate::{Call, CommandError};
+use headcount_base::NodeId;
 use headcount_replication::{ClientAddress, Health, PeerStatus, Service, Status};
 
 pub(crate) const NODES: Command = Command {
@@ -28,7 +29,7 @@ fn nodes(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// The line of CLUSTER NODES that describes one node.
 pub(crate) struct NodeLine {
     /// The primary of the node's group.
-    pub(crate) primary: u32,
+    pub(crate) primary: NodeId,
     pub(crate) is_replica: bool,
     pub(crate) text: String,
 }
@@ -39,7 +40,8 @@ pub(crate) fn lines(status: &Status, uses_tls: bool, now_ms: u64) -> Vec<NodeLin
     let shards = shards(status, uses_tls);
     let role = |group: &str| {
         let shard = shards.iter().find(|shard| shard.group == group);
-        let primary = shard.and_then(|shard| shard.members.first()).map_or(0, |it| it.node);
+        let primary =
+            shard.and_then(|shard| shard.members.first()).map_or(NodeId::default(), |it| it.node);
         Role { primary, slots: shard.map_or(&[], |shard| &*shard.slots) }
     };
     let place = |clients, address| place(clients, address, uses_tls);
@@ -60,7 +62,7 @@ pub(crate) fn lines(status: &Status, uses_tls: bool, now_ms: u64) -> Vec<NodeLin
 
 /// The primary and the slots of a node's group.
 struct Role<'s> {
-    primary: u32,
+    primary: NodeId,
     slots: &'s [(u16, u16)],
 }
 
@@ -68,7 +70,7 @@ struct Role<'s> {
 /// The time of the last ping and the config epoch are always 0, because Headcount's replication has
 /// neither.
 fn line(
-    node: u32,
+    node: NodeId,
     place: &str,
     role: &Role<'_>,
     flags: [&str; 2],
@@ -94,9 +96,9 @@ fn line(
 }
 
 /// Formats the line of a node that does not serve clients yet.
-fn handshake(node: u32, place: &str, heard_ms: u64, link: &str) -> NodeLine {
+fn handshake(node: NodeId, place: &str, heard_ms: u64, link: &str) -> NodeLine {
     let text = format!("{} {place} handshake - 0 {heard_ms} 0 {link}", long_id(node));
-    NodeLine { primary: 0, is_replica: false, text }
+    NodeLine { primary: NodeId::default(), is_replica: false, text }
 }
 
 /// Returns the failure flag of a node, which is empty if the node is online. `None` means that the
@@ -135,7 +137,7 @@ mod tests {
         let gone = PeerStatus { health: Health::Down, out_age_ms: None, ..peer(3) };
         let loading = PeerStatus { service: Service::Loading, ..peer(5) };
         let status = Status {
-            node: 0xab,
+            node: NodeId::new(0xab),
             group: "main".to_owned(),
             address: "[::1]:7001".to_owned(),
             clients: ClientAddress { host: "::1".to_owned(), port: 6379, tls_port: 6390 },

@@ -73,7 +73,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         now_ms: u64,
     ) -> Batch<'b, 'c> {
         if let Some(cluster) = &node.cluster {
-            node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms);
+            node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms.get());
         }
         Batch { node, recorder, config, now_ms, stopwatch: Stopwatch::start(), last: None }
     }

@@ -1,6 +1,7 @@
 //! Gathers the [`RoutingFacts`] of a request, and prepares the session's round for its target.
 
 use super::*;
+use headcount_base::MonoMs;
 use headcount_replication::forwarding::{RoutingFacts, Target};
 use headcount_replication::{Owner, Owners};
 
@@ -42,7 +43,7 @@ impl Batch<'_, '_> {
         let followers_min = if used == PrimaryUse::Write { rules.followers_min() } else { 0 };
         let role = Some(match session.execution.in_exec {
             // A script or transaction that has begun may outlast the lease.
-            true => cluster.primary.route(followers_min, 0),
+            true => cluster.primary.route(followers_min, MonoMs::ZERO),
             false => cluster.primary_route(followers_min),
         });
         let round = session.forwarding.round.as_ref().filter(|_| !session.execution.in_exec);

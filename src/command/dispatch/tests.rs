@@ -1,7 +1,7 @@
 use super::*;
 use crate::args::tests::Request;
 use crate::registry;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::{Config, Permission};
 use headcount_node::{Cluster, NewClient};
 use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
@@ -123,7 +123,7 @@ fn only_what_needs_no_password_runs_without_it() {
 /// The cluster state of a node that has not reached its peers yet.
 fn cluster() -> Cluster {
     let settings = ReplicationSettings {
-        node: 1,
+        node: NodeId::new(1),
         epoch: 1,
         incarnation: 1,
         address: "a:1".to_owned(),
@@ -146,7 +146,7 @@ fn cluster() -> Cluster {
         databases: 16,
         survives: false,
     };
-    Cluster::new(ReplicationEngine::new(settings, 1, Now::new(NOW_MS, 0)))
+    Cluster::new(ReplicationEngine::new(settings, 1, Now::new(UnixMs::new(NOW_MS), MonoMs::ZERO)))
 }
 
 /// Otherwise all clients of a worker thread would wait with the one that asks.
@@ -157,7 +157,7 @@ fn the_status_is_there_while_the_engine_is_busy() {
     let busy = cluster.engine.lock();
     cluster.note_status(&busy, &keyspace, cluster.now());
     let asked = thread::scope(|scope| scope.spawn(|| cluster.status_without_keys().node).join());
-    assert_eq!(asked.ok(), Some(1));
+    assert_eq!(asked.ok(), Some(NodeId::new(1)));
 }
 
 /// Otherwise CLUSTER SLOTS could show the owners from before a move that INFO has called finished.

@@ -4,6 +4,7 @@ use super::redis_payload;
 use crate::shared::payload_checks::check_disk;
 use crate::table::{Command, Flags, KeySpec, Reach, Route};
 use crate::{Call, CommandError};
+use headcount_base::UnixMs;
 use headcount_replication::Payload;
 use headcount_store::{EventClasses, Mode, Value};
 
@@ -53,11 +54,15 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.session.drains.dumped = cluster.progress.begun();
             payload
         }
-        None => read().map(|state| Payload { read_ms: now_ms, state, ..Payload::default() }),
+        None => read().map(|state| Payload {
+            read_ms: UnixMs::new(now_ms),
+            state,
+            ..Payload::default()
+        }),
     };
     let sealed = payload.and_then(|payload| {
         let state = payload.encode();
-        let value = Value::of_state(key.name, payload.state, payload.read_ms)?;
+        let value = Value::of_state(key.name, payload.state, payload.read_ms.get())?;
         Some(redis_payload::write(&value, &state))
     });
     match sealed {

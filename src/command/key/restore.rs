@@ -188,7 +188,7 @@ impl Dumped {
     /// The type, if it is one that some members may not know.
     fn kind(&self) -> Option<Kind> {
         match self {
-            Dumped::Payload(payload) => payload.state.kind(payload.read_ms),
+            Dumped::Payload(payload) => payload.state.kind(payload.read_ms.get()),
             Dumped::Value(Value::Stream(_)) => Some(Kind::Stream),
             Dumped::Value(_) => None,
         }
@@ -199,7 +199,7 @@ impl Dumped {
     fn put(self, call: &mut Call<'_, '_>, key: KeyRef<'_>, expires_at_ms: Option<u64>) -> bool {
         match self {
             Dumped::Payload(payload) => {
-                call.keys.put_visible(key, payload.state, payload.read_ms, expires_at_ms)
+                call.keys.put_visible(key, payload.state, payload.read_ms.get(), expires_at_ms)
             }
             Dumped::Value(value) => call.keys.put_value(key, value, expires_at_ms),
         }
@@ -209,7 +209,7 @@ impl Dumped {
 /// Returns the value in a payload; `None` if all of it has expired.
 pub(super) fn value_in(bytes: &[u8], name: &[u8]) -> Result<Option<Value>, CommandError> {
     Ok(match Dumped::open(bytes)? {
-        Dumped::Payload(payload) => Value::of_state(name, payload.state, payload.read_ms),
+        Dumped::Payload(payload) => Value::of_state(name, payload.state, payload.read_ms.get()),
         Dumped::Value(value) => Some(value),
     })
 }

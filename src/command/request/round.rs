@@ -9,6 +9,7 @@ use crate::registry::{self, CommandEntry};
 use crate::request::merge::Merge;
 use crate::request::queue::Queue;
 use crate::table::Flags;
+use headcount_base::NodeId;
 use headcount_replication::{Owner, Owners, Sender, SlotTable};
 use headcount_resp::{Protocol, ReplyWriter, items};
 use headcount_script::Script;
@@ -36,7 +37,7 @@ pub struct Forwarding {
     /// Whether another node forwards the requests, after it has checked their permissions.
     pub is_forwarded: bool,
     /// The other node that has forwarded the session's requests, if one has.
-    pub origin: Option<u32>,
+    pub origin: Option<NodeId>,
     /// Whether a function library was changed by a forwarded transaction, or under
     /// `single-server-view`. The client may use it on any node as soon as it has the reply.
     pub has_changed_libraries: bool,

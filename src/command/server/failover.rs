@@ -4,6 +4,7 @@ use super::BASE;
 use crate::shared::failover::fail_over;
 use crate::table::{Command, Flags, Reach};
 use crate::{Args, Call, CommandError};
+use headcount_base::NodeId;
 use headcount_base::number::parse_i64;
 use headcount_replication::{ClientAddress, Status};
 
@@ -70,7 +71,7 @@ fn parse(args: Args<'_>) -> Result<Options<'_>, CommandError> {
 }
 
 /// The node of this group that clients reach at an address, unless it is the primary.
-fn replica_at(status: &Status, (host, port): (&[u8], i64)) -> Option<u32> {
+fn replica_at(status: &Status, (host, port): (&[u8], i64)) -> Option<NodeId> {
     let is_there = |it: &ClientAddress| {
         it.host.as_bytes().eq_ignore_ascii_case(host)
             && port != 0

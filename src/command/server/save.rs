@@ -107,7 +107,7 @@ fn save(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn lastsave(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let saved_s = match call.node.disk() {
         Some(disk) => disk.snapshots.get().saved_s,
-        None => call.node.started_ms / 1000,
+        None => call.node.started_ms.seconds(),
     };
     call.reply.integer(saved_s.cast_signed());
     Ok(())

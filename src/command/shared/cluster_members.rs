@@ -10,6 +10,7 @@
 //! node that returns after a failure does not take over again.
 
 use crate::Session;
+use headcount_base::NodeId;
 use headcount_node::Node;
 use headcount_node::clients::flag;
 use headcount_replication::{ClientAddress, PeerStatus, RosterEntry, Service, Status};
@@ -17,7 +18,7 @@ use headcount_replication::{ClientAddress, PeerStatus, RosterEntry, Service, Sta
 /// One node of the cluster as clients see it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ClusterMember<'s> {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) clients: &'s ClientAddress,
     pub(crate) state: MemberState,
 }
@@ -154,7 +155,7 @@ pub(crate) mod tests {
 
     pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
-            node,
+            node: NodeId::new(node),
             group: "main".to_owned(),
             address: format!("10.0.0.{node}:7000"),
             health: Health::Alive,
@@ -179,7 +180,7 @@ pub(crate) mod tests {
     fn status(node: u32, service: Service, peers: Vec<PeerStatus>) -> Status {
         let clients = ClientAddress { host: "10.0.0.9".to_owned(), port: 6379, tls_port: 0 };
         with_roster(Status {
-            node,
+            node: NodeId::new(node),
             group: "main".to_owned(),
             clients,
             service,
@@ -231,9 +232,9 @@ pub(crate) mod tests {
         let (main, b) = (&shown[0], &shown[1]);
         assert_eq!(
             (main.group, main.members[0].node, &*main.slots),
-            ("main", 3, &[(0, 16_383)][..])
+            ("main", NodeId::new(3), &[(0, 16_383)][..])
         );
-        assert_eq!((b.group, b.members[0].node, &*b.slots), ("b", 1, &[][..]));
+        assert_eq!((b.group, b.members[0].node, &*b.slots), ("b", NodeId::new(1), &[][..]));
         assert_eq!(address_of(&status, "b").as_deref(), Some("10.0.0.1:7000"));
         assert_eq!(address_of(&status, "c"), None);
     }
@@ -247,7 +248,7 @@ pub(crate) mod tests {
         let peers = vec![with(1, 0, 6390), with(3, 6379, 6390), with(4, 6379, 0)];
         let status = status(9, Service::Since(9), peers);
         let nodes = |uses_tls| -> Vec<u32> {
-            members(&status, uses_tls, "main").iter().map(|member| member.node).collect()
+            members(&status, uses_tls, "main").iter().map(|member| member.node.get()).collect()
         };
         assert_eq!(nodes(false), [3, 4, 9]);
         assert_eq!(nodes(true), [1, 3, 9]);

@@ -1,6 +1,7 @@
 //! Hands the role of the primary over, for FAILOVER, CLUSTER FAILOVER and SENTINEL FAILOVER.
 
 use crate::{Call, CommandError};
+use headcount_base::NodeId;
 use headcount_replication::NoSuccessor;
 
 /// Asks the primary of a group to hand over to the node `to`, or to the best other one. As in
@@ -8,7 +9,7 @@ use headcount_replication::NoSuccessor;
 pub(crate) fn fail_over(
     call: &mut Call<'_, '_>,
     group: &str,
-    to: Option<u32>,
+    to: Option<NodeId>,
     unfit: CommandError,
 ) -> Result<(), CommandError> {
     let Some(cluster) = &call.node.cluster else { return Err(unfit) };

@@ -8,7 +8,7 @@ use super::{LogWriterLoop, SCRIPT, SECOND};
 use crate::snapshot::{self, SnapshotPlan};
 use headcount_config::SavePoint;
 use headcount_log::WriteFault;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::wall_ms;
 use headcount_replication::without_states;
 use headcount_store::ScriptsBlocked;
 use std::sync::atomic::Ordering::Relaxed;
@@ -49,7 +49,7 @@ impl LogWriterLoop {
 
     /// Stops logging the states of keys. While a script is running, this is postponed.
     fn suspend(&mut self) {
-        let (cluster, now_ms) = (self.disk.cluster.clone(), unix_ms());
+        let (cluster, now_ms) = (self.disk.cluster.clone(), wall_ms());
         self.is_suspension_due = true;
         let record_group = {
             let Some(_beside) = self.node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
@@ -119,7 +119,7 @@ impl LogWriterLoop {
         }
         self.next_save = now + SECOND;
         let changes = self.node.changes().saturating_sub(last.changes);
-        let since_s = (unix_ms() / 1000).saturating_sub(last.saved_s);
+        let since_s = wall_ms().seconds().saturating_sub(last.saved_s);
         let save = match self.config.get(&self.node.config).save_points() {
             [] if !self.disk.is_logging() && self.node.cluster.is_some() => &PEERS_WAIT[..],
             save => save,

@@ -21,6 +21,7 @@ use crate::{Account, Subscriptions, TrackingOptions};
 use bytes::Bytes;
 use dashmap::DashMap;
 use headcount_acl::{DEFAULT_USER, User};
+use headcount_base::NodeId;
 use headcount_config::BufferLimit;
 use headcount_resp::Protocol;
 use headcount_store::Watch;
@@ -131,7 +132,7 @@ impl ClientHandle {
 
     /// Creates the proxy for a client of the node `node`, which forwards its requests. It may do
     /// everything until that node names the client's user.
-    pub fn forwarded(id: u64, node: u32) -> ClientHandle {
+    pub fn forwarded(id: u64, node: NodeId) -> ClientHandle {
         let (addr, laddr) = (format!("node-{node:08x}"), String::new());
         let new = NewClient { addr, laddr, unix_socket: false, created_ms: unix_ms() };
         let client = ClientHandle::new(id, new);
@@ -384,7 +385,7 @@ impl Clients {
     }
 
     /// Registers the proxy for a client of another node; see [`ClientHandle::forwarded`].
-    pub fn register_forwarded(&self, node: u32) -> Arc<ClientHandle> {
+    pub fn register_forwarded(&self, node: NodeId) -> Arc<ClientHandle> {
         let id = self.last_id.fetch_add(1, Relaxed) + 1;
         let client = Arc::new(ClientHandle::forwarded(id, node));
         self.by_id.insert(id, client.clone());

@@ -8,6 +8,7 @@
 //! name has led to the same process elsewhere. Forwarding links and keepalives cannot tell which
 //! node answers, and use only a source that a replication connection has *confirmed*.
 
+use headcount_base::NodeId;
 use headcount_replication::{BootId, Greeting, LinkId};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,7 +25,7 @@ pub struct AddressBook {
 /// An address at which a peer may be reached if its name fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerSource {
-    pub node: u32,
+    pub node: NodeId,
     pub socket: SocketAddr,
     /// Whether the peer's latest process has answered there.
     pub is_confirmed: bool,
@@ -32,7 +33,7 @@ pub struct PeerSource {
 
 #[derive(Default)]
 struct NamedPeer {
-    node: u32,
+    node: NodeId,
     /// The process that the other fields describe.
     boot_id: BootId,
     source: Option<SocketAddr>,
@@ -100,7 +101,7 @@ impl AddressBook {
     }
 
     /// Adds a source that this node knew before its restart.
-    pub fn restore(&mut self, address: &str, node: u32, socket: SocketAddr) {
+    pub fn restore(&mut self, address: &str, node: NodeId, socket: SocketAddr) {
         if self.peers.len() < PEERS_MAX {
             let peer = NamedPeer { node, source: Some(socket), ..NamedPeer::default() };
             self.peers.insert(address.to_owned(), peer);

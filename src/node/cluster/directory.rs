@@ -1,6 +1,7 @@
 //! Which nodes requests can be forwarded to. The peers' thread derives this from the roster, and
 //! serving threads read it, or wait for its changes, without the engine's lock.
 
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::{Capability, Contact, Now, ReplicationEngine, RosterEntry, Service};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -27,7 +28,7 @@ pub struct Listings {
     /// The version of the slots' owners. It is listed so that their changes, too, wake the readers.
     pub(crate) owners_version: u64,
     /// The primary of this node's group if it is another node, listed for the same reason.
-    followed: Option<u32>,
+    followed: Option<NodeId>,
     /// Whether this node refuses the keys of its primary, listed for the same reason.
     lacks_quorum: bool,
 }
@@ -35,7 +36,7 @@ pub struct Listings {
 /// Another member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing {
-    pub node: u32,
+    pub node: NodeId,
     pub(crate) group: String,
     /// The address of the member's `cluster-port`.
     pub address: String,
@@ -53,19 +54,19 @@ pub enum Presence {
     Online { boot_mark: u64 },
     /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
     /// no new requests, and may still answer those that it has.
-    Offline { since_ms: u64 },
+    Offline { since_ms: MonoMs },
     /// The node is lost, or has been offline for `cluster-node-timeout`. Its replies are no longer
     /// awaited.
     Down,
 }
 
 impl Listings {
-    pub fn presence_of(&self, node: u32) -> Option<Presence> {
+    pub fn presence_of(&self, node: NodeId) -> Option<Presence> {
         self.members.iter().find(|member| member.node == node).map(|member| member.presence)
     }
 
     /// The member with this id, if it is online.
-    pub fn online(&self, node: u32) -> Option<&Listing> {
+    pub fn online(&self, node: NodeId) -> Option<&Listing> {
         let member = self.members.iter().find(|member| member.node == node);
         member.filter(|member| matches!(member.presence, Presence::Online { .. }))
     }
@@ -78,7 +79,7 @@ impl Listings {
     ///
     /// A request that has come from a node of that group, its `origin`, returns there. The slot has
     /// just moved then, and the client's next request, which the origin executes, must see it.
-    pub fn target(&self, group: &str, origin: Option<u32>) -> Option<&Listing> {
+    pub fn target(&self, group: &str, origin: Option<NodeId>) -> Option<&Listing> {
         let origin = origin.and_then(|node| self.online(node));
         let origin = origin.filter(|member| member.group == group && member.knows_forwarding);
         origin.or_else(|| self.of_group(group).find(|member| member.is_target))
@@ -99,20 +100,20 @@ impl PeerDirectory {
 
     /// Updates the listings unless that has just been done. The peers' thread calls this after each
     /// tick, and again by the time that it returns (monotonic ms).
-    pub fn update_if_stale(&self, engine: &ReplicationEngine, now: Now) -> u64 {
+    pub fn update_if_stale(&self, engine: &ReplicationEngine, now: Now) -> MonoMs {
         if !self.is_needed(engine) {
-            return u64::MAX;
+            return MonoMs::NEVER;
         }
-        let stale_ms = self.updated_ms.load(Relaxed) + UPDATE_MS;
+        let stale_ms = MonoMs::new(self.updated_ms.load(Relaxed)) + UPDATE_MS;
         if now.mono_ms < stale_ms {
             return stale_ms;
         }
         self.update(engine, now);
         let down_ms = |member: &Listing| match member.presence {
             Presence::Offline { since_ms } => since_ms + engine.settings().node_timeout_ms,
-            Presence::Online { .. } | Presence::Down => u64::MAX,
+            Presence::Online { .. } | Presence::Down => MonoMs::NEVER,
         };
-        self.read(|listings| listings.members.iter().map(down_ms).fold(u64::MAX, u64::min))
+        self.read(|listings| listings.members.iter().map(down_ms).fold(MonoMs::NEVER, MonoMs::min))
     }
 
     /// Whether the listings have to be kept up to date. Links outlive the reason for which they
@@ -127,7 +128,7 @@ impl PeerDirectory {
     }
 
     pub(super) fn update(&self, engine: &ReplicationEngine, now: Now) {
-        self.updated_ms.store(now.mono_ms, Relaxed);
+        self.updated_ms.store(now.mono_ms.get(), Relaxed);
         if !self.is_needed(engine) {
             return;
         }
@@ -156,7 +157,7 @@ impl PeerDirectory {
 fn presence(
     peer: &RosterEntry,
     before: Option<Presence>,
-    now_ms: u64,
+    now_ms: MonoMs,
     engine: &ReplicationEngine,
 ) -> Presence {
     let timeout_ms = match peer.contact {

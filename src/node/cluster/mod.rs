@@ -15,6 +15,7 @@ pub(crate) mod synced;
 use crate::clock::{checked_ms, system_ms};
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
     PrimaryRoute, Readiness, ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
@@ -85,7 +86,7 @@ pub struct Cluster {
     /// The latest status that was read, for clients that ask while the engine is busy, and when its
     /// numbers of keys were read (monotonic ms). `None` until the engine runs. It is written under
     /// the engine's lock, so no client gets an older status than any client has had before.
-    noted: Mutex<Option<(Status, u64)>>,
+    noted: Mutex<Option<(Status, MonoMs)>>,
     /// The origin of the monotonic clock in [`Cluster::now`].
     started: Instant,
 }
@@ -151,7 +152,7 @@ impl Cluster {
         let noted = self.noted.lock().as_ref().map(|(status, at_ms)| {
             // A busy engine merges nothing.
             let busy_ms =
-                if status.peers.is_empty() { 0 } else { self.now().mono_ms.saturating_sub(*at_ms) };
+                if status.peers.is_empty() { 0 } else { self.now().mono_ms.since(*at_ms) };
             Status { data_age_ms: status.data_age_ms + busy_ms, ..status.clone() }
         });
         noted.unwrap_or_else(|| read(&self.engine.lock()))
@@ -174,8 +175,8 @@ impl Cluster {
     /// redirected asks for the map next. The peers' thread calls this.
     pub fn note_status(&self, engine: &ReplicationEngine, keyspace: &Keyspace, now: Now) {
         let mut noted = self.noted.lock();
-        let is_outdated = |(status, at_ms): &(Status, u64)| {
-            at_ms + STATUS_NOTED_MS <= now.mono_ms
+        let is_outdated = |(status, at_ms): &(Status, MonoMs)| {
+            *at_ms + STATUS_NOTED_MS <= now.mono_ms
                 || status.slot_map.hash() != engine.slot_map().hash()
         };
         if noted.as_ref().is_none_or(is_outdated) {
@@ -211,7 +212,7 @@ impl Cluster {
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
-    pub(crate) fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
+    pub(crate) fn health_reports(&self) -> Option<BTreeMap<NodeId, HealthReport>> {
         Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
     }
 
@@ -267,8 +268,8 @@ impl Cluster {
     }
 
     /// Converts a time of the engine's monotonic clock.
-    pub fn instant(&self, mono_ms: u64) -> Instant {
-        self.started + Duration::from_millis(mono_ms)
+    pub fn instant(&self, mono_ms: MonoMs) -> Instant {
+        self.started + Duration::from_millis(mono_ms.get())
     }
 
     /// The current time on the clocks that the engine needs.
@@ -296,7 +297,7 @@ impl Cluster {
         }
     }
 
-    fn mono_ms(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    fn mono_ms(&self) -> MonoMs {
+        MonoMs::new(u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 }

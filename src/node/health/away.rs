@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{listed, names};
 use super::{NodeState, Problem, Severity};
+use headcount_base::UnixMs;
 use headcount_replication::{Health, PeerStatus, Service, Status};
 
 pub(crate) const CHECKS: &[Check] = &[silent, refused, replaced, stopped, quiet];
@@ -107,7 +108,7 @@ impl Absent<'_> {
         problem.effect += &listed(&self.peers, self.all);
         let silent_ms = self.peers.iter().filter_map(|peer| peer.last_contact_ms).max();
         let since_ms = silent_ms.map(|silent_ms| facts.now_ms.saturating_sub(silent_ms));
-        problem.since(since_ms.unwrap_or(u64::MAX)).after(RECONNECT_MS)
+        problem.since(since_ms.unwrap_or(UnixMs::NEVER)).after(RECONNECT_MS)
     }
 
     /// Says why a connection fails, or how to find that out.
@@ -249,7 +250,7 @@ pub(super) mod tests {
         let problems = found(&facts(vec![peer(1), down(2)]));
         assert_eq!(problems.len(), 1);
         assert_eq!(problems[0].title, "Cut off from 10.0.0.2:8001 (00000002)");
-        assert_eq!(problems[0].since_ms, 59_998);
+        assert_eq!(problems[0].since_ms, UnixMs::new(59_998));
         assert_eq!(problems[0].command.as_deref(), Some("nc -zvw3 10.0.0.2 8001"));
         let problems = found(&facts(vec![down(1), peer(2), down(3)]));
         assert_eq!(problems[0].title, "Cut off from 2 of 3 other nodes");
@@ -314,7 +315,7 @@ pub(super) mod tests {
         let mut facts = facts(vec![peer(1), down(2)]);
         facts.cluster.as_mut().expect("a cluster").address = peer(2).address;
         assert_eq!(found(&facts)[0].kind, "peer-replaced");
-        facts.cluster.as_mut().expect("a cluster").losses.insert(peer(2).group, 1);
+        facts.cluster.as_mut().expect("a cluster").losses.insert(peer(2).group, UnixMs::new(1));
         assert_eq!(found(&facts)[0].effect, "No other node of group 'main' had the data.");
     }
 }

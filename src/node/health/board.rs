@@ -12,6 +12,7 @@ use super::{
 };
 use crate::Node;
 use headcount_acl::Catalog;
+use headcount_base::UnixMs;
 use headcount_replication::{HealthReport, Remedy, WorstProblem};
 use headcount_system::free_disk_bytes;
 use parking_lot::Mutex;
@@ -42,18 +43,18 @@ struct BoardState {
     /// The errors that clients got, by their codes.
     errors: Rises<String>,
     /// When each kind of problem began.
-    since_ms: BTreeMap<Cow<'static, str>, u64>,
+    since_ms: BTreeMap<Cow<'static, str>, UnixMs>,
     problems: Problems,
     /// The value of `maxmemory` at the last check.
     maxmemory_bytes: u64,
     /// The value of `primary-prefix` at the last check, and when it has changed.
     primary_prefixes: Option<Vec<Vec<u8>>>,
-    prefixes_changed_ms: u64,
+    prefixes_changed_ms: UnixMs,
     user_digests: DigestCache,
     measured: Measured,
     moves: Tracker,
     /// The last report to the peers, and its time.
-    reported: (HealthReport, u64),
+    reported: (HealthReport, UnixMs),
 }
 
 impl Board {
@@ -106,7 +107,7 @@ impl Board {
     /// latest come first.
     pub fn errors(&self) -> Vec<Value> {
         let state = self.0.lock();
-        let last_ms = |series: Option<Series>| series.map_or(0, |series| series.last_ms);
+        let last_ms = |series: Option<Series>| series.map_or(UnixMs::ZERO, |series| series.last_ms);
         let counts = state.errors.counts();
         let mut errors: Vec<_> =
             counts.map(|(code, count, series)| (last_ms(series), count, code)).collect();
@@ -120,7 +121,7 @@ impl Board {
 
 impl BoardState {
     /// Returns when `primary-prefix` was last seen to change, or 0.
-    fn follow_prefixes(&mut self, facts: &Facts) -> u64 {
+    fn follow_prefixes(&mut self, facts: &Facts) -> UnixMs {
         let prefixes = &facts.config.one_address.primary_prefixes;
         if self.primary_prefixes.replace(prefixes.to_vec()).is_some_and(|last| last != **prefixes) {
             self.prefixes_changed_ms = facts.now_ms;
@@ -166,8 +167,7 @@ impl BoardState {
             let noticed_ms = problem.since_ms.min(facts.now_ms);
             problem.since_ms = *self.since_ms.entry(problem.kind.clone()).or_insert(noticed_ms);
         }
-        problems
-            .retain(|problem| facts.now_ms.saturating_sub(problem.since_ms) >= problem.patience_ms);
+        problems.retain(|problem| facts.now_ms.since(problem.since_ms) >= problem.patience_ms);
         self.problems.replace(problems, facts.now_ms);
     }
 
@@ -202,10 +202,11 @@ impl BoardState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::NodeId;
     use headcount_config::Config;
 
     fn kinds(state: &BoardState) -> Vec<(&str, u64)> {
-        state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms)).collect()
+        state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms.get())).collect()
     }
 
     #[test]
@@ -214,10 +215,12 @@ mod tests {
         let mut must_send = |now_s: u64, memory_bytes, clients, connected_ms| {
             let mut peer = peers::tests::peer(1);
             peer.out_age_ms = Some(connected_ms);
-            let mut facts = Facts { now_ms: now_s * 1000, ..peers::tests::facts(vec![peer]) };
-            facts
-                .reports
-                .insert(0, HealthReport { memory_bytes, clients, ..HealthReport::default() });
+            let mut facts =
+                Facts { now_ms: UnixMs::from_seconds(now_s), ..peers::tests::facts(vec![peer]) };
+            facts.reports.insert(
+                NodeId::new(0),
+                HealthReport { memory_bytes, clients, ..HealthReport::default() },
+            );
             state.next_report(&facts).is_some()
         };
         let sent: Vec<u64> =
@@ -230,7 +233,7 @@ mod tests {
     #[test]
     fn a_problem_keeps_the_time_when_it_began() {
         let mut state = BoardState::default();
-        let healthy = Facts { now_ms: 10_000, ..Facts::healthy() };
+        let healthy = Facts { now_ms: UnixMs::new(10_000), ..Facts::healthy() };
         state.update(&healthy);
         assert_eq!(kinds(&state), []);
         let failing = |now_ms| Facts {
@@ -239,11 +242,11 @@ mod tests {
             certificate_expires_s: Some(1),
             ..Facts::healthy()
         };
-        state.update(&failing(11_000));
-        state.update(&failing(12_000));
+        state.update(&failing(UnixMs::new(11_000)));
+        state.update(&failing(UnixMs::new(12_000)));
         assert_eq!(kinds(&state), [("certificate", 1_000), ("log-fails", 11_000)]);
         state.update(&healthy);
-        state.update(&failing(20_000));
+        state.update(&failing(UnixMs::new(20_000)));
         assert_eq!(kinds(&state)[1], ("log-fails", 20_000));
     }
 
@@ -255,12 +258,12 @@ mod tests {
             events: vec![(Event::RefusedClient, refused)],
             ..Facts::healthy()
         };
-        state.update(&facts(1_000, 0));
+        state.update(&facts(UnixMs::new(1_000), 0));
         assert_eq!(kinds(&state), []);
-        state.update(&facts(2_000, 1));
-        state.update(&facts(30_000, 1));
+        state.update(&facts(UnixMs::new(2_000), 1));
+        state.update(&facts(UnixMs::new(30_000), 1));
         assert_eq!(kinds(&state), [("clients-refused", 2_000)]);
-        state.update(&facts(70_000, 1));
+        state.update(&facts(UnixMs::new(70_000), 1));
         assert_eq!(kinds(&state), []);
     }
 
@@ -272,11 +275,11 @@ mod tests {
             let events = vec![(Event::OutOfMemory, refused)];
             Facts { now_ms, events, config: config.into(), ..Facts::healthy() }
         };
-        state.update(&facts(1_000, 0, 2));
-        state.update(&facts(2_000, 1, 2));
-        state.update(&facts(3_000, 1, 2));
+        state.update(&facts(UnixMs::new(1_000), 0, 2));
+        state.update(&facts(UnixMs::new(2_000), 1, 2));
+        state.update(&facts(UnixMs::new(3_000), 1, 2));
         assert_eq!(kinds(&state), [("memory-full", 2_000)]);
-        state.update(&facts(4_000, 1, 3));
+        state.update(&facts(UnixMs::new(4_000), 1, 3));
         assert_eq!(kinds(&state), []);
     }
 }

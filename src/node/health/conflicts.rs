@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{prefix_words, some_of};
 use super::{Problem, Severity};
+use headcount_base::UnixMs;
 use headcount_store::{ClaimKind, Conflict};
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ const ADVISED_PREFIXES: usize = 8;
 const DOCS: &str = "operate/monitoring.md#conflicts";
 
 fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
-    facts.conflicts.iter().filter(|it| facts.now_ms.saturating_sub(it.noticed_ms) <= RECENT_MS)
+    facts.conflicts.iter().filter(|it| facts.now_ms.since(UnixMs::new(it.noticed_ms)) <= RECENT_MS)
 }
 
 fn has_primary(facts: &Facts, conflict: &Conflict) -> bool {
@@ -44,14 +45,15 @@ fn without_primary(facts: &Facts, _: &Rises) -> Option<Problem> {
             .advice("Add these keys to primary-prefix on all nodes, and in their configuration.")
             .command(format!("CLUSTER EACH CONFIG SET primary-prefix {}", prefix_words(&advised)))
             .docs(DOCS)
-            .since(since_ms),
+            .since(UnixMs::new(since_ms)),
     )
 }
 
 fn two_primaries(facts: &Facts, _: &Rises) -> Option<Problem> {
     // A key may have had no primary before the directive was changed.
-    let had_primary =
-        |it: &&Conflict| has_primary(facts, it) && it.claim.at_ms >= facts.prefixes_changed_ms;
+    let had_primary = |it: &&Conflict| {
+        has_primary(facts, it) && UnixMs::new(it.claim.at_ms) >= facts.prefixes_changed_ms
+    };
     let conflicts: Vec<&Conflict> = recent(facts).filter(had_primary).collect();
     let since_ms = conflicts.first()?.noticed_ms;
     let title = format!("Keys {} have had two primaries", listed(&prefixes(&conflicts)));
@@ -63,7 +65,7 @@ fn two_primaries(facts: &Facts, _: &Rises) -> Option<Problem> {
                  same primary-prefix. Locks that must hold even then need linearizable keys.",
             )
             .docs(DOCS)
-            .since(since_ms),
+            .since(UnixMs::new(since_ms)),
     )
 }
 

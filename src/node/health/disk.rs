@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
+use headcount_base::UnixMs;
 
 pub(crate) const CHECKS: &[Check] =
     &[log, stuck, snapshots, space, backups_failing, backups_missing, slow, memory_only];
@@ -103,8 +104,8 @@ fn backups_failing(facts: &Facts, _: &Rises) -> Option<Problem> {
 fn backups_missing(facts: &Facts, _: &Rises) -> Option<Problem> {
     let interval_s = u64::from(facts.config.backups.interval_s);
     // A server that has just started may not have written a backup yet.
-    let last_s = facts.last_backup_s.max(facts.started_ms / 1000);
-    let age_s = (facts.now_ms / 1000).saturating_sub(last_s);
+    let last_s = facts.last_backup_s.max(facts.started_ms.seconds());
+    let age_s = facts.now_ms.seconds().saturating_sub(last_s);
     if interval_s == 0 || facts.has_backup_failed || age_s <= 2 * interval_s {
         return None;
     }
@@ -114,7 +115,7 @@ fn backups_missing(facts: &Facts, _: &Rises) -> Option<Problem> {
             .advice("The server's log says why. Meanwhile, write one by hand.")
             .command("headcount dump > counts.hcb")
             .docs("operate/backups.md#on-a-schedule")
-            .since((last_s + interval_s) * 1000),
+            .since(UnixMs::from_seconds(last_s + interval_s)),
     )
 }
 
@@ -182,7 +183,7 @@ mod tests {
         let backups = Backups { interval_s: 100, ..Backups::default() };
         let config = std::sync::Arc::new(Config { backups, ..Config::default() });
         let facts = |now_s: u64, last_backup_s| Facts {
-            now_ms: now_s * 1000,
+            now_ms: UnixMs::from_seconds(now_s),
             last_backup_s,
             config: config.clone(),
             ..Facts::healthy()

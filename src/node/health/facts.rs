@@ -5,8 +5,9 @@ use super::moves::{Move, Stall};
 use super::rises::Event;
 use super::settings::changed_directives;
 use crate::TokenStatistics;
-use crate::clock::unix_ms;
+use crate::clock::wall_ms;
 use crate::{ConsensusStats, Node, ScriptKind};
+use headcount_base::{NodeId, UnixMs};
 use headcount_config::{Config, MaxmemoryPolicy};
 use headcount_replication::message::TrailingField;
 use headcount_replication::{
@@ -34,9 +35,9 @@ pub(crate) struct Measured {
     pub(crate) users: Option<UserDigests>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
-    reports: BTreeMap<u32, HealthReport>,
+    reports: BTreeMap<NodeId, HealthReport>,
     /// The last details of each member, however old.
-    details: BTreeMap<u32, NodeStatistics>,
+    details: BTreeMap<NodeId, NodeStatistics>,
 }
 
 impl Measured {
@@ -44,7 +45,7 @@ impl Measured {
     pub(crate) fn update(
         &mut self,
         status: Option<&Status>,
-        reports: Option<BTreeMap<u32, HealthReport>>,
+        reports: Option<BTreeMap<NodeId, HealthReport>>,
         keys: Option<KeyCounts>,
     ) {
         if let Some(keys) = keys {
@@ -65,8 +66,8 @@ impl Measured {
 
 /// The state of the node at one moment.
 pub(crate) struct Facts {
-    pub(crate) now_ms: u64,
-    pub(crate) started_ms: u64,
+    pub(crate) now_ms: UnixMs,
+    pub(crate) started_ms: UnixMs,
     pub(crate) config: Arc<Config>,
     /// Whether clients get LOADING errors.
     pub(crate) is_loading: bool,
@@ -98,9 +99,9 @@ pub(crate) struct Facts {
     pub(crate) cluster: Option<Status>,
     /// The recent health reports of the nodes, by node id. This node is among them, with id 0 if it
     /// has no `cluster-port`.
-    pub(crate) reports: BTreeMap<u32, HealthReport>,
+    pub(crate) reports: BTreeMap<NodeId, HealthReport>,
     /// The details in the nodes' health reports, and the last ones of members that are away.
-    pub(crate) details: BTreeMap<u32, NodeStatistics>,
+    pub(crate) details: BTreeMap<NodeId, NodeStatistics>,
     /// The moves of slots, and why they have stalled. The board fills in both.
     pub(crate) moves: Vec<Move>,
     pub(crate) stall: Option<Stall>,
@@ -112,7 +113,7 @@ pub(crate) struct Facts {
     /// The latest conflicts with other nodes, the oldest first.
     pub(crate) conflicts: Vec<Conflict>,
     /// When `primary-prefix` was last seen to change, or 0. The board fills this in.
-    pub(crate) prefixes_changed_ms: u64,
+    pub(crate) prefixes_changed_ms: UnixMs,
     pub(crate) recording: RecordingStatus,
     /// The memory of events and history.
     pub(crate) recording_memory: RecordingMemory,
@@ -129,14 +130,14 @@ impl Facts {
         let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
         let errors = node.stats.errors().1;
         let (me, own) = (
-            cluster.as_ref().map_or(0, |it| it.node),
+            cluster.as_ref().map_or(NodeId::default(), |it| it.node),
             own_report(node, cluster.as_ref(), measured),
         );
         let mut details = measured.details.clone();
         details.extend(own.details.clone().map(|own| (me, own)));
         let consensus = node.consensus.as_ref().map(|consensus| consensus.stats());
         Facts {
-            now_ms: unix_ms(),
+            now_ms: wall_ms(),
             started_ms: node.started_ms,
             is_loading: node.is_loading(),
             loaded_bytes: (
@@ -168,7 +169,7 @@ impl Facts {
             stall: None,
             refusals: node.cluster.as_ref().map_or_else(BTreeMap::new, |it| it.refusals()),
             conflicts: node.keyspace.claims.recent_conflicts(),
-            prefixes_changed_ms: 0,
+            prefixes_changed_ms: UnixMs::ZERO,
             recording: node.keyspace.recording.status.lock().clone(),
             recording_memory: node.keyspace.recording.memory(),
             tokens: node.tokens.statistics(),
@@ -182,7 +183,7 @@ impl Facts {
 
     /// Returns the age of the oldest write that a node has not confirmed, among the writes of this
     /// node and of the peers that answer.
-    pub(crate) fn lag_ms(&self, node: u32) -> u64 {
+    pub(crate) fn lag_ms(&self, node: NodeId) -> u64 {
         let peers = || self.cluster.iter().flat_map(|status| &status.peers);
         let answering = peers().filter(|peer| !is_away(peer));
         let reported =
@@ -211,8 +212,8 @@ impl Facts {
     #[cfg(test)]
     pub(crate) fn healthy() -> Facts {
         Facts {
-            now_ms: 0,
-            started_ms: 0,
+            now_ms: UnixMs::ZERO,
+            started_ms: UnixMs::ZERO,
             config: Arc::default(),
             is_loading: false,
             loaded_bytes: (0, 0),
@@ -243,7 +244,7 @@ impl Facts {
             consensus: None,
             errors: BTreeMap::new(),
             conflicts: Vec::new(),
-            prefixes_changed_ms: 0,
+            prefixes_changed_ms: UnixMs::ZERO,
             events: Vec::new(),
         }
     }

@@ -174,6 +174,7 @@ mod tests {
     use super::super::moves::{Tracker, tests::moving};
     use super::super::peers::tests::{facts, peer};
     use super::*;
+    use headcount_base::UnixMs;
     use headcount_replication::{PeerStatus, Service};
 
     fn found(facts: &Facts) -> Vec<Problem> {
@@ -208,11 +209,14 @@ mod tests {
         let lost = |peer: PeerStatus| {
             let group = peer.group.clone();
             let mut facts = divided(vec![peer]);
-            facts.cluster.as_mut().expect("a cluster").losses.insert(group, 7_000);
+            facts.cluster.as_mut().expect("a cluster").losses.insert(group, UnixMs::new(7_000));
             data_lost(&facts, &Rises::default())
         };
         let problem = lost(in_b(peer(1))).expect("a problem");
-        assert_eq!((&*problem.title, problem.since_ms), ("The data of group 'b' is lost", 7_000));
+        assert_eq!(
+            (&*problem.title, problem.since_ms),
+            ("The data of group 'b' is lost", UnixMs::new(7_000))
+        );
         assert_eq!(problem.command.as_deref(), Some("headcount restore BACKUP --group b"));
         assert!(lost(in_b(PeerStatus { service: Service::Loading, ..peer(1) })).is_none());
         assert!(lost(PeerStatus { group: "drained".to_owned(), ..peer(1) }).is_none());
@@ -247,7 +251,7 @@ mod tests {
             let mut facts = moving(100, [0, 0]);
             let status = facts.cluster.as_mut().expect("a cluster");
             (status.peers[2], status.service) = (down(3), Service::Since(1));
-            status.losses.insert(lost.to_owned(), 1);
+            status.losses.insert(lost.to_owned(), UnixMs::new(1));
             (facts.moves, facts.stall) = Tracker::default().follow(&facts);
             stalled_move(&facts, &Rises::default()).expect("a problem").command
         };

@@ -8,6 +8,7 @@ use super::away::{is_away, is_quiet};
 use super::compat::STALLED_UNSEEN_MS;
 use super::facts::Facts;
 use super::text::name;
+use headcount_base::UnixMs;
 use headcount_replication::{NodeStatistics, SlotAssignment, SlotPhase, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -59,7 +60,7 @@ pub(crate) enum Stall {
     /// This group is to get slots, and has no node.
     NoNode(String),
     /// Nothing has happened since this time, although all members answer.
-    Idle { since_ms: u64, waits_for: String },
+    Idle { since_ms: UnixMs, waits_for: String },
 }
 
 impl Stall {
@@ -79,9 +80,9 @@ pub(crate) struct Tracker {
     /// The hash of the slot map and the number of keys that the new groups have pulled. The moves
     /// advance as long as one of them changes.
     position: (u64, u64),
-    advanced_ms: u64,
+    advanced_ms: UnixMs,
     /// The number of copied keys at recent times, the oldest first.
-    samples: VecDeque<(u64, u64)>,
+    samples: VecDeque<(UnixMs, u64)>,
 }
 
 impl Tracker {
@@ -122,16 +123,16 @@ impl Tracker {
         }
         let is_seen = receivers().all(|report| report.is_some());
         let limit_ms = if is_seen { STALLED_MS } else { STALLED_UNSEEN_MS };
-        (facts.now_ms.saturating_sub(self.advanced_ms) >= limit_ms).then(|| {
+        (facts.now_ms.since(self.advanced_ms) >= limit_ms).then(|| {
             let waits_for = status.moves_wait_for.first().map_or("this node's disk", |it| it);
             Stall::Idle { since_ms: self.advanced_ms, waits_for: waits_for.to_owned() }
         })
     }
 
-    fn seconds_left(&mut self, moves: &[Move], now_ms: u64) -> Option<u64> {
+    fn seconds_left(&mut self, moves: &[Move], now_ms: UnixMs) -> Option<u64> {
         let (copied, keys) = Move::sum(moves)?;
-        self.samples.retain(|(at_ms, _)| (*at_ms..at_ms + WINDOW_MS).contains(&now_ms));
-        if self.samples.back().is_none_or(|(at_ms, _)| at_ms + SAMPLE_MS <= now_ms) {
+        self.samples.retain(|(at_ms, _)| (*at_ms..*at_ms + WINDOW_MS).contains(&now_ms));
+        if self.samples.back().is_none_or(|(at_ms, _)| *at_ms + SAMPLE_MS <= now_ms) {
             self.samples.push_back((now_ms, copied));
         }
         let (first_ms, first) = *self.samples.front()?;
@@ -221,13 +222,14 @@ fn phase(assignment: &SlotAssignment) -> MovePhase {
 pub(super) mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
-    use headcount_base::{Replica, Stamp};
+    use headcount_base::{NodeId, Replica, Stamp};
     use headcount_replication::{KeyCounts, MovingKeys, PeerStatus};
 
     /// Returns the facts of node 0 of `main`, which has 1,000 keys for nodes 1 and 2 of `b`.
     pub(crate) fn moving(now_s: u64, copied: [u64; 2]) -> Facts {
         let in_b = |node| PeerStatus { group: "b".to_owned(), ..peer(node) };
-        let mut facts = Facts { now_ms: now_s * 1000, ..facts(vec![in_b(1), in_b(2), peer(3)]) };
+        let mut facts =
+            Facts { now_ms: UnixMs::from_seconds(now_s), ..facts(vec![in_b(1), in_b(2), peer(3)]) };
         let by = (Stamp::at_ms(1), Replica { node: 1, epoch: 1 });
         let slot_map = &mut facts.cluster.as_mut().expect("a cluster").slot_map;
         slot_map.assign(&(0..=99).collect(), "b", by).expect("nothing moves yet");
@@ -235,7 +237,7 @@ pub(super) mod tests {
             let moving = vec![MovingKeys { from: "main".to_owned(), to: "b".to_owned(), keys }];
             let counts = KeyCounts { held: keys, owned: 0, moving };
             facts.details.insert(
-                node,
+                NodeId::new(node),
                 NodeStatistics { keys: counts, keys_pulled: keys, ..NodeStatistics::default() },
             );
         }
@@ -260,7 +262,9 @@ pub(super) mod tests {
         let mut tracker = Tracker::default();
         let mut stall = |now_s, copied| tracker.follow(&moving(now_s, [copied; 2])).1;
         assert_eq!([stall(10, 5), stall(69, 6), stall(128, 6)], [None, None, None]);
-        assert!(matches!(stall(129, 6), Some(Stall::Idle { since_ms: 69_000, .. })));
+        assert!(
+            matches!(stall(129, 6), Some(Stall::Idle { since_ms, .. }) if since_ms.get() == 69_000)
+        );
         assert_eq!(stall(130, 7), None);
     }
 
@@ -269,7 +273,7 @@ pub(super) mod tests {
         let mut tracker = Tracker::default();
         for now_s in [10, 100] {
             let mut facts = moving(now_s, [0, 0]);
-            facts.details.retain(|node, _| *node == 0);
+            facts.details.retain(|node, _| *node == NodeId::new(0));
             let (moves, stall) = tracker.follow(&facts);
             assert_eq!((moves[0].percent, moves[0].seconds_left, stall), (None, None, None));
         }

@@ -7,7 +7,7 @@ use super::facts::Facts;
 use super::moves::Move;
 use super::problem::{Problems, Verdict};
 use crate::reported_primary;
-use headcount_base::{FIRST_GROUP, KEY_SLOTS};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS, NodeId, UnixMs};
 use headcount_replication::{ClientAddress, PeerStatus, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ pub struct Overview {
     #[serde(flatten)]
     pub problems: Problems,
     /// The clock of the queried node, in Unix milliseconds.
-    pub time_ms: u64,
+    pub time_ms: UnixMs,
     pub totals: ClusterTotals,
     pub groups: Vec<GroupView>,
     /// The nodes, in the order of their groups, and then of their addresses.
@@ -55,7 +55,7 @@ pub struct GroupView {
     /// The keys for which the group answers.
     pub keys: Option<u64>,
     /// The time of the latest scheduled backup of any node of the group; 0 if there is none.
-    pub last_backup_ms: Option<u64>,
+    pub last_backup_ms: Option<UnixMs>,
     /// The changes of the primary that the queried node has seen since its start. It knows them
     /// for its own group, and reports them if a directive gives the primary a role.
     pub failovers: Option<u64>,
@@ -121,7 +121,7 @@ pub struct NodeView {
     pub clock_offset_ms: Option<i64>,
     pub version: Option<String>,
     /// The time of the node's last scheduled backup; 0 if there is none.
-    pub last_backup_ms: Option<u64>,
+    pub last_backup_ms: Option<UnixMs>,
 }
 
 /// Whether a node works, as the queried node sees it.
@@ -180,13 +180,13 @@ fn with_primary(facts: &Facts) -> Option<&Status> {
     facts.cluster.as_ref().filter(|_| matters)
 }
 
-fn is_primary(facts: &Facts, node: u32, group: &str) -> bool {
+fn is_primary(facts: &Facts, node: NodeId, group: &str) -> bool {
     with_primary(facts).is_some_and(|status| reported_primary(status, group) == Some(node))
 }
 
 /// Describes a node by what it has reported. The last report of a node that does not answer still
 /// tells its version and its last backup.
-fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress) -> NodeView {
+fn reported(facts: &Facts, node: NodeId, state: NodeState, clients: &ClientAddress) -> NodeView {
     let answers = matches!(state, NodeState::Up | NodeState::Loading);
     let (report, details) =
         (facts.reports.get(&node).filter(|_| answers), facts.details.get(&node));
@@ -212,7 +212,7 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
         loading_seconds_left: catch_up.and_then(|it| it.left_s),
         clients: report.map(|it| it.clients),
         version: details.map(|it| it.version.clone()),
-        last_backup_ms: details.map(|it| it.last_backup_s.saturating_mul(1000)),
+        last_backup_ms: details.map(|it| UnixMs::from_seconds(it.last_backup_s)),
         ..NodeView::default()
     }
 }
@@ -220,7 +220,10 @@ fn reported(facts: &Facts, node: u32, state: NodeState, clients: &ClientAddress)
 fn of_self(facts: &Facts) -> NodeView {
     let state = if facts.is_loading { NodeState::Loading } else { NodeState::Up };
     let Some(Status { node, group, address, clients, .. }) = &facts.cluster else {
-        return NodeView { is_self: true, ..reported(facts, 0, state, &ClientAddress::default()) };
+        return NodeView {
+            is_self: true,
+            ..reported(facts, NodeId::default(), state, &ClientAddress::default())
+        };
     };
     NodeView {
         is_self: true,
@@ -252,7 +255,7 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
         let owned = members().filter(|node| node.state == NodeState::Up && node.keys.is_some());
         let owned = owned.filter_map(|node| {
             let id = node.id.as_ref().map_or(Some(0), |id| u32::from_str_radix(id, 16).ok())?;
-            Some(facts.details.get(&id)?.keys.owned)
+            Some(facts.details.get(&NodeId::new(id))?.keys.owned)
         });
         GroupView {
             name: name.to_owned(),
@@ -263,7 +266,7 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
                 .map(|it| it.roster.failovers),
             keys: if slots == 0 { Some(0) } else { owned.max() },
             last_backup_ms: match members().filter_map(|node| node.last_backup_ms).max() {
-                Some(0) if members().any(|node| node.last_backup_ms.is_none()) => None,
+                Some(UnixMs::ZERO) if members().any(|node| node.last_backup_ms.is_none()) => None,
                 latest => latest,
             },
         }

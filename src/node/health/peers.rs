@@ -256,12 +256,13 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use headcount_base::{NodeId, UnixMs};
     use headcount_replication::{ClientAddress, Health, HealthReport, NodeStatistics, Status};
 
     pub(crate) fn peer(node: u32) -> PeerStatus {
         PeerStatus {
             group: "main".to_owned(),
-            node,
+            node: NodeId::new(node),
             address: format!("10.0.0.{node}:8001"),
             health: Health::Alive,
             clients: ClientAddress::default(),
@@ -285,7 +286,7 @@ pub(super) mod tests {
     pub(crate) fn facts(peers: Vec<PeerStatus>) -> Facts {
         let status =
             Status { group: "main".to_owned(), peers, view_agreed: true, ..Status::default() };
-        Facts { now_ms: 100_000, cluster: Some(status), ..Facts::healthy() }
+        Facts { now_ms: UnixMs::new(100_000), cluster: Some(status), ..Facts::healthy() }
     }
 
     fn found(facts: &Facts) -> Vec<Problem> {
@@ -295,7 +296,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_removed_node_says_for_whom_it_waits() {
-        let status = Status { awaited: vec![7, 8], ..Status::default() };
+        let status = Status { awaited: vec![NodeId::new(7), NodeId::new(8)], ..Status::default() };
         let problems = found(&Facts { cluster: Some(status), ..Facts::healthy() });
         assert_eq!(problems[0].kind, "forgotten");
         assert!(problems[0].title.ends_with("without 00000007, 00000008"), "{problems:?}");
@@ -307,17 +308,24 @@ pub(super) mod tests {
         let mut facts = facts(vec![peer(1), peer(2), peer(3)]);
         let problem = |is_critical| {
             let title = "Memory is full".to_owned();
-            Some(WorstProblem { is_critical, title, since_ms: 50_000 })
+            Some(WorstProblem { is_critical, title, since_ms: UnixMs::new(50_000) })
         };
-        facts.reports.insert(1, HealthReport::default());
+        facts.reports.insert(NodeId::new(1), HealthReport::default());
         assert!(found(&facts).is_empty());
-        facts
-            .reports
-            .insert(2, HealthReport { problem: problem(false), ..HealthReport::default() });
+        facts.reports.insert(
+            NodeId::new(2),
+            HealthReport { problem: problem(false), ..HealthReport::default() },
+        );
         let problems = found(&facts);
         assert_eq!(problems[0].title, "10.0.0.2:8001 (00000002): Memory is full");
-        assert_eq!((problems[0].severity, problems[0].since_ms), (Severity::Warning, 50_000));
-        facts.reports.insert(3, HealthReport { problem: problem(true), ..HealthReport::default() });
+        assert_eq!(
+            (problems[0].severity, problems[0].since_ms),
+            (Severity::Warning, UnixMs::new(50_000))
+        );
+        facts.reports.insert(
+            NodeId::new(3),
+            HealthReport { problem: problem(true), ..HealthReport::default() },
+        );
         let problems = found(&facts);
         assert_eq!(problems[0].title, "2 of 3 other nodes have problems");
         assert_eq!((problems.len(), problems[0].severity), (1, Severity::Critical));
@@ -328,8 +336,11 @@ pub(super) mod tests {
         for (late, title) in [(2, "10.0.0.2:8001 (00000002)"), (0, "this node")] {
             let mut facts = facts(vec![peer(1), peer(2)]);
             facts.details.insert(
-                1,
-                NodeStatistics { lags_ms: [(late, 9_000)].into(), ..NodeStatistics::default() },
+                NodeId::new(1),
+                NodeStatistics {
+                    lags_ms: [(NodeId::new(late), 9_000)].into(),
+                    ..NodeStatistics::default()
+                },
             );
             assert_eq!(found(&facts)[0].title, format!("Writes reach {title} 9 s late"));
         }

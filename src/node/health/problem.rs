@@ -1,5 +1,6 @@
 //! A problem: what has happened, what it means, and what to do.
 
+use headcount_base::UnixMs;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
@@ -48,7 +49,7 @@ pub struct Problem {
     /// The page and section of the documentation.
     pub docs: Cow<'static, str>,
     /// When the problem began, in Unix milliseconds.
-    pub since_ms: u64,
+    pub since_ms: UnixMs,
     /// Whether the problem concerns only this node, so that peers cannot see it themselves.
     #[serde(skip)]
     pub(super) is_own: bool,
@@ -68,7 +69,7 @@ impl Problem {
             advice: String::new(),
             command: None,
             docs: "".into(),
-            since_ms: u64::MAX,
+            since_ms: UnixMs::NEVER,
             is_own: false,
             patience_ms: 0,
         }
@@ -101,7 +102,7 @@ impl Problem {
 
     /// Sets when the problem began, if the facts tell more than when it was first noticed.
     #[must_use]
-    pub fn since(mut self, since_ms: u64) -> Problem {
+    pub fn since(mut self, since_ms: UnixMs) -> Problem {
         self.since_ms = since_ms;
         self
     }
@@ -128,7 +129,7 @@ pub enum Verdict {
 pub struct Problems {
     pub status: Verdict,
     /// When the status last changed, in Unix milliseconds.
-    pub(crate) since_ms: u64,
+    pub(crate) since_ms: UnixMs,
     /// The problems, the worst first.
     #[serde(rename = "problems")]
     pub list: Vec<Problem>,
@@ -141,7 +142,7 @@ impl Problems {
     }
 
     /// Replaces the problems by those that were found at `now_ms`.
-    pub fn replace(&mut self, mut list: Vec<Problem>, now_ms: u64) {
+    pub fn replace(&mut self, mut list: Vec<Problem>, now_ms: UnixMs) {
         // Checks are in the order of their importance, which a stable sort keeps.
         list.sort_by_key(|problem| std::cmp::Reverse(problem.severity));
         let status = match list.first().map(|problem| problem.severity) {
@@ -149,7 +150,7 @@ impl Problems {
             Some(Severity::Warning) => Verdict::Warning,
             Some(Severity::Hint) | None => Verdict::Ok,
         };
-        if status != self.status || self.since_ms == 0 {
+        if status != self.status || self.since_ms == UnixMs::ZERO {
             self.since_ms = now_ms;
         }
         (self.status, self.list) = (status, list);

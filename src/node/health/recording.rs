@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::rises::Rises;
 use super::text::size;
 use super::{Problem, Severity};
+use headcount_base::UnixMs;
 use headcount_store::Allowance;
 
 pub(crate) const CHECKS: &[Check] = &[full, waiting, unread];
@@ -17,7 +18,7 @@ const DOCS: &str = "operate/monitoring.md#events-and-history";
 
 fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     let limit_bytes = facts.config.recording_limit_bytes();
-    let is_recent = |at_ms| facts.now_ms.saturating_sub(at_ms) <= RECENT_MS;
+    let is_recent = |at_ms| facts.now_ms.since(UnixMs::new(at_ms)) <= RECENT_MS;
     let (memory, rules) = (facts.recording_memory, &facts.config.recording);
     let has_events = !rules.events.is_empty();
     let events = Some(memory.events_allowance(limit_bytes)).filter(|_| has_events);
@@ -85,5 +86,5 @@ fn unread(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Find the consumer group by XINFO GROUPS. Start its worker, and have it read the members \
              again, or remove the group by XGROUP DESTROY.",
         );
-    (facts.now_ms.saturating_sub(*at_ms) <= RECENT_MS).then(|| problem.docs(DOCS))
+    (facts.now_ms.since(UnixMs::new(*at_ms)) <= RECENT_MS).then(|| problem.docs(DOCS))
 }

@@ -1,5 +1,6 @@
 //! Derives the times of events from the counters of the statistics.
 
+use headcount_base::UnixMs;
 use std::collections::BTreeMap;
 
 /// Time without an event after which the next one begins a new series.
@@ -23,8 +24,8 @@ pub(crate) enum Event {
 /// A series of events, in Unix milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Series {
-    pub(crate) first_ms: u64,
-    pub(crate) last_ms: u64,
+    pub(crate) first_ms: UnixMs,
+    pub(crate) last_ms: UnixMs,
 }
 
 /// The last known value of each counter, which is 0 at first, and when it has risen.
@@ -38,11 +39,11 @@ impl<K> Default for Rises<K> {
 
 impl<K: Ord> Rises<K> {
     /// Records the value of a counter. CONFIG RESETSTAT may have set it back.
-    pub(crate) fn note(&mut self, event: K, count: u64, now_ms: u64) {
+    pub(crate) fn note(&mut self, event: K, count: u64, now_ms: UnixMs) {
         let (known, series) = self.0.entry(event).or_default();
         if count > *known {
             let first_ms = match series {
-                Some(series) if now_ms.saturating_sub(series.last_ms) < PAUSE_MS => series.first_ms,
+                Some(series) if now_ms.since(series.last_ms) < PAUSE_MS => series.first_ms,
                 _ => now_ms,
             };
             *series = Some(Series { first_ms, last_ms: now_ms });
@@ -58,9 +59,9 @@ impl<K: Ord> Rises<K> {
     }
 
     /// Returns the current series if an event has happened in the last `within_ms`.
-    pub(crate) fn recent(&self, event: K, within_ms: u64, now_ms: u64) -> Option<Series> {
+    pub(crate) fn recent(&self, event: K, within_ms: u64, now_ms: UnixMs) -> Option<Series> {
         let (_, series) = self.0.get(&event)?;
-        series.filter(|series| now_ms.saturating_sub(series.last_ms) <= within_ms)
+        series.filter(|series| now_ms.since(series.last_ms) <= within_ms)
     }
 
     /// The counters above 0, with their last series.
@@ -80,15 +81,15 @@ mod tests {
         let first = |rises: &Rises, now_ms| {
             rises.recent(Event::Eviction, 60_000, now_ms).map(|series| series.first_ms)
         };
-        rises.note(Event::Eviction, 0, 1_000);
-        assert_eq!(first(&rises, 1_000), None);
-        rises.note(Event::Eviction, 8, 2_000);
-        rises.note(Event::Eviction, 9, 50_000);
-        assert_eq!(first(&rises, 50_000), Some(2_000));
-        assert_eq!(first(&rises, 110_001), None);
-        rises.note(Event::Eviction, 0, 120_000);
-        assert_eq!(first(&rises, 120_000), None, "the counter was reset");
-        rises.note(Event::Eviction, 1, 400_000);
-        assert_eq!(first(&rises, 400_000), Some(400_000));
+        rises.note(Event::Eviction, 0, UnixMs::new(1_000));
+        assert_eq!(first(&rises, UnixMs::new(1_000)), None);
+        rises.note(Event::Eviction, 8, UnixMs::new(2_000));
+        rises.note(Event::Eviction, 9, UnixMs::new(50_000));
+        assert_eq!(first(&rises, UnixMs::new(50_000)), Some(UnixMs::new(2_000)));
+        assert_eq!(first(&rises, UnixMs::new(110_001)), None);
+        rises.note(Event::Eviction, 0, UnixMs::new(120_000));
+        assert_eq!(first(&rises, UnixMs::new(120_000)), None, "the counter was reset");
+        rises.note(Event::Eviction, 1, UnixMs::new(400_000));
+        assert_eq!(first(&rises, UnixMs::new(400_000)), Some(UnixMs::new(400_000)));
     }
 }

@@ -6,6 +6,7 @@ use super::rises::{Event, Rises};
 use super::text::size;
 use super::{Problem, Severity};
 use crate::ScriptKind;
+use headcount_base::{NodeId, UnixMs};
 
 pub(crate) const CHECKS: &[Check] =
     &[loading, partial, no_majority, busy_script, clients_refused, certificate];
@@ -44,7 +45,7 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
 fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let status = facts.cluster.as_ref().filter(|status| status.roster.lacks_quorum)?;
     let voters = &status.roster.voters;
-    let is_reached = |node: &&u32| {
+    let is_reached = |node: &&NodeId| {
         **node == status.node || status.peers.iter().any(|it| it.node == **node && it.is_reached())
     };
     let title = format!("This node finds no primary with a majority in group '{}'", status.group);
@@ -98,12 +99,12 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
 
 fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
     let expires_s = facts.certificate_expires_s?;
-    let left_s = expires_s.saturating_sub(facts.now_ms / 1000);
+    let left_s = expires_s.saturating_sub(facts.now_ms.seconds());
     let problem = match left_s / DAY_S {
         _ if left_s == 0 => {
             Problem::new(Severity::Critical, "certificate", "The TLS certificate has expired")
                 .effect("Clients and other nodes refuse new connections.")
-                .since(expires_s * 1000)
+                .since(UnixMs::from_seconds(expires_s))
         }
         days if days < CERTIFICATE_DAYS => {
             let title = match days {
@@ -113,7 +114,7 @@ fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
             };
             Problem::new(Severity::Warning, "certificate", title)
                 .effect("After that, clients and other nodes refuse new connections.")
-                .since(expires_s.saturating_sub(CERTIFICATE_DAYS * DAY_S) * 1000)
+                .since(UnixMs::from_seconds(expires_s.saturating_sub(CERTIFICATE_DAYS * DAY_S)))
         }
         _ => return None,
     };

@@ -173,6 +173,7 @@ fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
 mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
+    use headcount_base::NodeId;
     use headcount_replication::HealthReport;
 
     #[test]
@@ -182,8 +183,10 @@ mod tests {
             let users = Some(UserDigests { named, ..UserDigests::default() });
             let settings = Some(SharedSettings { single_server_view, users, ..Default::default() });
             let mut facts = facts(vec![peer(1)]);
-            facts.reports.insert(0, HealthReport { settings, ..HealthReport::default() });
-            facts.reports.insert(1, HealthReport::default());
+            facts
+                .reports
+                .insert(NodeId::new(0), HealthReport { settings, ..HealthReport::default() });
+            facts.reports.insert(NodeId::new(1), HealthReport::default());
             CHECKS.iter().filter_map(|check| check(&facts, &Rises::default())).collect::<Vec<_>>()
         };
         assert!(found(false).is_empty());

@@ -5,6 +5,7 @@
 
 use super::invalidation::{Invalidation, broken};
 use super::{Tracking, TrackingOptions, flag};
+use headcount_base::NodeId;
 use headcount_replication::ViewMessage;
 use headcount_resp::Protocol;
 
@@ -13,7 +14,7 @@ use headcount_resp::Protocol;
 pub(super) struct Tracker {
     pub(super) id: u64,
     /// The client's node; `None` if it is this one.
-    pub(super) node: Option<u32>,
+    pub(super) node: Option<NodeId>,
     pub(super) options: TrackingOptions,
 }
 
@@ -21,7 +22,7 @@ impl Tracking {
     /// Like [`Tracking::begin`], for a client of another node.
     pub(crate) fn begin_remote(
         &self,
-        node: u32,
+        node: NodeId,
         id: u64,
         options: TrackingOptions,
         prefixes: &[&[u8]],
@@ -46,7 +47,7 @@ impl Tracking {
 
     /// Drops the clients of a node that has left the view. Its invalidations may be lost, so all
     /// caches whose invalidations arrive on this node are dropped.
-    pub(crate) fn lose_node(&self, node: u32, set_active: impl Fn(bool)) {
+    pub(crate) fn lose_node(&self, node: NodeId, set_active: impl Fn(bool)) {
         for tracker in self.remote_trackers() {
             if let Some(recipient) = self.clients.get(tracker.options.redirect) {
                 self.deliver(&recipient, true, &Invalidation::of_all());
@@ -69,7 +70,7 @@ impl Tracking {
         self.clients.all().iter().for_each(|client| self.invalidate_client(client.id));
     }
 
-    pub(crate) fn invalidate_broadcast_clients_of(&self, node: u32) {
+    pub(crate) fn invalidate_broadcast_clients_of(&self, node: NodeId) {
         for tracker in self.remote_trackers() {
             if tracker.node == Some(node) && tracker.options.is_broadcast {
                 self.notify(&tracker, &Invalidation::of_all());

@@ -4,8 +4,9 @@
 use super::Receipts;
 use super::missed::ChannelSet;
 use super::primaries::Placement;
-use crate::clock::unix_ms;
+use crate::clock::wall_ms;
 use crate::{ClientHandle, Node, Space, TrackingOptions};
+use headcount_base::{NodeId, UnixMs};
 use headcount_config::{Config, EventClasses};
 use headcount_replication::ViewMessage;
 use headcount_script::Script;
@@ -93,13 +94,14 @@ impl Node {
     pub fn announce_event_setting(&self, EventClasses(classes): EventClasses) {
         let _changing = self.view.changing.lock();
         let mut setting = self.view.event_setting.lock();
-        let stamp_ms = unix_ms().max(setting.map_or(0, |(stamp_ms, _)| stamp_ms.saturating_add(1)));
+        let stamp_ms =
+            wall_ms().max(setting.map_or(UnixMs::ZERO, |(stamp_ms, _)| stamp_ms.saturating_add(1)));
         *setting = Some((stamp_ms, classes));
         self.view.send_to_all(&ViewMessage::EventSetting { stamp_ms, classes });
     }
 
     /// Takes a peer's value of `notify-keyspace-events` if it was set later than this node's.
-    pub(super) fn adopt_event_setting(&self, stamp_ms: u64, classes: u32) {
+    pub(super) fn adopt_event_setting(&self, stamp_ms: UnixMs, classes: u32) {
         // The error means that this node's value stays.
         let _ = self.config.try_change(|old| {
             let mut setting = self.view.event_setting.lock();
@@ -135,7 +137,7 @@ impl Node {
         out
     }
 
-    pub(super) fn apply_view_message(&self, peer: u32, message: ViewMessage<'_>) {
+    pub(super) fn apply_view_message(&self, peer: NodeId, message: ViewMessage<'_>) {
         let (view, tracking) = (&self.view, &self.tracking);
         let set_active = |on| self.keyspace.observed.report_changes(on);
         match message {

@@ -4,6 +4,7 @@
 
 use super::{State, View};
 use crate::Clients;
+use headcount_base::NodeId;
 use headcount_replication::ViewMessage;
 use std::ops::Range;
 
@@ -52,7 +53,7 @@ impl View {
         true
     }
 
-    fn node_of(&self, id: u64, state: &State) -> Option<u32> {
+    fn node_of(&self, id: u64, state: &State) -> Option<NodeId> {
         let others =
             state.members.values().filter_map(|it| Some((it.pairing.id_base?, Some(it.node))));
         let bases = others.chain([(self.ids.get()?.base, None)]);

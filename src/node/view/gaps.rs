@@ -9,6 +9,7 @@ use super::member::Pairing;
 use super::missed::{ChannelSet, Undelivered};
 use crate::client_flag as flag;
 use crate::{ClientHandle, Cluster, Node, Space};
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::{PeerStatus, Service};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -20,12 +21,12 @@ const PRUNING_MS: u64 = 1000;
 #[derive(Default)]
 pub(super) struct Gaps {
     /// The members to which this node has had a connection, and has none now.
-    pub(super) absent: BTreeMap<u32, Undelivered>,
+    pub(super) absent: BTreeMap<NodeId, Undelivered>,
     /// The channels of all messages so far, which a peer has missed when it first connects.
     published: ChannelSet,
-    losses: BTreeMap<u32, Loss>,
+    losses: BTreeMap<NodeId, Loss>,
     /// When the members were last looked at (monotonic ms).
-    checked_ms: u64,
+    checked_ms: MonoMs,
 }
 
 /// A peer that has left the view while it served clients.
@@ -33,7 +34,7 @@ struct Loss {
     /// The base of the peer's client ids, which is another after a restart.
     id_base: u64,
     /// When the pairing ended (monotonic ms).
-    since_ms: u64,
+    since_ms: MonoMs,
     /// The id of the last client that had connected to this node by then.
     last_client: u64,
 }
@@ -45,14 +46,19 @@ impl Gaps {
     }
 
     /// Takes the record of a peer to which a connection has begun.
-    pub(super) fn take(&mut self, peer: u32) -> Undelivered {
+    pub(super) fn take(&mut self, peer: NodeId) -> Undelivered {
         let unmet = || Undelivered { missed: self.published.clone(), ..Undelivered::default() };
         self.absent.remove(&peer).unwrap_or_else(unmet)
     }
 
     /// Drops the losses that need no more watching. Returns a peer that has stayed away too long.
-    fn take_overdue(&mut self, peers: &[PeerStatus], now_ms: u64, timeout_ms: u64) -> Option<u32> {
-        let find = |node: &u32| peers.iter().find(|peer| peer.node == *node);
+    fn take_overdue(
+        &mut self,
+        peers: &[PeerStatus],
+        now_ms: MonoMs,
+        timeout_ms: u64,
+    ) -> Option<NodeId> {
+        let find = |node: &NodeId| peers.iter().find(|peer| peer.node == *node);
         let mut overdue = None;
         self.checked_ms = now_ms;
         self.absent.retain(|node, _| find(node).is_some());
@@ -72,7 +78,7 @@ impl Gaps {
 
 impl State {
     /// Removes a peer to which this node's connection has ended.
-    pub(super) fn remove_member(&mut self, peer: u32) {
+    pub(super) fn remove_member(&mut self, peer: NodeId) {
         if let Some(mut member) = self.members.remove(&peer) {
             member.undelivered.end_connection();
             self.gaps.absent.insert(peer, member.undelivered);
@@ -80,7 +86,7 @@ impl State {
     }
 
     /// Drops the gaps between this node and a peer, because one of them has the view off.
-    pub(super) fn drop_gaps(&mut self, peer: u32) {
+    pub(super) fn drop_gaps(&mut self, peer: NodeId) {
         self.gaps.losses.remove(&peer);
         if let Some(member) = self.members.get_mut(&peer) {
             member.undelivered = Undelivered::default();
@@ -90,7 +96,7 @@ impl State {
 
 impl Node {
     /// Begins to wait for the next pairing with a peer, unless that is loading or shuts down.
-    pub(super) fn note_loss(&self, peer: u32, ended: &Pairing) {
+    pub(super) fn note_loss(&self, peer: NodeId, ended: &Pairing) {
         let (Some(cluster), Some(id_base)) = (&self.cluster, ended.id_base) else { return };
         if ended.placement.since_ms.is_some() {
             let (since_ms, last_client) = (cluster.now().mono_ms, self.clients.last_id());
@@ -104,7 +110,7 @@ impl Node {
     }
 
     /// Ends the wait for a peer. One that has crashed no longer knows what this node has missed.
-    pub(super) fn note_return(&self, peer: u32, id_base: u64) {
+    pub(super) fn note_return(&self, peer: NodeId, id_base: u64) {
         let loss = self.view.state.lock().gaps.losses.remove(&peer);
         if let Some(loss) = loss.filter(|loss| loss.id_base != id_base) {
             self.disconnect_subscribers(peer, &ChannelSet::all(), loss.last_client);
@@ -131,7 +137,12 @@ impl Node {
     }
 
     /// Disconnects the subscribers of the `missed` channels whose ids are at most `last_client`.
-    pub(super) fn disconnect_subscribers(&self, peer: u32, missed: &ChannelSet, last_client: u64) {
+    pub(super) fn disconnect_subscribers(
+        &self,
+        peer: NodeId,
+        missed: &ChannelSet,
+        last_client: u64,
+    ) {
         let mut clients = self.clients.all();
         clients.retain(|client| client.id <= last_client && listens_to(client, missed));
         clients.iter().for_each(|client| client.kill());

@@ -4,6 +4,7 @@ use super::missed::Undelivered;
 use super::primaries::Placement;
 use super::receipts::Receipts;
 use super::subscribers::SubscriberCounts;
+use headcount_base::NodeId;
 use headcount_replication::{LinkId, Post, ViewMessage};
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -12,7 +13,7 @@ use tokio::sync::Notify;
 const QUEUE_BYTES: usize = 16 << 20;
 
 pub(super) struct Member {
-    pub(super) node: u32,
+    pub(super) node: NodeId,
     /// The connection on which this node sends to the peer.
     pub(super) link: LinkId,
     /// Wakes the task of that connection.
@@ -66,7 +67,7 @@ impl Tokens {
 
 impl Member {
     pub(super) fn new(
-        node: u32,
+        node: NodeId,
         link: LinkId,
         wake: Arc<Notify>,
         undelivered: Undelivered,

@@ -19,6 +19,7 @@ pub use receipts::Receipts;
 
 use client_ids::ClientIds;
 use gaps::Gaps;
+use headcount_base::{NodeId, UnixMs};
 use headcount_replication::{Roster, SlotMap, SlotTable, ViewMessage};
 use member::Member;
 use parking_lot::Mutex;
@@ -45,7 +46,7 @@ pub struct View {
     ids: OnceLock<ClientIds>,
     slot_table: OnceLock<Arc<SlotTable>>,
     /// When CONFIG SET has last set `notify-keyspace-events` on any node (Unix ms), and to what.
-    event_setting: Mutex<Option<(u64, u32)>>,
+    event_setting: Mutex<Option<(UnixMs, u32)>>,
     /// The slot table's map at the last tick.
     slot_map: Mutex<Arc<SlotMap>>,
 }
@@ -53,7 +54,7 @@ pub struct View {
 #[derive(Default)]
 struct State {
     /// The peers to which this node has a connection, by node id.
-    members: BTreeMap<u32, Member>,
+    members: BTreeMap<NodeId, Member>,
     gaps: Gaps,
     /// The place of this node, as its peers were told.
     own: Placement,
@@ -72,7 +73,7 @@ impl View {
     }
 
     /// Whether a peer and this node have each other's state.
-    pub fn includes(&self, node: u32) -> bool {
+    pub fn includes(&self, node: NodeId) -> bool {
         self.state.lock().members.get(&node).is_some_and(Member::is_settled)
     }
 

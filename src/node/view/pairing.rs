@@ -5,6 +5,7 @@ use super::gaps::Gaps;
 use super::member::{Member, Pairing, Tokens};
 use super::{Receipts, View};
 use crate::Node;
+use headcount_base::NodeId;
 use headcount_replication::message::KIND_POSTS;
 use headcount_replication::{EncodedFrame, LinkId, Packet, ViewMessage, ViewPacket};
 use std::mem::take;
@@ -14,7 +15,7 @@ use tokio::sync::Notify;
 
 impl View {
     /// Takes the frames that wait for the connection `link` to a peer.
-    pub fn take_frames(&self, peer: u32, link: LinkId) -> Vec<EncodedFrame> {
+    pub fn take_frames(&self, peer: NodeId, link: LinkId) -> Vec<EncodedFrame> {
         let mut state = self.state.lock();
         let member = state.members.get_mut(&peer).filter(|it| it.is_due && it.link == link);
         let Some(Member { is_due, posts, pairing, .. }) = member else { return Vec::new() };
@@ -35,13 +36,13 @@ impl View {
 
     pub(super) fn with_member<R>(
         &self,
-        peer: u32,
+        peer: NodeId,
         act: impl FnOnce(&mut Member) -> R,
     ) -> Option<R> {
         self.state.lock().members.get_mut(&peer).map(act)
     }
 
-    fn peers(&self, is_meant: impl Fn(&Member) -> bool) -> Vec<u32> {
+    fn peers(&self, is_meant: impl Fn(&Member) -> bool) -> Vec<NodeId> {
         self.state.lock().members.values().filter(|it| is_meant(it)).map(|it| it.node).collect()
     }
 }
@@ -72,7 +73,7 @@ impl Node {
 
     /// Notes a new connection on which this node sends to a peer. `wake` is notified whenever
     /// [`View::take_frames`] has something for it.
-    pub fn open_view_link(&self, peer: u32, link: LinkId, wake: Arc<Notify>) {
+    pub fn open_view_link(&self, peer: NodeId, link: LinkId, wake: Arc<Notify>) {
         let _changing = self.view.changing.lock();
         self.replace_pairing(peer, Tokens::default());
         let mut state = self.view.state.lock();
@@ -84,7 +85,7 @@ impl Node {
     }
 
     /// Notes the end of a connection on which this node has sent to a peer.
-    pub fn close_view_link(&self, peer: u32, link: LinkId) {
+    pub fn close_view_link(&self, peer: NodeId, link: LinkId) {
         let _changing = self.view.changing.lock();
         if self.view.with_member(peer, |member| member.link) == Some(link) {
             self.replace_pairing(peer, Tokens::default());
@@ -97,7 +98,7 @@ impl Node {
     }
 
     /// Notes that packets of a peer may be lost, because a connection from it has begun or ended.
-    pub fn interrupt_view(&self, peer: u32) {
+    pub fn interrupt_view(&self, peer: NodeId) {
         let _changing = self.view.changing.lock();
         self.restart_pairing(peer);
     }
@@ -112,13 +113,13 @@ impl Node {
         }
     }
 
-    fn restart_pairing(&self, peer: u32) {
+    fn restart_pairing(&self, peer: NodeId) {
         let own = if self.view.is_on() { rand::random_range(1..=u64::MAX) } else { 0 };
         self.replace_pairing(peer, Tokens { own, peer: 0 });
     }
 
     /// Drops all that a peer has said, and sends it a snapshot if both nodes have a token.
-    fn replace_pairing(&self, peer: u32, tokens: Tokens) {
+    fn replace_pairing(&self, peer: NodeId, tokens: Tokens) {
         let view = &self.view;
         let messages = if tokens.are_complete() { self.view_snapshot() } else { Vec::new() };
         let (snapshot_bytes, queued) = (messages.len(), u64::from(tokens.are_complete()));
@@ -144,7 +145,7 @@ impl Node {
 
     /// Applies the messages in a peer's packet. The caller delivers its posts before it lets the
     /// acknowledgement be sent.
-    pub fn receive_view_packet(&self, peer: u32, packet: &ViewPacket<'_>) {
+    pub fn receive_view_packet(&self, peer: NodeId, packet: &ViewPacket<'_>) {
         let view = &self.view;
         let changing = view.changing.lock();
         let Some(known) = view.with_member(peer, |member| member.pairing.tokens) else { return };

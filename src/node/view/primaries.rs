@@ -4,17 +4,17 @@
 
 use super::{State, View};
 use crate::Node;
-use headcount_base::{KEY_SLOTS, key_slot};
+use headcount_base::{KEY_SLOTS, NodeId, UnixMs, key_slot};
 use headcount_replication::{Sender, Service, SlotMap, ViewMessage};
 use std::sync::Arc;
 
 /// The facts about a node that decide whether it is a primary.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Placement {
-    pub(super) node: u32,
+    pub(super) node: NodeId,
     pub(super) group: String,
     /// Since when the node has served clients, if it does (Unix ms).
-    pub(super) since_ms: Option<u64>,
+    pub(super) since_ms: Option<UnixMs>,
 }
 
 impl State {
@@ -71,7 +71,7 @@ impl View {
     }
 
     /// Keeps those keys of this node that the clients of `node` read here. `None` is this node.
-    pub(crate) fn retain_read_here(&self, node: Option<u32>, keys: &mut Vec<&[u8]>) {
+    pub(crate) fn retain_read_here(&self, node: Option<NodeId>, keys: &mut Vec<&[u8]>) {
         let state = self.state.lock();
         let has = |prefixes: &[Vec<u8>], key: &[u8]| prefixes.iter().any(|it| key.starts_with(it));
         match node.map(|node| state.members.get(&node)) {
@@ -96,7 +96,7 @@ impl Node {
         let (own, roster) = {
             let engine = cluster.engine.lock();
             let since_ms = match engine.own_service() {
-                Service::Since(since_ms) => Some(since_ms),
+                Service::Since(since_ms) => Some(UnixMs::new(since_ms)),
                 Service::Loading | Service::Ending => None,
             };
             let node = engine.settings().node;

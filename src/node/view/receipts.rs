@@ -5,6 +5,7 @@
 
 use super::View;
 use super::member::{Member, Tokens};
+use headcount_base::NodeId;
 use std::cell::RefCell;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -21,7 +22,7 @@ thread_local! {
 pub struct Receipts(Vec<Receipt>);
 
 struct Receipt {
-    node: u32,
+    node: NodeId,
     tokens: Tokens,
     sequence: u64,
 }

@@ -2,6 +2,7 @@
 
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
+use headcount_base::MonoMs;
 use headcount_store::{GarbageMeter, Keyspace, MemoryUse};
 
 /// The growth is measured over this time, or up to twice as long.
@@ -27,7 +28,7 @@ pub(crate) struct HeldGarbage {
     meter: GarbageMeter,
     bytes: u64,
     /// Two earlier sizes, each after its monotonic time.
-    earlier: Option<[(u64, u64); 2]>,
+    earlier: Option<[(MonoMs, u64); 2]>,
     full_in_ms: Option<u64>,
     is_tight: bool,
     /// The smallest size since growth was last taken.
@@ -42,8 +43,7 @@ impl HeldGarbage {
         if now.mono_ms >= newer.0 + GROWTH_MS {
             *older = std::mem::replace(newer, (now.mono_ms, self.bytes));
         }
-        let (took_ms, grown) =
-            (now.mono_ms.saturating_sub(older.0), self.bytes.saturating_sub(older.1));
+        let (took_ms, grown) = (now.mono_ms.since(older.0), self.bytes.saturating_sub(older.1));
         let free_bytes = keyspace.memory.get().map(MemoryUse::free_bytes);
         self.full_in_ms = free_bytes.and_then(|it| match it {
             0 => Some(0),

@@ -1,5 +1,7 @@
 //! Bounds the garbage that waits for absent members (R9). docs/design/absence.md has the argument.
 
+use headcount_base::NodeId;
+
 mod held_garbage;
 mod side;
 mod side_reports;
@@ -15,7 +17,7 @@ pub(crate) use visits::{Presence, Visits};
 pub(crate) struct Absence {
     pub(crate) garbage: HeldGarbage,
     /// The members for which the garbage waits.
-    pub(crate) awaited: Vec<u32>,
+    pub(crate) awaited: Vec<NodeId>,
     /// Whether this node or a connected one has more garbage than its budget allows.
     pub(crate) is_over_budget: bool,
     pub(crate) side: Option<Side>,

@@ -9,7 +9,7 @@ use crate::caller::Now;
 use crate::peers::boots_digest;
 use crate::versions::VersionReports;
 use crate::wire::message::SideReport;
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, is_planted};
 use headcount_store::{Keyspace, NameScan, OldNames};
 
 /// The side that this node announces.
@@ -18,7 +18,7 @@ pub(crate) struct Side {
     /// The hash of the membership view, with which the side ends.
     pub(crate) view: u64,
     /// The ids of the absent members, in ascending order.
-    pub(crate) absent: Vec<u32>,
+    pub(crate) absent: Vec<NodeId>,
     mark: u64,
     /// The size of the garbage when all nodes of the side were last connected.
     pub(crate) connected_bytes: u64,
@@ -28,7 +28,7 @@ pub(crate) struct Side {
 
 #[derive(Debug)]
 enum FenceStage {
-    Fetching { since_ms: u64 },
+    Fetching { since_ms: MonoMs },
     Scanning(NameScan),
     Standing,
 }
@@ -42,7 +42,7 @@ pub(crate) enum FenceChange {
 }
 
 impl Side {
-    pub(crate) fn new(view: u64, absent: Vec<u32>, mark: u64, connected_bytes: u64) -> Side {
+    pub(crate) fn new(view: u64, absent: Vec<NodeId>, mark: u64, connected_bytes: u64) -> Side {
         Side { view, absent, mark, connected_bytes, fence: None }
     }
 
@@ -60,7 +60,10 @@ impl Side {
     }
 
     /// The other nodes of the side.
-    pub(crate) fn others<'a>(&'a self, reports: VersionReports<'a>) -> impl Iterator<Item = u32> {
+    pub(crate) fn others<'a>(
+        &'a self,
+        reports: VersionReports<'a>,
+    ) -> impl Iterator<Item = NodeId> {
         reports.view.others().map(|entry| entry.node).filter(|node| !self.absent.contains(node))
     }
 

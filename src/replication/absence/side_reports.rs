@@ -9,7 +9,7 @@ use crate::versions::VersionReports;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::covers;
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs, is_planted};
 use std::borrow::Cow;
 
 /// The latest version reports of the other nodes of a side whose fence is active.
@@ -20,12 +20,12 @@ pub(crate) struct SideReports<'a> {
 
 impl SideReports<'_> {
     /// Whether this node has the current batch log of `node` as far as that has `reported`.
-    fn has_heard(&self, node: u32, reported: &VersionVector) -> bool {
+    fn has_heard(&self, node: NodeId, reported: &VersionVector) -> bool {
         let batch_log = self.all.peers.get(&node).and_then(|peer| peer.replica());
         batch_log.is_some_and(|it| reported.get(&it) <= Some(&self.all.versions.held(it)))
     }
 
-    fn by_node(&self) -> impl Iterator<Item = (u32, Option<&VersionReport>)> {
+    fn by_node(&self) -> impl Iterator<Item = (NodeId, Option<&VersionReport>)> {
         let of = |node| self.all.of(node).filter(|report| report.fence() == self.side.fence());
         let others = self.side.others(self.all).filter(|_| !is_planted!(SideNotAsked));
         others.map(move |node| (node, of(node)))
@@ -35,36 +35,36 @@ impl SideReports<'_> {
 impl Confirmations for SideReports<'_> {
     fn needed<'v>(&self, may: &'v VersionVector) -> Cow<'v, VersionVector> {
         let is_current =
-            |it: &Replica| !self.side.absent.contains(&it.node) && !self.all.has_ended(*it);
+            |it: &Replica| !self.side.absent.contains(&it.node_id()) && !self.all.has_ended(*it);
         Cow::Owned(
             may.iter().filter(|(it, _)| is_current(it)).map(|(it, seq)| (*it, *seq)).collect(),
         )
     }
 
     /// Every node of a side reports its time, so `since_ms` is not needed.
-    fn confirmed(&self, may: &VersionVector, _since_ms: u64) -> bool {
+    fn confirmed(&self, may: &VersionVector, _since_ms: MonoMs) -> bool {
         covers(self.all.certain(), may)
             && self.by_node().all(|(node, report)| {
                 report.is_some_and(|it| covers(&it.holds, may) && self.has_heard(node, &it.holds))
             })
     }
 
-    fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
+    fn stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool {
         self.reports()
             .all(|it| it.is_some_and(|it| it.swept_ms >= swept_ms && covers(&it.stable, may)))
     }
 
-    fn passed_ms(&self) -> u64 {
-        let passed_ms = |(node, report): (u32, Option<&VersionReport>)| {
+    fn passed_ms(&self) -> UnixMs {
+        let passed_ms = |(node, report): (NodeId, Option<&VersionReport>)| {
             report
                 .filter(|it| self.has_heard(node, &it.may))
                 .and_then(|it| it.passed_ms.0)
-                .unwrap_or(0)
+                .unwrap_or(UnixMs::ZERO)
         };
-        self.by_node().map(passed_ms).min().unwrap_or(u64::MAX)
+        self.by_node().map(passed_ms).min().unwrap_or(UnixMs::NEVER)
     }
 
-    fn partly_delivered(&self) -> Vec<u32> {
+    fn partly_delivered(&self) -> Vec<NodeId> {
         self.all.partly_delivered()
     }
 

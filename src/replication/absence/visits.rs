@@ -6,6 +6,7 @@
 
 use crate::caller::Now;
 use crate::wire::{BootId, Greeting};
+use headcount_base::{MonoMs, NodeId};
 use std::collections::BTreeMap;
 
 /// A visit has succeeded once the member has been up to date for this long.
@@ -21,7 +22,7 @@ const DIAL_GAP_S: u64 = 4;
 /// The latest visit of each member.
 #[derive(Debug, Default)]
 pub(crate) struct Visits {
-    visitors: BTreeMap<u32, Visitor>,
+    visitors: BTreeMap<NodeId, Visitor>,
     /// The number of housekeepings. It is a clock that pauses while this node is stalled.
     now_s: u64,
 }
@@ -49,7 +50,7 @@ struct Visit {
     /// When the member began to dial.
     dialled_s: u64,
     /// When it was admitted (monotonic ms).
-    began_ms: u64,
+    began_ms: MonoMs,
     /// For how long it has been up to date.
     up_to_date_s: u64,
 }
@@ -87,7 +88,12 @@ impl Visitor {
 
 impl Visits {
     /// Records that data is about to be exchanged with a boot of a member.
-    pub(crate) fn note_contact(&mut self, node: u32, (address, boot_id): (&str, BootId), now: Now) {
+    pub(crate) fn note_contact(
+        &mut self,
+        node: NodeId,
+        (address, boot_id): (&str, BootId),
+        now: Now,
+    ) {
         let (failures, dials) = self.at(address).map_or((0, None), |it| (it.failures, it.dials));
         let visitor =
             self.visitors.entry(node).or_insert(Visitor { failures, dials, ..Visitor::default() });
@@ -102,7 +108,7 @@ impl Visits {
     }
 
     /// Begins a housekeeping, and discards what no longer matters.
-    pub(crate) fn advance(&mut self, is_member: impl Fn(u32) -> bool) {
+    pub(crate) fn advance(&mut self, is_member: impl Fn(NodeId) -> bool) {
         self.now_s += 1;
         self.visitors.retain(|node, it| {
             it.dials.take_if(|dials| self.now_s > dials.last_s + DIAL_GAP_S);
@@ -111,7 +117,7 @@ impl Visits {
     }
 
     /// Records what a member is doing. Returns whether it was already away a second ago.
-    pub(crate) fn note(&mut self, node: u32, presence: Presence) -> bool {
+    pub(crate) fn note(&mut self, node: NodeId, presence: Presence) -> bool {
         let visitor = self
             .visitors
             .entry(node)
@@ -127,12 +133,12 @@ impl Visits {
     }
 
     /// When the current visit of a member began (monotonic ms).
-    pub(crate) fn began_ms(&self, node: u32) -> Option<u64> {
+    pub(crate) fn began_ms(&self, node: NodeId) -> Option<MonoMs> {
         Some(self.visitors.get(&node)?.visit.as_ref()?.began_ms)
     }
 
     /// Puts a member on probation that was removed, so that it stays out until its garbage is gone.
-    pub(crate) fn note_removed(&mut self, node: u32) {
+    pub(crate) fn note_removed(&mut self, node: NodeId) {
         let visitor = self.visitors.entry(node).or_default();
         (visitor.visit, visitor.left_s) = (None, self.now_s);
         (visitor.failures, visitor.probation_s) = (FAILURES_MAX, PROBATION_S_MIN);
@@ -157,7 +163,7 @@ impl Visits {
     }
 
     /// The nodes that were refused a moment ago.
-    pub(crate) fn kept_out(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn kept_out(&self) -> impl Iterator<Item = NodeId> {
         self.visitors.iter().filter(|(_, it)| it.dials.is_some()).map(|(node, _)| *node)
     }
 

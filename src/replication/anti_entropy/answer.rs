@@ -7,7 +7,7 @@ use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
 use crate::wire::message::{KIND_STATES, SyncReply};
 use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, Marks, VersionVector};
-use headcount_base::{Name, Stamp, key_slot};
+use headcount_base::{Name, NodeId, Stamp, UnixMs, key_slot};
 use headcount_crdt::Key;
 use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, is_hidden, once_tokens};
 use std::collections::HashSet;
@@ -32,7 +32,7 @@ pub(crate) struct AnswerContext<'a> {
     pub(crate) is_in_my_group: bool,
     /// Tells whether the ONCE tokens written by a node are withheld from the asking node. It has to
     /// get those from its own group, together with the effects of their commands.
-    pub(crate) withholds_tokens_of: &'a dyn Fn(u32) -> bool,
+    pub(crate) withholds_tokens_of: &'a dyn Fn(NodeId) -> bool,
     /// What the answering node holds.
     pub(crate) holds: &'a VersionVector,
     pub(crate) recent_merges: &'a RecentMerges,
@@ -44,14 +44,17 @@ pub(crate) struct AnswerContext<'a> {
     pub(crate) has_transfers: bool,
     pub(crate) page: PageSize,
     /// Unix time in milliseconds.
-    pub(crate) now_ms: u64,
+    pub(crate) now_ms: UnixMs,
 }
 
 impl AnswerContext<'_> {
     /// Appends a state to an answer, unless it is withheld.
     fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
         if !once_tokens::is_of_once(db, name)
-            || !state.has_record_of(self.withholds_tokens_of, self.now_ms)
+            || !state.has_record_of(
+                &|node| (self.withholds_tokens_of)(NodeId::new(node)),
+                self.now_ms.get(),
+            )
         {
             deltas.push(db, name, state);
         }
@@ -103,7 +106,7 @@ impl FoundStates {
         within: VersionVector,
         known: AnswerContext<'_>,
     ) -> FoundStates {
-        let (mut deltas, mut marks) = (Deltas::new(Stamp::at_ms(known.now_ms)), Marks::default());
+        let (mut deltas, mut marks) = (Deltas::new(Stamp::at(known.now_ms)), Marks::default());
         marks.may = within;
         for (((db, name), hops), written) in parts {
             let first = deltas.count();
@@ -159,7 +162,7 @@ impl<'a> AnswerDraft<'a> {
         AnswerDraft {
             known,
             large: Vec::new(),
-            deltas: Deltas::new(Stamp::at_ms(known.now_ms)),
+            deltas: Deltas::new(Stamp::at(known.now_ms)),
             marks: Marks::default(),
             is_marked: lacked.is_complete,
             lacked,
@@ -199,7 +202,8 @@ impl<'a> AnswerDraft<'a> {
         if self.lacked.contains((db, name)) {
             self.add_whole(db, name);
         } else if !self.add_if_large(db, name)
-            && let Some(state) = self.known.keyspace.tombstones_of(db, name, self.known.now_ms)
+            && let Some(state) =
+                self.known.keyspace.tombstones_of(db, name, self.known.now_ms.get())
         {
             self.known.push(&mut self.deltas, db, name, &state);
         }

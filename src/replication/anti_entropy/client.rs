@@ -9,6 +9,7 @@ use crate::wire::batch::AnswerKind;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, VersionVector};
+use headcount_base::MonoMs;
 use headcount_store::{Keyspace, TOKENS};
 use std::collections::BTreeSet;
 
@@ -16,10 +17,10 @@ use std::collections::BTreeSet;
 #[derive(Debug)]
 pub(super) struct SyncClient {
     pub(super) round: u64,
-    pub(super) began_ms: u64,
+    pub(super) began_ms: MonoMs,
     /// When the round last made progress, or the peer sent something that the answer has to follow
     /// (monotonic ms).
-    pub(super) stepped_ms: u64,
+    pub(super) stepped_ms: MonoMs,
     /// What the peer held when the round began. This node holds it when the round ends.
     pub(super) held: VersionVector,
     /// Whether this node had no keys and the peer had some when the round began.
@@ -40,7 +41,7 @@ enum Method {
 }
 
 impl SyncClient {
-    pub(super) fn new(round: u64, page: Option<PageSize>, now_ms: u64) -> SyncClient {
+    pub(super) fn new(round: u64, page: Option<PageSize>, now_ms: MonoMs) -> SyncClient {
         SyncClient {
             round,
             began_ms: now_ms,

@@ -5,6 +5,7 @@
 
 use crate::caller::LinkId;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ const STEPS_PER_GROWTH: usize = if cfg!(debug_assertions) { 8 } else { 1_024 };
 pub(crate) struct DeferredRoots {
     /// For each peer its latest question (true) and its latest answer (false), with the connection
     /// on which they came.
-    messages: BTreeMap<(u32, bool), (LinkId, ControlMessage)>,
+    messages: BTreeMap<(NodeId, bool), (LinkId, ControlMessage)>,
     steps: usize,
 }
 
@@ -28,7 +29,7 @@ impl DeferredRoots {
     /// Keeps a message that needs the digests of all databases, and returns any other.
     pub(crate) fn defer(
         &mut self,
-        node: u32,
+        node: NodeId,
         link: LinkId,
         message: ControlMessage,
     ) -> Option<ControlMessage> {
@@ -47,7 +48,7 @@ impl DeferredRoots {
 
     /// Computes some stale fingerprints if messages wait. Once none is left, returns the messages,
     /// each with its sender and its connection.
-    pub(crate) fn step(&mut self, keyspace: &Keyspace) -> Vec<(u32, LinkId, ControlMessage)> {
+    pub(crate) fn step(&mut self, keyspace: &Keyspace) -> Vec<(NodeId, LinkId, ControlMessage)> {
         let budget = STEP * (1 + self.steps / STEPS_PER_GROWTH);
         if self.is_waiting() && !keyspace.refresh_fingerprints(budget) {
             self.steps += 1;

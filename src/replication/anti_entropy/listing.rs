@@ -12,6 +12,7 @@
 
 use crate::wire::message::{SyncQuestion, SyncReply};
 use foldhash::fast::FixedState;
+use headcount_base::UnixMs;
 use headcount_store::{Keyspace, SlotSet};
 use std::collections::{HashSet, VecDeque};
 
@@ -142,7 +143,7 @@ impl Listing {
 
     /// Scans some of this node's own keys, if the round is in that phase, and returns the next
     /// questions.
-    pub(crate) fn advance(&mut self, keyspace: &Keyspace, wall_ms: u64) -> Vec<SyncQuestion> {
+    pub(crate) fn advance(&mut self, keyspace: &Keyspace, wall_ms: UnixMs) -> Vec<SyncQuestion> {
         let RoundPhase::Walking { differing, from } = &mut self.phase else { return Vec::new() };
         let slots: SlotSet = differing.slots.iter().copied().collect();
         let mine = &mut differing.mine;
@@ -151,7 +152,9 @@ impl Listing {
         };
         let next = match slots.is_empty() {
             true => None,
-            false => keyspace.walk(differing.db, &slots, *from, WALK_SCAN, wall_ms, &mut list),
+            false => {
+                keyspace.walk(differing.db, &slots, *from, WALK_SCAN, wall_ms.get(), &mut list)
+            }
         };
         if let Some(next) = next {
             *from = next;

@@ -9,7 +9,7 @@ use crate::wire::batch::{AnswerKind, StatesHead};
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
 use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, VersionVector, vector};
-use headcount_base::Replica;
+use headcount_base::{MonoMs, Replica};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ pub(crate) struct PeerSync {
     /// What this node remembers of the peer's round.
     server: SyncServer,
     /// When the peer last asked anything (monotonic ms).
-    asked_ms: u64,
+    asked_ms: MonoMs,
     /// A round that continues when the peer is connected again.
     suspended: Option<SyncClient>,
     /// Whether a round was requested that has not begun.
@@ -50,9 +50,9 @@ pub(crate) struct PeerSync {
     /// The large collections whose members have to be compared.
     large: BTreeSet<LargeCollection>,
     /// When a round last began or ended (monotonic ms).
-    last_round_ms: u64,
+    last_round_ms: MonoMs,
     /// When the last completed round began (monotonic ms).
-    compared_ms: Option<u64>,
+    compared_ms: Option<MonoMs>,
     /// What the peer held in the last completed round, as far as that did not raise this node's own
     /// `holds`.
     pulled_upto: VersionVector,
@@ -77,7 +77,7 @@ impl PeerSync {
     }
 
     /// When the last completed round began (monotonic ms).
-    pub(crate) fn compared_ms(&self) -> Option<u64> {
+    pub(crate) fn compared_ms(&self) -> Option<MonoMs> {
         self.compared_ms
     }
 
@@ -117,7 +117,7 @@ impl PeerSync {
     }
 
     /// How many items the suspended round has done, and when it last advanced (monotonic ms).
-    pub(crate) fn suspension(&self) -> Option<(u64, u64)> {
+    pub(crate) fn suspension(&self) -> Option<(u64, MonoMs)> {
         self.suspended.as_ref().map(|client| (client.progress().0, client.stepped_ms))
     }
 
@@ -147,7 +147,7 @@ impl PeerSync {
     }
 
     /// When a round last began or ended (monotonic ms); 0 if there was none.
-    pub(crate) fn last_round_ms(&self) -> u64 {
+    pub(crate) fn last_round_ms(&self) -> MonoMs {
         self.last_round_ms
     }
 
@@ -231,7 +231,7 @@ impl PeerSync {
 
     /// Gives up a stalled round, and returns false if there is none. `heard_ms` is when the peer
     /// was last heard. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn give_up_if_stalled(&mut self, heard_ms: Option<u64>, woke_ms: u64) -> bool {
+    pub(crate) fn give_up_if_stalled(&mut self, heard_ms: Option<MonoMs>, woke_ms: MonoMs) -> bool {
         let is_stalled = self.client.as_ref().zip(heard_ms).is_some_and(|(client, heard_ms)| {
             heard_ms >= client.stepped_ms.max(woke_ms) + STALLED_MS
         });
@@ -243,7 +243,7 @@ impl PeerSync {
 
     /// Frees the memory of rounds that have been interrupted for long.
     pub(crate) fn discard_unused(&mut self, is_up: bool, now: Now) {
-        let is_old = |at_ms: u64| now.mono_ms >= at_ms + SUSPENDED_MS;
+        let is_old = |at_ms: MonoMs| now.mono_ms >= at_ms + SUSPENDED_MS;
         if self.suspended.as_ref().is_some_and(|client| is_old(client.stepped_ms)) {
             self.abandon_round();
         }
@@ -329,10 +329,11 @@ impl PeerSync {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     #[test]
     fn keys_that_a_round_brings_are_not_requested_by_name() {
-        let (mut sync, now) = (PeerSync::default(), Now::new(1, 1));
+        let (mut sync, now) = (PeerSync::default(), Now::new(UnixMs::new(1), MonoMs::new(1)));
         let gap_keys = [b"one", b"two"].map(|name| (0, name.to_vec()));
         sync.begin_round(1, VersionVector::new(), None, now);
         sync.fetch(gap_keys.iter().cloned());

@@ -10,6 +10,7 @@
 use crate::caller::Now;
 use crate::garbage::{Collector, Confirmations};
 use crate::wire::VersionVector;
+use headcount_base::UnixMs;
 
 /// How far the wait for the second round has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub(crate) enum SecondRound {
     /// current rounds may bring more garbage.
     AfterFirstRounds,
     /// The garbage that existed at this Unix time in milliseconds has to go first.
-    AfterCollection { since_ms: u64 },
+    AfterCollection { since_ms: UnixMs },
 }
 
 impl SecondRound {

@@ -7,7 +7,7 @@ use crate::wire::batch::{AnswerKind, DbKey};
 use crate::wire::message::{SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::transfer::{Subject, TransferQuestion, TransferReply};
 use crate::wire::{VersionVector, vector};
-use headcount_base::Name;
+use headcount_base::{Name, UnixMs};
 use headcount_store::{Keyspace, SlotSet};
 
 /// Number of entries that are looked at for one list of fingerprints.
@@ -152,7 +152,7 @@ impl SyncServer {
         slots: &[u16],
         from: u64,
         keyspace: &Keyspace,
-        now_ms: u64,
+        now_ms: UnixMs,
     ) -> SyncReply {
         let slots: SlotSet = slots.iter().copied().collect();
         let (mut fingerprints, page) = (Vec::new(), &mut self.page);
@@ -161,7 +161,7 @@ impl SyncServer {
             fingerprints.push(fingerprint);
             page.push((db, Name::from_slice(name)));
         };
-        let next = keyspace.walk(db, &slots, from, PAGE_SCAN, now_ms, &mut list);
+        let next = keyspace.walk(db, &slots, from, PAGE_SCAN, now_ms.get(), &mut list);
         SyncReply::Keys { fingerprints, next }
     }
 
@@ -242,7 +242,7 @@ mod tests {
     use crate::caller::Now;
     use crate::garbage::Collector;
     use crate::settings::PageSize;
-    use headcount_base::Replica;
+    use headcount_base::{MonoMs, Replica};
     use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
 
     /// The state of an answering node in these tests.
@@ -254,7 +254,7 @@ mod tests {
     }
 
     impl State {
-        fn known<'a>(&'a self, keyspace: &'a Keyspace, now_ms: u64) -> AnswerContext<'a> {
+        fn known<'a>(&'a self, keyspace: &'a Keyspace, now_ms: UnixMs) -> AnswerContext<'a> {
             let State { holds, recent_merges, collector } = self;
             AnswerContext {
                 keyspace,
@@ -285,7 +285,7 @@ mod tests {
         keyspace.merge_delta(0, b"key", &other.state(0, b"key").expect("a state"), 1);
 
         let state = State::default();
-        let known = state.known(&keyspace, 10);
+        let known = state.known(&keyspace, UnixMs::new(10));
         let mut server = SyncServer::default();
         let ask = |server: &mut SyncServer, what| {
             server.answer(&SyncRequest { round: 1, what }, known).expect("an answer")
@@ -312,12 +312,14 @@ mod tests {
             keyspace.open(key, Mode::Exclusive, ms).add(key, 1).expect("a counter");
             assert!(keyspace.open(key, Mode::Exclusive, ms).delete(key));
             keyspace.drain(DrainTarget::Peers { now_ms: ms }, DrainExtent::Whole, &mut |_| {});
-            let (may, now) = (VersionVector::from([(me, ms)]), Now::new(ms, ms));
+            let (may, now) =
+                (VersionVector::from([(me, ms)]), Now::new(UnixMs::new(ms), MonoMs::new(ms)));
             state.collector.close_at_once(&keyspace, (&may, &may), now);
         }
         let mut server = SyncServer::default();
-        let mut ask =
-            |what| server.answer(&SyncRequest { round: 1, what }, state.known(&keyspace, 10));
+        let mut ask = |what| {
+            server.answer(&SyncRequest { round: 1, what }, state.known(&keyspace, UnixMs::new(10)))
+        };
         ask(SyncQuestion::Roots { holds: VersionVector::new() });
         let Some(given) = ask(SyncQuestion::Tombstones { from: 0 }).and_then(|it| it.states) else {
             panic!("no states");
@@ -332,7 +334,7 @@ mod tests {
         let key = KeyRef::new(0, b"");
         keyspace.open(key, Mode::Exclusive, 1).add(key, 1).expect("a counter");
         let state = State::default();
-        let known = state.known(&keyspace, 1);
+        let known = state.known(&keyspace, UnixMs::new(1));
         let ask = SyncRequest { round: 0, what: SyncQuestion::States { positions: vec![7] } };
         let answer = SyncServer::default().answer(&ask, known);
         let Some(FoundStates { deltas, of, .. }) = answer.and_then(|it| it.states) else {

@@ -10,7 +10,7 @@ use crate::status::{GarbageStatus, Health};
 use crate::versions::VersionReports;
 use crate::wire::message::{SideReport, VersionReport};
 use crate::wire::{Greeting, MemberState, vector};
-use headcount_base::is_planted;
+use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ impl ReplicationEngine {
     }
 
     /// Finds the members for which garbage waits. Returns those without a connection.
-    fn review_members(&mut self, now: Now) -> Vec<u32> {
+    fn review_members(&mut self, now: Now) -> Vec<NodeId> {
         self.absence.visits.advance(|node| self.view.is_member(node));
         let (mut away, mut awaited) = (Vec::new(), Vec::new());
         for node in self.view.others().map(|entry| entry.node) {
@@ -80,9 +80,9 @@ impl ReplicationEngine {
     }
 
     /// Whether garbage has waited this long for a member to confirm writes of running nodes.
-    fn lags(&self, node: u32, for_ms: u64, now: Now) -> bool {
+    fn lags(&self, node: NodeId, for_ms: u64, now: Now) -> bool {
         let oldest = self.collector.oldest_unconfirmed();
-        oldest.filter(|(since_ms, _)| now.mono_ms >= since_ms + for_ms).is_some_and(|(_, may)| {
+        oldest.filter(|(since_ms, _)| now.mono_ms >= *since_ms + for_ms).is_some_and(|(_, may)| {
             let Some(report) = self.reports().of(node) else { return true };
             let mut lacked = may.exceeding(&report.holds).map(|(batch_log, _)| batch_log);
             lacked.any(|batch_log| batch_log == self.me() || self.peers.arrives(batch_log))
@@ -125,7 +125,7 @@ impl ReplicationEngine {
             (VersionReports { identity, versions, view, peers }, identity.settings().page);
         match side.build_fence(keyspace, reports, 8 * page.budget().members, now) {
             Some(FenceChange::Begun) => {
-                let others: Vec<u32> = side.others(reports).collect();
+                let others: Vec<NodeId> = side.others(reports).collect();
                 others.into_iter().for_each(|node| peers.compare_after(node, now));
             }
             Some(FenceChange::Built(names)) => {
@@ -144,7 +144,7 @@ impl ReplicationEngine {
 
     /// Ends the side before any data goes to or comes from one of its absent members.
     #[inline]
-    pub(super) fn end_side_without(&mut self, node: u32) {
+    pub(super) fn end_side_without(&mut self, node: NodeId) {
         if self.absence.side.as_ref().is_some_and(|side| side.absent.contains(&node))
             && !is_planted!(FenceOutlivesContact)
         {
@@ -174,7 +174,7 @@ impl ReplicationEngine {
     }
 
     /// Whether garbage is being collected without a member.
-    pub(super) fn is_fenced_off(&self, node: u32) -> bool {
+    pub(super) fn is_fenced_off(&self, node: NodeId) -> bool {
         self.absence
             .side
             .as_ref()
@@ -183,7 +183,7 @@ impl ReplicationEngine {
 
     /// Treats a peer that may have collected garbage without this node like one that it has just
     /// met. Call this before the report replaces the previous one.
-    pub(super) fn note_ended_fences(&mut self, node: u32, report: &VersionReport) {
+    pub(super) fn note_ended_fences(&mut self, node: NodeId, report: &VersionReport) {
         let before = self.reports().of(node).map(|it| it.ended_fences.0);
         let has_ended = before.unwrap_or(0) != report.ended_fences.0;
         if has_ended {
@@ -197,7 +197,7 @@ impl ReplicationEngine {
     }
 
     /// Records that data is about to be exchanged with a peer.
-    pub(super) fn note_visit(&mut self, node: u32, now: Now) {
+    pub(super) fn note_visit(&mut self, node: NodeId, now: Now) {
         self.end_side_without(node);
         if let Some(peer) = self.peers.get(&node) {
             self.absence.visits.note_contact(node, (peer.address(), peer.boot_id()), now);
@@ -228,7 +228,8 @@ impl ReplicationEngine {
     fn remove_awaited(&mut self, now: Now) {
         let (me, timeout_ms) = (self.settings().node, self.settings().node_timeout_ms);
         let members = self.view.members().map(|entry| entry.node);
-        let here: BTreeSet<u32> = members.filter(|it| !self.absence.awaited.contains(it)).collect();
+        let here: BTreeSet<NodeId> =
+            members.filter(|it| !self.absence.awaited.contains(it)).collect();
         for (node, _) in self.view.missing(&here) {
             let Some(peer) = self.peers.get(&node) else { continue };
             let stalled_ms = STALLED_TIMEOUTS * timeout_ms;
@@ -262,7 +263,7 @@ impl ReplicationEngine {
 
     pub(super) fn garbage_status(&self) -> GarbageStatus {
         let awaited = self.absence.awaited.iter().copied().filter(|it| self.view.is_member(*it));
-        let awaited: Vec<u32> = awaited.collect();
+        let awaited: Vec<NodeId> = awaited.collect();
         GarbageStatus {
             bytes: self.absence.garbage.bytes(),
             is_over_budget: self.absence.is_over_budget,

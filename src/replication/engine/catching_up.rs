@@ -7,7 +7,7 @@ use crate::peers::PeerState;
 use crate::service::{ALONE, LocalData};
 use crate::wire::Service;
 use crate::wire::VersionVector;
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica};
 use headcount_store::Keyspace;
 
 /// The age of the data from which a restart does not forget it.
@@ -82,7 +82,7 @@ impl ReplicationEngine {
         let batches = self.replayed_of(&sources);
         let awaited =
             sources.iter().filter_map(|it| it.freshness.awaited_since_ms(self.held_of(it)));
-        let delay_ms = awaited.min().map_or(0, |since_ms| now.mono_ms.saturating_sub(since_ms));
+        let delay_ms = awaited.min().map_or(0, |since_ms| now.mono_ms.since(since_ms));
         let why = match (sources.is_empty(), has_fetched && !is_complete) {
             (true, _) if self.gate.data() == Some(LocalData::Partial) => {
                 "the nodes that have the rest are away"
@@ -114,8 +114,8 @@ impl ReplicationEngine {
     }
 
     /// The members that may have the rest, while this node has fetched only a part of the data.
-    fn unfetched_members(&self) -> Vec<u32> {
-        let has_rest = |(node, peer): &(u32, &PeerState)| {
+    fn unfetched_members(&self) -> Vec<NodeId> {
+        let has_rest = |(node, peer): &(NodeId, &PeerState)| {
             self.gate.data() == Some(LocalData::Partial)
                 && self.view.is_in_my_group(*node)
                 && (has_data(peer) || !peer.is_up())
@@ -191,7 +191,7 @@ impl ReplicationEngine {
     /// Whether a source may reach a node of this group that is not connected here. That node may
     /// have writes which the source still lacks.
     fn reaches_more(&self, source: &PeerState) -> bool {
-        let is_awaited = |(node, peer): (u32, &PeerState)| {
+        let is_awaited = |(node, peer): (NodeId, &PeerState)| {
             !peer.is_up() && self.view.is_in_my_group(node) && source.reaches(node)
         };
         source.version_report().is_none() || self.other_members().any(is_awaited)
@@ -219,7 +219,7 @@ impl ReplicationEngine {
     /// The age of the oldest write of a peer that this node may lack.
     pub(super) fn data_age_of(&self, peer: &PeerState, now: Now) -> u64 {
         match peer.freshness.complete_ms(self.held_of(peer)) {
-            Some(complete_ms) => now.mono_ms.saturating_sub(complete_ms),
+            Some(complete_ms) => now.mono_ms.since(complete_ms),
             None if peer.sync.is_acquainted() || self.old_since_ms.is_some() => {
                 peer.known_for_ms(now) + self.downtime_ms
             }
@@ -260,7 +260,7 @@ impl ReplicationEngine {
             self.partial_sources.clear();
         }
         let has_ended =
-            |log: Replica| self.peers.get(&log.node).and_then(PeerState::replica) != Some(log);
+            |log: Replica| self.peers.get(&log.node_id()).and_then(PeerState::replica) != Some(log);
         let lacks_ended = self.lacked_logs().any(has_ended);
         self.lacks_ended_since_ms =
             lacks_ended.then(|| self.lacks_ended_since_ms.unwrap_or(now.mono_ms));
@@ -275,7 +275,7 @@ impl ReplicationEngine {
     /// this node is the one that is cut off, or has fetched only a part of its data.
     pub(super) fn data_age_ms(&self, now: Now) -> u64 {
         let is_cut_off = self.is_cut_off(now);
-        let counts = |(node, peer): &(u32, &PeerState)| {
+        let counts = |(node, peer): &(NodeId, &PeerState)| {
             is_cut_off
                 || self.partial_sources.contains(node)
                 || peer.link_in().is_some()
@@ -283,7 +283,7 @@ impl ReplicationEngine {
                 || self.lacked_logs().any(|log| peer.replica() == Some(log))
         };
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let of_ended = self.lacks_ended_since_ms.map(|at_ms| now.mono_ms.saturating_sub(at_ms));
+        let of_ended = self.lacks_ended_since_ms.map(|at_ms| now.mono_ms.since(at_ms));
         group
             .filter(counts)
             .map(|(_, it)| self.data_age_of(it, now))

@@ -11,9 +11,9 @@ use crate::wire::message::ControlMessage;
 use crate::wire::{
     ClientAddress, HealthReport, KnownBatchLog, MemberState, Packet, Payload, PayloadOrigin, vector,
 };
-use headcount_base::Name;
 use headcount_base::clock::MedianClock;
 use headcount_base::decimal::Decimal;
+use headcount_base::{Name, NodeId};
 use headcount_crdt::Key;
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -40,7 +40,7 @@ impl ReplicationEngine {
 
     /// Removes a member for CLUSTER FORGET. Returns false if there is no such member. Nothing waits
     /// for the removed node's confirmation any more, and it can rejoin only as a new incarnation.
-    pub fn forget(&mut self, node: u32) -> bool {
+    pub fn forget(&mut self, node: NodeId) -> bool {
         node != self.settings().node && self.remove_member(node, MemberState::Removed, "is removed")
     }
 
@@ -58,7 +58,7 @@ impl ReplicationEngine {
     pub(super) fn reset_if_due(&mut self, keyspace: &Keyspace, now: Now) {
         let Some(Departure::Reset { due_ms, hard, since }) = self.departure else { return };
         // Each peer receives the reset only after the batches that are queued for it.
-        let lags = |(node, peer): (u32, &PeerState)| {
+        let lags = |(node, peer): (NodeId, &PeerState)| {
             peer.is_up() && self.lacks_none_upto(node, peer) < since
         };
         let more_ms =
@@ -68,13 +68,13 @@ impl ReplicationEngine {
         }
         self.departure = None;
         let node = match hard {
-            true => self.rng.random_range(1..=u32::MAX),
+            true => NodeId::new(self.rng.random_range(1..=u32::MAX)),
             false => self.settings().node,
         };
         // Treating the batches up to `since` as delivered keeps only what clients wrote after the
         // command.
         let known = [KnownBatchLog { epoch: self.me().epoch, held: since, upto: since }];
-        self.start_from_scratch(keyspace, node, &known, Cause::Reset, now.wall_ms, now);
+        self.start_from_scratch(keyspace, node, &known, Cause::Reset, now.wall_ms.get(), now);
         self.peers.remove_addresses();
     }
 
@@ -126,7 +126,7 @@ impl ReplicationEngine {
     }
 
     /// The peers' recent health reports, by node id.
-    pub fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
+    pub fn health_reports(&self, now: Now) -> BTreeMap<NodeId, HealthReport> {
         self.peers.health_reports(now)
     }
 
@@ -208,7 +208,7 @@ impl ReplicationEngine {
         }
     }
 
-    fn peer_status(&self, node: u32, peer: &PeerState, now: Now) -> PeerStatus {
+    fn peer_status(&self, node: NodeId, peer: &PeerState, now: Now) -> PeerStatus {
         // A peer that is heard is alive, whatever the failure detector reports. After a partition
         // the detector may keep a suspicion that no node spreads any more, and so none refutes.
         let silence_ms = self.ticks.silence_ms(peer.away_ms(now), now);
@@ -262,11 +262,11 @@ impl ReplicationEngine {
     }
 
     /// For each other member, the milliseconds since it was last heard.
-    pub fn heard_ms(&self, now: Now) -> Vec<(u32, Option<u64>)> {
+    pub fn heard_ms(&self, now: Now) -> Vec<(NodeId, Option<u64>)> {
         self.other_members().map(|(node, peer)| (node, peer.silence_ms(now))).collect()
     }
 
-    pub(super) fn other_members(&self) -> impl Iterator<Item = (u32, &PeerState)> {
+    pub(super) fn other_members(&self) -> impl Iterator<Item = (NodeId, &PeerState)> {
         let members = self.peers.iter().filter(|(node, _)| self.view.is_member(**node));
         members.map(|(node, peer)| (*node, peer))
     }

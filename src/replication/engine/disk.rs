@@ -2,6 +2,7 @@
 //! the records are durable (R7).
 
 use super::ReplicationEngine;
+use super::quorum::stamp_clock_ms;
 use crate::caller::Now;
 use crate::journal::{
     Announced, CannotResume, Claims, Journal, JournalRecord, RecordGroup, ReplicaState, Unfetched,
@@ -12,7 +13,7 @@ use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
 use crate::wire::message::TrailingField;
-use headcount_base::{Stamp, is_planted};
+use headcount_base::{NodeId, Stamp, UnixMs, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -35,7 +36,7 @@ impl ReplicationEngine {
     /// Takes the records that have to be appended to the log; `None` if there are none.
     pub fn take_record_group(&mut self, keyspace: &Keyspace, now: Now) -> Option<RecordGroup> {
         let last = keyspace.last_stamp();
-        self.journal.as_mut()?.reserve(last, keyspace.stamp_ms(now.wall_ms));
+        self.journal.as_mut()?.reserve(last, stamp_clock_ms(keyspace, now));
         let mut replica_state = self.replica_state();
         let (stable, swept_ms) = self.collector.stable();
         let claims = Claims {
@@ -108,7 +109,7 @@ impl ReplicationEngine {
 
     /// Whether the log durably names a peer as a member. Until it does, this node must send nothing
     /// to the peer, because after a crash it would not ask that peer which batches it has.
-    pub(super) fn may_send_to(&self, node: u32) -> bool {
+    pub(super) fn may_send_to(&self, node: NodeId) -> bool {
         self.journal.as_ref().is_none_or(|journal| journal.is_known(node))
     }
 
@@ -130,7 +131,7 @@ impl ReplicationEngine {
 
     /// Stops logging the states of keys. Call this right after
     /// [`ReplicationEngine::take_record_group`].
-    pub fn suspend_journal(&mut self, at_ms: u64) {
+    pub fn suspend_journal(&mut self, at_ms: UnixMs) {
         if let Some(journal) = &mut self.journal {
             journal.suspend(at_ms);
         }
@@ -176,7 +177,7 @@ impl ReplicationEngine {
     /// Switches an in-memory node to persistence, beginning with the next snapshot. The node goes
     /// on reporting all that it has confirmed, because peers may have dropped tombstones on that
     /// basis.
-    pub fn begin_journal(&mut self, at_ms: u64) {
+    pub fn begin_journal(&mut self, at_ms: UnixMs) {
         self.identity.set_survives(true);
         self.versions.persisted(self.versions.holds().clone());
         self.journal.get_or_insert_default().note_admitted();
@@ -287,8 +288,7 @@ impl ReplicationEngine {
             peer.sync.set_acquainted(is_whole && !nodes.contains(node));
         }
         engine.old_since_ms = since_ms;
-        engine.downtime_ms =
-            now.wall_ms.saturating_sub(since_ms.unwrap_or(replica_state.reserved.ms()));
+        engine.downtime_ms = now.wall_ms.since(since_ms.unwrap_or(replica_state.reserved.time()));
         engine.identity.restart(
             replica_state.epochs,
             replica_state.record_groups,

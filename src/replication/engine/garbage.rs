@@ -9,6 +9,7 @@ use crate::outbound::BatchContext;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
 use crate::wire::VersionVector;
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
 /// The longest pause of a flush for a peer that has not merged the earlier steps.
@@ -24,14 +25,14 @@ impl ReplicationEngine {
         }
         let (budget, batch_log) =
             (self.settings().page.budget().members, self.outbound.batch_log());
-        let lags = |(node, peer): (u32, &PeerState)| {
+        let lags = |(node, peer): (NodeId, &PeerState)| {
             peer.is_up()
                 && batch_log.unconfirmed(self.lacks_none_upto(node, peer)).deltas
                     > (DELETION_STEPS_AHEAD * budget) as u64
         };
         if now.mono_ms >= self.deleted_ms + DELETION_PAUSE_MS || !self.other_members().any(lags) {
             self.deleted_ms = now.mono_ms;
-            keyspace.flush_some(budget, now.wall_ms);
+            keyspace.flush_some(budget, now.wall_ms.get());
             self.progress.note_awaited();
         }
     }
@@ -127,13 +128,13 @@ impl ReplicationEngine {
     /// if clients need the memory.
     pub(super) fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
         if self.rejoining.unreplicated().is_empty() {
-            keyspace.delete_archive(self.settings().node, now.wall_ms);
+            keyspace.delete_archive(self.settings().node.get(), now.wall_ms.get());
         }
         if keyspace.memory.get().is_none_or(|memory| memory.free_bytes() > 0) {
             return;
         }
         for node in self.reports().partly_delivered() {
-            if keyspace.delete_archive(node, now.wall_ms) {
+            if keyspace.delete_archive(node.get(), now.wall_ms.get()) {
                 tracing::warn!(
                     "Dropped the tombstones that were kept for the removed node {node:08x}, \
                      because memory is full. If it returns, deleted writes of it may come back. To \

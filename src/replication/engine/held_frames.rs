@@ -11,7 +11,7 @@ use crate::caller::{InputFault, LinkId, Now};
 use crate::peers::{HeldFrame, HeldFrames};
 use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::{Packet, VersionVector, vector};
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
 
@@ -49,12 +49,12 @@ impl ReplicationEngine {
         peer.and_then(|(_, peer)| peer.held()).is_some_and(HeldFrames::is_full)
     }
 
-    pub(super) fn held_mut(&mut self, node: u32) -> Option<&mut HeldFrames> {
+    pub(super) fn held_mut(&mut self, node: NodeId) -> Option<&mut HeldFrames> {
         self.peers.get_mut(&node)?.held_mut()
     }
 
     /// Holds the next frames of a peer, unless this node has the commands that they need.
-    pub(super) fn hold_for(&mut self, node: u32, needs: &VersionVector) {
+    pub(super) fn hold_for(&mut self, node: NodeId, needs: &VersionVector) {
         if self.versions.lacked_commands(needs).next().is_some()
             && let Some(held) = self.held_mut(node)
         {
@@ -87,7 +87,7 @@ impl ReplicationEngine {
 
     /// Takes the next held frame of a peer, if its wait is over. Otherwise asks the peer for the
     /// commands, once that is due.
-    fn take_released(&mut self, node: u32, now: Now) -> Option<HeldFrame> {
+    fn take_released(&mut self, node: NodeId, now: Now) -> Option<HeldFrame> {
         let peer = self.peers.get(&node)?;
         let held = peer.held()?;
         let lacked: Vec<Replica> = self.versions.lacked_commands(&held.needs).collect();
@@ -102,7 +102,8 @@ impl ReplicationEngine {
             !self.peers.arrives(*batch_log) && !self.peers.may_arrive_soon(*batch_log, peer, now)
         };
         // Only a round brings skipped batches, and none begins before that with the sender ends.
-        let has_gap = |it: &Replica| self.peers.get(&it.node).is_some_and(|it| it.sync.has_gap());
+        let has_gap =
+            |it: &Replica| self.peers.get(&it.node_id()).is_some_and(|it| it.sync.has_gap());
         let blocks_round = peer.sync.is_pulling() && lacked.iter().any(has_gap);
         let is_due = is_stuck
             || is_late && (blocks_round || !peer.is_new_link(now))
@@ -121,12 +122,12 @@ impl ReplicationEngine {
 
     /// Whether the frames of a peer wait for those of others that in turn wait for them. That
     /// happens if the batches that they need were skipped.
-    fn waits_for_itself(&self, node: u32) -> bool {
+    fn waits_for_itself(&self, node: NodeId) -> bool {
         let (mut awaited, mut next) = (BTreeSet::new(), vec![node]);
         while let Some(waiting) = next.pop() {
             let held = self.peers.get(&waiting).and_then(|peer| peer.held());
             let lacked = held.into_iter().flat_map(|it| self.versions.lacked_commands(&it.needs));
-            next.extend(lacked.map(|it| it.node).filter(|writer| awaited.insert(*writer)));
+            next.extend(lacked.map(|it| it.node_id()).filter(|writer| awaited.insert(*writer)));
         }
         awaited.contains(&node)
     }
@@ -136,7 +137,7 @@ impl ReplicationEngine {
     pub(super) fn receive_commands(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         upto: &VersionVector,
         now: Now,
     ) {
@@ -167,7 +168,7 @@ impl ReplicationEngine {
     fn receive_held(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         frame: &HeldFrame,
         now: Now,
     ) -> Result<(), InputFault> {

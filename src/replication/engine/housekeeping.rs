@@ -10,6 +10,7 @@ use crate::peers::PeerState;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -75,7 +76,7 @@ impl ReplicationEngine {
             self.peers.compare_with_all_after(now);
         }
         for (batch_log, upto) in closed {
-            if !self.view.is_member(batch_log.node) {
+            if !self.view.is_member(batch_log.node_id()) {
                 self.versions.note_end_of(batch_log);
             }
             self.versions.close_gap(batch_log, upto);
@@ -139,7 +140,7 @@ impl ReplicationEngine {
     /// fetch states anyway.
     fn useless_upto(&self) -> u64 {
         let (me, batch_log) = (self.me(), self.outbound.batch_log());
-        let of = |node: u32| {
+        let of = |node: NodeId| {
             let Some(peer) = self.peers.get(&node) else { return 0 };
             let [held, sent] = peer.possible_ends(me);
             let has_missed = *sent.end().max(held.end()) < batch_log.last_overflowed();
@@ -167,7 +168,7 @@ impl ReplicationEngine {
     /// address another node runs.
     fn remove_missing(&mut self, now: Now) {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
-        let here: BTreeSet<u32> = up.chain([self.settings().node]).collect();
+        let here: BTreeSet<NodeId> = up.chain([self.settings().node]).collect();
         for (node, is_replaced) in self.view.missing(&here) {
             let Some(peer) = self.peers.get(&node) else { continue };
             let away_ms = peer.away_ms(now);

@@ -15,7 +15,7 @@ use crate::service::LocalData;
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
 use crate::wire::{Away, KnownBatchLog, RemovalNotice};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{NodeId, Replica, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -124,7 +124,7 @@ impl ReplicationEngine {
             return;
         };
         let slot_map = self.view.slot_map().clone();
-        let latest = now.wall_ms.max(refusal.latest.saturating_add(1));
+        let latest = now.wall_ms.get().max(refusal.latest.saturating_add(1));
         match how {
             RejoinMode::FromScratch => {
                 tracing::warn!(
@@ -214,7 +214,7 @@ impl ReplicationEngine {
     pub(super) fn start_from_scratch(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         known: &[KnownBatchLog],
         cause: Cause,
         latest: u64,
@@ -227,7 +227,7 @@ impl ReplicationEngine {
             self.quorum = Quorum::default();
         }
         self.quorum.voters.lacks_writes = self.needs_quorum() && matches!(cause, Cause::Removed);
-        let mut new = Replica { node, ..self.me() };
+        let mut new = node.in_epoch(self.me().epoch);
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();
         }
@@ -237,7 +237,7 @@ impl ReplicationEngine {
             Cause::Reset => self.rejoining.reset(keyspace, own, new, now),
             Cause::Removed => {
                 self.rejoining.set_aside(keyspace, own, new, now);
-                Deltas::new(keyspace.stamp(now.wall_ms))
+                Deltas::new(keyspace.stamp(now.wall_ms.get()))
             }
         };
         self.identity.renew(new, latest);
@@ -287,6 +287,6 @@ impl ReplicationEngine {
             // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();
         }
-        keyspace.cancel_repeats(now.wall_ms);
+        keyspace.cancel_repeats(now.wall_ms.get());
     }
 }

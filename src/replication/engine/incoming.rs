@@ -14,7 +14,7 @@ use crate::wire::message::{
     VersionReport,
 };
 use crate::wire::{Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ViewEntry, batch, vector};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::{Keyspace, TOKENS};
 
 /// The size up to which the acknowledgement of a batch may wait longer.
@@ -61,7 +61,7 @@ impl ReplicationEngine {
         payload: &[u8],
         now: Now,
     ) -> Result<Affected, InputFault> {
-        let node = sender.node;
+        let node = sender.node_id();
         let affected = match kind {
             KIND_BATCH => {
                 self.receive_batch(keyspace, sender, payload, now)?;
@@ -149,7 +149,7 @@ impl ReplicationEngine {
         }
     }
 
-    fn note_heard(&mut self, link: LinkId, now: Now) -> Result<(u32, Replica), InputFault> {
+    fn note_heard(&mut self, link: LinkId, now: Now) -> Result<(NodeId, Replica), InputFault> {
         let (node, sender) = self.peers.heard(link, true, now).ok_or(InputFault::Superseded)?;
         self.end_side_without(node);
         Ok((node, sender))
@@ -170,14 +170,15 @@ impl ReplicationEngine {
         if !self.versions.is_new(sender, head.seq) {
             return Ok(());
         }
-        let marks = self.peers.get_mut(&sender.node).and_then(|peer| peer.take_marks(head.seq));
+        let marks =
+            self.peers.get_mut(&sender.node_id()).and_then(|peer| peer.take_marks(head.seq));
         let is_light = marks.is_none() && payload.len() <= LIGHT_BATCH_BYTES;
         let MergedFrame { has_gap, gap_keys, .. } = if marks.is_none() && head.deltas > DECODED_MAX
         {
             self.merge_in_pieces(keyspace, sender, (head, states), now)?
         } else {
             let mut deltas = states.read()?;
-            self.check_states(keyspace, sender.node, head.stamp, &deltas, now)?;
+            self.check_states(keyspace, sender.node_id(), head.stamp, &deltas, now)?;
             self.merger.delay_if_planted(&mut deltas);
             // This node's upper bound has to cover forwarded states before they enter the store.
             marks.iter().for_each(|marks| self.versions.expect(&marks.may));
@@ -185,13 +186,13 @@ impl ReplicationEngine {
             self.merge(keyspace, &deltas, now)
         };
         self.note_foreign_writes(|| [(sender, head.seq)].into());
-        self.peers.note_accepted(sender.node);
+        self.peers.note_accepted(sender.node_id());
         if let Some(journal) = &mut self.journal {
-            journal.batch(sender.node, 0, payload);
+            journal.batch(sender.node_id(), 0, payload);
         }
         let is_missing = self.versions.received(sender, head.seq, has_gap);
-        if let Some(peer) = self.peers.get_mut(&sender.node) {
-            let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node));
+        if let Some(peer) = self.peers.get_mut(&sender.node_id()) {
+            let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node_id()));
             // A node with a disk reports when the batch is durable.
             let needs_report = !is_remote && !self.identity.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
@@ -218,7 +219,7 @@ impl ReplicationEngine {
         states.read_in_pieces(|piece| {
             has_tokens |= piece.iter().any(|it| it.db == TOKENS);
             if checked.is_ok() {
-                checked = self.check_states(keyspace, sender.node, head.stamp, piece, now);
+                checked = self.check_states(keyspace, sender.node_id(), head.stamp, piece, now);
             }
         })?;
         checked?;
@@ -251,7 +252,7 @@ impl ReplicationEngine {
             return Err(InputFault::OutOfSequence);
         }
         if self.versions.skipped(sender, first, last)
-            && let Some(peer) = self.peers.get_mut(&sender.node)
+            && let Some(peer) = self.peers.get_mut(&sender.node_id())
         {
             peer.sync.note_gap(sender, last);
             self.ticks.wake_soon();
@@ -262,7 +263,7 @@ impl ReplicationEngine {
     fn receive_states(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         payload: &[u8],
         now: Now,
     ) -> Result<(), InputFault> {
@@ -299,7 +300,7 @@ impl ReplicationEngine {
     fn check_states(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         stamp: Stamp,
         states: &[ReceivedState<'_>],
         now: Now,
@@ -334,7 +335,7 @@ impl ReplicationEngine {
     /// Replicates which commands ONCE has run twice, once this node knows in which epoch it writes.
     pub(super) fn record_repeats(&self, keyspace: &Keyspace, now: Now) {
         if !self.identity.is_asking() {
-            keyspace.record_repeats(now.wall_ms);
+            keyspace.record_repeats(now.wall_ms.get());
         }
     }
 
@@ -349,7 +350,7 @@ impl ReplicationEngine {
     fn receive_message(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: ControlMessage,
         now: Now,
     ) -> Affected {
@@ -380,7 +381,7 @@ impl ReplicationEngine {
         Affected::AllPeers
     }
 
-    fn receive_ack(&mut self, node: u32, ack: &Ack, now: Now) {
+    fn receive_ack(&mut self, node: NodeId, ack: &Ack, now: Now) {
         let epoch = self.me().epoch;
         let Some(peer) = self.peers.get_mut(&node) else { return };
         if let Some(batch_log) = peer.replica() {
@@ -394,7 +395,7 @@ impl ReplicationEngine {
         }
     }
 
-    fn receive_view(&mut self, node: u32, entries: &[ViewEntry], now: Now) {
+    fn receive_view(&mut self, node: NodeId, entries: &[ViewEntry], now: Now) {
         self.note_visit(node, now);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let met = std::mem::take(&mut peer.met);
@@ -412,14 +413,14 @@ impl ReplicationEngine {
         self.admit_all(entries, now);
     }
 
-    fn receive_report(&mut self, node: u32, mut report: VersionReport, now: Now) {
+    fn receive_report(&mut self, node: NodeId, mut report: VersionReport, now: Now) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         peer.complete(&mut report, [self.versions.holds(), self.versions.ends()]);
         report.departures.0.iter().for_each(|it| self.view.merge_departures(&it.departures));
         // Every member keeps a copy of these positions, because the peer may lose them in a crash.
         for (batch_log, held) in vector::beyond(&report.ends, self.versions.ends()).iter() {
-            if !self.view.is_member(batch_log.node)
-                && self.view.are_in_one_group(node, batch_log.node)
+            if !self.view.is_member(batch_log.node_id())
+                && self.view.are_in_one_group(node, batch_log.node_id())
             {
                 self.versions.learn_end(*batch_log, *held);
             }
@@ -429,7 +430,7 @@ impl ReplicationEngine {
         let has_all = self.versions.has_all_from(node, &report.holds);
         if let Some(peer) = self.peers.get_mut(&node) {
             if !has_all {
-                let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node == node);
+                let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node_id() == node);
                 own.for_each(|(batch_log, seq)| peer.sync.note_gap(*batch_log, *seq));
             }
             // The report also follows the batches that are not durable yet.

@@ -11,6 +11,7 @@ use crate::wire::{
     Awaiting, EncodedFrame, Greeting, MemberState, Packet, PeerRefusal, RemovalNotice, Resume,
     ViewEntry,
 };
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
 /// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
@@ -167,7 +168,7 @@ impl ReplicationEngine {
     pub fn closed(&mut self, link: LinkId, now: Now) {
         // With the planted defect, batches that were acknowledged but not merged are lost here.
         self.merger.take_delayed();
-        let was_steady = |(_, peer): &(u32, &PeerState)| peer.has_used(link, STEADY_MS, now);
+        let was_steady = |(_, peer): &(NodeId, &PeerState)| peer.has_used(link, STEADY_MS, now);
         let steady = self.peers.of_link(link).filter(was_steady).map(|(node, _)| node);
         self.peers.closed(link, now, &mut self.rng);
         // The dial shows whether a primary was killed.
@@ -198,11 +199,11 @@ impl ReplicationEngine {
     }
 
     /// Like [`ReplicationEngine::links_with_frames`], for the connection to one peer.
-    pub fn link_with_frames_to(&self, node: u32) -> Option<LinkId> {
+    pub fn link_with_frames_to(&self, node: NodeId) -> Option<LinkId> {
         self.link_with_frames(node, self.peers.get(&node)?)
     }
 
-    fn link_with_frames(&self, node: u32, peer: &PeerState) -> Option<LinkId> {
+    fn link_with_frames(&self, node: NodeId, peer: &PeerState) -> Option<LinkId> {
         peer.link_with_frames(
             self.outbound.batch_log(),
             peer.audience(self.view.is_in_my_group(node)),
@@ -215,7 +216,7 @@ impl ReplicationEngine {
     }
 
     /// The connections on which this node sends, each with the node id of its peer.
-    pub fn links_to(&self) -> Vec<(u32, LinkId)> {
+    pub fn links_to(&self) -> Vec<(NodeId, LinkId)> {
         self.peers.links_out().collect()
     }
 
@@ -363,7 +364,7 @@ impl ReplicationEngine {
 
     /// Ends the membership of a node that has left or is being removed. Returns false if it was not
     /// a member.
-    pub(super) fn remove_member(&mut self, node: u32, state: MemberState, why: &str) -> bool {
+    pub(super) fn remove_member(&mut self, node: NodeId, state: MemberState, why: &str) -> bool {
         let is_removed = self.view.set_state(node, state);
         if is_removed {
             self.note_removal(node);
@@ -377,7 +378,7 @@ impl ReplicationEngine {
 
     /// Ends the batch logs of a former member. Also abandons this node's open epochs, because the
     /// former member may have more of them and will not be asked.
-    fn end_batch_logs(&mut self, node: u32) {
+    fn end_batch_logs(&mut self, node: NodeId) {
         self.identity.abandon_open_epochs();
         self.versions.note_ends_of(node);
     }
@@ -397,7 +398,7 @@ mod tests {
     use crate::settings::ReplicationSettings;
     use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
     use crate::wire::{ClientAddress, Resume, Service};
-    use headcount_base::Replica;
+    use headcount_base::{MonoMs, Replica, UnixMs};
     use headcount_store::{ChangeHistory, Keyspace};
 
     const OUT: u64 = 1;
@@ -414,10 +415,10 @@ mod tests {
     /// peer may not know that yet.
     #[test]
     fn a_peer_is_asked_once_it_has_spoken() -> Result<(), Box<dyn std::error::Error>> {
-        let now = Now::new(1_700_000_000_000, 1_000);
+        let now = Now::new(UnixMs::new(1_700_000_000_000), MonoMs::new(1_000));
         let mut engine = ReplicationEngine::new(ReplicationSettings::for_tests(1), 1, now);
         let me = Replica { node: 1, epoch: 1 };
-        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms);
+        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms.get());
         let peer = ReplicaIdentity::new(ReplicationSettings::for_tests(2), 1)
             .greeting(ClientAddress::default(), Vec::new());
         engine.opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;

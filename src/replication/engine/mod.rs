@@ -67,7 +67,7 @@ use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{EncodedFrame, Service};
 use crate::wire::VersionVector;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -86,7 +86,7 @@ pub struct ReplicationEngine {
     rng: SmallRng,
     ticks: Ticks,
     /// When this boot began (monotonic ms).
-    started_ms: u64,
+    started_ms: MonoMs,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     progress: Arc<DrainProgress>,
     /// Set when this node is leaving the cluster. It then dials no other node and does not rejoin.
@@ -100,7 +100,7 @@ pub struct ReplicationEngine {
     ended_logs: EndedBatchLogs,
     merger: Merger,
     /// The peers of which frames may be held.
-    holding: BTreeSet<u32>,
+    holding: BTreeSet<NodeId>,
     recent_merges: RecentMerges,
     deferred_roots: DeferredRoots,
     second_round: SecondRound,
@@ -116,17 +116,17 @@ pub struct ReplicationEngine {
     /// Decides whether clients are served.
     gate: Gate,
     /// The members that may have the rest, if this node has fetched only a part of the data.
-    partial_sources: Vec<u32>,
+    partial_sources: Vec<NodeId>,
     /// The Unix time in milliseconds since which writes may be missing, while the data is old.
-    old_since_ms: Option<u64>,
+    old_since_ms: Option<UnixMs>,
     /// The age of the data on disk when this node started.
     downtime_ms: u64,
     /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
-    lacks_ended_since_ms: Option<u64>,
+    lacks_ended_since_ms: Option<MonoMs>,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
     /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
-    deleted_ms: u64,
+    deleted_ms: MonoMs,
     notices: ServiceNotices,
     primary: PrimarySettings,
     roster: Roster,
@@ -147,7 +147,7 @@ enum Departure {
     /// CLUSTER RESET takes effect at `due_ms` (monotonic). Only what is written after batch `since`
     /// survives it. With `hard` the node also gets a new id.
     Reset {
-        due_ms: u64,
+        due_ms: MonoMs,
         hard: bool,
         since: u64,
     },
@@ -193,7 +193,7 @@ impl ReplicationEngine {
             downtime_ms: 0,
             lacks_ended_since_ms: None,
             is_archiving: false,
-            deleted_ms: 0,
+            deleted_ms: MonoMs::ZERO,
             notices: ServiceNotices::default(),
             primary: PrimarySettings::default(),
             roster: Roster::default(),
@@ -232,7 +232,7 @@ impl ReplicationEngine {
     }
 
     /// Whether a peer has a capability, or knows a data type.
-    pub fn peer_knows(&self, node: u32, needed: impl Into<Capabilities>) -> bool {
+    pub fn peer_knows(&self, node: NodeId, needed: impl Into<Capabilities>) -> bool {
         self.peers.get(&node).is_some_and(|peer| peer.knows(needed))
     }
 
@@ -259,7 +259,7 @@ impl ReplicationEngine {
         keyspace.set_peers_read_pages(
             self.peers.capabilities().lacking(Capability::TokenPages).is_none(),
         );
-        keyspace.cancel_repeats(now.wall_ms);
+        keyspace.cancel_repeats(now.wall_ms.get());
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.record_repeats(keyspace, now);
@@ -292,7 +292,7 @@ impl ReplicationEngine {
         self.build_fence(keyspace, now);
         self.advance_folding(keyspace, now);
         self.review_voters();
-        self.is_archiving = keyspace.write_archives(now.wall_ms);
+        self.is_archiving = keyspace.write_archives(now.wall_ms.get());
         self.begin_round(now);
         self.review_gate(now);
         self.advance_moves(keyspace, now);
@@ -340,19 +340,19 @@ impl ReplicationEngine {
 
     /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next if nothing is
     /// written. Any other call may make it earlier.
-    pub fn next_wake_ms(&self) -> u64 {
-        self.ticks.due_ms().min(self.quorum.probe_ms.unwrap_or(u64::MAX))
+    pub fn next_wake_ms(&self) -> MonoMs {
+        self.ticks.due_ms().min(self.quorum.probe_ms.unwrap_or(MonoMs::NEVER))
     }
 
     /// Returns the monotonic time from which a local write makes a tick due. On an idle node that
     /// time is in the past. On a busy one, the writes until then share a batch.
-    pub fn next_drain_ms(&self) -> u64 {
+    pub fn next_drain_ms(&self) -> MonoMs {
         self.ticks.drain_ms()
     }
 
     /// Returns the first deadline of any part. It is 0 while work is in progress that each tick
     /// takes a step further.
-    fn deadline_ms(&self, keyspace: &Keyspace) -> u64 {
+    fn deadline_ms(&self, keyspace: &Keyspace) -> MonoMs {
         let is_busy = !self.gate.is_open()
             || self.identity.is_asking()
             || self.departure.is_some()
@@ -373,8 +373,13 @@ impl ReplicationEngine {
             || keyspace.is_flushing()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
-        let roles_ms = self.recorder.due_ms().unwrap_or(u64::MAX).min(self.review.deadline_ms());
-        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()).min(roles_ms) }
+        let roles_ms =
+            self.recorder.due_ms().unwrap_or(MonoMs::NEVER).min(self.review.deadline_ms());
+        if is_busy {
+            MonoMs::ZERO
+        } else {
+            of_peers().min(self.detector.deadline_ms()).min(roles_ms)
+        }
     }
 
     /// Drains local writes immediately, unless the journal is full.
@@ -411,7 +416,7 @@ impl ReplicationEngine {
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
         let stalled_ms = self.ticks.since_last_ms(now);
         if stalled_ms >= self.lease_ms() {
-            let unannounced_ms = now.mono_ms.saturating_sub(self.stalls.last_keepalive_ms());
+            let unannounced_ms = now.mono_ms.since(self.stalls.last_keepalive_ms());
             self.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
             self.succession.note_stall();
         }
@@ -424,7 +429,7 @@ impl ReplicationEngine {
         }
     }
 
-    fn end_tick(&mut self, deadline_ms: u64) {
+    fn end_tick(&mut self, deadline_ms: MonoMs) {
         self.ticks.plan(deadline_ms, self.identity.settings());
         let timeout_ms = self.settings().node_timeout_ms;
         self.stalls.expect_tick(self.ticks.due_ms(), self.lease_ms(), timeout_ms);

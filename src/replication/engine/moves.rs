@@ -10,6 +10,7 @@ use crate::settings::ReplicationSettings;
 use crate::versions::VersionReports;
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, VersionVector};
+use headcount_base::{MonoMs, NodeId};
 use headcount_store::{Keyspace, SlotSet};
 
 impl ReplicationEngine {
@@ -30,7 +31,7 @@ impl ReplicationEngine {
         now: Now,
     ) -> Result<usize, HandingOver> {
         let mut slot_map = self.view.slot_map().clone();
-        let requested = (keyspace.stamp(now.wall_ms), self.me());
+        let requested = (keyspace.stamp(now.wall_ms.get()), self.me());
         let count = slot_map.assign(slots, to, requested)?;
         self.learn_slot_map(keyspace, &slot_map);
         self.ticks.wake_soon();
@@ -148,7 +149,7 @@ impl MoveFacts for EngineFacts<'_> {
         self.reports.view.slot_map()
     }
 
-    fn others(&self) -> impl Iterator<Item = u32> {
+    fn others(&self) -> impl Iterator<Item = NodeId> {
         self.reports.view.others().map(|entry| entry.node)
     }
 
@@ -166,38 +167,38 @@ impl MoveFacts for EngineFacts<'_> {
         has_met && self.reports.settled()
     }
 
-    fn is_up(&self, node: u32) -> bool {
+    fn is_up(&self, node: NodeId) -> bool {
         self.reports.peers.get(&node).is_some_and(PeerState::is_up)
     }
 
-    fn has_batch(&self, node: u32, seq: u64) -> bool {
+    fn has_batch(&self, node: NodeId, seq: u64) -> bool {
         let me = self.reports.identity.replica();
         self.reports.peers.get(&node).is_some_and(|peer| peer.has(me) >= seq)
     }
 
-    fn has_received(&self, node: u32, seq: u64) -> bool {
+    fn has_received(&self, node: NodeId, seq: u64) -> bool {
         let VersionReports { peers, versions, .. } = self.reports;
         let writer = peers.get(&node).and_then(PeerState::replica);
         writer.is_some_and(|it| versions.held(it).min(versions.delivered(it)) >= seq)
     }
 
-    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool {
+    fn has_writes_of(&self, node: NodeId, until_ms: MonoMs) -> bool {
         let complete_ms = |peer: &PeerState| {
             peer.freshness.complete_ms(self.reports.versions.held(peer.replica()?))
         };
         self.reports.peers.get(&node).and_then(complete_ms) > Some(until_ms)
     }
 
-    fn is_copying(&self, node: u32) -> bool {
+    fn is_copying(&self, node: NodeId) -> bool {
         let arrived = self.reports.peers.get(&node).and_then(PeerState::version_report);
         arrived.is_some_and(|it| it.report.is_copying.0)
     }
 
-    fn has_compared(&self, node: u32, since_ms: u64) -> bool {
+    fn has_compared(&self, node: NodeId, since_ms: MonoMs) -> bool {
         self.reports.has_compared_with(node, since_ms)
     }
 
-    fn has_reached(&self, node: u32, progress: MoveProgress) -> bool {
+    fn has_reached(&self, node: NodeId, progress: MoveProgress) -> bool {
         self.reports.has_moved(node, progress)
     }
 

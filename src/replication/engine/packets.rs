@@ -4,13 +4,14 @@ use super::ReplicationEngine;
 use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, Now};
 use crate::wire::{Packet, Service};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
     pub(super) fn receive_packet(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         packet: Packet<'_>,
         now: Now,
     ) -> Affected {
@@ -56,7 +57,9 @@ impl ReplicationEngine {
                 return Affected::AllPeers;
             }
             Packet::HealthReport(report) => peer.set_health_report(*report, now),
-            Packet::Claims(fingerprints) => keyspace.claims.compare(fingerprints, now.wall_ms),
+            Packet::Claims(fingerprints) => {
+                keyspace.claims.compare(fingerprints, now.wall_ms.get())
+            }
             Packet::Detector(bytes) => {
                 self.detector.receive(bytes, now);
                 self.follow_detector(now);
@@ -67,7 +70,7 @@ impl ReplicationEngine {
         Affected::Sender
     }
 
-    fn receive_ack_request(&mut self, node: u32, now: Now) {
+    fn receive_ack_request(&mut self, node: NodeId, now: Now) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         if let Some(replica) = peer.replica() {
             peer.owed.note_requested(self.versions.delivered(replica));

@@ -43,7 +43,7 @@ impl ReplicationEngine {
                 && (assignment.phase() == SlotPhase::Copying
                     || assignment.requested().0 <= element.popped)
         };
-        let reclaim = |ticket: &u64| keyspace.reclaim_pop(*ticket, has_stayed, now.wall_ms);
+        let reclaim = |ticket: &u64| keyspace.reclaim_pop(*ticket, has_stayed, now.wall_ms.get());
         let mut elements: Vec<PoppedElement> = tickets.iter().flat_map(reclaim).collect();
         elements.sort_by_key(|element| element.popped);
         elements.reverse();

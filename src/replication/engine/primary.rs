@@ -5,6 +5,7 @@ use crate::caller::Now;
 use crate::peers::PeerState;
 use crate::service::{GroupFacts, PeerFacts, PrimaryRole, Stalls};
 use crate::wire::{Standing, VersionVector, vector};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ impl ReplicationEngine {
     }
 
     /// Records that a peer is alive, although it is too busy to send heartbeats.
-    pub fn receive_keepalive(&mut self, node: u32, now: Now) {
+    pub fn receive_keepalive(&mut self, node: NodeId, now: Now) {
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.note_keepalive(now);
         }
@@ -35,7 +36,7 @@ impl ReplicationEngine {
     /// node needs a standing. No script may run.
     pub(super) fn advance_succession(
         &mut self,
-        route: Option<(u32, u32)>,
+        route: Option<(NodeId, NodeId)>,
         now: Now,
     ) -> Option<GroupFacts> {
         if self.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
@@ -65,7 +66,7 @@ impl ReplicationEngine {
 
     pub(super) fn receive_standing(
         &mut self,
-        node: u32,
+        node: NodeId,
         (standing, may): (Standing, VersionVector),
         now: Now,
     ) {
@@ -87,8 +88,8 @@ impl ReplicationEngine {
         self.failover_ms() - self.settings().heartbeat_ms()
     }
 
-    fn group_facts(&self, route: Option<(u32, u32)>, now: Now) -> GroupFacts {
-        let facts_of = |(node, peer): (u32, &PeerState)| PeerFacts {
+    fn group_facts(&self, route: Option<(NodeId, NodeId)>, now: Now) -> GroupFacts {
+        let facts_of = |(node, peer): (NodeId, &PeerState)| PeerFacts {
             node,
             service: peer.service(),
             is_connected: peer.is_connected(),

@@ -10,7 +10,7 @@ use crate::settings::ReplicationSettings;
 use crate::wire::{
     Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage, VersionVector, Vote,
 };
-use headcount_base::{Stamp, is_planted};
+use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use headcount_store::{Keyspace, ServedTenure};
 use rand::RngExt;
 
@@ -23,7 +23,7 @@ impl ReplicationEngine {
     /// Makes the connected nodes of this group its only voters, and this node their primary.
     pub fn take_over(&mut self, keyspace: &Keyspace, now: Now) {
         let group = self.roster.of_group(&self.identity.settings().group);
-        let mut voters: Vec<u32> = group.filter(|it| it.is_online()).map(|it| it.node).collect();
+        let mut voters: Vec<NodeId> = group.filter(|it| it.is_online()).map(|it| it.node).collect();
         voters.sort_unstable();
         self.abandon_tenure(keyspace);
         self.quorum.voters.force(voters);
@@ -38,7 +38,7 @@ impl ReplicationEngine {
     pub(super) fn majorities(&self) -> Majorities {
         let mut sets = self.quorum.voters.sets.clone();
         let has_left =
-            |node: &u32| self.view.get(*node).is_some_and(|it| it.state == MemberState::Left);
+            |node: &NodeId| self.view.get(*node).is_some_and(|it| it.state == MemberState::Left);
         sets.iter_mut().for_each(|set| set.retain(|node| !has_left(node)));
         sets.retain(|set| !set.is_empty());
         if is_planted!(MembersAreVoters) {
@@ -128,7 +128,7 @@ impl ReplicationEngine {
             && !self.majorities().are_met_by(|node| self.has_disk(node, peers))
     }
 
-    fn has_disk(&self, node: u32, peers: &[&RosterEntry]) -> bool {
+    fn has_disk(&self, node: NodeId, peers: &[&RosterEntry]) -> bool {
         match peers.iter().find(|it| it.node == node) {
             Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
             None => !self.review.is_disk_failing,
@@ -154,7 +154,8 @@ impl ReplicationEngine {
     fn change_voters(&mut self, peers: &[&RosterEntry]) {
         let me = self.settings().node;
         let Some(tenure) = &mut self.quorum.tenure else { return };
-        let is_voter = |node: u32| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
+        let is_voter =
+            |node: NodeId| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
         let is_new = |it: &RosterEntry| {
             !is_voter(it.node) && it.is_online() && it.supports(me) && tenure.has_vote_of(it.node)
         };
@@ -163,7 +164,7 @@ impl ReplicationEngine {
         let new = peers.iter().filter(|it| is_new(it)).count() + usize::from(!is_voter(me));
         let lost = peers.iter().filter(|it| is_voter(it.node) && !it.is_alive()).skip(new);
         let present = peers.iter().filter(|it| is_voter(it.node) && it.is_alive() || is_new(it));
-        let mut wanted: Vec<u32> = present.chain(lost).map(|it| it.node).collect();
+        let mut wanted: Vec<NodeId> = present.chain(lost).map(|it| it.node).collect();
         wanted.push(me);
         wanted.sort_unstable();
         // A change that the new voters cannot confirm would leave the group without a primary.
@@ -176,7 +177,7 @@ impl ReplicationEngine {
     /// Waits for the commands that this node executes as the primary, and lets no more begin.
     fn stop_commands(&self, keyspace: &Keyspace) {
         if self.primary_role().is_held() {
-            self.primary_role().set_lease(0);
+            self.primary_role().set_lease(MonoMs::ZERO);
             keyspace.await_commands();
         }
         // The rest of a large flush goes on, and must spare what a successor writes (Q4).
@@ -200,7 +201,7 @@ impl ReplicationEngine {
     /// Has to precede the merge of a stamp, which all later stamps of this node exceed (Q4).
     pub(super) fn keep_below_ceiling(&mut self, keyspace: &Keyspace, stamp: Stamp) {
         if let Some(tenure) = &mut self.quorum.tenure
-            && stamp.ms() + COUNTING_MS > tenure.ceiling_ms()
+            && stamp.time() + COUNTING_MS > tenure.ceiling_ms()
             && self.succession.published().is_held()
         {
             tenure.probe_now();
@@ -220,7 +221,7 @@ impl ReplicationEngine {
         }
     }
 
-    pub(super) fn receive_vote(&mut self, keyspace: &Keyspace, node: u32, vote: Vote, now: Now) {
+    pub(super) fn receive_vote(&mut self, keyspace: &Keyspace, node: NodeId, vote: Vote, now: Now) {
         let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.id == vote.tenure) else {
             return;
         };
@@ -262,7 +263,7 @@ impl ReplicationEngine {
     /// Does what [`Confirmations::request`](crate::service::Confirmations::request) has asked for,
     /// and returns the peers that were probed. The batches for the others can wait for the next
     /// tick. No script may run.
-    pub fn probe(&mut self, keyspace: &Keyspace, now: Now) -> Vec<u32> {
+    pub fn probe(&mut self, keyspace: &Keyspace, now: Now) -> Vec<NodeId> {
         let has_probed = self.advance_tenure(keyspace, now);
         self.quorum.tenure.iter().filter(|_| has_probed).flat_map(Tenure::last_probed).collect()
     }
@@ -281,11 +282,11 @@ impl ReplicationEngine {
         let Some(fence_ms) = established else { return };
         if !is_planted!(StampsNotFenced) {
             let (clock_ms, latest_ms) =
-                (keyspace.stamp_ms(now.wall_ms), latest_fence_ms(keyspace, now));
+                (stamp_clock_ms(keyspace, now), latest_fence_ms(keyspace, now));
             let fence_ms = fence_ms.max(quorum.fence_ms(clock_ms, now.mono_ms)).min(latest_ms);
-            keyspace.observe(Stamp::at_ms(fence_ms + 1));
+            keyspace.observe(Stamp::at(fence_ms + 1));
         }
-        quorum.tenure.iter_mut().for_each(|it| it.first_stamp = keyspace.stamp(now.wall_ms));
+        quorum.tenure.iter_mut().for_each(|it| it.first_stamp = keyspace.stamp(now.wall_ms.get()));
         self.moves.copy.note_fetched(self.view.hash());
         // The notice with this node's claim has to precede its first probe.
         self.review_roster(keyspace, now);
@@ -295,7 +296,7 @@ impl ReplicationEngine {
         self.primary_role().confirmations.wake_at_count(u64::MAX);
         let clients = self.primary_role().confirmations.take_requests();
         self.drain(keyspace, now);
-        keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
+        keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
         let Some(tenure) = &mut self.quorum.tenure else { return };
         let ReplicationSettings { group, syncs_before_sending, .. } = self.identity.settings();
         if self.moves.one_way().is_some_and(|it| it.has_fetched())
@@ -309,8 +310,8 @@ impl ReplicationEngine {
             drain: self.progress.begun(),
             seq: self.outbound.batch_log().last(),
             clients,
-            clock_ms: keyspace.stamp_ms(now.wall_ms),
-            stamp_ms: keyspace.last_stamp().ms(),
+            clock_ms: stamp_clock_ms(keyspace, now),
+            stamp_ms: keyspace.last_stamp().time(),
             voters: &self.quorum.voters,
             now_ms: now.mono_ms,
         };
@@ -346,8 +347,8 @@ impl ReplicationEngine {
         let (end_ms, cap_ms) =
             (tenure.lease_end_ms(), tenure.ceiling_ms().saturating_sub(COUNTING_MS));
         let is_over = tenure.is_handed_over();
-        if now.mono_ms < end_ms && keyspace.last_stamp().ms() <= cap_ms {
-            keyspace.cap_stamps(cap_ms);
+        if now.mono_ms < end_ms && keyspace.last_stamp().time() <= cap_ms {
+            keyspace.cap_stamps(cap_ms.get());
             let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
             keyspace
                 .quorum_keys
@@ -366,11 +367,16 @@ impl ReplicationEngine {
     }
 }
 
-fn is_connected(node: u32, peers: &[&RosterEntry]) -> bool {
+fn is_connected(node: NodeId, peers: &[&RosterEntry]) -> bool {
     peers.iter().any(|it| it.node == node && it.contact == Contact::Connected)
 }
 
 /// The highest fence that is accepted. A wrong clock must not take all stamps into the future.
-pub(super) fn latest_fence_ms(keyspace: &Keyspace, now: Now) -> u64 {
-    keyspace.stamp_ms(now.wall_ms).max(keyspace.last_stamp().ms()) + FENCE_AHEAD_MS_MAX
+pub(super) fn latest_fence_ms(keyspace: &Keyspace, now: Now) -> UnixMs {
+    stamp_clock_ms(keyspace, now).max(keyspace.last_stamp().time()) + FENCE_AHEAD_MS_MAX
+}
+
+/// The time that new stamps follow: the wall clock, up to the limit that is set for them.
+pub(super) fn stamp_clock_ms(keyspace: &Keyspace, now: Now) -> UnixMs {
+    UnixMs::new(keyspace.stamp_ms(now.wall_ms.get()))
 }

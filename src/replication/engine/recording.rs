@@ -6,6 +6,7 @@ use crate::capabilities::Capability;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector, vector};
+use headcount_base::{NodeId, UnixMs};
 use headcount_store::{Keyspace, Kind};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -49,7 +50,7 @@ impl ReplicationEngine {
     pub(super) fn receive_for_recorder(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: RecorderMessage,
         now: Now,
     ) {
@@ -69,7 +70,7 @@ impl ReplicationEngine {
     }
 
     /// Answers the question of a round, after all writes so far (E4).
-    fn answer_round(&mut self, keyspace: &Keyspace, node: u32, round: u64, now: Now) {
+    fn answer_round(&mut self, keyspace: &Keyspace, node: NodeId, round: u64, now: Now) {
         if self.is_under_back_pressure() {
             return;
         }
@@ -79,11 +80,11 @@ impl ReplicationEngine {
             // The recorder has the batch logs that have ended as far as it has reported them.
             let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
             let mut vector = vector::beyond(vector, &held.take_history());
-            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node));
+            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node_id()));
             vector
         };
         let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
-        let is_restoring = keyspace.recording.is_restoring(now.wall_ms);
+        let is_restoring = keyspace.recording.is_restoring(now.wall_ms.get());
         let answer = RoundAnswer { round, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
         self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
     }
@@ -91,7 +92,7 @@ impl ReplicationEngine {
     fn send_to_recorder(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: RecorderMessage,
         now: Now,
     ) {
@@ -116,7 +117,7 @@ impl ReplicationEngine {
         now: Now,
         call: impl FnOnce(&mut EventRecorder, &RecorderFacts<'_>) -> R,
     ) -> R {
-        let facts_of = |(node, peer): (u32, &PeerState)| GroupPeer {
+        let facts_of = |(node, peer): (NodeId, &PeerState)| GroupPeer {
             node,
             is_up: peer.is_up(),
             replica: peer.replica(),
@@ -130,7 +131,7 @@ impl ReplicationEngine {
         };
         let undelivered_slots = self.moves.undelivered_slots();
         let old_groups = self.moves.old_groups().iter().map(|group| {
-            let is_member = |(node, _): &(u32, _)| self.slot_map().group_of(*node) == group;
+            let is_member = |(node, _): &(NodeId, _)| self.slot_map().group_of(*node) == group;
             self.other_members().filter(is_member).map(facts_of).collect()
         });
         let joined_ms = self.view.members().map(|entry| entry.incarnation).max();
@@ -144,7 +145,7 @@ impl ReplicationEngine {
             slot_map: self.view.slot_map(),
             undelivered_slots,
             old_groups: old_groups.collect(),
-            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()),
+            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()).map(UnixMs::new),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

@@ -4,7 +4,7 @@ use super::ReplicationEngine;
 use super::quorum::latest_fence_ms;
 use crate::caller::Now;
 use crate::wire::{Packet, QuorumMessage, ReleasedBatches};
-use headcount_base::Stamp;
+use headcount_base::{NodeId, Stamp, UnixMs};
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
@@ -23,15 +23,19 @@ impl ReplicationEngine {
             is_released = tenure.is_slot_map_stored();
         }
         let has_fetched = hand_over.has_fetched();
-        let state =
-            (slot_map.hash(), is_released, has_fetched, now.mono_ms / settings.heartbeat_ms());
+        let state = (
+            slot_map.hash(),
+            is_released,
+            has_fetched,
+            now.mono_ms.get() / settings.heartbeat_ms(),
+        );
         if self.quorum.last_releases.replace(state) == Some(state) {
             return;
         }
         let seq = self.outbound.batch_log().last();
         let release = |to: &str| QuorumMessage::Release {
             slot_map: slot_map.hash(),
-            fence_ms: keyspace.last_stamp().ms(),
+            fence_ms: keyspace.last_stamp().time(),
             batches: copied_in
                 .filter(|_| to != settings.group)
                 .map(|copied_in| ReleasedBatches { copied_in, seq }),
@@ -51,14 +55,14 @@ impl ReplicationEngine {
     pub(super) fn receive_release(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
-        fence_ms: u64,
+        node: NodeId,
+        fence_ms: UnixMs,
         batches: Option<ReleasedBatches>,
         now: Now,
     ) {
         if let Some(hand_over) = self.moves.one_way().filter(|it| !it.has_fetched()) {
             hand_over.note_release(node, batches, now);
-            let stamp = Stamp::at_ms(fence_ms.min(latest_fence_ms(keyspace, now)) + 1);
+            let stamp = Stamp::at(fence_ms.min(latest_fence_ms(keyspace, now)) + 1);
             self.keep_below_ceiling(keyspace, stamp);
             keyspace.observe(stamp);
             self.ticks.wake_now(now);

@@ -9,6 +9,7 @@ use crate::peers::PeerState;
 use crate::progress::Confirmed;
 use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport};
 use crate::wire::{ReportFrames, VersionVector, vector};
+use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
 
 /// What this node has told its peers in version reports.
@@ -27,7 +28,7 @@ pub(super) struct Reported {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Standing {
     view: u64,
-    met: Vec<(u32, u64)>,
+    met: Vec<(NodeId, u64)>,
     move_progress: MoveProgress,
     empty_start: Option<EmptyStart>,
     is_searching: bool,
@@ -96,7 +97,7 @@ impl ReplicationEngine {
         // A key whose expiry is not past by all clocks is noted again when it is collected.
         self.reported.is_at_rest = self.is_at_rest() && !keyspace.has_noted_tombstones();
         let report = Some(VersionReport {
-            swept_ms: 0,
+            swept_ms: UnixMs::ZERO,
             passed_ms: TrailingField(None),
             ..self.version_report()
         });
@@ -140,7 +141,7 @@ impl ReplicationEngine {
 
     /// Whether this node would learn nothing from a repetition of its peers' reports.
     fn is_at_rest(&self) -> bool {
-        let is_settled = |(node, peer): (&u32, &PeerState)| {
+        let is_settled = |(node, peer): (&NodeId, &PeerState)| {
             peer.version_report().is_none_or(|it| {
                 peer.has_reported_collected() && self.versions.has_all_from(*node, &it.report.holds)
             })
@@ -173,7 +174,7 @@ impl ReplicationEngine {
             is_at_rest: TrailingField(self.reported.is_at_rest),
             passed_ms: TrailingField(Some(match self.rejoining.waiting() {
                 0 => self.collector.passed_ms(),
-                _ => 0,
+                _ => UnixMs::ZERO,
             })),
             is_searching: TrailingField(self.is_searching()),
             is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
@@ -192,14 +193,14 @@ impl ReplicationEngine {
     }
 
     /// Publishes what one peer has confirmed.
-    pub(super) fn report_progress_of(&mut self, node: u32) {
+    pub(super) fn report_progress_of(&mut self, node: NodeId) {
         let confirmed = self.peers.get(&node).map(|peer| self.confirmed_by(node, peer));
         if !confirmed.is_some_and(|confirmed| self.progress.update_confirmed(confirmed)) {
             self.report_progress();
         }
     }
 
-    fn confirmed_by(&self, node: u32, peer: &PeerState) -> Confirmed {
+    fn confirmed_by(&self, node: NodeId, peer: &PeerState) -> Confirmed {
         let (me, batch_log) = (self.me(), self.outbound.batch_log());
         let drain_of = |seq: u64| match self.rejoining.is_delivered_by(me, seq) {
             true => batch_log.drain_of(seq),
@@ -219,7 +220,7 @@ impl ReplicationEngine {
     }
 
     /// The batch of this node up to which a peer has all that it needs, at least in memory.
-    pub(super) fn lacks_none_upto(&self, node: u32, peer: &PeerState) -> u64 {
+    pub(super) fn lacks_none_upto(&self, node: NodeId, peer: &PeerState) -> u64 {
         let reader = peer.audience(self.view.is_in_my_group(node));
         self.outbound.batch_log().empty_until(peer.has(self.me()), reader)
     }

@@ -7,7 +7,7 @@ use crate::folding::Phase;
 use crate::garbage::Confirmations;
 use crate::peers::PeerState;
 use crate::wire::{DepartureReport, VersionVector};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use headcount_crdt::RetiredWriters;
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -40,13 +40,15 @@ impl ReplicationEngine {
     }
 
     /// Records what a member may bring if it has just been removed, and returns one day.
-    pub(super) fn note_removal(&mut self, node: u32) {
+    pub(super) fn note_removal(&mut self, node: NodeId) {
         let mut epochs = Vec::new();
         if let Some(current) = self.peers.get(&node).and_then(PeerState::replica)
             && let Some(report) = self.reports().of(node)
         {
             let lacked = report.holds.exceeding(self.versions.holds()).map(|(it, _)| it);
-            epochs.extend(lacked.chain([current]).filter(|it| it.node == node).map(|it| it.epoch));
+            epochs.extend(
+                lacked.chain([current]).filter(|it| it.node_id() == node).map(|it| it.epoch),
+            );
         }
         self.view.note_removal(node, epochs);
     }
@@ -86,7 +88,7 @@ impl ReplicationEngine {
             self.versions.discard_inbound_besides(&current);
             // A backup may have brought writers of another cluster, which may still be running.
             let is_retired =
-                |it: &Replica| !current.contains(it) && self.view.get(it.node).is_some();
+                |it: &Replica| !current.contains(it) && self.view.get(it.node_id()).is_some();
             let all = || self.versions.may().keys().copied();
             let spared = all().filter(|it| removals.iter().any(|removal| removal.may_bring(*it)));
             let writers = RetiredWriters::new(all().filter(is_retired), spared.collect());
@@ -122,7 +124,7 @@ impl ReplicationEngine {
             && self.moves.allows_collection(&self.move_facts())
             && self.other_members().all(|(_, peer)| peer.is_up())
             && self.reports().settled()
-            && self.reports().confirmed(&VersionVector::new(), 0)
+            && self.reports().confirmed(&VersionVector::new(), MonoMs::ZERO)
     }
 
     /// Takes a step of the current pass, if there is one.
@@ -138,7 +140,8 @@ impl ReplicationEngine {
         }
         let budget = self.settings().page.budget().members.div_ceil(COST);
         self.folding.step(keyspace, budget, now);
-        let is_confirmed = |may| self.reports().confirmed(may, 0) || is_planted!(FoldNotConfirmed);
+        let is_confirmed =
+            |may| self.reports().confirmed(may, MonoMs::ZERO) || is_planted!(FoldNotConfirmed);
         let next = match self.folding.pass.as_ref().map(|pass| &pass.phase) {
             Some(Phase::Proposed) => {
                 self.drain(keyspace, now);
@@ -163,15 +166,17 @@ mod tests {
     use super::*;
     use crate::journal::ReplicaState;
     use crate::settings::ReplicationSettings;
+    use headcount_base::UnixMs;
 
     #[test]
     fn a_newer_backup_may_follow_for_a_week_in_spite_of_restarts() {
         let settings =
             || ReplicationSettings { folds_writers: true, ..ReplicationSettings::for_tests(1) };
-        let mut engine = ReplicationEngine::new(settings(), 1, Now::new(1, 0));
+        let mut engine =
+            ReplicationEngine::new(settings(), 1, Now::new(UnixMs::new(1), MonoMs::ZERO));
         let days = [(1, false, true), (2, true, false), (8, false, false), (9, false, true)];
         for (day, is_restoring, folds) in days {
-            let now = Now::new(day * 86_400_000, 0);
+            let now = Now::new(UnixMs::new(day * 86_400_000), MonoMs::ZERO);
             engine.folding.note_restore(is_restoring, now);
             let record = engine.replica_state().record();
             let state = ReplicaState::read(record.kind, &record.payload).expect("a state");

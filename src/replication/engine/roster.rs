@@ -8,7 +8,7 @@ use crate::quorum::Tenure;
 use crate::roster::{Election, NoSuccessor, Roster, RosterEntry};
 use crate::settings::PrimarySettings;
 use crate::wire::{Candidacy, Choice, Condition, Contact, Packet, Service};
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, is_planted};
 use headcount_store::Keyspace;
 
 /// Interval of reviews while a peer is silent, and their shortest interval while nothing changes.
@@ -22,8 +22,8 @@ pub(super) struct Review {
     /// Whether this node was stalled for so long that another may have replaced it.
     pub(super) was_frozen: bool,
     /// When a script last kept the engine from the keys (monotonic ms).
-    pub(super) script_ms: u64,
-    last_ms: u64,
+    pub(super) script_ms: MonoMs,
+    last_ms: MonoMs,
     has_silent_peer: bool,
     /// The sum of the ids of the connections, the hashes of view and slot map, and the service.
     inputs: ([u64; 3], Service),
@@ -31,11 +31,11 @@ pub(super) struct Review {
 }
 
 impl Review {
-    pub(super) fn deadline_ms(&self) -> u64 {
+    pub(super) fn deadline_ms(&self) -> MonoMs {
         match self.has_silent_peer {
-            _ if self.is_due => 0,
+            _ if self.is_due => MonoMs::ZERO,
             true => self.last_ms + SILENT_REVIEW_MS,
-            false => u64::MAX,
+            false => MonoMs::NEVER,
         }
     }
 }
@@ -77,7 +77,12 @@ impl ReplicationEngine {
     ///
     /// # Errors
     /// No such node can take the role.
-    pub fn fail_over(&mut self, group: &str, to: Option<u32>, now: Now) -> Result<(), NoSuccessor> {
+    pub fn fail_over(
+        &mut self,
+        group: &str,
+        to: Option<NodeId>,
+        now: Now,
+    ) -> Result<(), NoSuccessor> {
         match self.peers.get_mut(&self.roster.successor(group, to)?) {
             Some(peer) => peer.send(Packet::Appointment(()).to_frame()),
             None => self.accept_appointment(now),
@@ -173,7 +178,7 @@ impl ReplicationEngine {
     fn list_other_members(&mut self, now: Now) -> Vec<RosterEntry> {
         let (failover_ms, slot_map) = (self.failover_ms(), self.view.slot_map());
         let is_overdue = |away_ms| self.ticks.silence_ms(away_ms, now) >= failover_ms;
-        let entry = |(node, peer): (&u32, &mut PeerState)| {
+        let entry = |(node, peer): (&NodeId, &mut PeerState)| {
             let (group, contact) = (slot_map.group_of(*node), peer.review_contact(is_overdue, now));
             let entry = RosterEntry::new((*node, group), contact, peer.service(), peer.candidacy());
             RosterEntry {
@@ -229,9 +234,9 @@ impl ReplicationEngine {
 
     /// Counts the nodes that follow this one and keep up with it, for `min-replicas-to-write`.
     fn count_followers(&self, peers: &[&RosterEntry], now: Now) -> usize {
-        let keeps_up = |node: u32, peer: &PeerState| {
+        let keeps_up = |node: NodeId, peer: &PeerState| {
             let lacked = self.outbound.batch_log().unconfirmed(self.lacks_none_upto(node, peer));
-            let lag_ms = lacked.since_ms.map_or(0, |since_ms| now.mono_ms.saturating_sub(since_ms));
+            let lag_ms = lacked.since_ms.map_or(0, |since_ms| now.mono_ms.since(since_ms));
             self.ticks.silence_ms(lag_ms.max(peer.away_ms(now)), now) <= self.primary.lag_max_ms
         };
         let counts = |it: &&&RosterEntry| {
@@ -248,6 +253,6 @@ impl ReplicationEngine {
             Service::Since(seniority) if peer.has_sent_notice() => seniority.saturating_add(1),
             _ => 0,
         };
-        self.group_peers().map(after).fold(now.wall_ms, u64::max)
+        self.group_peers().map(after).fold(now.wall_ms.get(), u64::max)
     }
 }

@@ -7,6 +7,7 @@ use crate::capabilities::Capability;
 use crate::outbound::is_round_cheaper;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
 use crate::wire::{VersionVector, vector};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
 /// The rounds in which this node pulls.
@@ -30,7 +31,7 @@ impl ReplicationEngine {
     pub(super) fn receive_reply(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         answer: SyncResponse,
         now: Now,
     ) {
@@ -44,7 +45,7 @@ impl ReplicationEngine {
 
     /// Ends the round with a peer if it is complete, and does what has waited for the peer's
     /// answer.
-    pub(super) fn review_round(&mut self, keyspace: &Keyspace, node: u32, now: Now) {
+    pub(super) fn review_round(&mut self, keyspace: &Keyspace, node: NodeId, now: Now) {
         let held = self.peers.finish_round(node, now);
         held.iter().for_each(|held| self.note_compared(node, held));
         self.merge_undelivered(keyspace, now);
@@ -54,12 +55,12 @@ impl ReplicationEngine {
     /// Records that a round has ended, so this node has everything that the peer `held` in the
     /// slots that both keep. A peer of another group gets batches without this group's keys, so
     /// only its own batch logs count.
-    fn note_compared(&mut self, node: u32, held: &VersionVector) {
+    fn note_compared(&mut self, node: NodeId, held: &VersionVector) {
         let mut counted = held.clone();
         if self.view.is_in_my_group(node) {
             self.peers.note_relayed(node);
         } else {
-            counted.retain(|batch_log, _| batch_log.node == node);
+            counted.retain(|batch_log, _| batch_log.node_id() == node);
             // The peer may never send a batch with states, which would tell this.
             self.peers.note_accepted(node);
         }
@@ -91,7 +92,13 @@ impl ReplicationEngine {
     }
 
     /// Answers a question of a peer.
-    pub(super) fn answer(&mut self, keyspace: &Keyspace, node: u32, ask: &SyncRequest, now: Now) {
+    pub(super) fn answer(
+        &mut self,
+        keyspace: &Keyspace,
+        node: NodeId,
+        ask: &SyncRequest,
+        now: Now,
+    ) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         peer.sync.note_asked(now);
         if peer.sync.server().wants_tombstones(ask) {
@@ -140,7 +147,7 @@ impl ReplicationEngine {
     fn send_answer(
         &mut self,
         keyspace: &Keyspace,
-        (node, round): (u32, u64),
+        (node, round): (NodeId, u64),
         answer: PreparedAnswer,
         now: Now,
     ) {

@@ -12,7 +12,7 @@ use crate::caller::Now;
 use crate::garbage::{LiveNode, Survivors};
 use crate::groups::SlotAssignment;
 use crate::wire::message::{EmptyStart, Finding};
-use headcount_base::Stamp;
+use headcount_base::{Stamp, UnixMs};
 use std::collections::BTreeMap;
 
 impl ReplicationEngine {
@@ -56,7 +56,7 @@ impl ReplicationEngine {
 
     /// Returns the groups whose connected nodes agree that they have lost the group's data and have
     /// not restored it, each with the Unix time in milliseconds at which it started empty.
-    pub(super) fn losses(&self) -> BTreeMap<String, u64> {
+    pub(super) fn losses(&self) -> BTreeMap<String, UnixMs> {
         let mut starts = BTreeMap::from([(&*self.settings().group, self.empty_start)]);
         for (node, peer) in self.peers.iter().filter(|(_, peer)| peer.is_up()) {
             let reported = peer.version_report().and_then(|it| it.report.empty_start.0);

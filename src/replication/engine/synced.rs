@@ -10,7 +10,7 @@ use crate::slot_map::SlotPhase;
 use crate::synced::{Lack, Links, MissingNode, Sources, SyncedCalls};
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, Service, SyncedAnswer, SyncedMessage, vector};
-use headcount_base::{Replica, Stamp, is_planted};
+use headcount_base::{NodeId, Replica, Stamp, is_planted};
 use headcount_store::Keyspace;
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ impl ReplicationEngine {
         self.synced.calls.clone()
     }
 
-    pub(super) fn receive_for_synced(&mut self, node: u32, message: SyncedMessage, now: Now) {
+    pub(super) fn receive_for_synced(&mut self, node: NodeId, message: SyncedMessage, now: Now) {
         match message {
             SyncedMessage::Question(call) => {
                 let link = self.peers.get(&node).and_then(PeerState::link_in);
@@ -93,12 +93,12 @@ impl ReplicationEngine {
     }
 
     /// Turns a peer's answer into a barrier (S2).
-    fn examine_answer(&mut self, node: u32, now: Now) {
+    fn examine_answer(&mut self, node: NodeId, now: Now) {
         let Some(inquiry) = self.synced.inquiries.get_mut(&node) else { return };
         let is_first = inquiry.passed() == 0;
         let Some(mut answer) = inquiry.take_answer(self.view.hash(), now.mono_ms) else { return };
-        let (sources, me) = (self.synced.sources(), self.me().node);
-        let is_needed = |batch_log: &Replica| match batch_log.node {
+        let (sources, me) = (self.synced.sources(), self.me().node_id());
+        let is_needed = |batch_log: &Replica| match batch_log.node_id() {
             writer if writer == node => true,
             _ if is_planted!(SyncedWithoutEndedLogs) => false,
             writer if writer == me || sources.writers.contains_key(&writer) => {
@@ -116,7 +116,7 @@ impl ReplicationEngine {
     }
 
     /// Fetches what a peer's last answer names, and then asks it for the calls up to `last`.
-    fn inquire(&mut self, node: u32, last: u64, now: Now) {
+    fn inquire(&mut self, node: NodeId, last: u64, now: Now) {
         let ReplicationEngine { synced, peers, versions, .. } = self;
         let Some(inquiry) = synced.inquiries.get_mut(&node) else { return };
         inquiry.pass(last, |barrier| has_fetched(peers, versions, node, barrier, now));
@@ -129,7 +129,7 @@ impl ReplicationEngine {
     }
 
     /// Describes a peer that the call `last` waits for. Also returns the last call that does not.
-    fn lack_of(&self, node: u32, last: u64, now: Now) -> Option<(u64, MissingNode)> {
+    fn lack_of(&self, node: NodeId, last: u64, now: Now) -> Option<(u64, MissingNode)> {
         let inquiry = self.synced.inquiries.get(&node).filter(|it| it.passed() < last)?;
         let peer = self.peers.get(&node);
         let lack = match peer.filter(|peer| peer.is_up()) {
@@ -145,13 +145,13 @@ impl ReplicationEngine {
 
     /// Describes this node, if no call can pass whatever its peers answer.
     fn own_lack(&self, now: Now) -> Option<MissingNode> {
-        let (node, address) = (self.me().node, &self.settings().address);
+        let (node, address) = (self.me().node_id(), &self.settings().address);
         let lack = if self.view.count_known() == 1 && !self.peers.has_met_most(address) {
             Lack::Unmet
         } else {
             (!self.has_own_writes()).then_some(Lack::Loading)?
         };
-        let age_ms = now.mono_ms.saturating_sub(self.started_ms);
+        let age_ms = now.mono_ms.since(self.started_ms);
         Some(MissingNode { node, address: address.clone(), lack, age_ms })
     }
 

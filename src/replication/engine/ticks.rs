@@ -9,6 +9,7 @@
 
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
+use headcount_base::MonoMs;
 
 /// Interval of housekeeping: collecting garbage, removing absent members, planning rounds, and
 /// reporting versions.
@@ -28,27 +29,27 @@ const AHEAD_MS: u64 = 10;
 
 /// Returns the monotonic time at which the wall clock next shows a whole second, or a multiple of
 /// the interval after one.
-fn next_round_ms(interval_ms: u64, now: Now) -> u64 {
-    let left_ms = interval_ms - now.wall_ms % HOUSEKEEPING_MS % interval_ms;
+fn next_round_ms(interval_ms: u64, now: Now) -> MonoMs {
+    let left_ms = interval_ms - now.wall_ms.get() % HOUSEKEEPING_MS % interval_ms;
     now.mono_ms + if left_ms <= AHEAD_MS { interval_ms } else { left_ms }
 }
 
 /// Times of ticks, on the monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticks {
-    last_ms: u64,
+    last_ms: MonoMs,
     /// When the next tick is due if nothing happens.
-    planned_ms: u64,
+    planned_ms: MonoMs,
     /// When the next tick is due if nothing is written.
-    due_ms: u64,
+    due_ms: MonoMs,
     /// The earliest time of the next tick for an event that is not urgent.
-    soon_ms: u64,
+    soon_ms: MonoMs,
     /// The earliest time of the next tick for a local write.
-    drain_ms: u64,
+    drain_ms: MonoMs,
     /// Time of the last tick that came late.
-    woke_ms: u64,
+    woke_ms: MonoMs,
     /// When the next housekeeping is due.
-    housekeeping_ms: u64,
+    housekeeping_ms: MonoMs,
     /// When the last heartbeat was sent.
     heartbeat: Now,
 }
@@ -70,7 +71,7 @@ impl Ticks {
 
     /// Records a tick. Returns true if it is late, which means that this node was stalled.
     pub(crate) fn begin(&mut self, now: Now) -> bool {
-        let is_late = now.mono_ms.saturating_sub(self.planned_ms) > LATE_MS;
+        let is_late = now.mono_ms.since(self.planned_ms) > LATE_MS;
         if is_late {
             self.woke_ms = now.mono_ms;
         }
@@ -81,12 +82,12 @@ impl Ticks {
     /// How long a peer whose last sign of life is `away_ms` old was silent while this node ran. The
     /// time since the last tick does not count, because it may turn out to be a stall.
     pub(crate) fn silence_ms(&self, away_ms: u64, now: Now) -> u64 {
-        self.last_ms.saturating_sub(now.mono_ms.saturating_sub(away_ms).max(self.woke_ms))
+        self.last_ms.since(now.mono_ms.saturating_sub(away_ms).max(self.woke_ms))
     }
 
     /// The time since the last tick began.
     pub(crate) fn since_last_ms(&self, now: Now) -> u64 {
-        now.mono_ms.saturating_sub(self.last_ms)
+        now.mono_ms.since(self.last_ms)
     }
 
     /// Records that the current tick has found writes. On average such ticks are `tick_ms` apart.
@@ -96,7 +97,7 @@ impl Ticks {
     }
 
     /// Ends a tick. The next one is due at `deadline_ms`, or for a heartbeat or housekeeping.
-    pub(crate) fn plan(&mut self, deadline_ms: u64, settings: &ReplicationSettings) {
+    pub(crate) fn plan(&mut self, deadline_ms: MonoMs, settings: &ReplicationSettings) {
         let heartbeat_ms = next_round_ms(settings.heartbeat_ms(), self.heartbeat);
         let first_ms = deadline_ms.min(heartbeat_ms).min(self.housekeeping_ms);
         // What is due a rounding error ahead of housekeeping shares its tick.
@@ -108,11 +109,11 @@ impl Ticks {
 
     /// Makes a tick due at once, unless the last one was less than `tick_ms` ago.
     pub(crate) fn wake_soon(&mut self) {
-        self.wake_by(0);
+        self.wake_by(MonoMs::ZERO);
     }
 
     /// Makes a tick due at this time at the latest, but not within `tick_ms` of the last one.
-    pub(crate) fn wake_by(&mut self, at_ms: u64) {
+    pub(crate) fn wake_by(&mut self, at_ms: MonoMs) {
         self.due_ms = self.due_ms.min(at_ms.max(self.soon_ms));
     }
 
@@ -122,17 +123,17 @@ impl Ticks {
     }
 
     /// When the next tick is due if nothing is written.
-    pub(crate) fn due_ms(&self) -> u64 {
+    pub(crate) fn due_ms(&self) -> MonoMs {
         self.due_ms
     }
 
     /// The earliest time of the next tick for a local write.
-    pub(crate) fn drain_ms(&self) -> u64 {
+    pub(crate) fn drain_ms(&self) -> MonoMs {
         self.drain_ms
     }
 
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
-    pub(crate) fn woke_ms(&self) -> u64 {
+    pub(crate) fn woke_ms(&self) -> MonoMs {
         self.woke_ms
     }
 
@@ -169,13 +170,14 @@ impl Ticks {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     /// Returns the pauses before the drains of a node on which something is always written.
-    fn pauses_ms(ticks: &mut Ticks, mut now_ms: u64) -> Vec<u64> {
+    fn pauses_ms(ticks: &mut Ticks, mut now_ms: MonoMs) -> Vec<u64> {
         let mut drain = || {
-            let pause_ms = ticks.drain_ms().saturating_sub(now_ms);
+            let pause_ms = ticks.drain_ms().since(now_ms);
             now_ms += pause_ms;
-            ticks.begin(Now::new(0, now_ms));
+            ticks.begin(Now::new(UnixMs::ZERO, now_ms));
             ticks.pace_drain(5);
             pause_ms
         };
@@ -186,19 +188,24 @@ mod tests {
     fn heartbeats_meet_the_wall_clock_and_are_never_late() {
         for wall_ms in 7_000..9_000 {
             for interval_ms in [200, 300, 500, HOUSEKEEPING_MS] {
-                let wait_ms = next_round_ms(interval_ms, Now::new(wall_ms, 0));
+                let now = Now::new(UnixMs::new(wall_ms), MonoMs::ZERO);
+                let wait_ms = next_round_ms(interval_ms, now) - now.mono_ms;
                 assert!((AHEAD_MS + 1..=interval_ms).contains(&wait_ms));
             }
         }
-        let next_ms = |wall_ms| next_round_ms(500, Now::new(wall_ms, 40));
+        let next_ms =
+            |wall_ms| next_round_ms(500, Now::new(UnixMs::new(wall_ms), MonoMs::new(40))).get();
         assert_eq!([7_000, 7_003, 7_320, 7_499].map(next_ms), [540, 537, 220, 540]);
     }
 
     #[test]
     fn an_idle_node_drains_at_once_and_a_busy_one_pauses() {
-        let mut ticks = Ticks::new(Now::new(0, 0));
+        let mut ticks = Ticks::new(Now::new(UnixMs::ZERO, MonoMs::ZERO));
         for rested_ms in [1_000, 2_000] {
-            assert_eq!(pauses_ms(&mut ticks, rested_ms), [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]);
+            assert_eq!(
+                pauses_ms(&mut ticks, MonoMs::new(rested_ms)),
+                [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]
+            );
         }
     }
 }

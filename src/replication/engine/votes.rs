@@ -1,12 +1,13 @@
 //! Connects a follower's side of `primary-quorum` with the other parts of the engine.
 
 use super::ReplicationEngine;
+use super::quorum::stamp_clock_ms;
 use crate::caller::{Affected, Now};
 use crate::peers::{PeerState, PeerTable};
 use crate::quorum::{Barrier, Follower, LEASE_HEARTBEATS};
 use crate::versions::Versions;
 use crate::wire::{Packet, QuorumMessage, Vote, VoterRecord};
-use headcount_base::is_planted;
+use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -22,7 +23,7 @@ impl ReplicationEngine {
     }
 
     /// Votes for the node that this one follows, and for no other (Q1).
-    pub(super) fn review_vote(&mut self, keyspace: &Keyspace, followed: Option<u32>, now: Now) {
+    pub(super) fn review_vote(&mut self, keyspace: &Keyspace, followed: Option<NodeId>, now: Now) {
         let peer = followed.filter(|_| self.gate.is_open()).and_then(|it| self.peers.get(&it));
         let wanted = followed.zip(peer.and_then(|peer| peer.candidacy()?.tenure));
         let link = peer.and_then(|peer| peer.link_out());
@@ -43,8 +44,8 @@ impl ReplicationEngine {
         let id = follower.vote;
         keyspace.await_commands();
         self.drain(keyspace, now);
-        let fence_ms = self.quorum.fence_ms(keyspace.stamp_ms(now.wall_ms), now.mono_ms);
-        let fence_ms = fence_ms.max(keyspace.last_stamp().ms());
+        let fence_ms = self.quorum.fence_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
+        let fence_ms = fence_ms.max(keyspace.last_stamp().time());
         let (may, voters) = (self.versions.may().clone(), self.quorum.voters.clone());
         let vote = QuorumMessage::Vote(Box::new(Vote { tenure, id, may, fence_ms, voters }));
         if let Some(peer) = self.peers.get_mut(&primary) {
@@ -73,7 +74,7 @@ impl ReplicationEngine {
     pub(super) fn receive_for_quorum(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: QuorumMessage,
         now: Now,
     ) -> Affected {
@@ -152,7 +153,7 @@ impl ReplicationEngine {
 pub(super) fn has_fetched(
     peers: &mut PeerTable,
     versions: &Versions,
-    node: u32,
+    node: NodeId,
     data: &mut Barrier,
     now: Now,
 ) -> bool {

@@ -10,6 +10,7 @@
 //! its own group from the queue (Q7).
 
 use super::HOPS_MAX;
+use headcount_base::MonoMs;
 use headcount_store::POP_RECORD_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -49,9 +50,9 @@ pub struct PopLedger {
     numbers: BTreeMap<u64, u64>,
     bytes: usize,
     /// The tickets of missed replies whose pops are unknown here, each with its expiry time.
-    early: BTreeMap<u64, u64>,
+    early: BTreeMap<u64, MonoMs>,
     /// The verdicts for each group by their tickets, each with its expiry time.
-    outgoing: BTreeMap<String, BTreeMap<u64, (Verdict, u64)>>,
+    outgoing: BTreeMap<String, BTreeMap<u64, (Verdict, MonoMs)>>,
 }
 
 #[derive(Debug)]
@@ -59,12 +60,12 @@ struct Pop {
     ticket: u64,
     undo: Undo,
     is_missed: bool,
-    expires_at_ms: u64,
+    expires_at_ms: MonoMs,
 }
 
 impl PopLedger {
     /// Notes a pop that this node has executed, before its reply is sent.
-    pub fn keep(&mut self, ticket: u64, undo: Undo, now_ms: u64) {
+    pub fn keep(&mut self, ticket: u64, undo: Undo, now_ms: MonoMs) {
         self.release(ticket);
         let bytes = undo.request.len() + OVERHEAD_BYTES;
         if bytes > KEPT_BYTES {
@@ -102,7 +103,7 @@ impl PopLedger {
     }
 
     /// Queues a verdict for the primary of a group. Missed replies have room reserved.
-    pub fn queue(&mut self, group: &str, verdict: Verdict, now_ms: u64) {
+    pub fn queue(&mut self, group: &str, verdict: Verdict, now_ms: MonoMs) {
         let queue = self.outgoing.entry(group.to_owned()).or_default();
         if queue.len() < if verdict.is_missed { VERDICTS_MAX } else { VERDICTS_MAX / 2 } {
             let kept_ms =
@@ -134,7 +135,7 @@ impl PopLedger {
 
     /// Takes over a verdict. One on an unknown pop is queued even if this node is the primary,
     /// because it may be that of a minority, and follow the right one later.
-    pub fn receive(&mut self, verdict: Verdict, own_group: &str, now_ms: u64) {
+    pub fn receive(&mut self, verdict: Verdict, own_group: &str, now_ms: MonoMs) {
         match self.numbers.get(&verdict.ticket).and_then(|number| self.pops.get_mut(number)) {
             Some(pop) if verdict.is_missed => pop.is_missed = true,
             Some(_) => self.release(verdict.ticket),
@@ -150,7 +151,7 @@ impl PopLedger {
     }
 
     /// Drops what has been kept for too long.
-    pub fn expire(&mut self, now_ms: u64) {
+    pub fn expire(&mut self, now_ms: MonoMs) {
         self.trim(now_ms);
         self.early.retain(|_, expires_at_ms| now_ms < *expires_at_ms);
         self.outgoing.retain(|_, queue| {
@@ -164,7 +165,7 @@ impl PopLedger {
         self.pops.is_empty() && self.early.is_empty() && self.outgoing.is_empty()
     }
 
-    fn trim(&mut self, now_ms: u64) {
+    fn trim(&mut self, now_ms: MonoMs) {
         while let Some((_, oldest)) = self.pops.first_key_value()
             && (self.bytes > KEPT_BYTES || oldest.expires_at_ms <= now_ms)
         {

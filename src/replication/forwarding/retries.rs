@@ -5,6 +5,8 @@
 //! is sent again only if nothing can be done twice: the target has said that it has not executed
 //! the requests, or none of them writes.
 
+use headcount_base::MonoMs;
+
 /// Maximum number of times that a request is forwarded. A second time happens when its slot moves
 /// or its primary changes while it is in progress. The limit ends a circle among nodes whose slot
 /// maps differ.
@@ -36,7 +38,7 @@ pub fn pause_before_hop_ms(hops: u8, is_for_primary: bool) -> Option<u64> {
 /// The search for an open link to a group's target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TargetSearch {
-    ends_at_ms: u64,
+    ends_at_ms: MonoMs,
 }
 
 /// Why an attempt has found no open link.
@@ -45,7 +47,7 @@ pub enum TargetState {
     /// A node is named, but cannot be used now.
     Unusable,
     /// No node of the group is online, and the last one went offline at this time.
-    Offline { since_ms: u64 },
+    Offline { since_ms: MonoMs },
     /// The group has no node that could become the target.
     Down,
 }
@@ -64,12 +66,12 @@ pub enum SearchStep {
 
 impl TargetSearch {
     /// Begins a search that lasts for at most `patience_ms`.
-    pub fn begin(now_ms: u64, patience_ms: u64) -> TargetSearch {
+    pub fn begin(now_ms: MonoMs, patience_ms: u64) -> TargetSearch {
         TargetSearch { ends_at_ms: now_ms.saturating_add(patience_ms) }
     }
 
     /// Decides whether the search goes on.
-    pub fn attempt_failed(self, target: TargetState, now_ms: u64) -> SearchStep {
+    pub fn attempt_failed(self, target: TargetState, now_ms: MonoMs) -> SearchStep {
         match target {
             TargetState::Down => SearchStep::GroupDown,
             TargetState::Offline { since_ms } if now_ms >= since_ms + RECOVERY_MS => {
@@ -142,7 +144,7 @@ impl Retries {
         &mut self,
         end: ChannelEnd,
         unanswered: Unanswered,
-        now_ms: u64,
+        now_ms: MonoMs,
         patience_ms: u64,
     ) -> RetryStep {
         match (end, unanswered) {

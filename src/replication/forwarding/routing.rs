@@ -3,6 +3,7 @@
 
 use crate::groups::Owner;
 use crate::service::PrimaryRoute;
+use headcount_base::NodeId;
 
 /// All that the target of a request depends on.
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,7 +22,7 @@ pub struct RoutingFacts {
 pub enum Target {
     Here,
     /// The request goes to this node, which is the primary or forwards to it.
-    Primary(u32),
+    Primary(NodeId),
     /// The request goes to the group with this index in the owners.
     Group(usize),
     /// The request is routed again after the client's round, which it must not overtake.

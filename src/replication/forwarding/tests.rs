@@ -1,11 +1,13 @@
 //! The decisions of forwarding, against the tables of docs/design/forwarding.md.
 
 use super::*;
+use headcount_base::MonoMs;
 
 #[test]
 fn only_what_cannot_be_done_twice_is_sent_again() {
     use RetryStep::{LoseWatch, Resume, Unblock, Unknown};
-    let resend = RetryStep::Resend { pause_ms: 10, search: TargetSearch::begin(0, 3000) };
+    let resend =
+        RetryStep::Resend { pause_ms: 10, search: TargetSearch::begin(MonoMs::ZERO, 3000) };
     let blocked = |resumes, is_cancelled| Unanswered::Blocked(Waiting { resumes, is_cancelled });
     for (unanswered, expected) in [
         (Unanswered::Reads, [resend, resend]),
@@ -16,7 +18,7 @@ fn only_what_cannot_be_done_twice_is_sent_again() {
         (blocked(false, true), [Unblock, Unblock]),
         (blocked(true, true), [Unblock, Unblock]),
     ] {
-        let step = |end| Retries::default().channel_ended(end, unanswered, 0, 3000);
+        let step = |end| Retries::default().channel_ended(end, unanswered, MonoMs::ZERO, 3000);
         assert_eq!([ChannelEnd::Closed, ChannelEnd::Broken].map(step), expected, "{unanswered:?}");
     }
 }
@@ -25,19 +27,28 @@ fn only_what_cannot_be_done_twice_is_sent_again() {
 fn retries_and_searches_share_the_time_since_the_first_failure() {
     let mut retries = Retries::default();
     let mut end = |end, now_ms| retries.channel_ended(end, Unanswered::Writes, now_ms, 3000);
-    end(ChannelEnd::Closed, 500);
-    let RetryStep::Resend { search, .. } = end(ChannelEnd::Closed, 3500) else { panic!("refused") };
-    assert_eq!(search.attempt_failed(TargetState::Unusable, 3501), SearchStep::TimedOut);
-    assert_eq!(end(ChannelEnd::Closed, 3501), RetryStep::Refuse);
-    assert_eq!(end(ChannelEnd::Broken, 3501), RetryStep::Unknown);
+    end(ChannelEnd::Closed, MonoMs::new(500));
+    let RetryStep::Resend { search, .. } = end(ChannelEnd::Closed, MonoMs::new(3500)) else {
+        panic!("refused")
+    };
+    assert_eq!(
+        search.attempt_failed(TargetState::Unusable, MonoMs::new(3501)),
+        SearchStep::TimedOut
+    );
+    assert_eq!(end(ChannelEnd::Closed, MonoMs::new(3501)), RetryStep::Refuse);
+    assert_eq!(end(ChannelEnd::Broken, MonoMs::new(3501)), RetryStep::Unknown);
 }
 
 #[test]
 fn a_group_has_a_second_to_recover() {
-    let (search, offline) = (TargetSearch::begin(0, 3000), TargetState::Offline { since_ms: 0 });
-    assert_eq!(search.attempt_failed(offline, 999), SearchStep::TryAgain { pause_ms: 20 });
-    assert_eq!(search.attempt_failed(offline, 1000), SearchStep::GroupDown);
-    assert_eq!(search.attempt_failed(TargetState::Down, 0), SearchStep::GroupDown);
+    let (search, offline) =
+        (TargetSearch::begin(MonoMs::ZERO, 3000), TargetState::Offline { since_ms: MonoMs::ZERO });
+    assert_eq!(
+        search.attempt_failed(offline, MonoMs::new(999)),
+        SearchStep::TryAgain { pause_ms: 20 }
+    );
+    assert_eq!(search.attempt_failed(offline, MonoMs::new(1000)), SearchStep::GroupDown);
+    assert_eq!(search.attempt_failed(TargetState::Down, MonoMs::ZERO), SearchStep::GroupDown);
 }
 
 #[test]
@@ -62,8 +73,8 @@ fn a_missed_pop_is_undone_once_whenever_its_verdicts_arrive() {
         let (mut ledger, mut undone) = (PopLedger::default(), Vec::new());
         for step in 0..3 {
             match step == position {
-                true => ledger.keep(7, undo(1), 0),
-                false => ledger.receive(missed(7), "main", 0),
+                true => ledger.keep(7, undo(1), MonoMs::ZERO),
+                false => ledger.receive(missed(7), "main", MonoMs::ZERO),
             }
             undone.extend(ledger.missed().into_iter().inspect(|ticket| ledger.release(*ticket)));
         }
@@ -74,12 +85,12 @@ fn a_missed_pop_is_undone_once_whenever_its_verdicts_arrive() {
 #[test]
 fn neither_delivered_pops_nor_those_of_a_former_primary_are_undone() {
     let mut ledger = PopLedger::default();
-    ledger.keep(1, undo(1), 0);
-    ledger.receive(Verdict { is_missed: false, ..missed(1) }, "main", 0);
+    ledger.keep(1, undo(1), MonoMs::ZERO);
+    ledger.receive(Verdict { is_missed: false, ..missed(1) }, "main", MonoMs::ZERO);
     assert!(ledger.is_empty());
-    ledger.keep(2, undo(1), 0);
+    ledger.keep(2, undo(1), MonoMs::ZERO);
     ledger.lose_role();
-    ledger.receive(missed(2), "main", 0);
+    ledger.receive(missed(2), "main", MonoMs::ZERO);
     assert!(ledger.missed().is_empty());
 }
 
@@ -87,21 +98,21 @@ fn neither_delivered_pops_nor_those_of_a_former_primary_are_undone() {
 fn pops_are_bounded_in_size_and_age() {
     let mut ledger = PopLedger::default();
     for (ticket, megabytes) in [(1, 30), (3, 30), (2, 30), (4, 65)] {
-        ledger.keep(ticket, undo(megabytes << 20), 0);
-        ledger.receive(missed(ticket), "main", 0);
+        ledger.keep(ticket, undo(megabytes << 20), MonoMs::ZERO);
+        ledger.receive(missed(ticket), "main", MonoMs::ZERO);
     }
     assert_eq!(ledger.missed(), [2, 3]);
-    ledger.expire(600_000);
+    ledger.expire(MonoMs::new(600_000));
     assert!(ledger.is_empty());
 }
 
 #[test]
 fn a_verdict_that_goes_in_a_circle_ends() {
     let mut ledger = PopLedger::default();
-    ledger.queue("main", missed(1), 0);
+    ledger.queue("main", missed(1), MonoMs::ZERO);
     for _ in 0..=HOPS_MAX {
         let sent = ledger.verdicts("main");
-        ledger.receive(sent[0], "main", 0);
+        ledger.receive(sent[0], "main", MonoMs::ZERO);
         ledger.confirm("main", &sent);
     }
     assert!(ledger.verdicts("main").is_empty());

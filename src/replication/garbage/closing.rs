@@ -52,12 +52,12 @@ impl Closing {
         let mut listed = match std::mem::take(self) {
             Closing::Listing(listed) => *listed,
             Closing::Sweeping => {
-                let swept = keyspace.expire_step(now.wall_ms, budget);
+                let swept = keyspace.expire_step(now.wall_ms.get(), budget);
                 if swept >= Some(budget) {
                     *self = Closing::Sweeping;
                     return None;
                 }
-                let (ended, is_swept) = (keyspace.end_gc_epoch(now.wall_ms), swept.is_some());
+                let (ended, is_swept) = (keyspace.end_gc_epoch(now.wall_ms.get()), swept.is_some());
                 ListedGcEpoch { ended, at: now, is_swept, holds: None, keys: Vec::new() }
             }
             other => {

@@ -11,7 +11,7 @@ use super::survivors::{Loss, Survivors};
 use crate::caller::Now;
 use crate::wire::vector::{covers, join};
 use crate::wire::{Payload, PayloadOrigin, VersionVector, ViewEntry};
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_crdt::GcEpoch;
 use headcount_store::{BackupState, KeyRef, Keys, MERGING_MS, NotMerged};
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ pub enum NotAdmitted {
     #[error("this node does not know yet what its peers have deleted: try again in a moment")]
     Unknown,
     #[error("node {0:08x} was removed since, and may have written the same data again")]
-    Removed(u32),
+    Removed(NodeId),
 }
 
 /// Records what was garbage-collected. The engine shares it with commands, which hold the lock of
@@ -57,7 +57,7 @@ struct Inner {
     /// ones.
     gc_epochs: VecDeque<(GcEpoch, VersionVector)>,
     /// Monotonic time at which a payload was last merged.
-    merged_ms: Option<u64>,
+    merged_ms: Option<MonoMs>,
     /// Whether a payload from before the group lost its data was merged.
     has_restored: bool,
     backups: MergedBackups,
@@ -89,7 +89,7 @@ impl GcRecord {
         let Payload { origin, state, read_ms } = payload;
         let backup = BackupState {
             state,
-            read_ms,
+            read_ms: read_ms.get(),
             received_there: &|writer| self.0.lock().backups.received_there(&origin, writer),
             received_here: &|writer| self.0.lock().backups.received_here(&origin, read_ms, writer),
         };
@@ -146,7 +146,7 @@ impl GcRecord {
         if is_open || !holds(&inner.floor) || !needed.is_none_or(holds) {
             return Err(NotAdmitted::Stale);
         }
-        let is_removed = |(node, incarnation): &&(u32, u64)| {
+        let is_removed = |(node, incarnation): &&(NodeId, u64)| {
             let found = inner.view.binary_search_by_key(node, |entry| entry.node);
             found.is_ok_and(|at| inner.view[at].removed >= *incarnation.max(&1))
         };
@@ -239,6 +239,7 @@ impl GcRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     fn upto(seq: u64) -> VersionVector {
         VersionVector::from([(Replica { node: 1, epoch: 1 }, seq)])
@@ -249,7 +250,7 @@ mod tests {
     }
 
     fn at(mono_ms: u64) -> Now {
-        Now::new(1, mono_ms)
+        Now::new(UnixMs::new(1), MonoMs::new(mono_ms))
     }
 
     #[test]

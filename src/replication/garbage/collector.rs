@@ -20,7 +20,7 @@ use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::covers;
-use headcount_base::Name;
+use headcount_base::{MonoMs, Name, NodeId, UnixMs};
 use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{ExpiredKey, Keyspace, OldNames};
 use std::borrow::Cow;
@@ -48,15 +48,15 @@ pub(crate) trait Confirmations {
     }
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
-    fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool;
+    fn confirmed(&self, may: &VersionVector, since_ms: MonoMs) -> bool;
     /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are causally stable on all other members.
-    fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool;
+    fn stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool;
     /// The Unix time before which this node has all that the other members have written, each by
     /// its own clock. Members that report no such time are left out.
-    fn passed_ms(&self) -> u64;
+    fn passed_ms(&self) -> UnixMs;
     /// The removed nodes that cannot be told exactly which of their writes have arrived.
-    fn partly_delivered(&self) -> Vec<u32>;
+    fn partly_delivered(&self) -> Vec<NodeId>;
     /// The latest version report of each other member, or `None` if it names another view. The
     /// collector asserts its rules on these.
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
@@ -80,13 +80,13 @@ pub(crate) struct Collector {
     /// Every incarnation that this vector covers, and that had expired by the wall clock time
     /// `swept_ms`, is causally stable here. Both are announced to peers.
     stable: VersionVector,
-    swept_ms: u64,
+    swept_ms: UnixMs,
     /// The GC epoch at whose end `stable` was taken.
     stable_upto: GcEpoch,
     /// Whether dropping is suspended, because a snapshot is being taken.
     holds_drops: bool,
     /// The Unix time at which the last GC epoch was closed.
-    closed_ms: u64,
+    closed_ms: UnixMs,
     closing: Closing,
     /// While a fence is active, the names whose garbage stays. No list names that garbage.
     old: Option<OldNames>,
@@ -152,12 +152,12 @@ impl Collector {
     }
 
     /// Since when the oldest garbage has waited (monotonic ms).
-    pub(crate) fn since_ms(&self) -> Option<u64> {
+    pub(crate) fn since_ms(&self) -> Option<MonoMs> {
         self.unlisted.since_ms.or_else(|| self.gc_epochs.front()?.marks.since_ms)
     }
 
     /// When the oldest unconfirmed GC epoch was closed (monotonic ms), and its upper bound.
-    pub(crate) fn oldest_unconfirmed(&self) -> Option<(u64, &VersionVector)> {
+    pub(crate) fn oldest_unconfirmed(&self) -> Option<(MonoMs, &VersionVector)> {
         let oldest = self.gc_epochs.iter().find(|it| it.phase == GcPhase::Noted)?;
         Some((oldest.closed.mono_ms, &oldest.may))
     }
@@ -205,7 +205,7 @@ impl Collector {
     }
 
     /// The time for [`VersionReport::passed_ms`].
-    pub(crate) fn passed_ms(&self) -> u64 {
+    pub(crate) fn passed_ms(&self) -> UnixMs {
         self.closed_ms.saturating_sub(COMMAND_MS)
     }
 
@@ -213,7 +213,7 @@ impl Collector {
     /// Returns by how many milliseconds at least it was.
     pub(crate) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) -> u64 {
         self.gc_epochs.iter_mut().for_each(|closed| closed.follow_clock(keyspace, now));
-        self.closed_ms.saturating_sub(now.wall_ms)
+        self.closed_ms.since(now.wall_ms)
     }
 
     /// Begins to close the current GC epoch, unless the last one is still being closed.
@@ -289,7 +289,7 @@ impl Collector {
         &mut self,
         keyspace: &Keyspace,
         members: &impl Confirmations,
-        is_durably_stable: impl Fn(&VersionVector, u64) -> bool,
+        is_durably_stable: impl Fn(&VersionVector, UnixMs) -> bool,
         (budget, grace_ms): (usize, u64),
         now: Now,
     ) -> Vec<CollectorStep> {
@@ -333,19 +333,19 @@ impl Collector {
         steps
     }
 
-    fn announce(&mut self, upto: GcEpoch, stable: VersionVector, swept_ms: u64) {
+    fn announce(&mut self, upto: GcEpoch, stable: VersionVector, swept_ms: UnixMs) {
         (self.stable_upto, self.stable, self.swept_ms) = (upto, stable, swept_ms);
     }
 
     /// Withdraws the announcement of causal stability, because this node has fetched keys whose
     /// expired incarnations it has not marked.
     pub(crate) fn withdraw_stable(&mut self) {
-        (self.stable, self.swept_ms) = (VersionVector::new(), 0);
+        (self.stable, self.swept_ms) = (VersionVector::new(), UnixMs::ZERO);
     }
 
     /// Returns what to announce to peers: every incarnation that the vector covers and that had
     /// expired by the wall clock time is causally stable here.
-    pub(crate) fn stable(&self) -> (&VersionVector, u64) {
+    pub(crate) fn stable(&self) -> (&VersionVector, UnixMs) {
         (&self.stable, self.swept_ms)
     }
 
@@ -388,19 +388,19 @@ mod tests {
     }
 
     impl Confirmations for NeverStable {
-        fn confirmed(&self, _: &VersionVector, _: u64) -> bool {
+        fn confirmed(&self, _: &VersionVector, _: MonoMs) -> bool {
             self.confirm
         }
 
-        fn stable(&self, _: &VersionVector, _: u64) -> bool {
+        fn stable(&self, _: &VersionVector, _: UnixMs) -> bool {
             false
         }
 
-        fn passed_ms(&self) -> u64 {
-            u64::MAX
+        fn passed_ms(&self) -> UnixMs {
+            UnixMs::NEVER
         }
 
-        fn partly_delivered(&self) -> Vec<u32> {
+        fn partly_delivered(&self) -> Vec<NodeId> {
             Vec::new()
         }
 
@@ -421,7 +421,7 @@ mod tests {
             headcount_store::Deadline::At(2),
         );
         for gc_epoch in 1..=3 {
-            let now = Now::new(gc_epoch * 1_000, gc_epoch * 1_000);
+            let now = Now::new(UnixMs::new(gc_epoch * 1_000), MonoMs::new(gc_epoch * 1_000));
             let may = VersionVector::from([(me, gc_epoch)]);
             collector.close_at_once(&keyspace, (&may, &may), now);
             let _ = collector.advance(
@@ -443,7 +443,7 @@ mod tests {
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let mut collector = Collector::default();
         for ms in 1..=1_000 {
-            let now = Now::new(ms, ms);
+            let now = Now::new(UnixMs::new(ms), MonoMs::new(ms));
             for name in [&b"same"[..], &ms.to_le_bytes()] {
                 let key = KeyRef::new(0, name);
                 let mut keys = keyspace.open(key, Mode::Exclusive, ms);
@@ -479,7 +479,11 @@ mod tests {
         let [holds, may] = [3, 7].map(|seq| VersionVector::from([(batch_log, seq)]));
         let mut collector = Collector::default();
         let keyspace = Keyspace::new(1, batch_log, ChangeHistory::Replicated, 0);
-        collector.close_at_once(&keyspace, (&holds, &may), Now::new(9, 9));
-        assert_eq!(collector.stable(), (&holds, 9));
+        collector.close_at_once(
+            &keyspace,
+            (&holds, &may),
+            Now::new(UnixMs::new(9), MonoMs::new(9)),
+        );
+        assert_eq!(collector.stable(), (&holds, UnixMs::new(9)));
     }
 }

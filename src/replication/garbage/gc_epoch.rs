@@ -7,7 +7,7 @@ use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::{covers, join};
-use headcount_base::assert_rule;
+use headcount_base::{MonoMs, NodeId, assert_rule};
 use headcount_crdt::{Due, GcEpoch};
 use headcount_store::{
     CHUNK_KEYS, CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey, OldNames,
@@ -33,7 +33,7 @@ pub(super) enum GcPhase {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct GarbageMarks {
     /// When the oldest of it was first listed (monotonic ms).
-    pub(super) since_ms: Option<u64>,
+    pub(super) since_ms: Option<MonoMs>,
     /// Whether a peer may lack the tombstones although it holds their batches.
     pub(super) is_doubted: bool,
     /// Whether an anti-entropy round waits until it is collected.
@@ -131,7 +131,7 @@ impl ClosedGcEpoch {
     pub(super) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) {
         if self.closed.wall_ms > now.wall_ms && self.phase != GcPhase::Stable {
             let restored =
-                self.chunks().map(|it| keyspace.restore_unexpired(it, now.wall_ms).into());
+                self.chunks().map(|it| keyspace.restore_unexpired(it, now.wall_ms.get()).into());
             self.restart_phase(restored.collect());
             self.closed.wall_ms = now.wall_ms;
         }
@@ -140,7 +140,7 @@ impl ClosedGcEpoch {
     pub(super) fn collect(&mut self, pass: &mut Pass<'_, impl Confirmations>, record: &GcRecord) {
         let Pass { keyspace, members, old, now, budget, .. } = *pass;
         let may = members.needed(&self.may);
-        if !members.confirmed(&may, 0) {
+        if !members.confirmed(&may, MonoMs::ZERO) {
             return;
         }
         assert_rule!(
@@ -150,13 +150,13 @@ impl ClosedGcEpoch {
         );
         record.note(self.gc_epoch, &may);
         let (passed_ms, removed) =
-            (members.passed_ms().min(now.wall_ms), members.partly_delivered());
+            (members.passed_ms().min(now.wall_ms).get(), partly_delivered(members));
         let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, removed: &removed, old };
         let mut step = CollectionStep { budget, rest: self.position.1, dropped: Vec::new() };
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
             {
-                keyspace.collect_listed(listings, &confirmed, &mut step, now.wall_ms);
+                keyspace.collect_listed(listings, &confirmed, &mut step, now.wall_ms.get());
                 self.position.0 += if step.rest.is_none() { listings.len() } else { 0 };
             } else {
                 let expired: Arc<[_]> =
@@ -182,8 +182,8 @@ impl ClosedGcEpoch {
             && members.confirmed(&members.needed(&self.may), grace_over_ms);
         if is_due {
             let keys = self.take_expired(pass);
-            keyspace.archive_expired(&keys, &members.partly_delivered());
-            self.stable_in.extend(keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms));
+            keyspace.archive_expired(&keys, &partly_delivered(members));
+            self.stable_in.extend(keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms.get()));
             pass.steps.push(CollectorStep::Stable(keys));
             self.enter_if_stepped(GcPhase::Stable);
         }
@@ -201,7 +201,7 @@ impl ClosedGcEpoch {
                 "expired incarnations are dropped before every member has marked them"
             );
             let keys = self.take_expired(pass);
-            pass.keyspace.drop_stable(&keys, pass.now.wall_ms);
+            pass.keyspace.drop_stable(&keys, pass.now.wall_ms.get());
             pass.steps.push(CollectorStep::Dropped(keys));
         }
     }
@@ -236,4 +236,9 @@ impl ClosedGcEpoch {
     fn restart_phase(&mut self, keys: VecDeque<SharedTombstones>) {
         (self.waiting, self.position, self.stepped) = (keys, (0, None), VecDeque::new());
     }
+}
+
+/// Lists [`Confirmations::partly_delivered`] as the store names nodes.
+fn partly_delivered(members: &impl Confirmations) -> Vec<u32> {
+    members.partly_delivered().into_iter().map(NodeId::get).collect()
 }

@@ -3,7 +3,7 @@
 
 use crate::wire::vector::join;
 use crate::wire::{PayloadOrigin, VersionVector};
-use headcount_base::Replica;
+use headcount_base::{Replica, UnixMs};
 use headcount_crdt::Received;
 use std::collections::BTreeMap;
 
@@ -16,11 +16,11 @@ pub(super) struct MergedBackups {
     may: VersionVector,
     /// For each writer, when the newest of them with that writer was read (Unix ms), and up to
     /// which batch it has its writes.
-    newest: BTreeMap<Replica, (u64, u64)>,
+    newest: BTreeMap<Replica, (UnixMs, u64)>,
 }
 
 impl MergedBackups {
-    pub(super) fn note(&mut self, origin: &PayloadOrigin, read_ms: u64) {
+    pub(super) fn note(&mut self, origin: &PayloadOrigin, read_ms: UnixMs) {
         join(&mut self.may, &origin.holds);
         join(&mut self.may, &origin.may);
         for (writer, held) in origin.holds.iter() {
@@ -43,7 +43,7 @@ impl MergedBackups {
     pub(super) fn received_here(
         &self,
         origin: &PayloadOrigin,
-        read_ms: u64,
+        read_ms: UnixMs,
         writer: Replica,
     ) -> Received {
         let there = origin.holds.get(&writer).max(origin.may.get(&writer));

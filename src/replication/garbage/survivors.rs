@@ -5,7 +5,7 @@
 //! argument.
 
 use crate::wire::Payload;
-use headcount_base::Replica;
+use headcount_base::{Replica, UnixMs};
 
 /// What the sender of a payload says about the group that is to merge it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(crate) struct Survivors {
     pub(crate) nodes: Vec<LiveNode>,
     /// The Unix time in milliseconds at which this node's group started again without its data, if
     /// the group knows of such a loss.
-    pub(crate) lost_ms: Option<u64>,
+    pub(crate) lost_ms: Option<UnixMs>,
 }
 
 impl Survivors {
@@ -39,7 +39,7 @@ impl Survivors {
     /// running nodes was a member then, the answer is no, whatever the sender says.
     pub(crate) fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
         let was_member =
-            |it: &LiveNode| payload.origin.met.contains(&(it.writer.node, it.incarnation));
+            |it: &LiveNode| payload.origin.met.contains(&(it.writer.node_id(), it.incarnation));
         let has_survivor = self.nodes.iter().any(|node| node.is_in_my_group && was_member(node));
         let is_evident = self.lost_ms.is_some_and(|lost_ms| payload.read_ms < lost_ms);
         !has_survivor && (loss == Loss::Stated || is_evident)
@@ -57,6 +57,7 @@ impl Survivors {
 mod tests {
     use super::*;
     use crate::wire::PayloadOrigin;
+    use headcount_base::NodeId;
     use headcount_crdt::Key;
 
     /// Node 1 is in another group than node 2.
@@ -66,12 +67,14 @@ mod tests {
             incarnation: 10,
             is_in_my_group: node == 2,
         };
-        Survivors { nodes: vec![node(1), node(2)], lost_ms }
+        Survivors { nodes: vec![node(1), node(2)], lost_ms: lost_ms.map(UnixMs::new) }
     }
 
     fn payload(read_ms: u64, met: &[(u32, u64)]) -> Payload {
-        let origin = PayloadOrigin { met: met.to_vec(), ..PayloadOrigin::default() };
-        Payload { read_ms, origin, state: Key::default() }
+        let met =
+            met.iter().map(|(node, incarnation)| (NodeId::new(*node), *incarnation)).collect();
+        let origin = PayloadOrigin { met, ..PayloadOrigin::default() };
+        Payload { read_ms: UnixMs::new(read_ms), origin, state: Key::default() }
     }
 
     #[test]

@@ -4,12 +4,13 @@
 use super::move_facts::MoveFacts;
 use super::moves::{MoveEffect, SETTLING_TIMEOUTS};
 use crate::caller::Now;
+use headcount_base::MonoMs;
 
 /// The wait for the writes that the new groups have made.
 #[derive(Debug, Default)]
 pub(super) struct HandBack {
     /// When the wait began (monotonic ms).
-    since_ms: Option<u64>,
+    since_ms: Option<MonoMs>,
     /// This node's last batch at that time.
     pub(super) last_batch: u64,
 }

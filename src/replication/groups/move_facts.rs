@@ -3,13 +3,14 @@
 use crate::settings::ReplicationSettings;
 use crate::slot_map::SlotMap;
 use crate::wire::message::MoveProgress;
+use headcount_base::{MonoMs, NodeId};
 
 /// What the move protocol has to know about this node and the other members.
 pub(crate) trait MoveFacts {
     fn settings(&self) -> &ReplicationSettings;
     fn slot_map(&self) -> &SlotMap;
     /// The node ids of the other members.
-    fn others(&self) -> impl Iterator<Item = u32>;
+    fn others(&self) -> impl Iterator<Item = NodeId>;
     /// The hash of the membership view, including the slot map.
     fn view_hash(&self) -> u64;
     /// The hash of the membership view without the slot map.
@@ -17,21 +18,21 @@ pub(crate) trait MoveFacts {
     /// Whether all members agree on the view and are connected with each other.
     fn is_view_agreed(&self) -> bool;
     /// Whether both connections with a member are open.
-    fn is_up(&self, node: u32) -> bool;
+    fn is_up(&self, node: NodeId) -> bool;
     /// Whether a member has this node's batches up to `seq`, at least in memory.
-    fn has_batch(&self, node: u32, seq: u64) -> bool;
+    fn has_batch(&self, node: NodeId, seq: u64) -> bool;
     /// Whether a member's batch `seq` has come from that member, and this node has all up to it.
-    fn has_received(&self, node: u32, seq: u64) -> bool;
+    fn has_received(&self, node: NodeId, seq: u64) -> bool;
     /// Whether this node has all batches that a member had drained until after this time
     /// (monotonic ms).
-    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool;
+    fn has_writes_of(&self, node: NodeId, until_ms: MonoMs) -> bool;
     /// Whether a member has reported that it [is copying](super::moves::Moves::is_copying).
-    fn is_copying(&self, node: u32) -> bool;
+    fn is_copying(&self, node: NodeId) -> bool;
     /// Whether this node has finished an anti-entropy round with a member that began after
     /// `since_ms` (monotonic).
-    fn has_compared(&self, node: u32, since_ms: u64) -> bool;
+    fn has_compared(&self, node: NodeId, since_ms: MonoMs) -> bool;
     /// Whether a member has reported at least this progress under this node's view.
-    fn has_reached(&self, node: u32, progress: MoveProgress) -> bool;
+    fn has_reached(&self, node: NodeId, progress: MoveProgress) -> bool;
     /// Whether all other members have reported at least this progress under this node's view.
     fn have_reached(&self, progress: MoveProgress) -> bool;
     /// Whether this node is rejoining, and has yet to merge writes from before its removal.

@@ -25,7 +25,7 @@ use crate::caller::Now;
 use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use crate::wire::batch::ReceivedState;
 use crate::wire::message::MoveProgress;
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, is_planted};
 use headcount_store::{Keyspace, SlotSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(crate) enum MoveEffect {
     /// Begin an anti-entropy round with every member.
     CompareWithAll,
     /// Begin an anti-entropy round with this member, unless one is under way.
-    CompareWith(u32),
+    CompareWith(NodeId),
     /// Drain the store, call [`Moves::note_drained`], and advance again.
     Drain,
     /// Send version reports, because this node's progress has changed.
@@ -90,7 +90,7 @@ pub(crate) struct Moves {
     /// The groups from which both kinds of slots come.
     old_groups: BTreeSet<String>,
     /// The time until which this node lets no hand-over begin (monotonic ms).
-    postponed_until_ms: u64,
+    postponed_until_ms: MonoMs,
 }
 
 impl Moves {
@@ -201,7 +201,7 @@ impl Moves {
         let is_old =
             assignments.any(|it| it.phase() == SlotPhase::HandingOver && it.from() == group);
         let mut sources = facts.others().filter(|it| !is_old || slot_map.group_of(*it) == group);
-        sources.any(|node| !facts.has_compared(node, 0))
+        sources.any(|node| !facts.has_compared(node, MonoMs::ZERO))
     }
 
     /// Has the old groups serve until all members are ready for the step.
@@ -214,7 +214,7 @@ impl Moves {
             self.set_step(MoveStep::Announced, facts);
         }
         if self.is_copying(facts) && facts.is_view_agreed() {
-            let lacked = facts.others().filter(|node| !facts.has_compared(*node, 0));
+            let lacked = facts.others().filter(|node| !facts.has_compared(*node, MonoMs::ZERO));
             effects.extend(lacked.map(MoveEffect::CompareWith));
         }
         effects

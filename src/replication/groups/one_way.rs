@@ -6,7 +6,7 @@ use super::moves::{MoveEffect, SETTLING_TIMEOUTS};
 use super::step::{MoveStep, OneWayStage};
 use crate::caller::Now;
 use crate::wire::ReleasedBatches;
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The last copy of moving slots, for as long as batches alone keep it up to date.
@@ -46,15 +46,20 @@ impl SlotCopy {
 pub(crate) struct OneWayHandOver {
     pub(super) stage: OneWayStage,
     /// When this node learned of the hand-over (monotonic ms).
-    since_ms: Option<u64>,
+    since_ms: Option<MonoMs>,
     /// When each connected peer's first release arrived (monotonic ms), and the batches it names.
-    releases: BTreeMap<u32, (u64, Option<ReleasedBatches>)>,
+    releases: BTreeMap<NodeId, (MonoMs, Option<ReleasedBatches>)>,
     /// The groups of the peers from which this node has fetched after a release.
     fetched: BTreeSet<String>,
 }
 
 impl OneWayHandOver {
-    pub(crate) fn note_release(&mut self, node: u32, batches: Option<ReleasedBatches>, now: Now) {
+    pub(crate) fn note_release(
+        &mut self,
+        node: NodeId,
+        batches: Option<ReleasedBatches>,
+        now: Now,
+    ) {
         self.releases.entry(node).or_insert((now.mono_ms, batches));
     }
 
@@ -102,7 +107,8 @@ impl OneWayHandOver {
             _ if waited_ms < settings.node_timeout_ms * SETTLING_TIMEOUTS => OneWayStage::Fetching,
             _ => OneWayStage::Overdue,
         };
-        let is_needed = |node: &&u32| !has_all && !self.fetched.contains(slot_map.group_of(**node));
+        let is_needed =
+            |node: &&NodeId| !has_all && !self.fetched.contains(slot_map.group_of(**node));
         self.releases.keys().find(is_needed).copied().map(MoveEffect::CompareWith)
     }
 }

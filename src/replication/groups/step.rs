@@ -4,6 +4,7 @@
 use super::owners::Sender;
 use crate::slot_map::{SlotAssignment, SlotPhase};
 use crate::wire::message::MoveProgress;
+use headcount_base::MonoMs;
 
 /// What this node knows of the current step of all moves.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +28,7 @@ pub(super) struct SlotExchange {
     /// The hash of the membership view, which identifies the step.
     pub(crate) view: u64,
     /// When this node learned that all members know of the step (monotonic ms).
-    pub(crate) since_ms: u64,
+    pub(crate) since_ms: MonoMs,
     /// This node's last batch at that time, which it has to deliver to all members.
     pub(crate) last_batch: u64,
     /// The record group that completes what this node has fetched; `None` while it is fetching.

@@ -11,7 +11,7 @@ use super::caller::Now;
 use super::outbound::ConfirmedPrefix;
 use super::settings::ReplicationSettings;
 use super::wire::{BootId, ClientAddress, Greeting, ViewEntry};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 
 pub(crate) use epochs::Epochs;
 
@@ -42,7 +42,7 @@ pub(crate) struct ReplicaIdentity {
     is_outdated: bool,
     /// The address of the peer that has found this node to be outdated, and the time (monotonic ms)
     /// until which no other is dialled.
-    witness: Option<(String, u64)>,
+    witness: Option<(String, MonoMs)>,
     /// Number of greetings, one for each connection that was dialled.
     connections: u64,
 }
@@ -52,7 +52,7 @@ pub(crate) struct ReplicaIdentity {
 struct EpochProposal {
     /// The epoch to write in instead if the members do not answer in time.
     fresh: u32,
-    until_ms: u64,
+    until_ms: MonoMs,
 }
 
 /// The outcome of a proposal to reuse an epoch.
@@ -100,7 +100,7 @@ impl ReplicaIdentity {
 
     /// The replica as which this node writes.
     pub(crate) fn replica(&self) -> Replica {
-        Replica { node: self.settings.node, epoch: self.settings.epoch }
+        self.settings.node.in_epoch(self.settings.epoch)
     }
 
     /// The replica id under which the store has to write. While the members are asked whether an
@@ -127,7 +127,7 @@ impl ReplicaIdentity {
 
     /// The greeting for the handshake of the next connection. `met` has the incarnations of other
     /// nodes that this one has met.
-    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(u32, u64)>) -> Greeting {
+    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(NodeId, u64)>) -> Greeting {
         self.connections += 1;
         let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
@@ -329,7 +329,7 @@ impl ReplicaIdentity {
 
     /// Continues as a new incarnation that is at least `latest`, and writes as `replica`.
     pub(crate) fn renew(&mut self, replica: Replica, latest: u64) {
-        (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);
+        (self.settings.node, self.settings.epoch) = (replica.node_id(), replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);
         self.epochs = Epochs::begin(replica.epoch, !self.settings.is_alone(), self.epochs.starts);
         (self.proposal, self.is_outdated, self.witness) = (None, false, None);

@@ -3,7 +3,7 @@
 use super::{DROPPED, JournalRecord, STABLE};
 use crate::garbage::CollectorStep;
 use headcount_base::codec::Malformed;
-use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_base::{Name, Replica, Stamp, Tag, UnixMs};
 use headcount_crdt::Dropped;
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_store::ExpiredKey;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct ExpiredIncarnations {
     /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
     /// had passed by then.
-    pub(crate) at_ms: u64,
+    pub(crate) at_ms: UnixMs,
     of_keys: Vec<OfKey>,
 }
 
@@ -23,7 +23,7 @@ type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
 
 impl ExpiredIncarnations {
     /// The expired incarnations of `keys`; `None` if there are none.
-    pub(crate) fn of(keys: &[ExpiredKey], at_ms: u64) -> Option<ExpiredIncarnations> {
+    pub(crate) fn of(keys: &[ExpiredKey], at_ms: UnixMs) -> Option<ExpiredIncarnations> {
         let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
         let tags =
             |key: &ExpiredKey| key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect();
@@ -49,7 +49,7 @@ impl ExpiredIncarnations {
 
 /// The record of a step; `None` if it has changed nothing. Tombstones follow the incarnations of a
 /// [`DROPPED`] record, where earlier releases ignore them.
-pub(super) fn record_of(step: &CollectorStep, at_ms: u64) -> Option<JournalRecord> {
+pub(super) fn record_of(step: &CollectorStep, at_ms: UnixMs) -> Option<JournalRecord> {
     let (kind, incarnations, tombstones) = match step {
         CollectorStep::Stable(keys) => (STABLE, ExpiredIncarnations::of(keys, at_ms)?, Vec::new()),
         CollectorStep::Dropped(keys) => {
@@ -57,7 +57,7 @@ pub(super) fn record_of(step: &CollectorStep, at_ms: u64) -> Option<JournalRecor
         }
         CollectorStep::Collected(keys) if keys.is_empty() => return None,
         CollectorStep::Collected(keys) => {
-            let mut out = Encoder::new(Stamp::at_ms(at_ms));
+            let mut out = Encoder::new(Stamp::at(at_ms));
             for (db, name, dropped) in keys {
                 out.varint((*db).into());
                 out.bytes(name);

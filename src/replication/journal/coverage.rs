@@ -12,6 +12,7 @@
 
 use super::{Journal, JournalRecord, SUSPENDED, has_states};
 use crate::wire::VersionVector;
+use headcount_base::UnixMs;
 
 /// The record groups whose states recovery would read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,7 +49,7 @@ impl Journal {
     }
 }
 
-pub(crate) fn suspended(at_ms: u64) -> JournalRecord {
+pub(crate) fn suspended(at_ms: UnixMs) -> JournalRecord {
     JournalRecord { kind: SUSPENDED, payload: postcard::to_stdvec(&at_ms).unwrap_or_default() }
 }
 
@@ -56,7 +57,7 @@ pub(crate) fn suspended(at_ms: u64) -> JournalRecord {
 /// without it.
 pub fn without_states(
     records: impl IntoIterator<Item = JournalRecord>,
-    at_ms: u64,
+    at_ms: UnixMs,
 ) -> Vec<JournalRecord> {
     let mut rest: Vec<JournalRecord> = Vec::new();
     for record in records {

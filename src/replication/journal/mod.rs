@@ -23,7 +23,7 @@ use super::progress::DrainProgress;
 use super::wire::vector::covers;
 use super::wire::{EncodedFrame, VersionVector};
 use coverage::{Coverage, suspended};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_store::SlotSet;
 use record_group_count::RecordGroupCount;
 use serde::{Deserialize, Serialize};
@@ -138,7 +138,7 @@ pub struct FreshState {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Announced {
     pub(crate) me: Option<(Replica, u64)>,
-    pub(crate) members: Vec<u32>,
+    pub(crate) members: Vec<NodeId>,
 }
 
 /// What the node may claim once a record group is durable.
@@ -146,7 +146,7 @@ pub(crate) struct Announced {
 pub(crate) struct Claims {
     pub(crate) drain: u64,
     pub(crate) holds: VersionVector,
-    pub(crate) stable: (VersionVector, u64),
+    pub(crate) stable: (VersionVector, UnixMs),
     pub(crate) announced: Announced,
 }
 
@@ -178,7 +178,7 @@ pub(crate) struct Journal {
     replica_state: Option<ReplicaState>,
     reserved: Stamp,
     /// The incarnations that are durably recorded as causally stable (see `Collector::stable`).
-    stable: (VersionVector, u64),
+    stable: (VersionVector, UnixMs),
     /// Number of record groups that were taken, over all boots.
     total_taken: u64,
     /// Number of record groups that are durable, over all boots.
@@ -189,14 +189,14 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    pub(crate) fn batch(&mut self, node: u32, kind: u8, payload: &[u8]) {
+    pub(crate) fn batch(&mut self, node: NodeId, kind: u8, payload: &[u8]) {
         if self.coverage.has_states() {
-            self.push(BATCH | kind, [&node.to_le_bytes(), payload].concat());
+            self.push(BATCH | kind, [&node.get().to_le_bytes(), payload].concat());
         }
     }
 
     /// Records a batch of this node itself.
-    pub(crate) fn own(&mut self, node: u32, frame: &EncodedFrame) {
+    pub(crate) fn own(&mut self, node: NodeId, frame: &EncodedFrame) {
         let flags = OWN | if frame.is_compressed() { COMPRESSED } else { 0 };
         self.batch(node, flags, frame.payload());
     }
@@ -207,7 +207,7 @@ impl Journal {
         }
     }
 
-    pub(crate) fn collected(&mut self, step: &CollectorStep, at_ms: u64) {
+    pub(crate) fn collected(&mut self, step: &CollectorStep, at_ms: UnixMs) {
         if self.coverage.has_states()
             && let Some(JournalRecord { kind, payload }) = collections::record_of(step, at_ms)
         {
@@ -252,14 +252,16 @@ impl Journal {
 
     /// The incarnations that are durably recorded as causally stable, in the form of
     /// `Collector::stable`. Only these may be announced to peers.
-    pub(crate) fn stable(&self) -> (&VersionVector, u64) {
+    pub(crate) fn stable(&self) -> (&VersionVector, UnixMs) {
         (&self.stable.0, self.stable.1)
     }
 
     /// Withdraws all claims that incarnations are causally stable.
     pub(crate) fn withdraw_stable(&mut self) {
         let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.stable);
-        claims.chain([&mut self.stable]).for_each(|stable| *stable = (VersionVector::new(), 0));
+        claims
+            .chain([&mut self.stable])
+            .for_each(|stable| *stable = (VersionVector::new(), UnixMs::ZERO));
     }
 
     pub(crate) fn reserved(&self) -> Stamp {
@@ -268,7 +270,7 @@ impl Journal {
 
     /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are durably recorded as causally stable.
-    pub(crate) fn is_durably_stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
+    pub(crate) fn is_durably_stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool {
         let (stable, upto_ms) = &self.stable;
         *upto_ms >= swept_ms && covers(stable, may)
     }
@@ -319,7 +321,7 @@ impl Journal {
 
     /// Whether it is durably recorded that `node` is a member. After a crash this node asks all
     /// recorded members how much they have of its batch log.
-    pub(crate) fn is_known(&self, node: u32) -> bool {
+    pub(crate) fn is_known(&self, node: NodeId) -> bool {
         self.announced.members.contains(&node)
     }
 
@@ -334,12 +336,12 @@ impl Journal {
 
     /// Reserves stamps ahead of the clock, so that stamps do not go back after a restart even if
     /// the wall clock does. `wall_ms` is the time up to which stamps follow the wall clock.
-    pub(crate) fn reserve(&mut self, last: Stamp, wall_ms: u64) {
-        let is_ahead = last.ms() > wall_ms;
+    pub(crate) fn reserve(&mut self, last: Stamp, wall_ms: UnixMs) {
+        let is_ahead = last.time() > wall_ms;
         let ahead_ms = if is_ahead { RESERVED_AHEAD_MS } else { RESERVED_MS };
         if last.ms() + ahead_ms / 2 > self.reserved.ms() {
-            let until_ms = (last.ms() + RESERVED_AHEAD_MS).max(wall_ms + RESERVED_MS);
-            self.reserved = Stamp::at_ms(until_ms);
+            let until_ms = (last.time() + RESERVED_AHEAD_MS).max(wall_ms + RESERVED_MS);
+            self.reserved = Stamp::at(until_ms);
         }
     }
 
@@ -364,7 +366,7 @@ impl Journal {
     }
 
     /// Stops logging states of keys, after the last record group that was taken.
-    pub(crate) fn suspend(&mut self, at_ms: u64) {
+    pub(crate) fn suspend(&mut self, at_ms: UnixMs) {
         let last = match self.coverage {
             Coverage::Whole => self.last_taken,
             Coverage::Suspended { last } | Coverage::Awaited { last } => last,

@@ -14,7 +14,7 @@ use crate::rejoin::ReplayedBatches;
 use crate::wire::batch::{EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, UnixMs};
 use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{KeyRef, Keyspace, LoadPartition, LoadedState, SlotSet};
 use serde::de::DeserializeOwned;
@@ -44,7 +44,7 @@ pub struct JournalReplay {
     gap_records: BTreeSet<u64>,
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
     /// the node is read from it.
-    suspended_ms: Option<u64>,
+    suspended_ms: Option<UnixMs>,
 }
 
 /// What remains to be done for a record.
@@ -99,7 +99,7 @@ pub fn merge(
     keyspace: &Keyspace,
     states: EncodedStates<'_>,
     part: LoadPartition,
-    now_ms: u64,
+    now_ms: UnixMs,
 ) -> Result<bool, InputFault> {
     let room = || Vec::with_capacity(AT_ONCE.min(states.count as usize));
     let (mut loaded, mut has_gap) = (room(), false);
@@ -112,12 +112,12 @@ pub fn merge(
             loaded.push(LoadedState { key, delta });
         }
         if loaded.len() == AT_ONCE {
-            has_gap |= keyspace.load(&loaded, now_ms);
+            has_gap |= keyspace.load(&loaded, now_ms.get());
             loaded.clear();
         }
         Ok(())
     })?;
-    Ok(keyspace.load(&loaded, now_ms) | has_gap)
+    Ok(keyspace.load(&loaded, now_ms.get()) | has_gap)
 }
 
 impl JournalReplay {
@@ -142,7 +142,7 @@ impl JournalReplay {
         keyspace: &Keyspace,
         kind: u8,
         payload: &[u8],
-        now_ms: u64,
+        now_ms: UnixMs,
     ) -> Result<(), InputFault> {
         match self.take(keyspace, kind, payload)? {
             ReplayStep::Done => Ok(()),
@@ -159,7 +159,7 @@ impl JournalReplay {
         &mut self,
         keyspace: &Keyspace,
         states: &RecordStates<'_>,
-        now_ms: u64,
+        now_ms: UnixMs,
     ) -> Result<(), InputFault> {
         if merge(keyspace, states.states(), LoadPartition::WHOLE, now_ms)? {
             self.note_causal_gap(states.record);
@@ -242,18 +242,18 @@ impl JournalReplay {
         &mut self,
         keyspace: &Keyspace,
         change: RecordedChange,
-        now_ms: u64,
+        now_ms: UnixMs,
     ) -> Result<(), InputFault> {
         match change {
             RecordedChange::Stable(key_incarnations) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms);
+                keyspace.mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms.get());
             }
             RecordedChange::Dropped(key_incarnations, tombstones) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.drop_stable(&key_incarnations.keys(), at_ms);
+                keyspace.drop_stable(&key_incarnations.keys(), at_ms.get());
                 for (db, name, dropped) in &tombstones {
-                    keyspace.drop_again(KeyRef::new(*db, name), dropped, now_ms);
+                    keyspace.drop_again(KeyRef::new(*db, name), dropped, now_ms.get());
                 }
                 // The first GC epoch would otherwise list every key that the log has deleted.
                 keyspace.discard_lists();
@@ -268,7 +268,7 @@ impl JournalReplay {
             RecordedChange::FreshState(fresh) => {
                 let FreshState { mut replica_state, count, states } = *fresh;
                 replica_state.stay_in_group_of(self.replica_state());
-                keyspace.change_replica_id(keyspace.me(), now_ms, |_| Vec::new());
+                keyspace.change_replica_id(keyspace.me(), now_ms.get(), |_| Vec::new());
                 self.own_batches = ReplayedBatches::default();
                 self.set_replica_state(replica_state);
                 // These are the node's own whole states, so they cannot have a causal gap.
@@ -295,7 +295,7 @@ impl JournalReplay {
         let replica = Replica { node: u32::from_le_bytes(*node), epoch: head.epoch };
         if own {
             self.replica_state().note_own_batch(replica, head.seq);
-            if self.replica_state().view.iter().any(|entry| entry.node != replica.node) {
+            if self.replica_state().view.iter().any(|entry| entry.node != replica.node_id()) {
                 self.own_batches.push(replica, head.seq, batch);
             }
         } else {

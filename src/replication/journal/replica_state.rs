@@ -11,7 +11,7 @@ use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
 use crate::wire::{Departures, VersionVector, ViewEntry, VoterRecord, vector};
-use headcount_base::{Replica, Stamp, is_planted};
+use headcount_base::{NodeId, Replica, Stamp, UnixMs, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use std::sync::Arc;
 /// A node's identity, version vectors and membership view, stored with the keys that they describe.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReplicaState {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) incarnation: u64,
     pub(crate) holds: VersionVector,
     pub(crate) may: VersionVector,
     pub(crate) inbound: BTreeMap<Replica, Inbound>,
     pub(crate) view: Arc<Vec<ViewEntry>>,
     pub(crate) ends: VersionVector,
-    pub(crate) quorum: Vec<u32>,
+    pub(crate) quorum: Vec<NodeId>,
     pub(crate) unreplicated: UnreplicatedKeys,
     /// Upper bound of the state that this node has collected.
     pub(crate) collected: VersionVector,
@@ -52,14 +52,14 @@ pub struct ReplicaState {
     pub(crate) departures: Departures,
     /// When a lost group was restored (Unix ms), for as long as that keeps nodes from folding.
     #[serde(skip)]
-    pub(crate) restored_ms: Option<u64>,
+    pub(crate) restored_ms: Option<UnixMs>,
     /// The voters of `primary-quorum`. If there are any, the fields before them are never omitted.
     #[serde(skip)]
     pub(crate) voters: VoterRecord,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
-    pub(crate) stale_since_ms: Option<u64>,
+    pub(crate) stale_since_ms: Option<UnixMs>,
     /// Only the state that results from a replay has these.
     #[serde(skip)]
     pub(crate) replayed: ReplayedBatches,
@@ -71,10 +71,10 @@ pub(crate) struct Unfetched {
     /// Whether the node has begun to fetch the data of its group, and has not finished.
     pub(crate) is_partial: bool,
     /// The members with which the node still has to compare itself.
-    pub(crate) nodes: Vec<u32>,
+    pub(crate) nodes: Vec<NodeId>,
     /// The Unix time in milliseconds since which writes of others may be missing, if that is long
     /// ago.
-    pub(crate) since_ms: TrailingField<Option<u64>>,
+    pub(crate) since_ms: TrailingField<Option<UnixMs>>,
 }
 
 /// Why a node cannot continue with the data in its directory.
@@ -84,7 +84,7 @@ pub enum CannotResume {
         "the log is out of date, because node {node:08x} has run without it since. Loading it would bring \
          back deleted data. Move the log away, and the node fetches the data from its peers"
     )]
-    Outdated { node: u32 },
+    Outdated { node: NodeId },
     #[error(
         "the data is that of group '{group}', and cluster-group is another one. Set it back, or start the node with \
          an empty `dir`"
@@ -94,7 +94,7 @@ pub enum CannotResume {
 
 impl ReplicaState {
     /// The node's id.
-    pub fn node(&self) -> u32 {
+    pub fn node(&self) -> NodeId {
         self.node
     }
 
@@ -159,11 +159,11 @@ impl ReplicaState {
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
         let has_unlisted = self.epochs.has_unlisted;
         let has_voters = self.voters != VoterRecord::default();
-        let restored_ms = self.restored_ms.or(has_voters.then_some(0));
+        let restored_ms = self.restored_ms.or(has_voters.then_some(UnixMs::ZERO));
         if self.departures != Departures::default() || restored_ms.is_some() || has_unlisted {
             let rest = (self.common_encodings, &self.unfetched, &self.departures);
             payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
-            payload.extend(restored_ms.into_iter().flat_map(u64::to_le_bytes));
+            payload.extend(restored_ms.into_iter().flat_map(|ms| ms.get().to_le_bytes()));
             payload.extend((has_unlisted || has_voters).then_some(u8::from(has_unlisted)));
             if has_voters {
                 let voters = (&self.voters, &self.voters.served);
@@ -219,8 +219,10 @@ impl ReplicaState {
         (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.departures, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         if let Some((restored_ms, after)) = rest.split_first_chunk() {
-            (state.restored_ms, rest) =
-                (Some(u64::from_le_bytes(*restored_ms)).filter(|ms| *ms != 0), after);
+            (state.restored_ms, rest) = (
+                Some(u64::from_le_bytes(*restored_ms)).filter(|ms| *ms != 0).map(UnixMs::new),
+                after,
+            );
         }
         state.epochs.has_unlisted = rest.first() == Some(&1);
         if let [_, voters @ ..] = rest
@@ -233,7 +235,7 @@ impl ReplicaState {
     }
 
     /// Since when (Unix ms) writes of the node may be missing from the state; `None` if none are.
-    pub fn stale_since_ms(&self) -> Option<u64> {
+    pub fn stale_since_ms(&self) -> Option<UnixMs> {
         self.stale_since_ms
     }
 
@@ -254,19 +256,19 @@ impl ReplicaState {
     /// Takes the node's identity and the members from a later record, but not its version vectors,
     /// because the data that they describe was not logged.
     pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
-        let is_member = |view: &[ViewEntry], node: u32| {
+        let is_member = |view: &[ViewEntry], node: NodeId| {
             view.iter().any(|entry| entry.node == node && entry.is_member())
         };
         // For each batch log that has ended since, remember how much of it this state has.
         for (batch_log, _) in
-            self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node))
+            self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node_id()))
         {
-            if !is_member(&later.view, batch_log.node) && self.ends.get(batch_log).is_none() {
+            if !is_member(&later.view, batch_log.node_id()) && self.ends.get(batch_log).is_none() {
                 let held = self.holds.get(batch_log).copied().unwrap_or(0);
                 vector::raise(&mut self.ends, *batch_log, held);
             }
         }
-        self.ends.retain(|batch_log, _| !is_member(&later.view, batch_log.node));
+        self.ends.retain(|batch_log, _| !is_member(&later.view, batch_log.node_id()));
         vector::join(&mut self.collected, &later.collected);
         self.reserved = self.reserved.max(later.reserved);
         (self.node, self.incarnation) = (later.node, later.incarnation);
@@ -304,7 +306,7 @@ impl ReplicaState {
 
     /// The replica as which the node continues to write if it has no cluster port.
     pub fn continues_as(&self) -> Option<Replica> {
-        self.epochs.unheard().map(|epoch| Replica { node: self.node, epoch })
+        self.epochs.unheard().map(|epoch| self.node.in_epoch(epoch))
     }
 }
 
@@ -314,11 +316,11 @@ impl ReplicaState {
 /// The last boot reserved stamps up to [`RESERVED_MS`] ahead of its clock. Unless the clock has
 /// gone back by more than that, it has passed every stamp of that boot. Continuing from `reserved`
 /// would then let this node's writes win over later writes of other nodes.
-pub(crate) fn first_stamp(reserved: Stamp, wall_ms: u64) -> Stamp {
+pub(crate) fn first_stamp(reserved: Stamp, wall_ms: UnixMs) -> Stamp {
     if is_planted!(ReservedStampsUsed) {
         return reserved;
     }
-    let has_gone_back = wall_ms.saturating_add(RESERVED_MS) < reserved.ms();
+    let has_gone_back = wall_ms.saturating_add(RESERVED_MS) < reserved.time();
     if has_gone_back { reserved } else { Stamp::NEVER }
 }
 
@@ -332,10 +334,13 @@ mod tests {
             for (has_unlisted, has_voters) in
                 [(false, false), (false, true), (true, false), (true, true)]
             {
-                let mut state = ReplicaState { restored_ms, ..ReplicaState::default() };
+                let mut state = ReplicaState {
+                    restored_ms: restored_ms.map(UnixMs::new),
+                    ..ReplicaState::default()
+                };
                 state.epochs.has_unlisted = has_unlisted;
                 if has_voters {
-                    state.voters.force(vec![1, 2]);
+                    state.voters.force(vec![NodeId::new(1), NodeId::new(2)]);
                     state.voters.served.push(b"lock:".to_vec());
                 }
                 let JournalRecord { kind, payload } = state.record();

@@ -4,7 +4,7 @@
 use super::{ExpiredIncarnations, JournalRecord, STABLE};
 use crate::caller::InputFault;
 use crate::wire::batch::Deltas;
-use headcount_base::{Name, Stamp, Tag};
+use headcount_base::{Name, Stamp, Tag, UnixMs};
 use headcount_crdt::Key;
 use headcount_store::{ExpiredKey, Keyspace};
 
@@ -79,7 +79,7 @@ impl Saving {
         // Causally stable incarnations have expired, whatever the clock says when this record is
         // read.
         let stable =
-            ExpiredIncarnations::of(&std::mem::take(&mut self.stable), u64::MAX).map(|it| {
+            ExpiredIncarnations::of(&std::mem::take(&mut self.stable), UnixMs::NEVER).map(|it| {
                 JournalRecord {
                     kind: STABLE,
                     payload: postcard::to_stdvec(&it).unwrap_or_default(),

@@ -6,7 +6,7 @@
 
 use super::MembershipView;
 use crate::wire::{Departures, Electorate, MemberState, Removal, Voters};
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica};
 use std::cmp::Reverse;
 
 /// At least this many removals are remembered.
@@ -15,7 +15,8 @@ const REMOVALS_MIN: usize = 2;
 impl Removal {
     /// Whether the node may return with writes of this replica that nobody else has.
     pub(crate) fn may_bring(&self, writer: Replica) -> bool {
-        writer.node == self.node && (self.epochs.is_empty() || self.epochs.contains(&writer.epoch))
+        writer.node_id() == self.node
+            && (self.epochs.is_empty() || self.epochs.contains(&writer.epoch))
     }
 }
 
@@ -24,17 +25,17 @@ impl Voters {
     /// two halves, the one with the lowest node id; otherwise each side would remove the other. The
     /// condition has to hold both among the voters and among the current members, some of which
     /// may have joined on this side since.
-    fn decide(&self, view: &MembershipView, is_here: &dyn Fn(&u32) -> bool) -> bool {
+    fn decide(&self, view: &MembershipView, is_here: &dyn Fn(&NodeId) -> bool) -> bool {
         let members = view.members().map(|entry| entry.node);
-        let members: Vec<u32> = members.filter(|node| !self.displaced.contains(node)).collect();
-        let decides = |members: &[u32]| {
+        let members: Vec<NodeId> = members.filter(|node| !self.displaced.contains(node)).collect();
+        let decides = |members: &[NodeId]| {
             let here = members.iter().filter(|node| is_here(node)).count();
             let has_lowest = members.first().is_some_and(is_here);
             here * 2 > members.len() || here * 2 == members.len() && has_lowest
         };
         // The other side may have agreed on a later view, so every absent member counts.
         let absent = members.iter().filter(|node| !is_here(node));
-        let mut voters: Vec<u32> = absent.chain(&self.nodes).copied().collect();
+        let mut voters: Vec<NodeId> = absent.chain(&self.nodes).copied().collect();
         voters.sort_unstable();
         voters.dedup();
         decides(&voters) && decides(&members)
@@ -53,14 +54,17 @@ impl MembershipView {
     }
 
     /// Whether the nodes that `is_here` accepts may remove the others.
-    pub(super) fn decides(&self, is_here: &dyn Fn(&u32) -> bool) -> bool {
+    pub(super) fn decides(&self, is_here: &dyn Fn(&NodeId) -> bool) -> bool {
         let before = self.departures.electorate.before.iter();
         before.chain([&self.voters()]).all(|voters| voters.decide(self, is_here))
     }
 
     /// Begins or completes a change of the voters. `reported` returns the electorate of each other
     /// member that is connected and knows of electorates.
-    pub(crate) fn review_voters<'r>(&mut self, reported: impl Fn(u32) -> Option<&'r Electorate>) {
+    pub(crate) fn review_voters<'r>(
+        &mut self,
+        reported: impl Fn(NodeId) -> Option<&'r Electorate>,
+    ) {
         let (me, known) = (self.me(), &self.departures.electorate);
         let number = known.number.saturating_add(1);
         if known.before.is_some() {
@@ -72,8 +76,9 @@ impl MembershipView {
         if known.current.displaced.is_empty() && self.is_quorum() {
             return;
         }
-        let (old, is_here) = (self.voters(), |node: &u32| *node == me || reported(*node).is_some());
-        let (nodes, displaced): (Vec<u32>, Vec<u32>) =
+        let (old, is_here) =
+            (self.voters(), |node: &NodeId| *node == me || reported(*node).is_some());
+        let (nodes, displaced): (Vec<NodeId>, Vec<NodeId>) =
             self.members().map(|entry| entry.node).partition(is_here);
         let is_due = match displaced.is_empty() {
             true => !old.displaced.is_empty() && self.is_quorum(),
@@ -100,7 +105,7 @@ impl MembershipView {
     }
 
     /// Records the removal of a member, which may have undelivered writes in these epochs.
-    pub(crate) fn note_removal(&mut self, node: u32, epochs: Vec<u32>) {
+    pub(crate) fn note_removal(&mut self, node: NodeId, epochs: Vec<u32>) {
         let number = self.departures.removals.first().map_or(0, |it| it.number.saturating_add(1));
         self.add_removals(&[Removal { number, node, epochs }]);
     }

@@ -10,6 +10,7 @@ use crate::settings::ReplicationSettings;
 use crate::status::Health;
 use crate::wire::Greeting;
 use foca::{Foca, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
+use headcount_base::{MonoMs, NodeId};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
@@ -23,7 +24,7 @@ const IDLE_ANNOUNCE_MS: u64 = 1_000;
 /// A node as the failure detector knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Id {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) incarnation: u64,
     /// A counter that the node increments when it comes back after the others had declared it down.
     pub(crate) rejoin: u32,
@@ -31,13 +32,13 @@ pub struct Id {
 }
 
 impl Identity for Id {
-    type Addr = u32;
+    type Addr = NodeId;
 
     fn renew(&self) -> Option<Id> {
         Some(Id { rejoin: self.rejoin.wrapping_add(1), ..self.clone() })
     }
 
-    fn addr(&self) -> u32 {
+    fn addr(&self) -> NodeId {
         self.node
     }
 
@@ -49,7 +50,7 @@ impl Identity for Id {
 /// What foca has asked for, and the members that have come up.
 #[derive(Default)]
 struct PendingEvents {
-    packets: Vec<(u32, Vec<u8>)>,
+    packets: Vec<(NodeId, Vec<u8>)>,
     timers: Vec<(Timer<Id>, Duration)>,
     came: Vec<Id>,
     /// Whether foca has stopped its timers until it hears from a member that is up.
@@ -80,17 +81,17 @@ impl Runtime<Id> for &mut PendingEvents {
 pub(crate) struct FailureDetector {
     foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
     /// The timers, by their due time and a sequence number that breaks ties.
-    timers: BTreeMap<(u64, u64), Timer<Id>>,
+    timers: BTreeMap<(MonoMs, u64), Timer<Id>>,
     timer_count: u64,
     /// The duration of the shortest timer, which is the wait for the answer to a probe.
     shortest_ms: u64,
     /// When an idle detector announces this node next (monotonic ms).
-    announce_ms: Option<u64>,
+    announce_ms: Option<MonoMs>,
     events: PendingEvents,
 }
 
 /// The packets to send, each with its destination, and the members that have come up.
-pub(crate) type Outcome = (Vec<(u32, Vec<u8>)>, Vec<Id>);
+pub(crate) type Outcome = (Vec<(NodeId, Vec<u8>)>, Vec<Id>);
 
 impl FailureDetector {
     /// Creates the failure detector of the node with these settings. `seed` determines its
@@ -176,8 +177,8 @@ impl FailureDetector {
     }
 
     /// When the next timer is due (monotonic ms).
-    pub(crate) fn deadline_ms(&self) -> u64 {
-        self.timers.first_key_value().map_or(u64::MAX, |((due_ms, _), _)| *due_ms)
+    pub(crate) fn deadline_ms(&self) -> MonoMs {
+        self.timers.first_key_value().map_or(MonoMs::NEVER, |((due_ms, _), _)| *due_ms)
     }
 
     /// Announces that this node leaves.
@@ -192,7 +193,7 @@ impl FailureDetector {
     }
 
     /// The failure detector's opinion of a node; `None` if the node is unknown.
-    pub(crate) fn health(&self, node: u32) -> Option<Health> {
+    pub(crate) fn health(&self, node: NodeId) -> Option<Health> {
         let member = self.foca.iter_membership_state().find(|member| member.id().node == node)?;
         Some(match member.state() {
             foca::State::Alive => Health::Alive,
@@ -234,11 +235,12 @@ mod tests {
     use crate::identity::ReplicaIdentity;
     use crate::wire::message::ControlMessage;
     use crate::wire::{ClientAddress, Notice, Packet};
+    use headcount_base::UnixMs;
 
     /// Runs nodes 1, 2 and so on for a minute, and returns their opinions of each other. Connected
     /// nodes announce themselves first. Every packet takes 100 ms.
     fn run(nodes: &mut [FailureDetector], minute: u64, are_connected: bool) -> Vec<Health> {
-        let at = |ms| Now::new(1, minute * 60_000 + ms);
+        let at = |ms| Now::new(UnixMs::new(1), MonoMs::new(minute * 60_000 + ms));
         let ids = 1..=nodes.len() as u32;
         let pairs = ids.clone().flat_map(|node| ids.clone().map(move |peer| (node, peer)));
         let pairs = pairs.filter(|(node, peer)| node != peer);
@@ -250,11 +252,13 @@ mod tests {
         for now in (0..60_000).step_by(100).map(at) {
             let packets: Vec<_> = nodes.iter_mut().flat_map(|node| node.take().0).collect();
             for (node, packet) in packets.into_iter().filter(|_| are_connected) {
-                nodes[node as usize - 1].receive(&packet, now);
+                nodes[node.get() as usize - 1].receive(&packet, now);
             }
             nodes.iter_mut().for_each(|node| node.tick(now));
         }
-        pairs.filter_map(|(node, peer)| nodes[node as usize - 1].health(peer)).collect()
+        pairs
+            .filter_map(|(node, peer)| nodes[node as usize - 1].health(NodeId::new(peer)))
+            .collect()
     }
 
     #[test]
@@ -276,7 +280,7 @@ mod tests {
         let Some(ControlMessage::Gossip(packet)) = ControlMessage::read(frame.payload()) else {
             panic!("a notice is gossip")
         };
-        let now = Now::new(1, 1);
+        let now = Now::new(UnixMs::new(1), MonoMs::new(1));
         let mut detector = FailureDetector::new(&ReplicationSettings::for_tests(u32::MAX), 1);
         let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(1), 1);
         detector.announce_to(&peer.greeting(ClientAddress::default(), Vec::new()), now);

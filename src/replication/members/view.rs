@@ -7,6 +7,7 @@
 
 use crate::groups::{GroupNodes, SlotMap};
 use crate::wire::{Departures, MemberState, ViewEntry};
+use headcount_base::NodeId;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MembershipView {
     /// This node's id.
-    me: u32,
+    me: NodeId,
     /// All nodes that were ever members, ordered by their ids.
     nodes: Arc<Vec<ViewEntry>>,
     /// The positions of the members in `nodes`.
@@ -28,16 +29,16 @@ pub(crate) struct MembershipView {
     members_hash: u64,
     /// Ids of the members that last agreed on the view; empty if this node has never agreed with
     /// another.
-    quorum: Vec<u32>,
+    quorum: Vec<NodeId>,
     /// The latest incarnation of each former member. This node may have data of it that nobody else
     /// has.
-    former: BTreeMap<u32, u64>,
+    former: BTreeMap<NodeId, u64>,
     /// The earliest incarnation of each node that a peer had met before a later one replaced it.
     /// This node has the peer's data, and so may have what that incarnation had.
-    inherited: BTreeMap<u32, u64>,
+    inherited: BTreeMap<NodeId, u64>,
     /// The incarnations that this node had met in earlier boots. Every greeting of this boot names
     /// them.
-    met_earlier: Vec<(u32, u64)>,
+    met_earlier: Vec<(NodeId, u64)>,
     slot_map: SlotMap,
     /// The nodes of this node's group according to `slot_map`. Each tick asks for every peer.
     own_group: GroupNodes,
@@ -47,7 +48,7 @@ pub(crate) struct MembershipView {
 /// The other nodes of this node's group that are known to have its keys, each with its incarnation.
 /// They are recorded whenever all members have exchanged their keys, and are `None` before that.
 /// Nodes that have joined since may lack keys that had moved to the group.
-pub(crate) type InSyncReplicas = Option<Vec<(u32, u64)>>;
+pub(crate) type InSyncReplicas = Option<Vec<(NodeId, u64)>>;
 
 impl MembershipView {
     /// Creates the view of a node that knows only itself.
@@ -62,7 +63,7 @@ impl MembershipView {
     }
 
     /// This node's id.
-    pub(crate) fn me(&self) -> u32 {
+    pub(crate) fn me(&self) -> NodeId {
         self.me
     }
 
@@ -82,11 +83,11 @@ impl MembershipView {
     }
 
     /// Whether a node is in the same group as this one, so that both keep the same keys.
-    pub(crate) fn is_in_my_group(&self, node: u32) -> bool {
+    pub(crate) fn is_in_my_group(&self, node: NodeId) -> bool {
         self.own_group.contains(node)
     }
 
-    pub(crate) fn are_in_one_group(&self, one: u32, other: u32) -> bool {
+    pub(crate) fn are_in_one_group(&self, one: NodeId, other: NodeId) -> bool {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
 
@@ -113,7 +114,7 @@ impl MembershipView {
         }
     }
 
-    fn own_group(&self) -> impl Iterator<Item = (u32, u64)> {
+    fn own_group(&self) -> impl Iterator<Item = (NodeId, u64)> {
         let own_group = self.others().filter(|entry| self.is_in_my_group(entry.node));
         own_group.map(|entry| (entry.node, entry.incarnation))
     }
@@ -124,7 +125,7 @@ impl MembershipView {
     }
 
     /// The incarnations of other nodes that are members here, or were.
-    pub(crate) fn met(&self) -> impl Iterator<Item = (u32, u64)> {
+    pub(crate) fn met(&self) -> impl Iterator<Item = (NodeId, u64)> {
         let members = self.members().map(|entry| (entry.node, entry.incarnation));
         let former = self.former.iter().map(|(node, incarnation)| (*node, *incarnation));
         let inherited = self.inherited.iter().map(|(node, incarnation)| (*node, *incarnation));
@@ -134,7 +135,7 @@ impl MembershipView {
     /// Whether this boot has met an incarnation that a peer's view (`entries`) lists as removed.
     /// That matters only if this node has never agreed on the view with anybody.
     pub(crate) fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
-        let is_removed = |(node, incarnation): (u32, u64)| {
+        let is_removed = |(node, incarnation): (NodeId, u64)| {
             self.get(node).is_none_or(|known| known.removed < incarnation)
                 && entries.iter().any(|it| it.node == node && it.removed >= incarnation)
         };
@@ -145,7 +146,7 @@ impl MembershipView {
     /// Treats as met the incarnations that a peer has `met` and that later ones have replaced in
     /// its view (`entries`). Incarnations that the peer knows to be removed are left out, because
     /// the peer took part in removing them.
-    pub(crate) fn inherit(&mut self, met: &[(u32, u64)], entries: &[ViewEntry]) {
+    pub(crate) fn inherit(&mut self, met: &[(NodeId, u64)], entries: &[ViewEntry]) {
         for &(node, incarnation) in met {
             let is_replaced = |it: &ViewEntry| {
                 it.node == node && it.incarnation > incarnation && it.removed < incarnation
@@ -158,7 +159,7 @@ impl MembershipView {
     }
 
     /// The members that last agreed on the view.
-    pub(crate) fn quorum(&self) -> &[u32] {
+    pub(crate) fn quorum(&self) -> &[NodeId] {
         &self.quorum
     }
 
@@ -175,7 +176,7 @@ impl MembershipView {
     }
 
     /// Restores the quorum of an earlier boot. Call this after the entries of its view are merged.
-    pub(crate) fn restore_quorum(&mut self, quorum: Vec<u32>) {
+    pub(crate) fn restore_quorum(&mut self, quorum: Vec<NodeId>) {
         (self.quorum, self.met_earlier) = (quorum, self.met().collect());
     }
 
@@ -184,16 +185,16 @@ impl MembershipView {
     /// node has lost its data and was restarted with an empty `dir`.
     ///
     /// A group of which no node is here keeps its members, because only they have its keys.
-    pub(crate) fn missing(&self, here: &BTreeSet<u32>) -> Vec<(u32, bool)> {
+    pub(crate) fn missing(&self, here: &BTreeSet<NodeId>) -> Vec<(NodeId, bool)> {
         let (present, away): (Vec<&ViewEntry>, Vec<&ViewEntry>) =
             self.members().partition(|entry| here.contains(&entry.node));
         let is_taken = |address: &str| present.iter().any(|entry| entry.address == address);
-        let missing: BTreeMap<u32, bool> =
+        let missing: BTreeMap<NodeId, bool> =
             away.iter().map(|entry| (entry.node, is_taken(&entry.address))).collect();
         // A node that was replaced is not on the other side of a network partition.
-        let is_here = |node: &u32| here.contains(node) || missing.get(node) == Some(&true);
+        let is_here = |node: &NodeId| here.contains(node) || missing.get(node) == Some(&true);
         let decides = self.decides(&is_here);
-        let has_group_here = |node: u32| {
+        let has_group_here = |node: NodeId| {
             here.iter().any(|other| self.is_member(*other) && self.are_in_one_group(node, *other))
         };
         match decides {
@@ -244,7 +245,7 @@ impl MembershipView {
 
     /// Advances the membership state of a node. Returns false if the node is not in the view, or
     /// already had this state or a later one.
-    pub(crate) fn set_state(&mut self, node: u32, state: MemberState) -> bool {
+    pub(crate) fn set_state(&mut self, node: NodeId, state: MemberState) -> bool {
         let Some(entry) = self.get(node).filter(|it| it.state < state).cloned() else {
             return false;
         };
@@ -255,12 +256,12 @@ impl MembershipView {
         })
     }
 
-    pub(crate) fn get(&self, node: u32) -> Option<&ViewEntry> {
+    pub(crate) fn get(&self, node: NodeId) -> Option<&ViewEntry> {
         self.nodes.binary_search_by_key(&node, |entry| entry.node).ok().map(|at| &self.nodes[at])
     }
 
     /// Whether a node is a member.
-    pub(crate) fn is_member(&self, node: u32) -> bool {
+    pub(crate) fn is_member(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(ViewEntry::is_member)
     }
 
@@ -289,7 +290,7 @@ impl MembershipView {
     }
 
     /// Records that an incarnation of a node was removed. Returns true if that was not known.
-    pub(crate) fn raise_removed(&mut self, node: u32, incarnation: u64) -> bool {
+    pub(crate) fn raise_removed(&mut self, node: NodeId, incarnation: u64) -> bool {
         let entry = self.get(node).filter(|entry| entry.removed < incarnation).cloned();
         entry.is_some_and(|entry| self.put(ViewEntry { removed: incarnation, ..entry }))
     }
@@ -323,7 +324,7 @@ impl MembershipView {
             self.nodes.iter().filter(|it| self.is_in_my_group(it.node)).count();
         let mut bytes = Vec::new();
         for entry in self.nodes.iter() {
-            bytes.extend(entry.node.to_le_bytes());
+            bytes.extend(entry.node.get().to_le_bytes());
             bytes.extend(entry.incarnation.to_le_bytes());
             bytes.push(entry.state as u8);
             bytes.extend(entry.removed.to_le_bytes());
@@ -338,7 +339,7 @@ mod tests {
     use crate::wire::BootId;
 
     fn entry(node: u32, incarnation: u64, state: MemberState) -> ViewEntry {
-        let entry = ViewEntry::member(node, incarnation, "");
+        let entry = ViewEntry::member(NodeId::new(node), incarnation, "");
         if state == MemberState::Removed { entry.removed() } else { ViewEntry { state, ..entry } }
     }
 
@@ -348,34 +349,40 @@ mod tests {
         assert!(view.merge(&entry(1, 5, MemberState::Member)));
         assert!(view.merge(&entry(1, 5, MemberState::Removed)));
         assert!(!view.merge(&entry(1, 5, MemberState::Member)), "a removal is for good");
-        assert!(!view.is_member(1));
+        assert!(!view.is_member(NodeId::new(1)));
         assert!(view.merge(&entry(1, 6, MemberState::Member)));
-        assert!(view.is_member(1));
+        assert!(view.is_member(NodeId::new(1)));
     }
 
     #[test]
     fn a_group_that_is_away_as_a_whole_keeps_its_members() {
-        let mut view = MembershipView::new(ViewEntry::member(1, 5, "1:1"), "a");
+        let mut view = MembershipView::new(ViewEntry::member(NodeId::new(1), 5, "1:1"), "a");
         for (node, group) in [(2, "a"), (3, "a"), (4, "b"), (5, "b")] {
-            view.merge(&ViewEntry::member(node, 5, &format!("{node}:1")));
-            view.slot_map.join_group(node, 5, group);
+            view.merge(&ViewEntry::member(NodeId::new(node), 5, &format!("{node}:1")));
+            view.slot_map.join_group(NodeId::new(node), 5, group);
         }
         view.note_agreed();
-        assert_eq!(view.missing(&BTreeSet::from([1, 2, 3])), []);
-        assert_eq!(view.missing(&BTreeSet::from([1, 2, 4])), [(3, false), (5, false)]);
+        assert_eq!(view.missing(&[1, 2, 3].map(NodeId::new).into()), []);
+        let missing = view.missing(&[1, 2, 4].map(NodeId::new).into());
+        assert_eq!(missing, [(NodeId::new(3), false), (NodeId::new(5), false)]);
     }
 
     #[test]
     fn a_node_has_the_address_of_its_latest_boot() {
         let boot_id = |start, address: &str| ViewEntry {
             boot_id: BootId { start, mark: 9 - start },
-            ..ViewEntry::member(1, 5, address)
+            ..ViewEntry::member(NodeId::new(1), 5, address)
         };
-        let entries = [boot_id(1, "b:1"), boot_id(2, "a:1"), ViewEntry::member(1, 5, "c:1")];
+        let entries =
+            [boot_id(1, "b:1"), boot_id(2, "a:1"), ViewEntry::member(NodeId::new(1), 5, "c:1")];
         for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
             let mut view = MembershipView::default();
             order.iter().for_each(|at| assert!(view.merge(&entries[*at]) || *at != 1));
-            assert_eq!(view.get(1).map(|entry| &*entry.address), Some("a:1"), "{order:?}");
+            assert_eq!(
+                view.get(NodeId::new(1)).map(|entry| &*entry.address),
+                Some("a:1"),
+                "{order:?}"
+            );
         }
     }
 
@@ -391,7 +398,7 @@ mod tests {
         }
         let brief = view.brief(1_000);
         assert_eq!(brief.iter().filter(|entry| entry.is_member()).count(), 50);
-        let others: Vec<u32> = brief.iter().skip(50).map(|entry| entry.node).collect();
+        let others: Vec<u32> = brief.iter().skip(50).map(|entry| entry.node.get()).collect();
         assert_eq!(others, (51..=1_050).collect::<Vec<u32>>(), "the latest memories");
         let bytes = postcard::to_stdvec(&brief).expect("bytes");
         assert!(bytes.len() < crate::wire::handshake::HANDSHAKE_LIMIT_BYTES, "{}", bytes.len());
@@ -410,7 +417,11 @@ mod tests {
             b.merge(event);
         }
         assert_eq!(a.hash(), b.hash());
-        assert_eq!(a.get(2).map(|entry| entry.removed), Some(1), "also of one who is back");
+        assert_eq!(
+            a.get(NodeId::new(2)).map(|entry| entry.removed),
+            Some(1),
+            "also of one who is back"
+        );
         assert_ne!(a.hash(), MembershipView::default().hash());
     }
 }

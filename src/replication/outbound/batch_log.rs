@@ -9,7 +9,7 @@ use super::dropped_baselines::DroppedBaselines;
 use super::shared_batches::SharedBatches;
 use crate::timeline::Timeline;
 use crate::wire::EncodedFrame;
-use headcount_base::Stamp;
+use headcount_base::{MonoMs, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -41,7 +41,7 @@ struct RetainedBatch {
     finished: u64,
     /// Every local write up to this stamp is in this batch or an earlier one.
     upto: Stamp,
-    drained_ms: u64,
+    drained_ms: MonoMs,
     /// The size of all earlier batches of this boot, as they are sent.
     offset: u64,
     frames: BatchFrames,
@@ -112,7 +112,7 @@ pub(crate) struct Unconfirmed {
     /// Number of deltas in the batches.
     pub(crate) deltas: u64,
     /// When the oldest of the batches was drained (monotonic ms).
-    pub(crate) since_ms: Option<u64>,
+    pub(crate) since_ms: Option<MonoMs>,
 }
 
 /// The window of batches that members may still need.
@@ -243,7 +243,7 @@ impl BatchLog {
     /// whole batch.
     pub(super) fn push(
         &mut self,
-        now_ms: u64,
+        now_ms: MonoMs,
         upto: Stamp,
         (frames, remote): (BatchFrames, Option<BatchFrames>),
         baselines: Baselines,

@@ -110,10 +110,10 @@ impl Outbound {
     ) -> Vec<EncodedFrame> {
         let (keyspace, now_ms) = (context.keyspace, context.now.wall_ms);
         let (target, division) = match keyspace.has_peers() {
-            true => (DrainTarget::Peers { now_ms }, context.division),
+            true => (DrainTarget::Peers { now_ms: now_ms.get() }, context.division),
             false => (DrainTarget::Log, None),
         };
-        let stamp = keyspace.stamp(now_ms);
+        let stamp = keyspace.stamp(now_ms.get());
         let mut draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
         let (mut frames, mut has_changes, mut split) = (Vec::new(), false, Vec::new());
         keyspace.drain(target, extent, &mut |drained| {
@@ -164,7 +164,7 @@ impl Outbound {
     ) {
         let keyspace = context.keyspace;
         let _blocked = keyspace.merge_together();
-        let target = DrainTarget::Peers { now_ms: context.now.wall_ms };
+        let target = DrainTarget::Peers { now_ms: context.now.wall_ms.get() };
         keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| draft.add(drained));
         let written = draft.baselines.iter().map(|(key, _)| key);
         for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {

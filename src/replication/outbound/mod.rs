@@ -127,7 +127,7 @@ impl Outbound {
 
     /// Appends a batch without states, and returns its frame.
     pub(crate) fn append_empty(&mut self, context: &BatchContext<'_>) -> EncodedFrame {
-        let stamp = context.keyspace.stamp(context.now.wall_ms);
+        let stamp = context.keyspace.stamp(context.now.wall_ms.get());
         self.push(
             context,
             Draft::divided(Deltas::new(stamp), context.division, stamp),
@@ -145,7 +145,7 @@ impl Outbound {
             epoch: context.me.epoch,
             seq: self.batch_log.last() + 1,
             // This stamp is drawn after the states were read, so no stamp in them is later.
-            stamp: context.keyspace.stamp(context.now.wall_ms),
+            stamp: context.keyspace.stamp(context.now.wall_ms.get()),
             deltas: deltas.count(),
         };
         let frame = self.buffers.encode(KIND_BATCH, deltas, &head);

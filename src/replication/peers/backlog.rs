@@ -5,6 +5,7 @@
 
 use crate::caller::Now;
 use crate::outbound::BatchLog;
+use headcount_base::MonoMs;
 
 /// The interval at which the backlog is measured.
 const INTERVAL_MS: u64 = 400;
@@ -15,7 +16,7 @@ const LONG_MS: u64 = 2_000;
 /// The last measurement of a backlog.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backlog {
-    at_ms: u64,
+    at_ms: MonoMs,
     next_seq: u64,
     bytes: u64,
 }

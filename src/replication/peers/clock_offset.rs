@@ -3,6 +3,7 @@
 
 use crate::caller::Now;
 use crate::wire::message::Ack;
+use headcount_base::{MonoMs, UnixMs};
 use std::collections::VecDeque;
 
 /// Number of samples that are kept. The one with the shortest round trip is the most accurate.
@@ -20,27 +21,26 @@ const REMEMBERED_MS: u64 = 10 * 60 * 1000;
 pub struct ClockOffset {
     /// Pairs of round trip and offset, in milliseconds.
     samples: VecDeque<(u64, i64)>,
-    last: Option<(u64, Now)>,
+    last: Option<(UnixMs, Now)>,
     /// The peer's wall clock, and this node's monotonic clock at the same moment, in milliseconds.
-    measured: Option<(u64, u64)>,
+    measured: Option<(UnixMs, MonoMs)>,
 }
 
 impl ClockOffset {
     /// Takes a measurement from a peer's ack.
     pub fn note(&mut self, ack: &Ack, now: Now) {
         self.last = Some((ack.wall_ms, now));
-        let round_trip_ms = now
-            .system_ms
-            .checked_sub(ack.echo_wall_ms)
+        let round_trip_ms = (now.system_ms >= ack.echo_wall_ms)
+            .then(|| now.system_ms - ack.echo_wall_ms)
             .and_then(|ms| ms.checked_sub(ack.echo_age_ms))
-            .filter(|_| ack.echo_wall_ms != 0);
+            .filter(|_| ack.echo_wall_ms != UnixMs::ZERO);
         self.measure(ack.wall_ms, round_trip_ms.unwrap_or(0), now);
         let Some(round_trip_ms) = round_trip_ms else {
             // The peer had received no ack from this node yet, or a clock has jumped meanwhile.
             return;
         };
-        let here_ms = now.system_ms - round_trip_ms / 2;
-        let offset_ms = ack.wall_ms.wrapping_sub(here_ms) as i64;
+        let here_ms = now.system_ms.saturating_sub(round_trip_ms / 2);
+        let offset_ms = ack.wall_ms.get().wrapping_sub(here_ms.get()) as i64;
         // If two samples contradict each other, one of the clocks was set in between.
         if self.best().is_some_and(|(best_trip_ms, best_ms)| {
             offset_ms.abs_diff(best_ms) > (round_trip_ms + best_trip_ms) / 2 + ROUNDING_MS
@@ -56,7 +56,7 @@ impl ClockOffset {
     /// Updates the measurement of the peer's clock, unless that clock may still be where it was
     /// expected. An ack that was long in flight, or that waited while this process was suspended,
     /// would otherwise set the peer's clock back.
-    fn measure(&mut self, wall_ms: u64, round_trip_ms: u64, now: Now) {
+    fn measure(&mut self, wall_ms: UnixMs, round_trip_ms: u64, now: Now) {
         let possible_ms = wall_ms..=wall_ms.saturating_add(round_trip_ms);
         if !self.peer_ms(now).is_some_and(|expected_ms| possible_ms.contains(&expected_ms)) {
             self.measured = Some((wall_ms, now.mono_ms));
@@ -65,18 +65,18 @@ impl ClockOffset {
 
     /// Returns the two fields that the next ack echoes: the peer's wall clock in its last ack, and
     /// how long ago that arrived.
-    pub fn echo(&self, now: Now) -> (u64, u64) {
-        let age_ms = |at: Now| now.mono_ms.saturating_sub(at.mono_ms);
-        self.last.map_or((0, 0), |(wall_ms, at)| (wall_ms, age_ms(at)))
+    pub fn echo(&self, now: Now) -> (UnixMs, u64) {
+        let age_ms = |at: Now| now.mono_ms.since(at.mono_ms);
+        self.last.map_or((UnixMs::ZERO, 0), |(wall_ms, at)| (wall_ms, age_ms(at)))
     }
 
     /// Returns the peer's current wall clock, computed from its acks and this node's monotonic
     /// clock. Returns `None` if the last ack arrived too long ago.
-    pub fn peer_ms(&self, now: Now) -> Option<u64> {
+    pub fn peer_ms(&self, now: Now) -> Option<UnixMs> {
         let (_, heard) = self.last?;
         let (wall_ms, at_ms) = self.measured?;
-        (now.mono_ms.saturating_sub(heard.mono_ms) <= REMEMBERED_MS)
-            .then(|| wall_ms.saturating_add(now.mono_ms.saturating_sub(at_ms)))
+        (now.mono_ms.since(heard.mono_ms) <= REMEMBERED_MS)
+            .then(|| wall_ms.saturating_add(now.mono_ms.since(at_ms)))
     }
 
     /// Returns the peer's wall clock minus this node's, in milliseconds.
@@ -109,17 +109,20 @@ mod tests {
             epoch: 0,
             delivered: 0,
             held: 0,
-            wall_ms: 5_060,
-            echo_wall_ms: 1_000,
+            wall_ms: UnixMs::new(5_060),
+            echo_wall_ms: UnixMs::new(1_000),
             echo_age_ms: 20,
             durable: TrailingField(0),
         };
         // This node's ack left at 1000 and took 50 ms. The peer answered 20 ms later, at 1070 by
         // this node's clock and 5060 by its own, and its ack took another 50 ms.
-        offset.note(&ack, Now::new(1_120, 0));
+        offset.note(&ack, Now::new(UnixMs::new(1_120), MonoMs::ZERO));
         assert_eq!(offset.offset_ms(), Some(3_990));
         assert_eq!(offset.surely_off_ms(), Some(3_940));
-        assert_eq!(offset.peer_ms(Now::new(0, 30)), Some(5_090));
+        assert_eq!(
+            offset.peer_ms(Now::new(UnixMs::ZERO, MonoMs::new(30))),
+            Some(UnixMs::new(5_090))
+        );
     }
 
     #[test]
@@ -133,20 +136,20 @@ mod tests {
                 epoch,
                 delivered,
                 held,
-                wall_ms,
-                echo_wall_ms,
+                wall_ms: UnixMs::new(wall_ms),
+                echo_wall_ms: UnixMs::new(echo_wall_ms),
                 echo_age_ms,
                 durable,
             };
-            let now = Now::new(here_ms, here_ms);
+            let now = Now::new(UnixMs::new(here_ms), MonoMs::new(here_ms));
             offset.note(&ack, now);
-            offset.peer_ms(now)
+            offset.peer_ms(now).map(UnixMs::get)
         };
         assert_eq!(heard_ms(1_001, 1_000, 1_002), Some(1_001));
         assert_eq!(heard_ms(2_001, 2_000, 7_000), Some(6_999), "this process stood still");
         assert_eq!(heard_ms(1_500, 7_500, 7_502), Some(1_500), "it was set");
         assert_eq!(heard_ms(9_500, 8_000, 8_002), Some(9_500), "again");
-        let ten_minutes = Now::new(0, 8_002 + REMEMBERED_MS);
+        let ten_minutes = Now::new(UnixMs::ZERO, MonoMs::new(8_002 + REMEMBERED_MS));
         assert!(offset.peer_ms(ten_minutes).is_some());
         assert_eq!(offset.peer_ms(Now { mono_ms: ten_minutes.mono_ms + 1, ..ten_minutes }), None);
     }
@@ -164,12 +167,12 @@ mod tests {
                 epoch,
                 delivered,
                 held,
-                wall_ms,
-                echo_wall_ms,
+                wall_ms: UnixMs::new(wall_ms),
+                echo_wall_ms: UnixMs::new(echo_wall_ms),
                 echo_age_ms,
                 durable,
             };
-            offset.note(&ack, Now::new(sent_ms + trip_ms, sent_ms));
+            offset.note(&ack, Now::new(UnixMs::new(sent_ms + trip_ms), MonoMs::new(sent_ms)));
             offset.offset_ms()
         };
         assert_eq!(heard(0, 1_000, 2), Some(0));

@@ -9,8 +9,8 @@ use super::clock_offset::ClockOffset;
 use super::peer::PeerState;
 use crate::caller::{InputFault, Now};
 use crate::capabilities::Capability;
-use headcount_base::Stamp;
 use headcount_base::clock::MedianClock;
+use headcount_base::{NodeId, Stamp, UnixMs};
 use headcount_store::Keyspace;
 
 /// What this node knows of a peer's clock, and what it has logged about it.
@@ -48,14 +48,14 @@ impl PeerTable {
     pub(crate) fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
         let connected = self.values().filter(|peer| peer.link_in().is_some());
         let latest_ms = connected.filter_map(|peer| peer.clock.offset.peer_ms(now)).max();
-        let until_ms = latest_ms.map_or(u64::MAX, |ms| ms.saturating_add(slack_ms));
-        keyspace.limit_stamps(until_ms, now.mono_ms);
+        let until_ms = latest_ms.map_or(UnixMs::NEVER, |ms| ms.saturating_add(slack_ms));
+        keyspace.limit_stamps(until_ms.get(), now.mono_ms.get());
     }
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// recently.
     pub(crate) fn median_clock(&self, now: Now) -> Option<MedianClock> {
-        MedianClock::of(self.clocks_ms(now).chain([now.system_ms]).collect())
+        MedianClock::of(self.clocks_ms(now).chain([now.system_ms]).map(UnixMs::get).collect())
     }
 
     /// Refuses states of a peer whose latest stamp would take this node's clock more than
@@ -63,28 +63,28 @@ impl PeerTable {
     pub(crate) fn check_stamps(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         latest: Stamp,
         max_ahead_ms: u64,
         now: Now,
     ) -> Result<(), InputFault> {
-        let here_ms = now.wall_ms.max(keyspace.last_stamp().ms());
-        let is_ahead = latest.ms() > here_ms.saturating_add(max_ahead_ms);
+        let here_ms = now.wall_ms.max(keyspace.last_stamp().time());
+        let is_ahead = latest.time() > here_ms.saturating_add(max_ahead_ms);
         if !is_ahead || self.trusts_clock_of(node, max_ahead_ms) {
             return Ok(());
         }
         self.counts.refused_stamps += 1;
-        self.note_refused(node, latest.ms().saturating_sub(now.wall_ms));
+        self.note_refused(node, latest.time().since(now.wall_ms));
         Err(InputFault::StampAhead)
     }
 
     /// Iterates over the current wall clocks of the peers that were heard from recently.
-    fn clocks_ms(&self, now: Now) -> impl Iterator<Item = u64> {
+    fn clocks_ms(&self, now: Now) -> impl Iterator<Item = UnixMs> {
         self.values().filter_map(move |peer| peer.clock.offset.peer_ms(now))
     }
 
     /// Records that states of a peer were refused, and logs it unless earlier ones were too.
-    fn note_refused(&mut self, node: u32, ahead_ms: u64) {
+    fn note_refused(&mut self, node: NodeId, ahead_ms: u64) {
         if let Some(peer) = self.get_mut(&node)
             && peer.clock.set_refused(true)
         {
@@ -93,7 +93,7 @@ impl PeerTable {
     }
 
     /// Records that a batch of a peer was accepted, and logs it if earlier ones were refused.
-    pub(crate) fn note_accepted(&mut self, node: u32) {
+    pub(crate) fn note_accepted(&mut self, node: NodeId) {
         if let Some(peer) = self.get_mut(&node)
             && peer.clock.set_refused(false)
         {
@@ -106,7 +106,7 @@ impl PeerTable {
     /// has to be right by now, so that later stamps will not be further ahead. Second, all
     /// connected nodes have to merge such stamps too, because this node's own stamps follow the
     /// merged ones.
-    fn trusts_clock_of(&self, node: u32, max_ahead_ms: u64) -> bool {
+    fn trusts_clock_of(&self, node: NodeId, max_ahead_ms: u64) -> bool {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
         let mut connected = self.values().filter(|peer| peer.link_in().is_some());
         offset_ms.is_some_and(|ms| ms.unsigned_abs() <= max_ahead_ms)
@@ -133,7 +133,7 @@ impl PeerTable {
     }
 }
 
-fn warn_of_stamps(node: u32, peer: &PeerState, ahead_ms: u64) {
+fn warn_of_stamps(node: NodeId, peer: &PeerState, ahead_ms: u64) {
     let address = peer.address().escape_debug();
     let clock = match peer.clock.offset.offset_ms() {
         Some(offset_ms) => format!("now they differ by {} ms", offset_ms.unsigned_abs()),

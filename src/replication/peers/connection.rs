@@ -7,7 +7,7 @@ use crate::caller::{LinkId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
 use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, Replica, is_planted};
 use std::collections::VecDeque;
 
 /// Length of the queue at which packets of the failure detector are dropped. Later packets make up
@@ -37,8 +37,8 @@ pub(crate) struct OutgoingLink {
     queue: VecDeque<QueuedFrame>,
     /// When the next acknowledgement and the next version report are due (monotonic ms);
     /// `u64::MAX` if they are not.
-    ack_due_ms: u64,
-    report_due_ms: u64,
+    ack_due_ms: MonoMs,
+    report_due_ms: MonoMs,
     /// The last batch for which the peer was asked for an acknowledgement.
     requested: u64,
     /// The number of the last atomic write that the peer was sent on its request.
@@ -47,7 +47,7 @@ pub(crate) struct OutgoingLink {
     sent_histories: u128,
     backlog: Backlog,
     /// When the connection was opened (monotonic ms).
-    since_ms: u64,
+    since_ms: MonoMs,
 }
 
 /// A connection that the peer dialled. The peer sends on it.
@@ -56,14 +56,14 @@ pub(crate) struct IncomingLink {
     link: LinkId,
     replica: Replica,
     /// When the connection was accepted (monotonic ms).
-    since_ms: u64,
+    since_ms: MonoMs,
     /// Whether a frame has arrived. Before that, the peer may not know that it was admitted, and
     /// cannot answer.
     is_used: bool,
     /// Number of reads from the socket since the last complete frame.
     pieces: u32,
     /// When another process first tried to connect as the same node (monotonic ms).
-    duplicate_ms: Option<u64>,
+    duplicate_ms: Option<MonoMs>,
     /// The marks that have arrived for the next batch or answer.
     marks: Option<Marks>,
     pub(super) held: HeldFrames,
@@ -71,7 +71,7 @@ pub(crate) struct IncomingLink {
     pub(super) has_reported: bool,
     pub(super) histories: Box<Histories>,
     /// When a batch or a part of a frame last arrived (monotonic ms).
-    pub(super) data_ms: Option<u64>,
+    pub(super) data_ms: Option<MonoMs>,
 }
 
 /// A queued frame, which is sent after the batches up to `after_seq`.
@@ -122,7 +122,7 @@ impl IncomingLink {
         self.replica
     }
 
-    pub(crate) fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> MonoMs {
         self.since_ms
     }
 
@@ -156,7 +156,7 @@ impl IncomingLink {
 
     /// Refuses another process that tries to connect as the same node. `heard_ms` is when the peer
     /// was last heard.
-    pub(crate) fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> PeerRefusal {
+    pub(crate) fn refuse_duplicate(&mut self, heard_ms: Option<MonoMs>, now: Now) -> PeerRefusal {
         let since_ms = *self.duplicate_ms.get_or_insert(now.mono_ms);
         let is_alive = heard_ms.is_some_and(|heard_ms| heard_ms > since_ms + DUPLICATE_MS);
         if is_alive { PeerRefusal::SameId } else { PeerRefusal::Superseded }
@@ -173,8 +173,8 @@ impl OutgoingLink {
             is_marked: false,
             sent: 0,
             queue: VecDeque::new(),
-            ack_due_ms: 0,
-            report_due_ms: 0,
+            ack_due_ms: MonoMs::ZERO,
+            report_due_ms: MonoMs::ZERO,
             requested: 0,
             sent_commands: 0,
             sent_histories: 0,
@@ -187,7 +187,7 @@ impl OutgoingLink {
         self.link
     }
 
-    pub(crate) fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> MonoMs {
         self.since_ms
     }
 
@@ -315,18 +315,18 @@ impl OutgoingLink {
     }
 
     /// Makes an acknowledgement and a version report due at this time at the latest.
-    pub(crate) fn report_by(&mut self, at_ms: u64) {
+    pub(crate) fn report_by(&mut self, at_ms: MonoMs) {
         self.ack_due_ms = self.ack_due_ms.min(at_ms);
         self.report_due_ms = self.report_due_ms.min(at_ms);
     }
 
     /// Makes an acknowledgement due at this time at the latest. It also serves as a heartbeat.
-    pub(crate) fn ack_by(&mut self, at_ms: u64) {
+    pub(crate) fn ack_by(&mut self, at_ms: MonoMs) {
         self.ack_due_ms = self.ack_due_ms.min(at_ms);
     }
 
     /// When an acknowledgement or a version report is due (monotonic ms).
-    pub(crate) fn due_ms(&self) -> u64 {
+    pub(crate) fn due_ms(&self) -> MonoMs {
         self.ack_due_ms.min(self.report_due_ms)
     }
 
@@ -335,7 +335,7 @@ impl OutgoingLink {
     pub(crate) fn push_ack(&mut self, ack: impl FnOnce() -> Ack, last: u64, now: Now) {
         if now.mono_ms >= self.ack_due_ms && !self.has_queued(QueuedKind::Ack) {
             self.flush(last);
-            self.ack_due_ms = u64::MAX;
+            self.ack_due_ms = MonoMs::NEVER;
             let frame = ControlMessage::Ack(ack()).to_frame();
             self.queue.push_back(QueuedFrame { after_seq: 0, frame, kind: QueuedKind::Ack });
         }
@@ -356,7 +356,7 @@ impl OutgoingLink {
         now: Now,
     ) {
         if self.is_report_due(now) {
-            self.report_due_ms = u64::MAX;
+            self.report_due_ms = MonoMs::NEVER;
             self.flush(after_seq);
             let frame = report.next_for(keeps_histories.then_some(&mut self.sent_histories));
             let kind = QueuedKind::VersionReport;

@@ -1,5 +1,6 @@
 //! Schedules which addresses to dial, and when to retry.
 
+use headcount_base::{MonoMs, NodeId};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
@@ -14,11 +15,11 @@ const DIAL_TIMEOUT_MS: u64 = 10_000;
 #[derive(Clone, Debug)]
 struct DialTarget {
     /// The node that was last known to answer there.
-    node: Option<u32>,
+    node: Option<NodeId>,
     /// Whether an operator has named the address. It is then dialled even if its node is no longer
     /// a member.
     seed: bool,
-    next_ms: u64,
+    next_ms: MonoMs,
     backoff_ms: u64,
 }
 
@@ -36,12 +37,12 @@ impl DialScheduler {
 
     /// Adds an address named by an operator, to be dialled at once. Returns false if the node that
     /// answers there is already `connected`.
-    pub(crate) fn meet(&mut self, address: &str, connected: impl Fn(u32) -> bool) -> bool {
+    pub(crate) fn meet(&mut self, address: &str, connected: impl Fn(NodeId) -> bool) -> bool {
         let target = self.add(address, None);
         target.seed = true;
         let is_due = !target.node.is_some_and(connected);
         if is_due {
-            target.next_ms = 0;
+            target.next_ms = MonoMs::ZERO;
         }
         is_due
     }
@@ -56,21 +57,21 @@ impl DialScheduler {
     }
 
     /// Adds the address of a member.
-    pub(crate) fn add_member(&mut self, address: &str, node: u32) {
+    pub(crate) fn add_member(&mut self, address: &str, node: NodeId) {
         self.add(address, Some(node)).node = Some(node);
     }
 
     /// Records that `node` has answered at an address, and resets the address's backoff.
-    pub(crate) fn opened(&mut self, address: &str, node: u32) {
+    pub(crate) fn opened(&mut self, address: &str, node: NodeId) {
         if let Some(target) = self.targets.get_mut(address) {
             target.node = Some(node);
             target.backoff_ms = BACKOFF_MIN_MS;
-            target.next_ms = 0;
+            target.next_ms = MonoMs::ZERO;
         }
     }
 
     /// Schedules the next attempt at an address that could not be reached or has refused this node.
-    pub(crate) fn failed(&mut self, address: &str, now_ms: u64, rng: &mut SmallRng) {
+    pub(crate) fn failed(&mut self, address: &str, now_ms: MonoMs, rng: &mut SmallRng) {
         if let Some(target) = self.targets.get_mut(address) {
             let jitter_ms = rng.random_range(0..=target.backoff_ms / 2);
             target.next_ms = now_ms + target.backoff_ms + jitter_ms;
@@ -80,15 +81,15 @@ impl DialScheduler {
 
     /// Ends the backoff of a node that has proven to be reachable. A dial that is in progress is
     /// left alone.
-    pub(crate) fn retry_now(&mut self, node: u32, now_ms: u64) {
+    pub(crate) fn retry_now(&mut self, node: NodeId, now_ms: MonoMs) {
         let waits = |target: &&mut DialTarget| {
             target.node == Some(node) && target.next_ms <= now_ms + 2 * BACKOFF_MAX_MS
         };
-        self.targets.values_mut().filter(waits).for_each(|target| target.next_ms = 0);
+        self.targets.values_mut().filter(waits).for_each(|target| target.next_ms = MonoMs::ZERO);
     }
 
     /// The addresses, each with the node that was last known to answer there.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = (&str, Option<u32>)> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (&str, Option<NodeId>)> {
         self.targets.iter().map(|(address, target)| (address.as_str(), target.node))
     }
 
@@ -98,12 +99,12 @@ impl DialScheduler {
     }
 
     /// Removes the addresses of a node, except those that an operator has named.
-    pub(crate) fn remove_node(&mut self, node: u32) {
+    pub(crate) fn remove_node(&mut self, node: NodeId) {
         self.targets.retain(|_, target| target.seed || target.node != Some(node));
     }
 
     /// Removes the former address of a node that has moved, unless an operator has named it.
-    pub(crate) fn remove_member(&mut self, address: &str, node: u32) {
+    pub(crate) fn remove_member(&mut self, address: &str, node: NodeId) {
         self.targets
             .retain(|known, target| target.seed || target.node != Some(node) || known != address);
     }
@@ -119,7 +120,11 @@ impl DialScheduler {
     }
 
     /// Returns the addresses to dial now, except those of nodes that are `connected`.
-    pub(crate) fn due(&mut self, now_ms: u64, connected: impl Fn(u32) -> bool) -> Vec<String> {
+    pub(crate) fn due(
+        &mut self,
+        now_ms: MonoMs,
+        connected: impl Fn(NodeId) -> bool,
+    ) -> Vec<String> {
         let mut due = Vec::new();
         for (address, target) in &mut self.targets {
             if target.next_ms <= now_ms && !target.node.is_some_and(&connected) {
@@ -131,13 +136,14 @@ impl DialScheduler {
     }
 
     /// When the next address is due, except those of nodes that are `connected`.
-    pub(crate) fn next_ms(&self, connected: impl Fn(u32) -> bool) -> u64 {
+    pub(crate) fn next_ms(&self, connected: impl Fn(NodeId) -> bool) -> MonoMs {
         let waiting = self.targets.values().filter(|target| !target.node.is_some_and(&connected));
-        waiting.map(|target| target.next_ms).min().unwrap_or(u64::MAX)
+        waiting.map(|target| target.next_ms).min().unwrap_or(MonoMs::NEVER)
     }
 
-    fn add(&mut self, address: &str, node: Option<u32>) -> &mut DialTarget {
-        let new = || DialTarget { node, seed: false, next_ms: 0, backoff_ms: BACKOFF_MIN_MS };
+    fn add(&mut self, address: &str, node: Option<NodeId>) -> &mut DialTarget {
+        let new =
+            || DialTarget { node, seed: false, next_ms: MonoMs::ZERO, backoff_ms: BACKOFF_MIN_MS };
         self.targets.entry(address.to_owned()).or_insert_with(new)
     }
 }

@@ -4,6 +4,7 @@ use super::PeerTable;
 use super::peer::PeerState;
 use crate::caller::{Dial, LinkId, Now};
 use crate::wire::{EncodedFrame, Greeting, ViewEntry};
+use headcount_base::NodeId;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 
@@ -49,7 +50,7 @@ impl PeerTable {
     }
 
     /// Ends the pause before the next dial of a node.
-    pub(crate) fn dial_now(&mut self, node: u32, now: Now) {
+    pub(crate) fn dial_now(&mut self, node: NodeId, now: Now) {
         self.dials.retry_now(node, now.mono_ms);
     }
 
@@ -98,7 +99,7 @@ impl PeerTable {
     ///
     /// The peer keeps the same connection: it compares the connection numbers in the greetings,
     /// which rise together with the link ids.
-    pub(crate) fn answered(&mut self, address: &str, node: u32, link: LinkId) -> bool {
+    pub(crate) fn answered(&mut self, address: &str, node: NodeId, link: LinkId) -> bool {
         self.dials.opened(address, node);
         self.get(&node).and_then(PeerState::link_out).is_none_or(|known| known <= link)
     }
@@ -107,7 +108,7 @@ impl PeerTable {
     /// merged this node's batch log up to batch `delivered`.
     pub(crate) fn opened(
         &mut self,
-        node: u32,
+        node: NodeId,
         link: LinkId,
         address: &str,
         delivered: u64,
@@ -172,6 +173,6 @@ impl PeerTable {
     }
 }
 
-fn is_dialled(of_nodes: &BTreeMap<u32, PeerState>, node: u32) -> bool {
+fn is_dialled(of_nodes: &BTreeMap<NodeId, PeerState>, node: NodeId) -> bool {
     of_nodes.get(&node).is_some_and(|peer| peer.link_out().is_some())
 }

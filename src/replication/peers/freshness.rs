@@ -7,13 +7,14 @@
 use crate::caller::Now;
 use crate::timeline::Timeline;
 use crate::wire::message::Ack;
+use headcount_base::{MonoMs, UnixMs};
 
 /// How far a peer's batch log had come at which times (monotonic ms).
 #[derive(Debug, Default)]
 pub(crate) struct Freshness {
     written: Timeline,
     /// This node has everything that the peer wrote before this time.
-    complete_ms: Option<u64>,
+    complete_ms: Option<MonoMs>,
     /// The last batch that had arrived when the peer's current boot was first heard.
     first_delivered: Option<u64>,
 }
@@ -22,9 +23,10 @@ impl Freshness {
     /// Handles a heartbeat, which says that the peer had `written` so many batches. This node has
     /// all of them up to `held`, and the last that it got is `delivered`.
     pub(crate) fn note(&mut self, ack: &Ack, written: u64, [delivered, held]: [u64; 2], now: Now) {
-        let echoed_ms = Some(ack.echo_wall_ms).filter(|ms| *ms != 0).unwrap_or(now.system_ms);
-        let trip_ms = now.system_ms.saturating_sub(echoed_ms.saturating_add(ack.echo_age_ms));
-        let latest_ms = self.written.last().map_or(0, |(_, at_ms)| at_ms);
+        let echoed_ms =
+            Some(ack.echo_wall_ms).filter(|ms| *ms != UnixMs::ZERO).unwrap_or(now.system_ms);
+        let trip_ms = now.system_ms.since(echoed_ms.saturating_add(ack.echo_age_ms));
+        let latest_ms = self.written.last().map_or(MonoMs::ZERO, |(_, at_ms)| at_ms);
         self.written.push(written, now.mono_ms.saturating_sub(trip_ms).max(latest_ms));
         self.first_delivered.get_or_insert(delivered);
         self.complete_ms = self.complete_ms(held);
@@ -32,7 +34,7 @@ impl Freshness {
     }
 
     /// Records that this node has got, in another way, all that the peer wrote before a time.
-    pub(crate) fn note_complete(&mut self, at_ms: u64) {
+    pub(crate) fn note_complete(&mut self, at_ms: MonoMs) {
         self.complete_ms = self.complete_ms.max(Some(at_ms));
     }
 
@@ -42,12 +44,12 @@ impl Freshness {
     }
 
     /// The time before which a node that has the batches up to `held` lacks nothing.
-    pub(crate) fn complete_ms(&self, held: u64) -> Option<u64> {
+    pub(crate) fn complete_ms(&self, held: u64) -> Option<MonoMs> {
         self.complete_ms.max(self.written.upto(held))
     }
 
     /// Since when the batch after `held` is known to exist; `None` if it is not.
-    pub(crate) fn awaited_since_ms(&self, held: u64) -> Option<u64> {
+    pub(crate) fn awaited_since_ms(&self, held: u64) -> Option<MonoMs> {
         self.written.after(held)
     }
 

@@ -4,6 +4,7 @@
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::{ControlMessage, KIND_CONTROL};
+use headcount_base::MonoMs;
 use std::collections::VecDeque;
 
 /// Size of the held frames at which no more are read from the connection.
@@ -14,7 +15,7 @@ const BYTES_MAX: usize = 2 << 20;
 pub(crate) struct HeldFrame {
     pub(crate) kind: u8,
     pub(crate) payload: Vec<u8>,
-    arrived_ms: u64,
+    arrived_ms: MonoMs,
 }
 
 /// The held frames, in their order.
@@ -25,7 +26,7 @@ pub(crate) struct HeldFrames {
     frames: VecDeque<HeldFrame>,
     bytes: usize,
     /// When a frame was last added or taken (monotonic ms).
-    pub(crate) changed_ms: u64,
+    pub(crate) changed_ms: MonoMs,
     /// Whether a version report has been held, which follows the backlog of the sender.
     pub(crate) has_report: bool,
     /// Whether the sender was asked for the commands, and has not answered yet.
@@ -46,7 +47,7 @@ impl HeldFrames {
 
     /// How long the first frame has been held.
     pub(crate) fn waited_ms(&self, now: Now) -> u64 {
-        self.frames.front().map_or(0, |first| now.mono_ms.saturating_sub(first.arrived_ms))
+        self.frames.front().map_or(0, |first| now.mono_ms.since(first.arrived_ms))
     }
 
     pub(crate) fn push(&mut self, kind: u8, payload: &[u8], now: Now) {

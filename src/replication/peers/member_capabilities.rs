@@ -1,6 +1,7 @@
 //! Answers whether all members know a capability or a data type.
 
 use crate::capabilities::{Capabilities, Capability};
+use headcount_base::NodeId;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
@@ -8,7 +9,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 #[derive(Debug)]
 pub struct MemberCapabilities {
     /// The capabilities by node id. No other lock is taken while this one is held.
-    of_nodes: Mutex<Vec<(u32, Capabilities)>>,
+    of_nodes: Mutex<Vec<(NodeId, Capabilities)>>,
     /// Number of data types that all members know. Commands ask for these without a lock.
     common_types: AtomicU8,
     /// The encodings that all members know ([`Capabilities::to_stored`]); 0 if there is no member.
@@ -29,7 +30,7 @@ impl MemberCapabilities {
     /// Returns the node id of a member that lacks a capability or a data type; `None` if all know
     /// it. Until its notice has arrived, a member has only [`Capabilities::PRESUMED`]. So the
     /// answer can change back when a node joins or restarts.
-    pub fn lacking(&self, needed: impl Into<Capabilities>) -> Option<u32> {
+    pub fn lacking(&self, needed: impl Into<Capabilities>) -> Option<NodeId> {
         let needed = needed.into();
         if Capabilities::of_types(self.common_types.load(Ordering::Relaxed)).contains(needed) {
             return None;
@@ -46,7 +47,7 @@ impl MemberCapabilities {
         self.common_encodings.load(Ordering::Relaxed)
     }
 
-    pub(super) fn publish(&self, of_nodes: Vec<(u32, Capabilities)>) {
+    pub(super) fn publish(&self, of_nodes: Vec<(NodeId, Capabilities)>) {
         let common_types = of_nodes.iter().map(|(_, has)| has.types()).min();
         let encodings = of_nodes.iter().map(|(_, has)| has.to_stored()).reduce(|all, it| all & it);
         self.common_encodings.store(encodings.unwrap_or(0), Ordering::Relaxed);
@@ -63,16 +64,20 @@ mod tests {
     use crate::peers::PeerTable;
     use crate::settings::ReplicationSettings;
     use crate::wire::{ClientAddress, Notice};
+    use headcount_base::{MonoMs, UnixMs};
     use headcount_crdt::Kind;
 
     #[test]
     fn the_least_of_all_peers_counts() {
         let known = MemberCapabilities::default();
         assert_eq!(known.lacking(Kind::Stream), None);
-        known.publish(vec![(7, Kind::Stream.into()), (8, Kind::List.into())]);
-        assert_eq!(known.lacking(Kind::Stream), Some(8));
+        known.publish(vec![
+            (NodeId::new(7), Kind::Stream.into()),
+            (NodeId::new(8), Kind::List.into()),
+        ]);
+        assert_eq!(known.lacking(Kind::Stream), Some(NodeId::new(8)));
         assert_eq!(known.lacking(Kind::List), None);
-        known.publish(vec![(7, Kind::Stream.into())]);
+        known.publish(vec![(NodeId::new(7), Kind::Stream.into())]);
         assert_eq!(known.lacking(Kind::Stream), None);
     }
 
@@ -81,23 +86,24 @@ mod tests {
         let mut peers = PeerTable::default();
         let known = peers.capabilities();
         let lacking = || [known.lacking(Kind::Stream), known.lacking(Capability::Consent)];
+        let node = NodeId::new(7);
         let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(7), 1);
         let mut greeting = identity.greeting(ClientAddress::default(), Vec::new());
         let mut boot = |peers: &mut PeerTable| {
             greeting.boot_id.start += 1;
-            peers.greeted(&greeting, Now::new(1, 1));
+            peers.greeted(&greeting, Now::new(UnixMs::new(1), MonoMs::new(1)));
         };
         boot(&mut peers);
-        assert_eq!(lacking(), [None, Some(7)]);
-        peers.noticed(7, Notice { capabilities: Kind::List.into(), ..Notice::default() });
-        assert_eq!(lacking(), [Some(7); 2]);
+        assert_eq!(lacking(), [None, Some(node)]);
+        peers.noticed(node, Notice { capabilities: Kind::List.into(), ..Notice::default() });
+        assert_eq!(lacking(), [Some(node); 2]);
         boot(&mut peers);
-        assert_eq!(lacking(), [Some(7); 2], "a restart is no upgrade");
-        peers.noticed(7, Notice::default());
+        assert_eq!(lacking(), [Some(node); 2], "a restart is no upgrade");
+        peers.noticed(node, Notice::default());
         assert_eq!(lacking(), [None; 2]);
         boot(&mut peers);
-        assert_eq!(lacking(), [None, Some(7)]);
-        peers.remove(7, "has left");
+        assert_eq!(lacking(), [None, Some(node)]);
+        peers.remove(node, "has left");
         assert_eq!(lacking(), [None; 2]);
     }
 }

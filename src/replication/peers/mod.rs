@@ -28,7 +28,7 @@ use super::caller::{LinkId, Now};
 use super::wire::message::Parted;
 use super::wire::{EncodedFrame, HealthReport, Notice, ViewEntry};
 use dial_scheduler::DialScheduler;
-use headcount_base::{Name, Replica};
+use headcount_base::{MonoMs, Name, NodeId, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,16 +37,16 @@ const SILENT: &str = "the peer is silent";
 /// All peers, by node id.
 #[derive(Debug, Default)]
 pub(crate) struct PeerTable {
-    of_nodes: BTreeMap<u32, PeerState>,
+    of_nodes: BTreeMap<NodeId, PeerState>,
     /// The node id for each connection, from its admission until its owner reports it as closed.
     /// The peer may have detached the connection before that.
-    nodes_of_links: BTreeMap<LinkId, u32>,
+    nodes_of_links: BTreeMap<LinkId, NodeId>,
     /// The addresses to dial.
     dials: DialScheduler,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
     closings: Vec<(LinkId, String)>,
     /// No round begins before this time (monotonic ms).
-    rounds_from_ms: u64,
+    rounds_from_ms: MonoMs,
     counts: PeerCounts,
     capabilities: Arc<MemberCapabilities>,
 }
@@ -65,35 +65,35 @@ pub(crate) struct PeerCounts {
 }
 
 impl PeerTable {
-    pub(crate) fn get(&self, node: &u32) -> Option<&PeerState> {
+    pub(crate) fn get(&self, node: &NodeId) -> Option<&PeerState> {
         self.of_nodes.get(node)
     }
 
-    pub(crate) fn get_mut(&mut self, node: &u32) -> Option<&mut PeerState> {
+    pub(crate) fn get_mut(&mut self, node: &NodeId) -> Option<&mut PeerState> {
         self.of_nodes.get_mut(node)
     }
 
     /// The peer for which a connection was admitted, with its node id.
-    pub(crate) fn of_link(&self, link: LinkId) -> Option<(u32, &PeerState)> {
+    pub(crate) fn of_link(&self, link: LinkId) -> Option<(NodeId, &PeerState)> {
         let node = *self.nodes_of_links.get(&link)?;
         Some((node, self.get(&node)?))
     }
 
-    fn of_link_mut(&mut self, link: LinkId) -> Option<(u32, &mut PeerState)> {
+    fn of_link_mut(&mut self, link: LinkId) -> Option<(NodeId, &mut PeerState)> {
         let node = *self.nodes_of_links.get(&link)?;
         Some((node, self.get_mut(&node)?))
     }
 
     /// Returns the peer with this node id, and adds it if it was not known.
-    fn get_or_add(&mut self, node: u32, address: &str, now: Now) -> &mut PeerState {
+    fn get_or_add(&mut self, node: NodeId, address: &str, now: Now) -> &mut PeerState {
         self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&u32, &PeerState)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> {
         self.of_nodes.iter()
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut PeerState)> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&NodeId, &mut PeerState)> {
         self.of_nodes.iter_mut()
     }
 
@@ -106,17 +106,17 @@ impl PeerTable {
     }
 
     /// The node ids of all peers.
-    pub(crate) fn nodes(&self) -> Vec<u32> {
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.of_nodes.keys().copied().collect()
     }
 
     /// Iterates over the connections on which this node sends, each with the node id of its peer.
-    pub(crate) fn links_out(&self) -> impl Iterator<Item = (u32, LinkId)> {
+    pub(crate) fn links_out(&self) -> impl Iterator<Item = (NodeId, LinkId)> {
         self.iter().filter_map(|(node, peer)| Some((*node, peer.link_out()?)))
     }
 
     /// The peers that have a connection to this node, each with the random mark of its boot.
-    pub(crate) fn met(&self) -> Vec<(u32, u64)> {
+    pub(crate) fn met(&self) -> Vec<(NodeId, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
     }
@@ -133,7 +133,7 @@ impl PeerTable {
     }
 
     /// Whether a connection that this node has dialled to the peer is open.
-    pub(crate) fn is_dialled(&self, node: u32) -> bool {
+    pub(crate) fn is_dialled(&self, node: NodeId) -> bool {
         self.get(&node).is_some_and(|peer| peer.link_out().is_some())
     }
 
@@ -161,7 +161,7 @@ impl PeerTable {
     }
 
     /// Handles a peer's notice.
-    pub(crate) fn noticed(&mut self, node: u32, notice: Notice) {
+    pub(crate) fn noticed(&mut self, node: NodeId, notice: Notice) {
         if let Some(peer) = self.get_mut(&node) {
             peer.noticed(notice);
             self.publish_capabilities();
@@ -169,9 +169,9 @@ impl PeerTable {
     }
 
     /// The peers' recent health reports, by node id.
-    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
+    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<NodeId, HealthReport> {
         let health_report =
-            |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
+            |(node, peer): (&NodeId, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
         self.iter().filter_map(health_report).collect()
     }
 
@@ -203,10 +203,12 @@ impl PeerTable {
 
     /// When the next acknowledgement, dial or closing of a silent connection is due (monotonic ms).
     /// The arguments are those of [`PeerTable::close_silent`].
-    pub(crate) fn deadline_ms(&self, silent_ms: u64, woke_ms: u64) -> u64 {
+    pub(crate) fn deadline_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
         let of_peer =
             |peer: &PeerState| peer.ack_due_ms().min(peer.silent_at_ms(silent_ms, woke_ms));
-        self.values().map(of_peer).fold(self.dials.next_ms(|node| self.is_dialled(node)), u64::min)
+        self.values()
+            .map(of_peer)
+            .fold(self.dials.next_ms(|node| self.is_dialled(node)), MonoMs::min)
     }
 
     /// Schedules an anti-entropy round with every peer.
@@ -230,7 +232,7 @@ impl PeerTable {
     }
 
     /// Closes the connection on which a node sends.
-    pub(crate) fn close_incoming(&mut self, node: u32, why: &str) {
+    pub(crate) fn close_incoming(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.get_mut(&node) else { return };
         let link = peer.link_in().inspect(|link| _ = peer.closed(*link));
         self.close(link, why);
@@ -242,7 +244,7 @@ impl PeerTable {
     }
 
     /// Closes the connections with a node and discards its version report.
-    pub(crate) fn hang_up(&mut self, node: u32, why: &str) {
+    pub(crate) fn hang_up(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         peer.discard_report();
         let links = peer.hang_up();
@@ -250,7 +252,7 @@ impl PeerTable {
     }
 
     /// Closes the connections with a node that is no longer a member, and discards its state.
-    pub(crate) fn remove(&mut self, node: u32, why: &str) {
+    pub(crate) fn remove(&mut self, node: NodeId, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
         self.publish_capabilities();
@@ -291,7 +293,7 @@ impl PeerTable {
 
     /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
     /// `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) {
+    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) {
         let links: Vec<LinkId> =
             self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();
         self.close(links, SILENT);
@@ -304,7 +306,7 @@ impl PeerTable {
         link: LinkId,
         is_for_engine: bool,
         now: Now,
-    ) -> Option<(u32, Replica)> {
+    ) -> Option<(NodeId, Replica)> {
         let (node, peer) = self.of_link_mut(link)?;
         Some((node, peer.heard(link, is_for_engine, now)?))
     }

@@ -20,7 +20,7 @@ use crate::wire::{
     BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
     PeerRefusal, Service, VersionVector, ViewEntry, vector,
 };
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::Keyspace;
 use standings::Standings;
 use xxhash_rust::xxh3::xxh3_64;
@@ -38,12 +38,12 @@ pub(crate) struct PeerState {
     service: Option<Service>,
     candidacy: Option<Candidacy>,
     /// When the peer was last heard with both connections open, unless it is lost (monotonic ms).
-    reached_ms: Option<u64>,
+    reached_ms: Option<MonoMs>,
     pub(super) capabilities: Capabilities,
     pub(crate) owed: OwedReports,
     standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
-    health_report: Option<(HealthReport, u64)>,
+    health_report: Option<(HealthReport, MonoMs)>,
     /// The connection on which this node has last sent its claims.
     claims_link: Option<LinkId>,
     /// The replica that the peer writes as; `None` until the peer was met.
@@ -58,7 +58,7 @@ pub(crate) struct PeerState {
     connection: u64,
     /// The incarnations that the peer has met, according to its greeting. They are kept until its
     /// view arrives.
-    pub(crate) met: Vec<(u32, u64)>,
+    pub(crate) met: Vec<(NodeId, u64)>,
     pub(crate) has_sent_view: bool,
     position: PeerPosition,
     version_report: Option<ArrivedReport>,
@@ -66,19 +66,19 @@ pub(crate) struct PeerState {
     /// `loaded_ms`.
     first_bound: Option<VersionVector>,
     /// When the peer began to serve clients while this node was loading (monotonic ms).
-    loaded_ms: u64,
+    loaded_ms: MonoMs,
     pub(crate) freshness: Freshness,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.
     has_reported_collected: bool,
     pub(crate) clock: PeerClock,
     /// When the peer was last heard (monotonic ms).
-    heard_ms: Option<u64>,
+    heard_ms: Option<MonoMs>,
     /// When its last keepalive arrived (monotonic ms). That brings no data and no answers.
-    keepalive_ms: Option<u64>,
+    keepalive_ms: Option<MonoMs>,
     /// When this node first knew of the peer (monotonic ms). The absence of a peer that was never
     /// heard is counted from then.
-    known_ms: u64,
+    known_ms: MonoMs,
     /// Anti-entropy with the peer.
     pub(crate) sync: PeerSync,
     bytes_in: u64,
@@ -90,7 +90,7 @@ pub(crate) struct PeerState {
 pub(crate) struct ArrivedReport {
     pub(crate) report: VersionReport,
     /// When the report arrived (monotonic ms).
-    pub(crate) at_ms: u64,
+    pub(crate) at_ms: MonoMs,
     /// This node's batch log, and its entry in the report's `holds`, which each tick reads.
     held: (Replica, u64),
     /// The [`boots_digest`] of the boots that the peer is connected with.
@@ -102,9 +102,9 @@ pub(crate) struct ArrivedReport {
 
 /// Returns a digest of boots, each given by its node id and its random mark. The digests of
 /// disjoint sets add up to that of their union.
-pub(crate) fn boots_digest(boots: impl IntoIterator<Item = (u32, u64)>) -> u64 {
-    let digest = |(node, mark): (u32, u64)| {
-        xxh3_64(&(u128::from(node) << 64 | u128::from(mark)).to_le_bytes())
+pub(crate) fn boots_digest(boots: impl IntoIterator<Item = (NodeId, u64)>) -> u64 {
+    let digest = |(node, mark): (NodeId, u64)| {
+        xxh3_64(&(u128::from(node.get()) << 64 | u128::from(mark)).to_le_bytes())
     };
     boots.into_iter().map(digest).fold(0, u64::wrapping_add)
 }
@@ -298,18 +298,18 @@ impl PeerState {
     }
 
     /// The earliest time at which [`PeerState::take_silent`] can return a connection.
-    pub(crate) fn silent_at_ms(&self, silent_ms: u64, woke_ms: u64) -> u64 {
+    pub(crate) fn silent_at_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
         let out = self.out.iter().map(OutgoingLink::since_ms);
         let since_ms = out.chain(self.incoming.iter().map(IncomingLink::since_ms)).min();
-        since_ms.map_or(u64::MAX, |it| it.max(self.last_sign_ms()).max(woke_ms) + silent_ms + 1)
+        since_ms
+            .map_or(MonoMs::NEVER, |it| it.max(self.last_sign_ms()).max(woke_ms) + silent_ms + 1)
     }
 
     /// Detaches and returns the connections on which the peer was silent for longer than
     /// `silent_ms`. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn take_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) -> Vec<LinkId> {
+    pub(crate) fn take_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) -> Vec<LinkId> {
         let heard_ms = self.last_sign_ms().max(woke_ms);
-        let is_silent =
-            |since_ms: u64| now.mono_ms.saturating_sub(heard_ms.max(since_ms)) > silent_ms;
+        let is_silent = |since_ms: MonoMs| now.mono_ms.since(heard_ms.max(since_ms)) > silent_ms;
         let out = self.out.take_if(|out| is_silent(out.since_ms()));
         let incoming = self.incoming.take_if(|incoming| is_silent(incoming.since_ms()));
         let links: Vec<LinkId> =
@@ -419,7 +419,7 @@ impl PeerState {
     /// The peer's health report; `None` if it has sent none recently.
     pub(crate) fn health_report(&self, now: Now) -> Option<&HealthReport> {
         let (health_report, at_ms) = self.health_report.as_ref()?;
-        (now.mono_ms.saturating_sub(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
+        (now.mono_ms.since(*at_ms) < HEALTH_REPORT_MS).then_some(health_report)
     }
 
     /// Whether the peer has reported what it had collected before it needed this node's consent.
@@ -474,7 +474,7 @@ impl PeerState {
 
     /// How long the peer has been silent.
     pub(crate) fn away_ms(&self, now: Now) -> u64 {
-        now.mono_ms.saturating_sub(self.last_sign_ms())
+        now.mono_ms.since(self.last_sign_ms())
     }
 
     pub(crate) fn note_keepalive(&mut self, now: Now) {
@@ -482,12 +482,12 @@ impl PeerState {
     }
 
     /// When the peer gave its last sign of life or, if it never did, when it became known.
-    fn last_sign_ms(&self) -> u64 {
+    fn last_sign_ms(&self) -> MonoMs {
         self.heard_ms.max(self.keepalive_ms).unwrap_or(self.known_ms)
     }
 
     /// When the peer was last heard (monotonic ms).
-    pub(crate) fn heard_ms(&self) -> Option<u64> {
+    pub(crate) fn heard_ms(&self) -> Option<MonoMs> {
         self.heard_ms
     }
 }

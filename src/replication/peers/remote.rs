@@ -9,6 +9,7 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::outbound::BatchAudience;
 use crate::wire::VersionVector;
+use headcount_base::{MonoMs, NodeId};
 
 /// Maximum number of peers in other groups that get a regular version report in one second.
 const REMOTE_REPORTS_MAX: usize = 16;
@@ -17,7 +18,7 @@ const REMOTE_REPORTS_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct OwedReports {
     /// Since when a regular report waits for its turn (monotonic ms).
-    since_ms: Option<u64>,
+    since_ms: Option<MonoMs>,
     /// The peer's last batch at its latest request for an acknowledgement, until that is durable.
     requested: Option<u64>,
 }
@@ -51,7 +52,7 @@ impl PeerTable {
     pub(crate) fn report_regularly(
         &mut self,
         has_changed: bool,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
         now: Now,
     ) {
         let mut waiting = Vec::new();
@@ -82,7 +83,7 @@ impl PeerTable {
         &mut self,
         certain: &VersionVector,
         exchange: bool,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
     ) {
         for (node, peer) in self.iter_mut() {
             let held = peer.replica().and_then(|it| certain.get(&it)).copied().unwrap_or(0);

@@ -7,7 +7,7 @@ use crate::capabilities::Capability;
 use crate::settings::{PageSize, ReplicationSettings};
 use crate::wire::batch::StatesHead;
 use crate::wire::{Service, VersionVector};
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::Keyspace;
 use std::cmp::Reverse;
 
@@ -22,7 +22,7 @@ impl PeerTable {
     pub(crate) fn begin_round(
         &mut self,
         holds: &VersionVector,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
         (is_serving, page): (bool, PageSize),
         now: Now,
     ) {
@@ -37,7 +37,7 @@ impl PeerTable {
         let is_replaying = replayed_ms.is_some_and(|at_ms| now.mono_ms < at_ms + REPLAY_PAUSE_MS);
         let suspended = self.iter().filter_map(|(node, it)| Some((it.sync.suspension()?, *node)));
         let (suspension, furthest) = suspended.max().unzip();
-        let may_begin = |node: u32, peer: &PeerState| {
+        let may_begin = |node: NodeId, peer: &PeerState| {
             let awaits_other = suspension.is_some_and(|(_, stepped_ms)| {
                 peer.is_new_link(now) || now.mono_ms < stepped_ms + RESUMED_WITHIN_MS
             });
@@ -76,7 +76,7 @@ impl PeerTable {
     /// is loading or the peer is stopping. Returns whether that is so.
     fn make_way_for_group(
         &mut self,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
         is_serving: bool,
     ) -> bool {
         let is_pressing = self.iter().any(|(node, peer)| {
@@ -93,7 +93,7 @@ impl PeerTable {
     }
 
     /// Requests a round with a peer that begins later than `now`.
-    pub(crate) fn compare_after(&mut self, node: u32, now: Now) {
+    pub(crate) fn compare_after(&mut self, node: NodeId, now: Now) {
         self.rounds_from_ms = now.mono_ms + 1;
         self.get_mut(&node).into_iter().for_each(|peer| peer.sync.request_round());
     }
@@ -112,7 +112,7 @@ impl PeerTable {
     pub(crate) fn plan_round(
         &mut self,
         holds: &VersionVector,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
         settings: &ReplicationSettings,
         (every_ms, now): (u64, Now),
     ) {
@@ -147,7 +147,8 @@ impl PeerTable {
 
     /// Whether the writer of a batch log is connected.
     pub(crate) fn arrives(&self, batch_log: Replica) -> bool {
-        self.get(&batch_log.node).is_some_and(|it| it.is_up() && it.replica() == Some(batch_log))
+        self.get(&batch_log.node_id())
+            .is_some_and(|it| it.is_up() && it.replica() == Some(batch_log))
     }
 
     /// Whether the writer of a batch log is likely to connect soon, because a `peer` that reaches
@@ -155,13 +156,13 @@ impl PeerTable {
     pub(crate) fn may_arrive_soon(&self, batch_log: Replica, peer: &PeerState, now: Now) -> bool {
         let has_broken =
             |it: &PeerState| it.link_in().is_none() && it.heard_ms() > peer.link_since_ms();
-        self.get(&batch_log.node).is_some_and(|writer| !writer.is_up() && !has_broken(writer))
+        self.get(&batch_log.node_id()).is_some_and(|writer| !writer.is_up() && !has_broken(writer))
             && peer.is_new_link(now)
-            && (peer.reaches(batch_log.node) || !peer.has_reported_on_link())
+            && (peer.reaches(batch_log.node_id()) || !peer.has_reported_on_link())
     }
 
     /// Records that the states of a peer's answer are merged, and asks the next questions.
-    pub(crate) fn states_merged(&mut self, node: u32, head: &StatesHead, now: Now) {
+    pub(crate) fn states_merged(&mut self, node: NodeId, head: &StatesHead, now: Now) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         if head.round != 0 {
             self.counts.keys_pulled += u64::from(head.states);
@@ -172,7 +173,7 @@ impl PeerTable {
 
     /// Ends the round with a peer if it is complete, and returns what the peer held when it began:
     /// this node holds it now.
-    pub(crate) fn finish_round(&mut self, node: u32, now: Now) -> Option<VersionVector> {
+    pub(crate) fn finish_round(&mut self, node: NodeId, now: Now) -> Option<VersionVector> {
         let finished = self.get_mut(&node)?.sync.finish_round(now)?;
         self.values_mut().for_each(|peer| peer.sync.abandon_round());
         self.counts.full_resyncs += u64::from(finished.pulled_all);
@@ -181,7 +182,7 @@ impl PeerTable {
 
     /// Records that a round with a peer of this group has brought the writes of the nodes that only
     /// the peer reaches.
-    pub(crate) fn note_relayed(&mut self, by: u32) {
+    pub(crate) fn note_relayed(&mut self, by: NodeId) {
         let Some((peer, began_ms)) =
             self.get(&by).and_then(|it| Some((it, it.sync.compared_ms()?)))
         else {
@@ -204,7 +205,7 @@ impl PeerTable {
 
     /// Gives up stalled rounds, and returns false if there are none. Time before `woke_ms`, when
     /// this node itself was stalled, does not count.
-    pub(crate) fn give_up_stalled_rounds(&mut self, woke_ms: u64, now: Now) -> bool {
+    pub(crate) fn give_up_stalled_rounds(&mut self, woke_ms: MonoMs, now: Now) -> bool {
         self.values_mut().fold(false, |any, peer| {
             peer.sync.discard_unused(peer.is_up(), now);
             let heard_ms = peer.heard_ms();

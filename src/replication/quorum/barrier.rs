@@ -1,6 +1,7 @@
 //! Tells when this node has all that a peer had at some moment.
 
 use crate::wire::{VersionVector, vector};
+use headcount_base::MonoMs;
 
 /// The time that batches have to bring what is missing, before a round is asked for.
 const FIRST_ROUND_MS: u64 = 10;
@@ -14,34 +15,34 @@ pub(crate) struct Barrier {
     /// Whether the peer may have data that no batch number describes.
     needs_round: bool,
     /// When the peer's message arrived, and when a round is due (monotonic ms).
-    since_ms: u64,
-    round_ms: u64,
+    since_ms: MonoMs,
+    round_ms: MonoMs,
 }
 
 impl Barrier {
-    pub(crate) fn new(mut may: VersionVector, now_ms: u64) -> Barrier {
+    pub(crate) fn new(mut may: VersionVector, now_ms: MonoMs) -> Barrier {
         may.settle(&[]);
         Barrier { may, needs_round: false, since_ms: now_ms, round_ms: now_ms + FIRST_ROUND_MS }
     }
 
     /// Creates a barrier that only a round passes.
-    pub(crate) fn of_round(now_ms: u64) -> Barrier {
+    pub(crate) fn of_round(now_ms: MonoMs) -> Barrier {
         Barrier { needs_round: true, since_ms: now_ms, round_ms: now_ms, ..Barrier::default() }
     }
 
-    pub(crate) fn add(&mut self, may: &VersionVector, now_ms: u64) {
+    pub(crate) fn add(&mut self, may: &VersionVector, now_ms: MonoMs) {
         vector::join(&mut self.may, may);
         self.since_ms = now_ms;
     }
 
     /// Whether a node that `holds` these batches has the data. Its last complete round with the
     /// peer began at `compared_ms`. Only a round shows that if a batch log has a gap.
-    pub(crate) fn is_passed(&self, holds: &VersionVector, compared_ms: Option<u64>) -> bool {
+    pub(crate) fn is_passed(&self, holds: &VersionVector, compared_ms: Option<MonoMs>) -> bool {
         compared_ms > Some(self.since_ms) || !self.needs_round && vector::covers(holds, &self.may)
     }
 
     /// Whether to ask for a round now.
-    pub(crate) fn take_round(&mut self, now_ms: u64) -> bool {
+    pub(crate) fn take_round(&mut self, now_ms: MonoMs) -> bool {
         let is_due = now_ms >= self.round_ms;
         if is_due {
             self.round_ms = now_ms + NEXT_ROUND_MS;

@@ -3,6 +3,7 @@
 use super::Barrier;
 use crate::caller::LinkId;
 use crate::wire::Probe;
+use headcount_base::{MonoMs, NodeId, UnixMs};
 use std::collections::VecDeque;
 
 /// Further probes are joined with the last one that waits.
@@ -11,13 +12,13 @@ const WAITING_MAX: usize = 8;
 /// A vote. It outlasts connections, and ends when its node follows another or stops.
 #[derive(Debug, Default)]
 pub(crate) struct Follower {
-    pub(crate) primary: u32,
+    pub(crate) primary: NodeId,
     pub(crate) tenure: u64,
     pub(crate) vote: u64,
     /// The connection on which the vote was sent.
     pub(crate) sent_on: Option<LinkId>,
     /// The ceiling and the batch of the latest probe.
-    pub(super) ceiling_ms: u64,
+    pub(super) ceiling_ms: UnixMs,
     seq: u64,
     /// The drain of the first probe which has said that this vote counts.
     pub(crate) counts_from: Option<u64>,
@@ -35,7 +36,7 @@ struct WaitingProbe {
 }
 
 impl Follower {
-    pub(crate) fn new(primary: u32, tenure: u64, vote: u64) -> Follower {
+    pub(crate) fn new(primary: NodeId, tenure: u64, vote: u64) -> Follower {
         Follower { primary, tenure, vote, ..Follower::default() }
     }
 
@@ -44,7 +45,7 @@ impl Follower {
     }
 
     /// Queues a probe. `syncs_data` is set under `appendfsync always`.
-    pub(crate) fn receive(&mut self, probe: Probe, syncs_data: bool, now_ms: u64) {
+    pub(crate) fn receive(&mut self, probe: Probe, syncs_data: bool, now_ms: MonoMs) {
         let Probe { drain, seq, ceiling_ms, needs, voters, counts, .. } = probe;
         self.counts_from = self.counts_from.or(counts.then_some(drain));
         let has_data = std::mem::replace(&mut self.seq, seq) != seq || !needs.is_empty();

@@ -12,6 +12,7 @@ pub(crate) use tenure::{LEASE_HEARTBEATS, ProbeFacts, Tenure};
 pub(crate) use voters::Majorities;
 
 use crate::wire::VoterRecord;
+use headcount_base::{MonoMs, UnixMs};
 
 /// One node's part. It never has a tenure and follows another node at the same time.
 #[derive(Debug, Default)]
@@ -22,16 +23,16 @@ pub(crate) struct Quorum {
     /// Whether this node is about to end, and so gives no further vote (Q8).
     pub(crate) is_stopping: bool,
     /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
-    fence_ms: u64,
+    fence_ms: UnixMs,
     /// When the clock will have passed all ceilings that an earlier boot has confirmed (monotonic
     /// ms). The wall clock at a start has not been checked against others yet.
-    pub(crate) boot_fence_ms: u64,
+    pub(crate) boot_fence_ms: MonoMs,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
     /// The first drain after the directives were last set.
     pub(crate) configured_drain: u64,
     /// When the next probe stops waiting for more clients (monotonic ms).
-    pub(crate) probe_ms: Option<u64>,
+    pub(crate) probe_ms: Option<MonoMs>,
     /// The drain that has to be on disk before this node lets a hand-over end. A restart would
     /// otherwise bring back a slot map by which the old group serves.
     pub(crate) hand_over_drain: u64,
@@ -42,8 +43,8 @@ pub(crate) struct Quorum {
 
 impl Quorum {
     /// The time that the stamps of the next primary have to exceed, if they follow `clock_ms` now.
-    pub(crate) fn fence_ms(&self, clock_ms: u64, now_ms: u64) -> u64 {
-        self.fence_ms.max(clock_ms + self.boot_fence_ms.saturating_sub(now_ms))
+    pub(crate) fn fence_ms(&self, clock_ms: UnixMs, now_ms: MonoMs) -> UnixMs {
+        self.fence_ms.max(clock_ms + self.boot_fence_ms.since(now_ms))
     }
 
     pub(crate) fn withdraw_vote(&mut self) {

@@ -3,7 +3,7 @@
 use super::{Barrier, Majorities};
 use crate::caller::LinkId;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
-use headcount_base::{Stamp, is_planted};
+use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A follower that lags by this many drains gets only the regular probes.
@@ -20,10 +20,10 @@ const NEAR_MS: u64 = 2;
 #[derive(Debug, Default)]
 pub(crate) struct Tenure {
     pub(crate) id: u64,
-    me: u32,
+    me: NodeId,
     heartbeat_ms: u64,
     pub(crate) majorities: Majorities,
-    supporters: BTreeMap<u32, Supporter>,
+    supporters: BTreeMap<NodeId, Supporter>,
     /// What replies may show of the writes of other replicas; `None` until this node has fetched
     /// from a majority.
     base: Option<VersionVector>,
@@ -39,9 +39,9 @@ pub(crate) struct Tenure {
     /// Whether this tenure follows one that ended because no majority confirmed its probes.
     pub(crate) is_retry: bool,
     /// When the tenure began, or a probe was last confirmed (monotonic ms).
-    confirmed_ms: u64,
+    confirmed_ms: MonoMs,
     /// When the next probe for all supporters is due (monotonic ms).
-    regular_ms: u64,
+    regular_ms: MonoMs,
     /// Whether the next probe names something that this node has to store, too.
     needs_disk: bool,
     ballot: Option<u64>,
@@ -50,7 +50,7 @@ pub(crate) struct Tenure {
     /// The hash of a slot map, and the drain whose confirmation shows that a majority stores it.
     slot_map: Option<(u64, u64)>,
     /// When this node stopped executing commands, to hand over (monotonic ms).
-    pub(crate) released_ms: Option<u64>,
+    pub(crate) released_ms: Option<MonoMs>,
 }
 
 /// A node that has voted for this tenure.
@@ -59,7 +59,7 @@ struct Supporter {
     vote: u64,
     data: Barrier,
     lacks_writes: bool,
-    fence_ms: u64,
+    fence_ms: UnixMs,
     /// The vote counts once a majority without it has confirmed this drain (Q2).
     counts_from: u64,
     confirmed: u64,
@@ -76,9 +76,9 @@ struct Supporter {
 #[derive(Clone, Copy, Debug, Default)]
 struct SentProbe {
     drain: u64,
-    sent_ms: u64,
+    sent_ms: MonoMs,
     clients: u64,
-    ceiling_ms: u64,
+    ceiling_ms: UnixMs,
     /// The drain that has to be on this node's disk.
     stored_by: u64,
     /// Whether the primary executes no more commands.
@@ -94,14 +94,14 @@ pub(crate) struct ProbeFacts<'f> {
     /// The number of clients that wait for this drain.
     pub(crate) clients: u64,
     /// The time that new stamps follow, and that of the last stamp (Unix ms).
-    pub(crate) clock_ms: u64,
-    pub(crate) stamp_ms: u64,
+    pub(crate) clock_ms: UnixMs,
+    pub(crate) stamp_ms: UnixMs,
     pub(crate) voters: &'f VoterRecord,
-    pub(crate) now_ms: u64,
+    pub(crate) now_ms: MonoMs,
 }
 
 impl Tenure {
-    pub(crate) fn new(id: u64, me: u32, heartbeat_ms: u64, now_ms: u64) -> Tenure {
+    pub(crate) fn new(id: u64, me: NodeId, heartbeat_ms: u64, now_ms: MonoMs) -> Tenure {
         Tenure { id, me, heartbeat_ms, confirmed_ms: now_ms, ..Tenure::default() }
     }
 
@@ -116,7 +116,11 @@ impl Tenure {
 
     pub(super) fn is_busy(&self) -> bool {
         let has_votes = || self.is_majority(|_, _| true);
-        if self.is_established() { self.is_probing() || self.regular_ms == 0 } else { has_votes() }
+        if self.is_established() {
+            self.is_probing() || self.regular_ms == MonoMs::ZERO
+        } else {
+            has_votes()
+        }
     }
 
     /// The last drain that a majority has confirmed; 0 if none.
@@ -124,20 +128,20 @@ impl Tenure {
         self.confirmed.drain
     }
 
-    pub(crate) fn confirmed_ms(&self) -> u64 {
+    pub(crate) fn confirmed_ms(&self) -> MonoMs {
         self.confirmed_ms
     }
 
     /// The time up to which a majority has allowed this node's stamps (Unix ms).
-    pub(crate) fn ceiling_ms(&self) -> u64 {
+    pub(crate) fn ceiling_ms(&self) -> UnixMs {
         self.confirmed.ceiling_ms
     }
 
     /// Until when commands may begin (monotonic ms). Safety does not depend on that. It keeps a
     /// primary that is cut off from executing many commands that it cannot answer.
-    pub(crate) fn lease_end_ms(&self) -> u64 {
+    pub(crate) fn lease_end_ms(&self) -> MonoMs {
         if self.confirmed.drain == 0 || self.released_ms.is_some() {
-            return 0;
+            return MonoMs::ZERO;
         }
         let end_ms = match self.unconfirmed.front() {
             Some(oldest) => oldest.sent_ms + self.heartbeat_ms,
@@ -146,7 +150,7 @@ impl Tenure {
         end_ms + 2 * self.round_trip_ms
     }
 
-    fn is_majority(&self, agrees: impl Fn(u32, &Supporter) -> bool) -> bool {
+    fn is_majority(&self, agrees: impl Fn(NodeId, &Supporter) -> bool) -> bool {
         let of_peer = |node| self.supporters.get(&node).is_some_and(|it| agrees(node, it));
         self.majorities.are_met_by(|node| node == self.me || of_peer(node))
     }
@@ -156,18 +160,18 @@ impl Tenure {
     }
 
     /// Whether this node's vote counts already.
-    pub(crate) fn has_vote_of(&self, node: u32) -> bool {
+    pub(crate) fn has_vote_of(&self, node: NodeId) -> bool {
         node == self.me || self.supporters.get(&node).is_some_and(|it| self.counts(it))
     }
 
     /// Whether the votes that count, of the nodes that still `follow`, are a majority.
-    pub(crate) fn is_supported(&self, follows: impl Fn(u32) -> bool) -> bool {
+    pub(crate) fn is_supported(&self, follows: impl Fn(NodeId) -> bool) -> bool {
         self.is_majority(|node, it| self.counts(it) && follows(node))
     }
 
     /// Records a vote. `ticket` is the number of the next drain.
-    pub(crate) fn receive_vote(&mut self, node: u32, vote: Vote, ticket: u64, now_ms: u64) {
-        self.regular_ms = 0;
+    pub(crate) fn receive_vote(&mut self, node: NodeId, vote: Vote, ticket: u64, now_ms: MonoMs) {
+        self.regular_ms = MonoMs::ZERO;
         if self.supporters.get(&node).is_none_or(|known| known.vote != vote.id) {
             let supporter = Supporter {
                 vote: vote.id,
@@ -187,21 +191,21 @@ impl Tenure {
         }
     }
 
-    pub(crate) fn receive_stop(&mut self, node: u32, vote: u64) {
+    pub(crate) fn receive_stop(&mut self, node: NodeId, vote: u64) {
         if let Some(supporter) = self.supporters.get_mut(&node).filter(|it| it.vote == vote) {
-            (supporter.is_stopping, self.regular_ms) = (true, 0);
+            (supporter.is_stopping, self.regular_ms) = (true, MonoMs::ZERO);
         }
     }
 
     /// Whether nodes are about to end, and the others that `can_confirm` are no majority (Q8).
-    pub(crate) fn needs_stopping_nodes(&self, can_confirm: impl Fn(u32) -> bool) -> bool {
+    pub(crate) fn needs_stopping_nodes(&self, can_confirm: impl Fn(NodeId) -> bool) -> bool {
         self.is_established()
             && self.supporters.values().any(|it| it.is_stopping)
             && !self.is_majority(|node, it| self.counts(it) && can_confirm(node) && !it.is_stopping)
     }
 
     /// Drops the votes of the nodes that are about to end, and returns them by node.
-    pub(crate) fn drop_stopping(&mut self) -> Vec<(u32, u64)> {
+    pub(crate) fn drop_stopping(&mut self) -> Vec<(NodeId, u64)> {
         let stopping = self.supporters.iter().filter(|(_, it)| it.is_stopping);
         let votes = stopping.map(|(node, it)| (*node, it.vote)).collect();
         self.supporters.retain(|_, it| !it.is_stopping);
@@ -212,15 +216,15 @@ impl Tenure {
     /// bound of its state. Returns the time that its stamps have to exceed (Q4).
     pub(crate) fn establish(
         &mut self,
-        mut has_fetched: impl FnMut(u32, &mut Barrier) -> bool,
-        has_disk: impl Fn(u32) -> bool,
+        mut has_fetched: impl FnMut(NodeId, &mut Barrier) -> bool,
+        has_disk: impl Fn(NodeId) -> bool,
         may: &VersionVector,
         lacks_writes: bool,
-    ) -> Option<u64> {
+    ) -> Option<UnixMs> {
         let fetched = self.supporters.iter_mut();
         let fetched =
             fetched.filter_map(|(node, it)| has_fetched(*node, &mut it.data).then_some(*node));
-        let fetched: Vec<u32> = fetched.collect();
+        let fetched: Vec<NodeId> = fetched.collect();
         let is_fetched = |node| node == self.me || fetched.contains(&node);
         let lacks = |node| self.supporters.get(&node).map_or(lacks_writes, |it| it.lacks_writes);
         // A node that has dropped its data vouches for nothing, unless no voter is missing.
@@ -235,11 +239,11 @@ impl Tenure {
         let counted = self.supporters.iter_mut().filter(|(node, _)| fetched.contains(node));
         counted.for_each(|(_, supporter)| supporter.counts_from = 0);
         (self.base, self.needs_disk) = (Some(may.clone()), true);
-        Some(self.supporters.values().map(|it| it.fence_ms).fold(0, u64::max))
+        Some(self.supporters.values().map(|it| it.fence_ms).fold(UnixMs::ZERO, UnixMs::max))
     }
 
     /// The data that a node had when it voted.
-    pub(crate) fn data_of(&self, node: u32) -> Option<&Barrier> {
+    pub(crate) fn data_of(&self, node: NodeId) -> Option<&Barrier> {
         self.supporters.get(&node).map(|supporter| &supporter.data)
     }
 
@@ -256,7 +260,7 @@ impl Tenure {
     pub(crate) fn change_voters(
         &mut self,
         voters: &mut VoterRecord,
-        wanted: Vec<u32>,
+        wanted: Vec<NodeId>,
         ticket: u64,
     ) {
         let is_done = matches!(&voters.sets[..], [only] if *only == wanted);
@@ -285,7 +289,7 @@ impl Tenure {
     /// Makes a probe due that each node confirms only when its voters and slot map are on disk.
     fn probe_disks(&mut self) {
         self.supporters.values_mut().for_each(|supporter| supporter.lacks_voters = true);
-        (self.needs_disk, self.regular_ms) = (true, 0);
+        (self.needs_disk, self.regular_ms) = (true, MonoMs::ZERO);
     }
 
     /// Whether a majority has confirmed a probe from after the last command.
@@ -295,17 +299,17 @@ impl Tenure {
 
     /// Makes a probe due at once.
     pub(crate) fn probe_now(&mut self) {
-        self.regular_ms = 0;
+        self.regular_ms = MonoMs::ZERO;
     }
 
     /// Until when the next probe waits for more clients (monotonic ms), if it does.
-    pub(crate) fn gathers_until_ms(&self, now_ms: u64) -> Option<u64> {
+    pub(crate) fn gathers_until_ms(&self, now_ms: MonoMs) -> Option<MonoMs> {
         let gathers = !self.is_probing() && self.active_clients >= GATHERED_MIN;
         Some(self.confirmed.sent_ms + GATHER_MS).filter(|end_ms| gathers && now_ms < *end_ms)
     }
 
     /// How many waiting clients make a probe due. While one is under way, none do for `pause_ms`.
-    pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: u64) -> u64 {
+    pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: MonoMs) -> u64 {
         match self.unconfirmed.back() {
             Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
             Some(last) if last.is_narrow => 0,
@@ -314,7 +318,7 @@ impl Tenure {
     }
 
     /// Whether to drain and probe.
-    pub(crate) fn is_probe_due(&self, waiting: u64, pause_ms: u64, now_ms: u64) -> bool {
+    pub(crate) fn is_probe_due(&self, waiting: u64, pause_ms: u64, now_ms: MonoMs) -> bool {
         now_ms >= self.regular_ms || waiting >= self.clients_for_probe(pause_ms, now_ms)
     }
 
@@ -322,8 +326,8 @@ impl Tenure {
     pub(crate) fn probe(
         &mut self,
         facts: &ProbeFacts<'_>,
-        link_to: impl Fn(u32) -> Option<LinkId>,
-    ) -> Vec<(u32, Probe)> {
+        link_to: impl Fn(NodeId) -> Option<LinkId>,
+    ) -> Vec<(NodeId, Probe)> {
         let ProbeFacts { drain, seq, clients, now_ms, .. } = *facts;
         let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
         let ahead_ms = LEASE_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
@@ -343,7 +347,7 @@ impl Tenure {
             // The tick of the next heartbeat may come a little early.
             self.regular_ms = now_ms + self.heartbeat_ms / 2;
         }
-        let probe = |(node, it): (&u32, &mut Supporter)| {
+        let probe = |(node, it): (&NodeId, &mut Supporter)| {
             let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
             let link = link_to(*node)
                 .filter(|_| if is_narrow { it.is_fast } else { is_regular || keeps_up });
@@ -360,7 +364,7 @@ impl Tenure {
         self.supporters.iter_mut().filter_map(probe).collect()
     }
 
-    pub(crate) fn last_probed(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn last_probed(&self) -> impl Iterator<Item = NodeId> {
         self.supporters.iter().filter(|(_, it)| it.is_probed).map(|(node, _)| *node)
     }
 
@@ -369,7 +373,7 @@ impl Tenure {
         self.unconfirmed.back().map_or(0, |probe| probe.stored_by)
     }
 
-    pub(crate) fn receive_confirm(&mut self, node: u32, vote: u64, drain: u64) {
+    pub(crate) fn receive_confirm(&mut self, node: NodeId, vote: u64, drain: u64) {
         if let Some(supporter) = self.supporters.get_mut(&node).filter(|it| it.vote == vote) {
             supporter.confirmed = supporter.confirmed.max(drain);
         }
@@ -378,7 +382,7 @@ impl Tenure {
     /// Finds the probes that a majority has confirmed. This node's drains up to `stored` are on
     /// disk, and so many clients are `waiting` for the next probe. Returns whether the voters may
     /// have to change now, or slots may be released.
-    pub(crate) fn count(&mut self, stored: u64, waiting: u64, now_ms: u64) -> bool {
+    pub(crate) fn count(&mut self, stored: u64, waiting: u64, now_ms: MonoMs) -> bool {
         let before = self.confirmed.drain;
         while let Some(probe) = self.unconfirmed.front().copied()
             && probe.stored_by <= stored

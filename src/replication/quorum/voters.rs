@@ -4,17 +4,19 @@
 //! already exclude concurrent writers. Ballots order the records that failed primaries have left.
 
 use crate::wire::VoterRecord;
+use headcount_base::NodeId;
 
 /// A forced record outranks those of this many changes that its node has missed.
 const FORCED_BALLOTS: u64 = 1 << 20;
 
 /// Sets of nodes, of each of which a majority is needed. Without any set there is no majority.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Majorities(pub(crate) Vec<Vec<u32>>);
+pub(crate) struct Majorities(pub(crate) Vec<Vec<NodeId>>);
 
 impl Majorities {
-    pub(crate) fn are_met_by(&self, agrees: impl Fn(u32) -> bool) -> bool {
-        let is_met = |set: &Vec<u32>| 2 * set.iter().filter(|it| agrees(**it)).count() > set.len();
+    pub(crate) fn are_met_by(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
+        let is_met =
+            |set: &Vec<NodeId>| 2 * set.iter().filter(|it| agrees(**it)).count() > set.len();
         !self.0.is_empty() && self.0.iter().all(is_met)
     }
 }
@@ -40,7 +42,7 @@ impl VoterRecord {
         &mut self,
         ballot: &mut Option<u64>,
         current: &Majorities,
-        wanted: Vec<u32>,
+        wanted: Vec<NodeId>,
     ) {
         // A node that starts alone takes no ballot, so the record of any group that it meets wins.
         if self.promised == 0 && wanted.len() == 1 && current.0 == [&*wanted] {
@@ -74,7 +76,7 @@ impl VoterRecord {
     }
 
     /// Replaces the voters without asking them.
-    pub(crate) fn force(&mut self, voters: Vec<u32>) {
+    pub(crate) fn force(&mut self, voters: Vec<NodeId>) {
         let ballot = self.promised.saturating_add(FORCED_BALLOTS);
         *self =
             VoterRecord { promised: ballot, ballot, sets: vec![voters], ..VoterRecord::default() };

@@ -9,7 +9,7 @@ use super::facts::RecorderFacts;
 use super::relay::Relay;
 use crate::wire::batch::DbKey;
 use crate::wire::{FeedCursor, FeedPage, FeedQuery};
-use headcount_base::{EntryId, Name};
+use headcount_base::{EntryId, Name, UnixMs};
 use headcount_store::{FeedVerdict, KeyRef, MemberEvent, RecordedKeys, SurveyFinding};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -28,7 +28,7 @@ pub(super) struct Audit {
     number: u64,
     feed: Vec<u8>,
     /// The times of the events that the feed may have lost (Unix ms).
-    exposed_ms: Range<u64>,
+    exposed_ms: Range<UnixMs>,
     /// Where the next page begins; `None` once the whole feed is read.
     cursor: Option<FeedCursor>,
     /// The entries of the last page that have yet to be judged, and their database.
@@ -37,14 +37,14 @@ pub(super) struct Audit {
     /// The highest id that the feed has of each member, by [`fingerprint`].
     last_ids: BTreeMap<u64, EntryId>,
     /// [`FeedPage::trimmed_ms`] of each database.
-    trimmed_ms: BTreeMap<u16, u64>,
+    trimmed_ms: BTreeMap<u16, UnixMs>,
     /// The next shard to scan, and the keys that are left of the last one, with their cursors.
     position: u32,
     unscanned: Vec<(DbKey, u64)>,
 }
 
 impl Audit {
-    pub(super) fn new(number: u64, feed: Vec<u8>, exposed_ms: Range<u64>) -> Audit {
+    pub(super) fn new(number: u64, feed: Vec<u8>, exposed_ms: Range<UnixMs>) -> Audit {
         let cursor = Some(FeedCursor::at(0, EntryId::MAX));
         Audit { number, feed, exposed_ms, cursor, ..Audit::default() }
     }
@@ -152,10 +152,12 @@ impl Audit {
 
     /// Whether the feed has lost a member's last event, rather than trimmed it.
     fn is_missing(&self, key: KeyRef<'_>, event: &MemberEvent) -> bool {
-        self.exposed_ms.contains(&event.id.ms)
+        self.exposed_ms.contains(&UnixMs::new(event.id.ms))
             && match self.last_ids.get(&fingerprint(key, event)) {
                 Some(last_id) => *last_id < event.id,
-                None => self.trimmed_ms.get(&key.db).is_none_or(|ms| *ms < event.id.ms),
+                None => {
+                    self.trimmed_ms.get(&key.db).is_none_or(|ms| *ms < UnixMs::new(event.id.ms))
+                }
             }
     }
 }

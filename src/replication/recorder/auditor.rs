@@ -6,8 +6,8 @@ use super::facts::{RecorderEffect, RecorderFacts};
 use super::horizon::Horizon;
 use super::relay::Relay;
 use crate::wire::{FeedCursor, FeedPage, FeedQuery, RecorderMessage};
-use headcount_base::EntryId;
 use headcount_base::derived_key::FEED;
+use headcount_base::{EntryId, MonoMs, NodeId, UnixMs};
 use headcount_store::{KeyRef, RecordedKeys};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,9 +21,9 @@ pub(super) struct Auditor {
     /// The audits that are not complete. Only the first one advances.
     audits: VecDeque<Audit>,
     /// When the first audit asked another group for the page that it awaits (monotonic ms).
-    asked_ms: Option<u64>,
+    asked_ms: Option<MonoMs>,
     /// The latest query of each node, which is answered after the next round.
-    queries: BTreeMap<u32, FeedQuery>,
+    queries: BTreeMap<NodeId, FeedQuery>,
 }
 
 impl Auditor {
@@ -39,8 +39,8 @@ impl Auditor {
             return;
         }
         let Some(lost_ms) = horizon.latest_ms() else { return };
-        let exposed_ms =
-            keys.oldest_ms()..lost_ms.saturating_add(facts.clock_slack_ms).min(keys.now_ms);
+        let until_ms = lost_ms.saturating_add(facts.clock_slack_ms).min(UnixMs::new(keys.now_ms));
+        let exposed_ms = UnixMs::new(keys.oldest_ms())..until_ms;
         let prefixes = keys.rules.events.iter().filter(|_| !exposed_ms.is_empty());
         let audit =
             |prefix: &Vec<u8>| Audit::new(number, [FEED, prefix].concat(), exposed_ms.clone());
@@ -96,7 +96,7 @@ impl Auditor {
 
     pub(super) fn receive_query(
         &mut self,
-        node: u32,
+        node: NodeId,
         query: FeedQuery,
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
@@ -125,5 +125,5 @@ fn read(query: FeedQuery, keys: &RecordedKeys<'_>) -> FeedPage {
         Some(id) => Some(FeedCursor::at(db, id)),
         None => next_db().map(|db| FeedCursor::at(db, EntryId::MAX)),
     };
-    FeedPage { query, bodies: excerpt.bodies, trimmed_ms: excerpt.trimmed_ms, next }
+    FeedPage { query, bodies: excerpt.bodies, trimmed_ms: UnixMs::new(excerpt.trimmed_ms), next }
 }

@@ -3,7 +3,7 @@
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Fitness, RecorderMessage};
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, UnixMs, is_planted};
 use std::collections::BTreeMap;
 
 /// Interval after which a fit node tells its peers so again, at its next tick.
@@ -15,11 +15,11 @@ const DEFER_MS: u64 = 3_000;
 pub(super) struct Election {
     own: Fitness,
     /// When that last changed (monotonic ms).
-    changed_ms: u64,
+    changed_ms: MonoMs,
     /// When the peers were last told (monotonic ms).
-    told_ms: u64,
+    told_ms: MonoMs,
     /// What each peer has said, and when (monotonic ms).
-    heard: BTreeMap<u32, (Fitness, u64)>,
+    heard: BTreeMap<NodeId, (Fitness, MonoMs)>,
 }
 
 impl Election {
@@ -27,13 +27,13 @@ impl Election {
         self.own != Fitness::Unfit
     }
 
-    pub(super) fn note_fitness(&mut self, node: u32, fitness: Fitness, now_ms: u64) {
+    pub(super) fn note_fitness(&mut self, node: NodeId, fitness: Fitness, now_ms: MonoMs) {
         self.heard.insert(node, (fitness, now_ms));
     }
 
     /// Whether this node is connected to a majority whose clocks agree with its own. It has removed
     /// what expires until `purged_until_ms`.
-    pub(super) fn fitness(&self, facts: &RecorderFacts<'_>, purged_until_ms: u64) -> Fitness {
+    pub(super) fn fitness(&self, facts: &RecorderFacts<'_>, purged_until_ms: UnixMs) -> Fitness {
         let wall_ms = facts.now.wall_ms;
         let agrees =
             |it: &GroupPeer| it.is_up && it.wall_ms.is_some_and(|ms| facts.agrees(ms, wall_ms));
@@ -67,10 +67,10 @@ impl Election {
     }
 
     /// The node that this one takes for the recorder; `None` if it reaches no fit one.
-    pub(super) fn choice(&self, facts: &RecorderFacts<'_>) -> Option<u32> {
+    pub(super) fn choice(&self, facts: &RecorderFacts<'_>) -> Option<NodeId> {
         let fitness_of = |node| match self.heard.get(&node) {
             _ if node == facts.node => self.own,
-            Some((fitness, at_ms)) if facts.now.mono_ms <= at_ms + facts.silent_ms => *fitness,
+            Some((fitness, at_ms)) if facts.now.mono_ms <= *at_ms + facts.silent_ms => *fitness,
             _ => Fitness::Unfit,
         };
         let first = |fitness| {

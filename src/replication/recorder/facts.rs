@@ -5,13 +5,13 @@ use crate::groups::{SlotMap, SlotPhase};
 use crate::roster::Roster;
 use crate::wire::{Parcel, RecorderMessage, Service, VersionVector};
 use headcount_base::derived_key::FEED;
-use headcount_base::{Replica, is_planted, key_slot};
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs, is_planted, key_slot};
 use headcount_config::RecordingRules;
 use headcount_store::{Keyspace, SlotSet};
 
 /// The state of this node and its group.
 pub(crate) struct RecorderFacts<'a> {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) service: Service,
     pub(crate) group: &'a str,
     /// The other members of the group.
@@ -24,7 +24,7 @@ pub(crate) struct RecorderFacts<'a> {
     pub(crate) old_groups: Vec<Vec<GroupPeer>>,
     /// When a member last started without data (Unix ms). `None` in a cluster without groups,
     /// where a feed is lost only with its keys.
-    pub(crate) joined_ms: Option<u64>,
+    pub(crate) joined_ms: Option<UnixMs>,
     pub(crate) holds: &'a VersionVector,
     /// Why replication lets this node write nothing.
     pub(crate) hold: Option<String>,
@@ -37,23 +37,23 @@ pub(crate) struct RecorderFacts<'a> {
 
 /// Another member of this node's group, or of one from which it gets slots.
 pub(crate) struct GroupPeer {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) is_up: bool,
     pub(crate) replica: Option<Replica>,
     /// The peer's wall clock now, if it is known.
-    pub(crate) wall_ms: Option<u64>,
+    pub(crate) wall_ms: Option<UnixMs>,
     /// When the last completed anti-entropy round with the peer began (monotonic ms).
-    pub(crate) compared_ms: Option<u64>,
+    pub(crate) compared_ms: Option<MonoMs>,
 }
 
 /// What the caller has to do for the recorder.
 pub(crate) enum RecorderEffect {
     /// Send a message to a node. A question has to follow a drain, and `note_drained`.
-    Send(u32, RecorderMessage),
+    Send(NodeId, RecorderMessage),
     /// Send a parcel to all nodes of a group, of which the recorder takes it.
     Post(String, Parcel),
     /// Begin an anti-entropy round with a node.
-    Fetch(u32),
+    Fetch(NodeId),
 }
 
 impl RecorderFacts<'_> {
@@ -63,7 +63,7 @@ impl RecorderFacts<'_> {
 
     /// A member that is not connected, of an old group of which no majority is. The slots that
     /// arrive have no events without it (E9).
-    pub(super) fn awaited_node(&self) -> Option<u32> {
+    pub(super) fn awaited_node(&self) -> Option<NodeId> {
         let is_reached = |group: &[GroupPeer]| {
             let has_lowest = group.iter().min_by_key(|it| it.node).is_none_or(|it| it.is_up);
             2 * group.iter().filter(|it| it.is_up).count() + usize::from(has_lowest) > group.len()
@@ -83,7 +83,7 @@ impl RecorderFacts<'_> {
         self.writers().filter(|peer| peer.is_up)
     }
 
-    pub(super) fn is_in_group(&self, node: u32) -> bool {
+    pub(super) fn is_in_group(&self, node: NodeId) -> bool {
         self.peers.iter().any(|peer| peer.node == node)
     }
 
@@ -101,7 +101,7 @@ impl RecorderFacts<'_> {
     }
 
     /// Whether a peer's clock agrees with this node's. It was read after this one showed `from_ms`.
-    pub(super) fn agrees(&self, peer_ms: u64, from_ms: u64) -> bool {
+    pub(super) fn agrees(&self, peer_ms: UnixMs, from_ms: UnixMs) -> bool {
         let latest_ms = self.now.wall_ms.saturating_add(self.clock_slack_ms);
         (from_ms.saturating_sub(self.clock_slack_ms)..=latest_ms).contains(&peer_ms)
             || is_planted!(RecordsWithWrongClock)

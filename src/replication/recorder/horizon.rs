@@ -3,6 +3,7 @@
 
 use super::facts::{RecorderEffect, RecorderFacts};
 use crate::wire::RecorderMessage;
+use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_store::RecordedKeys;
 use std::collections::BTreeMap;
 
@@ -12,15 +13,15 @@ const REPEAT_MS: u64 = 5_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Horizon {
     /// [`RecorderFacts::joined_ms`].
-    joined_ms: Option<u64>,
+    joined_ms: Option<UnixMs>,
     /// When the latest restore ended (Unix ms).
-    restored_ms: Option<u64>,
+    restored_ms: Option<UnixMs>,
     /// The number of restores. It changes even if the clock of an earlier one was ahead.
     restores: u64,
 }
 
 impl Horizon {
-    pub(super) fn latest_ms(self) -> Option<u64> {
+    pub(super) fn latest_ms(self) -> Option<UnixMs> {
         self.joined_ms.max(self.restored_ms)
     }
 }
@@ -29,15 +30,15 @@ impl Horizon {
 #[derive(Debug, Default)]
 pub(super) struct Restores {
     /// When each node last restored events (Unix ms).
-    ended_ms: BTreeMap<u32, u64>,
+    ended_ms: BTreeMap<NodeId, UnixMs>,
     count: u64,
     /// When the members were last told of this node's restore (monotonic ms).
-    told_ms: u64,
+    told_ms: MonoMs,
 }
 
 impl Restores {
     /// Notes a node's restore, and returns whether it is new.
-    pub(super) fn note(&mut self, node: u32, ended_ms: u64) -> bool {
+    pub(super) fn note(&mut self, node: NodeId, ended_ms: UnixMs) -> bool {
         let is_new = self.ended_ms.insert(node, ended_ms) != Some(ended_ms);
         self.count += u64::from(is_new);
         is_new
@@ -51,7 +52,7 @@ impl Restores {
         effects: &mut Vec<RecorderEffect>,
     ) {
         let ended_ms = keys.keyspace.recording.events_restored_ms(keys.now_ms);
-        if let Some(ended_ms) = ended_ms.filter(|ms| *ms >= keys.oldest_ms())
+        if let Some(ended_ms) = ended_ms.filter(|ms| *ms >= keys.oldest_ms()).map(UnixMs::new)
             && (self.note(facts.node, ended_ms) || facts.now.mono_ms >= self.told_ms + REPEAT_MS)
         {
             self.told_ms = facts.now.mono_ms;

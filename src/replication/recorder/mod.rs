@@ -29,7 +29,7 @@ use crate::groups::SlotMap;
 use crate::roster::Roster;
 use crate::wire::{Fitness, RecorderMessage, Service, VersionVector};
 use election::Election;
-use headcount_base::{FIRST_GROUP, is_planted};
+use headcount_base::{FIRST_GROUP, MonoMs, NodeId, UnixMs, is_planted};
 use headcount_store::{Allowance, Keyspace, RecordedKeys};
 use horizon::Restores;
 use round::{BatchId, Obstacle};
@@ -49,13 +49,13 @@ pub struct EventRecorder {
     /// What the memory limit allowed events at the last step.
     allowance: Allowance,
     /// Since when this node has reached no recorder (monotonic ms).
-    vacant_since_ms: Option<u64>,
-    due_ms: Option<u64>,
+    vacant_since_ms: Option<MonoMs>,
+    due_ms: Option<MonoMs>,
 }
 
 impl EventRecorder {
     /// When the next step is due (monotonic ms), if that is sooner than within half a second.
-    pub fn due_ms(&self) -> Option<u64> {
+    pub fn due_ms(&self) -> Option<MonoMs> {
         self.due_ms
     }
 
@@ -69,11 +69,13 @@ impl EventRecorder {
     /// Takes a step on a node that cannot have peers. The caller blocks scripts.
     pub fn advance_alone(&mut self, keyspace: &Keyspace, now: Now) {
         let facts = RecorderFacts {
-            node: 0,
+            node: NodeId::default(),
             service: Service::Since(0),
             group: FIRST_GROUP,
             peers: Vec::new(),
-            roster: &Roster::by_seniority([(0, FIRST_GROUP, Service::Since(0))].into_iter()),
+            roster: &Roster::by_seniority(
+                [(NodeId::default(), FIRST_GROUP, Service::Since(0))].into_iter(),
+            ),
             slot_map: &SlotMap::default(),
             undelivered_slots: None,
             old_groups: Vec::new(),
@@ -95,8 +97,9 @@ impl EventRecorder {
     ) -> Vec<RecorderEffect> {
         let (mut effects, now_ms) = (Vec::new(), facts.now.mono_ms);
         let keys = recorded_keys(keyspace, facts);
-        let own = keys
-            .map_or(Fitness::Unfit, |keys| self.election.fitness(facts, keys.purged_until_ms()));
+        let own = keys.map_or(Fitness::Unfit, |keys| {
+            self.election.fitness(facts, UnixMs::new(keys.purged_until_ms()))
+        });
         self.election.stand(own, facts, &mut effects);
         let choice = self.election.choice(facts);
         let is_vacant = keys.is_some() && choice.is_none();
@@ -106,7 +109,7 @@ impl EventRecorder {
         let vacancy = || Some((self.vacant_since_ms?, Obstacle::NoMajority.describe()));
         let wait = self.term.as_ref().map_or_else(vacancy, |term| term.wait(facts));
         let mut status = keyspace.recording.status.lock();
-        status.wait = wait.map(|(since_ms, reason)| (now_ms.saturating_sub(since_ms), reason));
+        status.wait = wait.map(|(since_ms, reason)| (now_ms.since(since_ms), reason));
         status.is_recorder = self.term.is_some();
         effects
     }
@@ -137,7 +140,7 @@ impl EventRecorder {
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
         effects: &mut Vec<RecorderEffect>,
-    ) -> Option<u64> {
+    ) -> Option<MonoMs> {
         let (recording, now) = (&keys.keyspace.recording, facts.now);
         // Joins that had no room are not listed anywhere.
         let least = self.allowance.min(recording.events_allowance());
@@ -146,11 +149,11 @@ impl EventRecorder {
         let has_more_room = recording.events_allowance() > least;
         self.restores.tell(keys, facts, effects);
         if let Some(term) = &mut self.term {
-            self.step = (self.step + 1).max(now.wall_ms << 10);
+            self.step = (self.step + 1).max(now.wall_ms.get() << 10);
             term.auditor.follow(self.restores.horizon(facts), self.step, keys, facts);
             let hold = recording.status.lock().hold.map(str::to_owned);
             let restore =
-                || recording.is_restoring(now.wall_ms).then(|| Obstacle::Restore.describe());
+                || recording.is_restoring(now.wall_ms.get()).then(|| Obstacle::Restore.describe());
             match hold.or_else(restore).or_else(|| facts.hold.clone()) {
                 Some(reason) => term.fail(reason, now.mono_ms),
                 None => term.advance(self.step, keys, facts, effects),
@@ -173,7 +176,7 @@ impl EventRecorder {
     }
 
     /// Whether this node says yes to another one's round (E3). Its own round is void then (E6).
-    pub(crate) fn vote(&mut self, node: u32, facts: &RecorderFacts<'_>) -> bool {
+    pub(crate) fn vote(&mut self, node: NodeId, facts: &RecorderFacts<'_>) -> bool {
         self.term.iter_mut().filter(|_| facts.is_in_group(node)).for_each(Term::give_up_round);
         self.election.choice(facts) == Some(node) && facts.service != Service::Loading
     }
@@ -182,7 +185,7 @@ impl EventRecorder {
     pub(crate) fn receive(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: RecorderMessage,
         facts: &RecorderFacts<'_>,
     ) {
@@ -215,5 +218,5 @@ fn recorded_keys<'k>(
 ) -> Option<RecordedKeys<'k>> {
     let rules =
         keyspace.recording.rules().filter(|_| matches!(facts.service, Service::Since(_)))?;
-    Some(RecordedKeys { keyspace, rules, now_ms: facts.now.wall_ms })
+    Some(RecordedKeys { keyspace, rules, now_ms: facts.now.wall_ms.get() })
 }

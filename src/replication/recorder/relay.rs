@@ -10,7 +10,7 @@ use super::key_queue::KeyQueue;
 use super::round::{BatchId, Round};
 use crate::wire::batch::DbKey;
 use crate::wire::{FeedEntries, Parcel, RecorderMessage};
-use headcount_base::{EntryId, is_planted};
+use headcount_base::{EntryId, MonoMs, NodeId, is_planted};
 use headcount_store::{KeyRef, RecordedKeys};
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(super) struct Relay {
     /// The parcel that is on its way to each group.
     outgoing: BTreeMap<String, Outgoing>,
     /// The latest parcel from each node.
-    incoming: BTreeMap<u32, Incoming>,
+    incoming: BTreeMap<NodeId, Incoming>,
 }
 
 #[derive(Debug)]
@@ -38,9 +38,9 @@ struct Outgoing {
     /// The keys whose outboxes have the events, and their ids there.
     sources: Vec<(DbKey, Vec<EntryId>)>,
     /// When the parcel has to be posted (monotonic ms).
-    due_ms: u64,
+    due_ms: MonoMs,
     /// When it was packed (monotonic ms).
-    packed_ms: u64,
+    packed_ms: MonoMs,
     /// The batch up to which the group has to have the outboxes. The next round names it.
     last_batch: Option<BatchId>,
 }
@@ -62,7 +62,7 @@ impl Relay {
         }
     }
 
-    pub(super) fn needs_round(&self, now_ms: u64) -> bool {
+    pub(super) fn needs_round(&self, now_ms: MonoMs) -> bool {
         self.incoming.values().any(|incoming| incoming.needs_receipt)
             || self.outgoing.values().any(|outgoing| outgoing.due_ms <= now_ms)
     }
@@ -73,7 +73,7 @@ impl Relay {
     }
 
     /// When the oldest parcel without a receipt was packed (monotonic ms), and its group.
-    pub(super) fn oldest(&self) -> Option<(u64, &String)> {
+    pub(super) fn oldest(&self) -> Option<(MonoMs, &String)> {
         self.outgoing.iter().map(|(group, outgoing)| (outgoing.packed_ms, group)).min()
     }
 
@@ -98,7 +98,7 @@ impl Relay {
                     Outgoing {
                         parcel,
                         sources: Vec::new(),
-                        due_ms: 0,
+                        due_ms: MonoMs::ZERO,
                         packed_ms: facts.now.mono_ms,
                         last_batch: None,
                     }
@@ -149,7 +149,7 @@ impl Relay {
     /// confirmed again.
     pub(super) fn receive_parcel(
         &mut self,
-        node: u32,
+        node: NodeId,
         parcel: Parcel,
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,

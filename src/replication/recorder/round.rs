@@ -3,7 +3,7 @@
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::caller::Now;
 use crate::wire::{RecorderMessage, RoundAnswer, VersionVector, vector};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use headcount_store::Confirmation;
 use std::collections::BTreeMap;
 
@@ -22,16 +22,16 @@ pub(super) struct Round {
     /// The batch that completes this node's writes from before the round, once a peer was asked.
     pub(super) last_batch: Option<BatchId>,
     /// The peers that were asked, with their answers.
-    answers: BTreeMap<u32, Option<RoundAnswer>>,
+    answers: BTreeMap<NodeId, Option<RoundAnswer>>,
 }
 
 /// Why a round has not succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
     /// A connected node has not answered.
-    Silent(u32),
+    Silent(NodeId),
     /// A node has writes that the recorder lacks.
-    Ahead(u32),
+    Ahead(NodeId),
     NoMajority,
     Restore,
 }
@@ -45,7 +45,7 @@ impl Round {
         now.mono_ms > self.begun.mono_ms + ROUND_MAX_MS
     }
 
-    pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {
+    pub(super) fn note_answer(&mut self, node: NodeId, answer: RoundAnswer) {
         if answer.round == self.number {
             self.answers.insert(node, Some(answer));
         }
@@ -107,7 +107,7 @@ impl Round {
 }
 
 /// What the recorder has fetched from each peer.
-pub(super) type Fetches = BTreeMap<u32, Fetch>;
+pub(super) type Fetches = BTreeMap<NodeId, Fetch>;
 
 /// An upper bound may name batches that no node holds whole. It counts as reached once the recorder
 /// has compared itself with the peer.
@@ -115,9 +115,9 @@ pub(super) type Fetches = BTreeMap<u32, Fetch>;
 pub(super) struct Fetch {
     reached: VersionVector,
     /// The bound for which a comparison is awaited, and since when (monotonic ms).
-    awaited: Option<(VersionVector, u64)>,
+    awaited: Option<(VersionVector, MonoMs)>,
     /// The earliest time of the next request (monotonic ms).
-    next_ms: u64,
+    next_ms: MonoMs,
 }
 
 impl Fetch {

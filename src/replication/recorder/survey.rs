@@ -3,7 +3,7 @@
 
 use super::facts::RecorderFacts;
 use super::term::Term;
-use headcount_base::Name;
+use headcount_base::{Name, UnixMs};
 use headcount_store::{MINUTE_MS, RecordedKeys, RecordingMemory, SurveyFinding};
 
 /// A pass begins at each multiple of this time on the wall clock, and so with each minute.
@@ -18,7 +18,7 @@ const ITEM_COST: usize = 8;
 pub(super) struct Survey {
     pass: Option<Pass>,
     /// When the last pass began (Unix ms).
-    begun_ms: u64,
+    begun_ms: UnixMs,
     /// Whether the next pass has to compare all members (E1).
     compares_next: bool,
 }
@@ -88,16 +88,17 @@ impl Survey {
     }
 
     fn begin_if_due(&mut self, keys: &RecordedKeys<'_>) {
-        let is_new = |period_ms| keys.now_ms / period_ms != self.begun_ms / period_ms;
+        let now_ms = UnixMs::new(keys.now_ms);
+        let is_new = |period_ms| now_ms.get() / period_ms != self.begun_ms.get() / period_ms;
         if self.pass.is_none() && (self.compares_next || is_new(EVERY_MS)) {
             // Keys that had expired are back if the clock was set back.
-            let compares = self.compares_next || keys.now_ms < self.begun_ms;
+            let compares = self.compares_next || now_ms < self.begun_ms;
             let notes_peaks = compares || is_new(MINUTE_MS);
             let trims_histories = compares || is_new(TRIM_EVERY_MS);
             let estimated = keys.keyspace.recording.memory();
             self.pass =
                 Some(Pass { compares, notes_peaks, trims_histories, estimated, ..Pass::default() });
-            (self.begun_ms, self.compares_next) = (keys.now_ms, false);
+            (self.begun_ms, self.compares_next) = (now_ms, false);
         }
     }
 

@@ -8,6 +8,7 @@ use super::relay::Relay;
 use super::round::{BatchId, Fetches, Obstacle, Round};
 use crate::wire::RoundAnswer;
 use crate::wire::batch::DbKey;
+use headcount_base::{MonoMs, NodeId};
 use headcount_config::RecordingRules;
 use headcount_store::{KeyRef, RecordedKeys, SurveyFinding};
 
@@ -21,7 +22,7 @@ pub(super) struct Term {
     rules: RecordingRules,
     slot_map_hash: u64,
     /// Since when some slots have waited for the last writes of their old group (monotonic ms).
-    undelivered_ms: Option<u64>,
+    undelivered_ms: Option<MonoMs>,
     backlog: Backlog,
     pub(super) relay: Relay,
     pub(super) auditor: Auditor,
@@ -30,14 +31,14 @@ pub(super) struct Term {
     /// Whether that round only catches up, for another one that follows at once.
     is_preliminary: bool,
     /// When the last round succeeded (monotonic ms).
-    succeeded_ms: Option<u64>,
+    succeeded_ms: Option<MonoMs>,
     fetches: Fetches,
     /// When the next round may begin (monotonic ms).
-    next_round_ms: u64,
+    next_round_ms: MonoMs,
     /// Whether the round in progress only waits for batches, whose arrival causes no tick.
     awaits_batches: bool,
     /// Since when no round could succeed (monotonic ms), and why.
-    stuck: Option<(u64, String)>,
+    stuck: Option<(MonoMs, String)>,
     /// Whether changes or findings were dropped, so that everything has to be compared again.
     pub(super) has_missed_keys: bool,
 }
@@ -55,7 +56,7 @@ impl Term {
             is_preliminary: false,
             succeeded_ms: None,
             fetches: Fetches::new(),
-            next_round_ms: 0,
+            next_round_ms: MonoMs::ZERO,
             awaits_batches: false,
             stuck: None,
             has_missed_keys: false,
@@ -74,7 +75,7 @@ impl Term {
     }
 
     /// Since when events have waited (monotonic ms), and why.
-    pub(super) fn wait(&self, facts: &RecorderFacts<'_>) -> Option<(u64, String)> {
+    pub(super) fn wait(&self, facts: &RecorderFacts<'_>) -> Option<(MonoMs, String)> {
         let describe = |(ms, group)| (ms, format!("group {group} takes no events for its feed"));
         let describe_move = |(ms, node)| {
             (ms, format!("node {node:08x} is away, and may still write to slots that have moved"))
@@ -102,7 +103,7 @@ impl Term {
         }
     }
 
-    pub(super) fn note_answer(&mut self, node: u32, answer: RoundAnswer) {
+    pub(super) fn note_answer(&mut self, node: NodeId, answer: RoundAnswer) {
         if let Some((round, _)) = &mut self.round {
             round.note_answer(node, answer);
         }
@@ -122,14 +123,14 @@ impl Term {
     }
 
     /// Gives up the round in progress, and pauses before the next one.
-    pub(super) fn fail(&mut self, reason: String, now_ms: u64) {
+    pub(super) fn fail(&mut self, reason: String, now_ms: MonoMs) {
         self.give_up_round();
         self.next_round_ms = now_ms + ROUND_EVERY_MS;
         self.stuck = Some((self.stuck.take().map_or(now_ms, |(since_ms, _)| since_ms), reason));
     }
 
     /// When the next step is due, unless a message arrives (monotonic ms).
-    pub(super) fn due_ms(&self, now_ms: u64) -> u64 {
+    pub(super) fn due_ms(&self, now_ms: MonoMs) -> MonoMs {
         match self.round {
             _ if self.backlog.can_compare() && !self.is_stuck() => now_ms,
             Some(_) if self.awaits_batches => now_ms,
@@ -138,10 +139,10 @@ impl Term {
         }
     }
 
-    fn round_due_ms(&self) -> u64 {
+    fn round_due_ms(&self) -> MonoMs {
         let is_urgent =
             self.backlog.fills_round() || self.relay.is_awaited() || self.auditor.is_awaited();
-        if is_urgent && !self.is_stuck() { 0 } else { self.next_round_ms }
+        if is_urgent && !self.is_stuck() { MonoMs::ZERO } else { self.next_round_ms }
     }
 
     /// Takes a step. A round that begins in it gets this `number`, which no other has had.
@@ -162,7 +163,7 @@ impl Term {
             match (outcome, round.is_void(now)) {
                 (Ok(()), false) if self.is_preliminary => {
                     self.give_up_round();
-                    (self.succeeded_ms, self.next_round_ms) = (Some(now.mono_ms), 0);
+                    (self.succeeded_ms, self.next_round_ms) = (Some(now.mono_ms), MonoMs::ZERO);
                     self.advance(number, keys, facts, effects);
                 }
                 (Ok(()), false) => self.write(keys, facts, effects),
@@ -217,7 +218,7 @@ impl Term {
         self.relay.advance(&round, keys, facts, effects);
         self.auditor.advance(keys, facts, &mut self.relay, effects);
         if self.backlog.needs_round() {
-            self.next_round_ms = 0;
+            self.next_round_ms = MonoMs::ZERO;
         }
     }
 }

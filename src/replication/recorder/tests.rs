@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::wire::{FeedEntries, Parcel, RoundAnswer};
-use headcount_base::{Replica, Stamp, key_slot};
+use headcount_base::{MonoMs, NodeId, Replica, Stamp, UnixMs, key_slot};
 use headcount_config::Config;
 use headcount_store::{ChangeHistory, KeyRef, Keys, MINUTE_MS, Missing, Mode, Resolution, SlotSet};
 
@@ -53,15 +53,22 @@ impl Recorder {
         ms: u64,
         call: impl FnOnce(&mut EventRecorder, &Keyspace, &RecorderFacts<'_>) -> R,
     ) -> R {
-        let (service, wall_ms) = (Service::Since(0), Some(ms));
-        let peer =
-            |node| GroupPeer { node, is_up: true, replica: None, wall_ms, compared_ms: None };
+        let (service, wall_ms) = (Service::Since(0), Some(UnixMs::new(ms)));
+        let peer = |node| GroupPeer {
+            node: NodeId::new(node),
+            is_up: true,
+            replica: None,
+            wall_ms,
+            compared_ms: None,
+        };
         let facts = RecorderFacts {
-            node: 1,
+            node: NodeId::new(1),
             service,
             group: FIRST_GROUP,
             peers: (2..2 + self.peers).map(peer).collect(),
-            roster: &Roster::by_seniority((1..2 + self.peers).map(|it| (it, FIRST_GROUP, service))),
+            roster: &Roster::by_seniority(
+                (1..2 + self.peers).map(|it| (NodeId::new(it), FIRST_GROUP, service)),
+            ),
             slot_map: &self.slot_map,
             undelivered_slots: self.undelivered_slots.as_ref(),
             old_groups: self
@@ -74,7 +81,7 @@ impl Recorder {
             hold: None,
             clock_slack_ms: 500,
             silent_ms: 1_000,
-            now: Now::new(ms + self.ahead_ms, ms),
+            now: Now::new(UnixMs::new(ms + self.ahead_ms), MonoMs::new(ms)),
         };
         call(&mut self.recorder, &self.keyspace, &facts)
     }
@@ -92,9 +99,16 @@ impl Recorder {
     /// Lets node 2 say yes.
     fn answer(&mut self, round: u64, wall_ms: u64, is_restoring: bool) {
         let (holds, may) = Default::default();
-        let answer = RoundAnswer { round, is_yes: true, is_restoring, wall_ms, holds, may };
+        let answer = RoundAnswer {
+            round,
+            is_yes: true,
+            is_restoring,
+            wall_ms: UnixMs::new(wall_ms),
+            holds,
+            may,
+        };
         self.at(wall_ms, |recorder, keyspace, facts| {
-            recorder.receive(keyspace, 2, RecorderMessage::Answer(answer), facts)
+            recorder.receive(keyspace, NodeId::new(2), RecorderMessage::Answer(answer), facts)
         });
     }
 
@@ -115,7 +129,7 @@ impl Recorder {
                     is_yes: true,
                     is_restoring: false,
                     wall_ms: facts.now.wall_ms,
-                    holds: [(ME, held[node as usize - 2])].into(),
+                    holds: [(ME, held[node.get() as usize - 2])].into(),
                     may: VersionVector::new(),
                 };
                 recorder.receive(keyspace, node, RecorderMessage::Answer(answer), facts);
@@ -164,7 +178,7 @@ fn only_a_second_round_writes_unless_it_is_late_or_disturbed() {
         node.answer(round, 300, false);
         let round = node.run_from(300).expect("a second question");
         if votes {
-            assert!(!node.at(wall_ms, |recorder, _, facts| recorder.vote(2, facts)));
+            assert!(!node.at(wall_ms, |recorder, _, facts| recorder.vote(NodeId::new(2), facts)));
         }
         node.answer(round, wall_ms, is_restoring);
         node.run_from(wall_ms);
@@ -188,7 +202,7 @@ fn a_parcel_is_posted_once_a_majority_has_its_events() {
 
 #[test]
 fn a_receipt_is_sent_once_a_majority_has_the_feed() {
-    let is_receipt = |it: &_| matches!(it, RecorderEffect::Send(9, RecorderMessage::Receipt(7)));
+    let is_receipt = |it: &_| matches!(it, RecorderEffect::Send(node, RecorderMessage::Receipt(7)) if node.get() == 9);
     let cases: [[&[u64]; 2]; 3] = [[&[4], &[5]], [&[4, 4], &[0, 5]], [&[5, 4, 4], &[5, 5, 0]]];
     for [too_few, enough] in cases {
         let mut node = Recorder::new(enough.len() as u32);
@@ -196,7 +210,9 @@ fn a_receipt_is_sent_once_a_majority_has_the_feed() {
         let bodies = vec![headcount_crdt::put_fields([&b"key"[..], b"k2"].into_iter())];
         let feeds = vec![FeedEntries { db: 0, name: FEED.to_vec(), bodies }];
         let parcel = RecorderMessage::Parcel(Parcel { number: 7, feeds });
-        node.at(300, |recorder, keyspace, facts| recorder.receive(keyspace, 9, parcel, facts));
+        node.at(300, |recorder, keyspace, facts| {
+            recorder.receive(keyspace, NodeId::new(9), parcel, facts)
+        });
         assert!(!node.run_with_peers(301, 5, too_few).iter().any(is_receipt));
         assert!(node.run_with_peers(601, 9, enough).iter().any(is_receipt));
     }
@@ -338,7 +354,12 @@ fn a_feed_that_a_client_has_emptied_is_not_filled_again_by_an_audit() {
     };
     restart_at(&mut node, 1_000);
     node.at(4_000, |recorder, keyspace, facts| {
-        recorder.receive(keyspace, 2, RecorderMessage::Restored(4_000), facts)
+        recorder.receive(
+            keyspace,
+            NodeId::new(2),
+            RecorderMessage::Restored(UnixMs::new(4_000)),
+            facts,
+        )
     });
     node.run_from(4_000);
     assert_eq!(length(&node), Some(0));

@@ -16,7 +16,7 @@ use super::peers::PeerTable;
 use super::versions::VersionReports;
 use super::wire::batch::Deltas;
 use super::wire::{BootId, VersionVector, vector};
-use headcount_base::{Name, Replica, key_slot};
+use headcount_base::{MonoMs, Name, NodeId, Replica, key_slot};
 use headcount_crdt::{Key, Kind, MissingWrites};
 use headcount_store::{Keyspace, is_hidden};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,11 +41,11 @@ pub(crate) struct Rejoining {
     /// The batches in which the undelivered writes were sent.
     sent: VersionVector,
     /// The members that have to be back before this node can rejoin.
-    awaited: Vec<u32>,
+    awaited: Vec<NodeId>,
     /// When the members first refused this incarnation (monotonic ms).
-    refused_since_ms: Option<u64>,
+    refused_since_ms: Option<MonoMs>,
     /// The members of other groups that were asked for keys, each with its boot id.
-    asked: BTreeMap<u32, BootId>,
+    asked: BTreeMap<NodeId, BootId>,
     replayed: ReplayedBatches,
     /// The prefixes that this node has served with a quorum of the cluster that has removed it.
     pub(crate) served: Vec<Vec<u8>>,
@@ -68,12 +68,14 @@ impl Rejoining {
     pub(crate) fn restored(
         unreplicated: UnreplicatedKeys,
         replayed: ReplayedBatches,
-        node: u32,
+        node: NodeId,
         holds: &VersionVector,
     ) -> Rejoining {
         let waiting = unreplicated.waiting().count();
         let mut sent = holds.clone();
-        sent.retain(|batch_log, _| batch_log.node == node && waiting < unreplicated.all().len());
+        sent.retain(|batch_log, _| {
+            batch_log.node_id() == node && waiting < unreplicated.all().len()
+        });
         Rejoining { unreplicated, waiting, sent, replayed, ..Rejoining::default() }
     }
 
@@ -99,7 +101,7 @@ impl Rejoining {
     }
 
     /// The members that have to be back before this node can rejoin after its removal.
-    pub(crate) fn awaited(&self) -> &[u32] {
+    pub(crate) fn awaited(&self) -> &[NodeId] {
         &self.awaited
     }
 
@@ -116,7 +118,7 @@ impl Rejoining {
             old.known.iter().all(|known| known.epoch != batch_log.epoch || known.held >= *seq)
         });
         let Rejoining { mut unreplicated, replayed, .. } = std::mem::take(self);
-        keyspace.change_replica_id(new, now.wall_ms, |keys| {
+        keyspace.change_replica_id(new, now.wall_ms.get(), |keys| {
             let all = unreplicated.all_mut();
             let undelivered = |key: UnreplicatedKey| match key.sent_in {
                 None => Some(key),
@@ -142,13 +144,13 @@ impl Rejoining {
         now: Now,
     ) -> Deltas {
         let replayed = std::mem::take(self).replayed;
-        let mut deltas = Deltas::new(keyspace.stamp(now.wall_ms));
-        keyspace.change_replica_id(new, now.wall_ms, |keys| {
+        let mut deltas = Deltas::new(keyspace.stamp(now.wall_ms.get()));
+        keyspace.change_replica_id(new, now.wall_ms.get(), |keys| {
             let mut kept = Vec::new();
             for key in old.take_present(keys, &replayed) {
                 let mut state =
                     key.part(&Key::default(), None, MissingWrites::Deleted, now.wall_ms);
-                state.drop_tombstones(now.wall_ms);
+                state.drop_tombstones(now.wall_ms.get());
                 if state != Key::default() {
                     deltas.push(key.db, &key.name, &state);
                     kept.push((key.db, key.name, state));
@@ -205,14 +207,14 @@ impl Rejoining {
             let would_revive = self.has_successor
                 && self.served.iter().any(|prefix| key.name.starts_with(prefix))
                 && !is_hidden(key.db)
-                && part.kind(now.wall_ms) == Some(Kind::String)
-                && theirs.kind(now.wall_ms).is_none();
+                && part.kind(now.wall_ms.get()) == Some(Kind::String)
+                && theirs.kind(now.wall_ms.get()).is_none();
             if part == Key::default() || would_revive {
                 return false;
             }
-            keyspace.merge_delta(key.db, &key.name, &part, now.wall_ms);
+            keyspace.merge_delta(key.db, &key.name, &part, now.wall_ms.get());
             let open = batches.pop_if(|batch| batch.bytes() < BATCH_BYTES_MAX);
-            let mut batch = open.unwrap_or_else(|| Deltas::new(keyspace.stamp(now.wall_ms)));
+            let mut batch = open.unwrap_or_else(|| Deltas::new(keyspace.stamp(now.wall_ms.get())));
             batch.push(key.db, &key.name, &part);
             batches.push(batch);
             key.sent_in = Some(last + batches.len() as u64);
@@ -232,12 +234,12 @@ impl Rejoining {
 
     /// The tombstones that the members have archived for the waiting keys.
     fn archived(&self, keyspace: &Keyspace, now: Now) -> BTreeMap<(u16, Name), Key> {
-        if !keyspace.has_archive(keyspace.me().node, now.wall_ms) {
+        if !keyspace.has_archive(keyspace.me().node, now.wall_ms.get()) {
             return BTreeMap::new();
         }
         let wanted: BTreeSet<_> =
             self.unreplicated.waiting().map(|key| (key.db, key.name.clone())).collect();
-        keyspace.read_archive(&wanted, now.wall_ms)
+        keyspace.read_archive(&wanted, now.wall_ms.get())
     }
 
     /// Drops the batches of earlier boots once a member holds them, or no member is left. They stay
@@ -284,7 +286,7 @@ impl Fetched<'_> {
             return Some(MissingWrites::Deleted);
         }
         // The members that had the batch log have lost their data since.
-        self.reports.has_compared_since(0).then_some(MissingWrites::Unknown)
+        self.reports.has_compared_since(MonoMs::ZERO).then_some(MissingWrites::Unknown)
     }
 }
 

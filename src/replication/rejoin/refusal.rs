@@ -10,7 +10,7 @@ use crate::versions::VersionReports;
 use crate::wire::{
     Awaiting, Away, Greeting, KnownBatchLog, MemberState, PeerRefusal, RemovalNotice,
 };
-use headcount_base::{Replica, is_planted};
+use headcount_base::{NodeId, Replica, is_planted};
 use std::cmp::Ordering;
 
 /// Maximum number of former members that a refusal names in addition to all members. The refusal
@@ -58,7 +58,7 @@ fn had_more(peers: &PeerTable, peer: &Greeting) -> bool {
 
 /// Refuses an unknown incarnation of a node if it has met one that was removed.
 fn check_newcomer(reports: VersionReports<'_>, peer: &Greeting) -> Result<(), PeerRefusal> {
-    let is_removed = |(node, incarnation): &(u32, u64)| {
+    let is_removed = |(node, incarnation): &(NodeId, u64)| {
         reports.view.get(*node).is_some_and(|entry| entry.removed >= *incarnation)
     };
     match peer.met.iter().any(is_removed) {
@@ -73,9 +73,9 @@ fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
     let VersionReports { identity, versions, view, .. } = reports;
     let known = view.get(peer.node);
     let epochs = peer.epochs.iter().copied().chain([peer.epoch]);
-    let batch_logs: Vec<Replica> = epochs.map(|epoch| Replica { node: peer.node, epoch }).collect();
+    let batch_logs: Vec<Replica> = epochs.map(|epoch| peer.node.in_epoch(epoch)).collect();
     let has_all = |batch_log: &Replica| versions.held(*batch_log) >= reports.furthest(*batch_log);
-    let knows = |(node, incarnation): &(u32, u64)| {
+    let knows = |(node, incarnation): &(NodeId, u64)| {
         view.get(*node).is_some_and(|entry| entry.incarnation >= *incarnation)
     };
     let latest = known.map_or(0, |entry| entry.incarnation);
@@ -105,7 +105,7 @@ fn removed(reports: VersionReports<'_>, peer: &Greeting) -> PeerRefusal {
 }
 
 /// Describes a member that is away. Only 4b6f60f8 reads more than its id.
-fn describe_away(reports: VersionReports<'_>, node: u32, refused: &Greeting) -> Away {
+fn describe_away(reports: VersionReports<'_>, node: NodeId, refused: &Greeting) -> Away {
     let boot_id = reports.peers.get(&node).map(PeerState::boot_id).unwrap_or_default();
     Away {
         node,

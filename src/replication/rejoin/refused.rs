@@ -5,6 +5,7 @@ use crate::caller::Now;
 use crate::members::MembershipView;
 use crate::versions::VersionReports;
 use crate::wire::{Away, RemovalNotice, ViewEntry};
+use headcount_base::NodeId;
 use std::cmp::Reverse;
 
 /// How long a removed node waits for the members to meet the nodes that only it knows.
@@ -39,7 +40,7 @@ impl Rejoining {
         };
         let (in_sync_replicas, is_divided) =
             (in_sync_replicas(view, refusal), view.slot_map().is_divided());
-        let is_away = |node: &u32| away.iter().any(|away| away.node == *node);
+        let is_away = |node: &NodeId| away.iter().any(|away| away.node == *node);
         // In-sync replicas that are away may yet be removed, and then nobody else has this node's
         // keys.
         let are_all_away =
@@ -74,7 +75,7 @@ impl Rejoining {
         refusal: &RemovalNotice,
         now: Now,
     ) -> Option<RejoinMode> {
-        let knows = |(node, incarnation): (u32, u64)| {
+        let knows = |(node, incarnation): (NodeId, u64)| {
             refusal.members.iter().any(|it| it.node == node && it.incarnation >= incarnation)
         };
         let since_ms = *self.refused_since_ms.get_or_insert(now.mono_ms);
@@ -116,7 +117,7 @@ impl Rejoining {
 
     /// Records and logs that this node cannot rejoin before these members are back.
     fn wait_for(&mut self, away: &[Away]) {
-        let nodes: Vec<u32> = away.iter().map(|away| away.node).collect();
+        let nodes: Vec<NodeId> = away.iter().map(|away| away.node).collect();
         if nodes.is_empty() || self.awaited == nodes {
             return;
         }
@@ -138,7 +139,7 @@ impl Rejoining {
 /// that never were one refuse each other only because both have met a removed node. Then the
 /// smaller side rejoins or, if they are equal, the one without the lowest node id.
 fn should_yield(view: &MembershipView, address: &str, refusal: &RemovalNotice) -> bool {
-    let theirs = |node: u32| refusal.members.iter().find(|entry| entry.node == node);
+    let theirs = |node: NodeId| refusal.members.iter().find(|entry| entry.node == node);
     let (Some(by), Some(known)) = (theirs(refusal.by), view.get(refusal.by)) else { return true };
     if known.incarnation != by.incarnation || known.is_member() {
         return true;
@@ -180,13 +181,13 @@ pub(crate) fn has_met(view: &MembershipView, refusal: &RemovalNotice) -> bool {
 }
 
 /// Orders the sides of a cluster by their members. The greater side keeps its data.
-fn rank<'a>(members: impl Iterator<Item = &'a ViewEntry>) -> (usize, Reverse<Option<u32>>) {
-    let nodes: Vec<u32> = members.map(|entry| entry.node).collect();
+fn rank<'a>(members: impl Iterator<Item = &'a ViewEntry>) -> (usize, Reverse<Option<NodeId>>) {
+    let nodes: Vec<NodeId> = members.map(|entry| entry.node).collect();
     (nodes.len(), Reverse(nodes.into_iter().min()))
 }
 
 /// The members that are known to have this node's keys, in a cluster with several groups.
-fn in_sync_replicas(view: &MembershipView, refusal: &RemovalNotice) -> Vec<u32> {
+fn in_sync_replicas(view: &MembershipView, refusal: &RemovalNotice) -> Vec<NodeId> {
     let members = refusal.members.iter().filter(|entry| entry.is_member());
     members.filter(|entry| view.is_in_sync_replica(entry)).map(|entry| entry.node).collect()
 }

@@ -3,7 +3,7 @@
 
 use super::saved::{self, EncodedKey};
 use crate::compat;
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, UnixMs};
 use headcount_crdt::{DeliveredWrites, Key, MissingWrites};
 use headcount_store::{Baseline, KeyRef, Keys, once_tokens};
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ impl UnreplicatedKey {
         theirs: &Key,
         archived: Option<&Key>,
         missing: MissingWrites,
-        now_ms: u64,
+        now_ms: UnixMs,
     ) -> Key {
         if compat::has_repeated_counts(self.batch_log, self.renamed, theirs) {
             return Key::default();
@@ -74,8 +74,8 @@ impl UnreplicatedKey {
         let state = self.state.decode().unwrap_or_default();
         let delivered = self.delivered(missing);
         match archived {
-            Some(archived) => state.undelivered_except(archived, &delivered, theirs, now_ms),
-            None => state.undelivered(&delivered, theirs, now_ms),
+            Some(archived) => state.undelivered_except(archived, &delivered, theirs, now_ms.get()),
+            None => state.undelivered(&delivered, theirs, now_ms.get()),
         }
     }
 
@@ -143,7 +143,13 @@ mod tests {
         let bytes = postcard::to_stdvec(&fields).expect("encoded");
         let keys: UnreplicatedKeys = postcard::from_bytes(&bytes).expect("decoded");
         let key = keys.waiting().next().expect("a key");
-        assert_eq!(key.part(&Key::default(), None, MissingWrites::Deleted, 1), counted(1));
-        assert_eq!(key.part(&counted(2), None, MissingWrites::Deleted, 1), Key::default());
+        assert_eq!(
+            key.part(&Key::default(), None, MissingWrites::Deleted, UnixMs::new(1)),
+            counted(1)
+        );
+        assert_eq!(
+            key.part(&counted(2), None, MissingWrites::Deleted, UnixMs::new(1)),
+            Key::default()
+        );
     }
 }

@@ -3,7 +3,7 @@
 
 use super::{RosterEntry, best};
 use crate::wire::{Choice, Claim, Condition, Contact, Merit, Service};
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, NodeId, is_planted};
 
 /// What a node remembers between two choices.
 #[derive(Debug, Default)]
@@ -13,9 +13,9 @@ pub(crate) struct Election {
     is_cut_off: bool,
     appointment: u64,
     /// When an appointment lapses unless this node is the primary (monotonic ms).
-    appointed_until_ms: u64,
+    appointed_until_ms: MonoMs,
     /// The last node that was known to be the primary.
-    primary: Option<u32>,
+    primary: Option<NodeId>,
     failovers: u64,
 }
 
@@ -32,7 +32,7 @@ impl Election {
     pub(crate) fn appoint<'r>(
         &mut self,
         group: impl Iterator<Item = &'r RosterEntry>,
-        until_ms: u64,
+        until_ms: MonoMs,
     ) {
         let numbers = group.filter_map(|entry| entry.candidacy).map(|it| it.merit.appointment);
         self.appointment = numbers.fold(0, u64::max).saturating_add(1);
@@ -64,7 +64,7 @@ impl Election {
     /// This node as a candidate; `None` while it loads.
     pub(crate) fn own(
         &self,
-        (node, service, merit): (u32, Service, Merit),
+        (node, service, merit): (NodeId, Service, Merit),
         peers: &[&RosterEntry],
     ) -> Option<Choice> {
         let seniority = match service {
@@ -82,7 +82,11 @@ impl Election {
     }
 
     /// Chooses among this node, its peers, and the nodes that these follow.
-    pub(crate) fn choose(me: u32, own: Option<Choice>, peers: &[&RosterEntry]) -> Option<Choice> {
+    pub(crate) fn choose(
+        me: NodeId,
+        own: Option<Choice>,
+        peers: &[&RosterEntry],
+    ) -> Option<Choice> {
         let by_seniority = peers.iter().any(|peer| peer.is_of_earlier_release());
         let direct = || peers.iter().filter_map(|peer| peer.candidate());
         let relayed = connected_choices(peers).filter_map(|(_, choice)| {
@@ -102,7 +106,7 @@ impl Election {
     }
 
     /// The node to which requests for a primary go: that node, or a peer that is connected to it.
-    pub(crate) fn next_hop(primary: Choice, peers: &[&RosterEntry]) -> u32 {
+    pub(crate) fn next_hop(primary: Choice, peers: &[&RosterEntry]) -> NodeId {
         let relays = |(peer, choice): &(&RosterEntry, Choice)| {
             peer.is_online() && choice.node == primary.node && choice.contact == Contact::Connected
         };
@@ -111,7 +115,13 @@ impl Election {
     }
 
     /// Records the choice of the node `me`, and whether it `serves` as the primary.
-    pub(crate) fn note(&mut self, me: u32, choice: Option<Choice>, serves: bool, now_ms: u64) {
+    pub(crate) fn note(
+        &mut self,
+        me: NodeId,
+        choice: Option<Choice>,
+        serves: bool,
+        now_ms: MonoMs,
+    ) {
         let is_chosen = choice.is_some_and(|it| it.node == me);
         self.is_incumbent = is_chosen && (self.is_incumbent || serves);
         if !is_chosen && now_ms >= self.appointed_until_ms {

@@ -6,6 +6,7 @@ mod election;
 pub(crate) use election::Election;
 
 use crate::wire::{Candidacy, Choice, Claim, Condition, Contact, Merit, Service};
+use headcount_base::NodeId;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ pub struct Roster {
     /// The number of nodes that follow this one, within `min-replicas-max-lag`.
     pub followers: usize,
     /// The nodes of this group whose majority the primary needs; none without `primary-quorum`.
-    pub voters: Vec<u32>,
+    pub voters: Vec<NodeId>,
     /// Whether keys of `primary-prefix` are refused here, for lack of that majority.
     pub lacks_quorum: bool,
 }
@@ -27,7 +28,7 @@ pub struct Roster {
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RosterEntry {
-    pub node: u32,
+    pub node: NodeId,
     pub group: String,
     /// The address of the member's `cluster-port`, and the random mark of its boot. This node's
     /// own entry has neither.
@@ -38,7 +39,7 @@ pub struct RosterEntry {
     /// `replica-priority`.
     pub priority: u32,
     /// The node that this member takes for the primary, which may be itself.
-    pub follows: Option<u32>,
+    pub follows: Option<NodeId>,
     /// `None` for an earlier release.
     pub(crate) candidacy: Option<Candidacy>,
 }
@@ -47,7 +48,7 @@ pub struct RosterEntry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoSuccessor {
     /// This node runs an earlier release, and would go on following the most senior one.
-    EarlierRelease(u32),
+    EarlierRelease(NodeId),
     /// No such node is connected, serves clients, and is as healthy as the primary.
     Unfit,
 }
@@ -64,7 +65,7 @@ impl Merit {
 
 impl RosterEntry {
     pub(crate) fn new(
-        (node, group): (u32, &str),
+        (node, group): (NodeId, &str),
         contact: Contact,
         service: Service,
         candidacy: Option<Candidacy>,
@@ -98,7 +99,7 @@ impl RosterEntry {
     }
 
     /// Whether the member has its data and follows a node, as far as is known.
-    pub(crate) fn supports(&self, node: u32) -> bool {
+    pub(crate) fn supports(&self, node: NodeId) -> bool {
         self.is_alive() && self.follows == Some(node) && self.service != Service::Loading
     }
 
@@ -131,14 +132,14 @@ fn best(candidates: impl Iterator<Item = Choice>, by_seniority: bool) -> Option<
 
 impl Roster {
     /// Builds a roster of connected nodes that rank by seniority, each given with its group.
-    pub fn by_seniority<'g>(nodes: impl Iterator<Item = (u32, &'g str, Service)>) -> Roster {
+    pub fn by_seniority<'g>(nodes: impl Iterator<Item = (NodeId, &'g str, Service)>) -> Roster {
         let entry = |(node, group, service)| {
             RosterEntry::new((node, group), Contact::Connected, service, None)
         };
         Roster { entries: nodes.map(entry).collect(), ..Roster::default() }
     }
 
-    pub fn member(&self, node: u32) -> Option<&RosterEntry> {
+    pub fn member(&self, node: NodeId) -> Option<&RosterEntry> {
         self.entries.iter().find(|entry| entry.node == node)
     }
 
@@ -152,12 +153,16 @@ impl Roster {
     }
 
     /// The primary of a group, or the node that is about to become it.
-    pub fn primary_of(&self, group: &str) -> Option<u32> {
+    pub fn primary_of(&self, group: &str) -> Option<NodeId> {
         self.first_of(group, |_| true)
     }
 
     /// The primary of a group if `is_usable` accepts it, and otherwise the best node that it does.
-    pub fn first_of(&self, group: &str, is_usable: impl Fn(&RosterEntry) -> bool) -> Option<u32> {
+    pub fn first_of(
+        &self,
+        group: &str,
+        is_usable: impl Fn(&RosterEntry) -> bool,
+    ) -> Option<NodeId> {
         let own = self.entries.first().filter(|me| me.group == group).and_then(|me| me.follows);
         own.filter(|node| self.member(*node).is_some_and(&is_usable)).or_else(|| {
             let usable = self.of_group(group).filter(|entry| is_usable(entry));
@@ -167,7 +172,11 @@ impl Roster {
     }
 
     /// The node to which the primary of a group can hand over: `wanted`, or the best one.
-    pub(crate) fn successor(&self, group: &str, wanted: Option<u32>) -> Result<u32, NoSuccessor> {
+    pub(crate) fn successor(
+        &self,
+        group: &str,
+        wanted: Option<NodeId>,
+    ) -> Result<NodeId, NoSuccessor> {
         if let Some(old) = self.of_group(group).find(|entry| entry.is_of_earlier_release()) {
             return Err(NoSuccessor::EarlierRelease(old.node));
         }

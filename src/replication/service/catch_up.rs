@@ -2,6 +2,7 @@
 
 use crate::caller::Now;
 use crate::wire::CatchUp;
+use headcount_base::MonoMs;
 
 /// The speed is not estimated from a shorter time than this.
 const MEASURED_MS_MIN: u64 = 300;
@@ -12,9 +13,9 @@ const RECENT_MS: u64 = 5_000;
 #[derive(Debug, Default)]
 pub(super) struct Estimator {
     /// The steps that were done when the measurement began, and its time (monotonic ms).
-    first: Option<(u64, u64)>,
+    first: Option<(u64, MonoMs)>,
     /// The same for the next measurement, which overlaps this one.
-    next: Option<(u64, u64)>,
+    next: Option<(u64, MonoMs)>,
     done: u64,
 }
 
@@ -42,17 +43,21 @@ impl Estimator {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     #[test]
     fn the_time_left_follows_from_the_recent_speed() {
         let mut estimator = Estimator::default();
-        let mut text = |done, ms| estimator.estimate(done, 200, Now::new(0, ms)).to_string();
-        assert_eq!(text(20, 1_000), "10% done");
-        assert_eq!(text(80, 4_000), "40% done, about 6 s left");
-        assert_eq!(text(0, 5_000), "0% done");
-        assert_eq!(text(1, 8_000), "0% done, about 10 min left");
-        assert_eq!(text(200, 9_000), "99% done, about 1 s left");
-        [(0, 10_000), (100, 15_000)].into_iter().for_each(|(done, ms)| _ = text(done, ms));
-        assert_eq!(text(120, 20_000), "60% done, about 20 s left");
+        let mut text =
+            |done, ms| estimator.estimate(done, 200, Now::new(UnixMs::ZERO, ms)).to_string();
+        assert_eq!(text(20, MonoMs::new(1_000)), "10% done");
+        assert_eq!(text(80, MonoMs::new(4_000)), "40% done, about 6 s left");
+        assert_eq!(text(0, MonoMs::new(5_000)), "0% done");
+        assert_eq!(text(1, MonoMs::new(8_000)), "0% done, about 10 min left");
+        assert_eq!(text(200, MonoMs::new(9_000)), "99% done, about 1 s left");
+        [(0, 10_000), (100, 15_000)]
+            .into_iter()
+            .for_each(|(done, ms)| _ = text(done, MonoMs::new(ms)));
+        assert_eq!(text(120, MonoMs::new(20_000)), "60% done, about 20 s left");
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::caller::Now;
 use crate::wire::{Candidacy, ClientAddress, EncodedFrame, Notice, Packet, Service};
+use headcount_base::MonoMs;
 
 /// Nodes whose times of service differ by less than this, plus 1 % for drift, are equally old.
 const SAME_AGE_MS: u64 = 1_000;
@@ -12,7 +13,7 @@ pub(crate) struct ServiceNotices {
     notice: Notice,
     is_due: bool,
     /// When this node took its seniority (monotonic ms).
-    senior_since_ms: u64,
+    senior_since_ms: MonoMs,
 }
 
 impl ServiceNotices {
@@ -53,7 +54,7 @@ impl ServiceNotices {
     /// Whether this node ranks before a peer that has served for longer. That happens if they
     /// began apart, and a wall clock was wrong.
     pub(crate) fn is_falsely_senior(&self, peer: &Notice, now: Now) -> bool {
-        let own_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let own_ms = now.mono_ms.since(self.senior_since_ms);
         let both = (self.notice.service, peer.service);
         matches!(both, (Service::Since(own), Service::Since(its)) if own <= its)
             && peer.candidacy.is_some_and(|it| it.served_ms > own_ms + own_ms / 100 + SAME_AGE_MS)
@@ -72,7 +73,7 @@ impl ServiceNotices {
     }
 
     pub(crate) fn to_frame(&self, now: Now) -> EncodedFrame {
-        let served_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let served_ms = now.mono_ms.since(self.senior_since_ms);
         let candidacy = Some(Candidacy { served_ms, ..self.notice.candidacy.unwrap_or_default() });
         Packet::Notice(Notice { candidacy, ..self.notice.clone() }).to_frame()
     }

@@ -1,6 +1,7 @@
 //! Tells commands, without the engine's lock, which node is the primary of this node's group.
 
 use super::Confirmations;
+use headcount_base::{MonoMs, NodeId};
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 
@@ -8,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PrimaryRoute {
     Here,
-    Forward(u32),
+    Forward(NodeId),
     /// The request waits, because this node is about to serve.
     Wait,
     /// The request is refused by `primary-quorum`.
@@ -33,24 +34,24 @@ pub struct PrimaryRole {
 impl PrimaryRole {
     /// Whether this node may begin a command as the primary. The caller has to ask again once it
     /// has locked the command's keys.
-    pub fn serves(&self, mono_ms: u64) -> bool {
-        mono_ms < self.lease_end_ms.load(SeqCst)
+    pub fn serves(&self, mono_ms: MonoMs) -> bool {
+        mono_ms < MonoMs::new(self.lease_end_ms.load(SeqCst))
     }
 
     /// Whether this node is the primary, even if its lease has ended. That does not change while a
     /// script runs.
     pub fn is_held(&self) -> bool {
-        self.serves(0)
+        self.serves(MonoMs::ZERO)
     }
 
     /// The primary if that is another node or, while the link to it is broken, a peer that forwards
     /// to it.
-    pub fn followed(&self) -> Option<u32> {
-        Some(self.followed.load(SeqCst)).filter(|node| *node != 0)
+    pub fn followed(&self) -> Option<NodeId> {
+        Some(self.followed.load(SeqCst)).filter(|node| *node != 0).map(NodeId::new)
     }
 
     /// Decides what becomes of a request on keys of `primary-prefix` that needs so many followers.
-    pub fn route(&self, followers_min: usize, mono_ms: u64) -> PrimaryRoute {
+    pub fn route(&self, followers_min: usize, mono_ms: MonoMs) -> PrimaryRoute {
         match (self.serves(mono_ms), self.followed()) {
             (true, _) if self.has_followers(followers_min) => PrimaryRoute::Here,
             (true, _) => PrimaryRoute::NoReplicas,
@@ -73,12 +74,12 @@ impl PrimaryRole {
         self.lacks_quorum.store(lacks_quorum, SeqCst);
     }
 
-    pub(crate) fn set_lease(&self, end_ms: u64) {
-        self.lease_end_ms.store(end_ms, SeqCst);
+    pub(crate) fn set_lease(&self, end_ms: MonoMs) {
+        self.lease_end_ms.store(end_ms.get(), SeqCst);
     }
 
-    pub(super) fn publish(&self, lease_end_ms: u64, followed: Option<u32>) {
-        self.lease_end_ms.store(lease_end_ms, SeqCst);
-        self.followed.store(followed.unwrap_or(0), SeqCst);
+    pub(super) fn publish(&self, lease_end_ms: MonoMs, followed: Option<NodeId>) {
+        self.lease_end_ms.store(lease_end_ms.get(), SeqCst);
+        self.followed.store(followed.map_or(0, NodeId::get), SeqCst);
     }
 }

@@ -7,6 +7,7 @@
 use super::catch_up::Estimator;
 use crate::caller::Now;
 use crate::wire::CatchUp;
+use headcount_base::MonoMs;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -57,12 +58,12 @@ pub(crate) enum LocalData {
 struct Wait {
     data: LocalData,
     /// When the wait began, or last made progress (monotonic ms).
-    progress_ms: u64,
+    progress_ms: MonoMs,
     /// Whether anything has answered at the address of a peer.
     has_contact: bool,
     /// The shortest delay of writes so far, and when it was measured.
     delay_ms: u64,
-    gained_ms: u64,
+    gained_ms: MonoMs,
     estimator: Estimator,
 }
 
@@ -119,7 +120,7 @@ impl Gate {
             progress_ms,
             has_contact: false,
             delay_ms: u64::MAX,
-            gained_ms: 0,
+            gained_ms: MonoMs::ZERO,
             estimator,
         });
         self.held_reason = None;
@@ -127,7 +128,7 @@ impl Gate {
 
     /// Restarts the wait of a closed gate. Either data has arrived at this time, or the node itself
     /// was busy until then, which must not count as time without an answer from peers.
-    pub(crate) fn note_progress(&mut self, at_ms: u64) {
+    pub(crate) fn note_progress(&mut self, at_ms: MonoMs) {
         self.wait.iter_mut().for_each(|wait| wait.progress_ms = wait.progress_ms.max(at_ms));
     }
 
@@ -154,7 +155,7 @@ impl Gate {
     /// Serves clients once what was written during the catch-up has arrived, too. Writes now take
     /// `delay_ms`. The node makes progress while that gets shorter, and during a round that has
     /// begun right after it did (`round_ms`).
-    pub(crate) fn open_if_current(&mut self, delay_ms: u64, round_ms: Option<u64>, now: Now) {
+    pub(crate) fn open_if_current(&mut self, delay_ms: u64, round_ms: Option<MonoMs>, now: Now) {
         let Some(wait) = self.wait.as_mut().filter(|_| delay_ms > CURRENT_MS) else {
             return self.open("the node has caught up with the others");
         };
@@ -214,9 +215,10 @@ impl Gate {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     fn at(mono_ms: u64) -> Now {
-        Now::new(1, mono_ms)
+        Now::new(UnixMs::new(1), MonoMs::new(mono_ms))
     }
 
     /// Returns when the gate opens, if `step` runs in each millisecond.
@@ -238,7 +240,10 @@ mod tests {
         assert_eq!(opens_at_ms(LocalData::Kept, |it, _| it.note_partial(true)), Some(30_000));
         assert_eq!(opens_at_ms(LocalData::Lacking, |_, _| {}), Some(5_000));
         assert_eq!(opens_at_ms(LocalData::Lacking, |it, _| it.note_partial(true)), Some(30_000));
-        assert_eq!(opens_at_ms(LocalData::Lacking, |it, ms| it.note_progress(ms)), None);
+        assert_eq!(
+            opens_at_ms(LocalData::Lacking, |it, ms| it.note_progress(MonoMs::new(ms))),
+            None
+        );
     }
 
     #[test]

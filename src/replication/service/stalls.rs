@@ -3,6 +3,7 @@
 //! A long command, or the replication of a huge value, stalls the engine and so its heartbeats.
 //! Another thread then sends *keepalives* in their place, which a frozen process cannot do.
 
+use headcount_base::MonoMs;
 use parking_lot::Mutex;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -35,34 +36,38 @@ impl Stalls {
         *self.addresses.lock() = addresses;
     }
 
-    pub(crate) fn expect_tick(&self, due_ms: u64, lease_ms: u64, node_timeout_ms: u64) {
-        self.due_ms.store(due_ms, Relaxed);
-        self.end_ms.store(due_ms + BUSY_TIMEOUTS * node_timeout_ms, Relaxed);
+    pub(crate) fn expect_tick(&self, due_ms: MonoMs, lease_ms: u64, node_timeout_ms: u64) {
+        self.due_ms.store(due_ms.get(), Relaxed);
+        self.end_ms.store((due_ms + BUSY_TIMEOUTS * node_timeout_ms).get(), Relaxed);
         self.pause_max_ms.store(lease_ms, Relaxed);
     }
 
-    pub(crate) fn last_keepalive_ms(&self) -> u64 {
-        self.last_keepalive_ms.load(Relaxed)
+    pub(crate) fn last_keepalive_ms(&self) -> MonoMs {
+        load(&self.last_keepalive_ms)
     }
 
     /// Whether keepalives have to be sent now. They do not resume after the caller itself was
     /// stalled, because the peers may have replaced this node meanwhile.
-    pub fn take_keepalive(&self, now_ms: u64) -> bool {
-        let due_ms = self.due_ms.load(Relaxed);
+    pub fn take_keepalive(&self, now_ms: MonoMs) -> bool {
+        let due_ms = load(&self.due_ms);
         let latest_ms = due_ms.max(self.last_keepalive_ms()) + self.pause_max_ms.load(Relaxed);
-        let end_ms = latest_ms.min(self.end_ms.load(Relaxed));
+        let end_ms = latest_ms.min(load(&self.end_ms));
         let is_due = (due_ms + KEEPALIVE_MS..end_ms).contains(&now_ms);
         if is_due {
-            self.last_keepalive_ms.store(now_ms, Relaxed);
+            self.last_keepalive_ms.store(now_ms.get(), Relaxed);
         }
         is_due
     }
 
     /// When to call [`Stalls::take_keepalive`] next.
-    pub fn next_check_ms(&self, now_ms: u64) -> u64 {
-        let first_ms = self.due_ms.load(Relaxed) + KEEPALIVE_MS;
+    pub fn next_check_ms(&self, now_ms: MonoMs) -> MonoMs {
+        let first_ms = load(&self.due_ms) + KEEPALIVE_MS;
         if now_ms < first_ms { first_ms } else { now_ms + KEEPALIVE_MS }
     }
+}
+
+fn load(time: &AtomicU64) -> MonoMs {
+    MonoMs::new(time.load(Relaxed))
 }
 
 #[cfg(test)]
@@ -73,11 +78,12 @@ mod tests {
     /// The first and the last keepalive if the tick that is due after a second never comes.
     fn keepalives_ms(frozen_ms: Range<u64>) -> Option<(u64, u64)> {
         let stalls = Stalls::default();
-        stalls.expect_tick(1000, 1100, 5000);
-        let checks = std::iter::successors(Some(0), |now_ms| Some(stalls.next_check_ms(*now_ms)));
-        let checks = checks.take(200).filter(|now_ms| !frozen_ms.contains(now_ms));
-        let sent: Vec<u64> = checks.filter(|now_ms| stalls.take_keepalive(*now_ms)).collect();
-        Some((*sent.first()?, stalls.last_keepalive_ms()))
+        stalls.expect_tick(MonoMs::new(1000), 1100, 5000);
+        let checks =
+            std::iter::successors(Some(MonoMs::ZERO), |now_ms| Some(stalls.next_check_ms(*now_ms)));
+        let checks = checks.take(200).filter(|now_ms| !frozen_ms.contains(&now_ms.get()));
+        let sent: Vec<MonoMs> = checks.filter(|now_ms| stalls.take_keepalive(*now_ms)).collect();
+        Some((sent.first()?.get(), stalls.last_keepalive_ms().get()))
     }
 
     #[test]

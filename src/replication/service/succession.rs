@@ -8,19 +8,20 @@
 use super::primary_role::PrimaryRole;
 use super::stalls::BUSY_TIMEOUTS;
 use crate::wire::{Consent, Service, Standing};
+use headcount_base::{MonoMs, NodeId};
 use std::sync::Arc;
 
 /// What this node knows of its group at one moment.
 #[derive(Debug)]
 pub(crate) struct GroupFacts {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     /// The node that this one has chosen, and the node to which it sends requests for that one.
-    pub(crate) route: Option<(u32, u32)>,
+    pub(crate) route: Option<(NodeId, NodeId)>,
     /// Whether this node asks for votes instead of consents (`primary-quorum`).
     pub(crate) has_tenure: bool,
     pub(crate) peers: Vec<PeerFacts>,
     /// The monotonic time.
-    pub(crate) now_ms: u64,
+    pub(crate) now_ms: MonoMs,
     /// The time of silence after which nodes close their connections.
     pub(crate) silent_ms: u64,
     /// The time of silence after which a primary is replaced.
@@ -33,7 +34,7 @@ pub(crate) struct GroupFacts {
 /// What this node knows of another member of its group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerFacts {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) service: Service,
     /// Whether any connection with the peer is open.
     pub(crate) is_connected: bool,
@@ -50,7 +51,7 @@ pub(crate) struct PeerFacts {
     /// Whether this node has all data that the peer had when it said so.
     pub(crate) is_caught_up_with: bool,
     /// Since when the peer's next batch is known to exist, while its batches keep arriving.
-    pub(crate) backlog_since_ms: Option<u64>,
+    pub(crate) backlog_since_ms: Option<MonoMs>,
     /// Whether this node pulls from the peer in an anti-entropy round.
     pub(crate) is_pulled_from: bool,
 }
@@ -60,9 +61,9 @@ enum Role {
     /// The node is loading its data, or no directive needs a primary.
     #[default]
     None,
-    Follows(u32),
+    Follows(NodeId),
     Bids {
-        since_ms: u64,
+        since_ms: MonoMs,
     },
     Serves,
     /// The lease is that of a tenure.
@@ -78,7 +79,7 @@ pub(crate) struct Succession {
     /// The number of this node's last bid.
     bid: u64,
     /// When a bid was last seen to get the data that it waits for (monotonic ms).
-    fetched_ms: u64,
+    fetched_ms: MonoMs,
     last_served: u64,
     /// Whether another node may have become the primary without this one's consent.
     has_rival: bool,
@@ -109,7 +110,7 @@ impl Succession {
 
     /// Extends a lease that has not ended. Unlike a change of the role, this is safe beside a
     /// script.
-    pub(crate) fn renew(&self, now_ms: u64, lease_ms: u64) {
+    pub(crate) fn renew(&self, now_ms: MonoMs, lease_ms: u64) {
         if self.role == Role::Serves && self.published.serves(now_ms) {
             self.published.publish(now_ms + lease_ms, None);
         }
@@ -134,7 +135,7 @@ impl Succession {
             self.fetched_ms = now_ms;
         }
         if let Role::Bids { since_ms } = self.role
-            && self.may_serve(facts, now_ms.saturating_sub(since_ms))
+            && self.may_serve(facts, now_ms.since(since_ms))
         {
             tracing::info!("This node is the primary of its group");
             (self.role, self.last_served) = (Role::Serves, self.bid);
@@ -145,10 +146,12 @@ impl Succession {
                 if self.role != before {
                     tracing::info!("Node {node:08x} is the primary of this node's group");
                 }
-                self.published.publish(0, facts.route.map(|(_, next_hop)| next_hop));
+                self.published.publish(MonoMs::ZERO, facts.route.map(|(_, next_hop)| next_hop));
             }
             Role::HasTenure if self.role == before => {}
-            Role::None | Role::Bids { .. } | Role::HasTenure => self.published.publish(0, None),
+            Role::None | Role::Bids { .. } | Role::HasTenure => {
+                self.published.publish(MonoMs::ZERO, None)
+            }
         }
     }
 
@@ -180,7 +183,7 @@ impl Succession {
 
     /// Whether data is arriving that a bid of this time has to wait for: the batches ahead of a
     /// consent, or what a consent has named.
-    fn is_fetching(&self, facts: &GroupFacts, since_ms: u64) -> bool {
+    fn is_fetching(&self, facts: &GroupFacts, since_ms: MonoMs) -> bool {
         facts.peers.iter().any(|peer| match self.consent_in(&peer.standing) {
             Some(_) => !peer.is_caught_up_with && facts.peers.iter().any(|it| it.is_pulled_from),
             None => peer.backlog_since_ms.is_some_and(|at_ms| at_ms <= since_ms),
@@ -215,7 +218,7 @@ impl Succession {
         let Some(PeerFacts { node, .. }) = facts.peers.iter().find(is_awaited) else { return true };
         let is_any_busy = facts.peers.iter().filter(is_awaited).any(|peer| peer.is_busy);
         let timeouts = if is_any_busy { BUSY_TIMEOUTS } else { 1 };
-        let waited_ms = age_ms.min(facts.now_ms.saturating_sub(self.fetched_ms));
+        let waited_ms = age_ms.min(facts.now_ms.since(self.fetched_ms));
         let is_overdue = waited_ms >= (timeouts * facts.node_timeout_ms).max(2 * facts.silent_ms);
         if is_overdue {
             tracing::warn!(

@@ -2,16 +2,19 @@
 
 use super::CounterReport;
 use headcount_base::decimal::Decimal;
+use headcount_base::{NodeId, UnixMs};
 use headcount_crdt::{Counter, Field, Incarnation, Key, Kind, StringParts, Tombstones, Visible};
 use std::collections::BTreeMap;
 
 impl CounterReport {
     /// Reports the value, base and contributions of a string, and nothing about peers. Returns
     /// `None` if the key is not a string, or does not exist, at `now_ms` (Unix milliseconds).
-    pub fn of(key: &Key, now_ms: u64) -> Option<CounterReport> {
-        let value = key.string(now_ms)?;
-        let present =
-            key.incarnations().iter().filter(|key_incarnation| !key_incarnation.is_past(now_ms));
+    pub fn of(key: &Key, now_ms: UnixMs) -> Option<CounterReport> {
+        let value = key.string(now_ms.get())?;
+        let present = key
+            .incarnations()
+            .iter()
+            .filter(|key_incarnation| !key_incarnation.is_past(now_ms.get()));
         let counters: Vec<&Counter> = present.map(Incarnation::counter).collect();
         Some(CounterReport::made_of(value, &counters))
     }
@@ -19,13 +22,13 @@ impl CounterReport {
     /// Reports the value, base and contributions of a hash's field, and nothing about peers.
     /// Returns `None` if the key is not a hash, or has no such field, at `now_ms` (Unix
     /// milliseconds).
-    pub fn of_field(mut key: Key, field: &[u8], now_ms: u64) -> Option<CounterReport> {
-        key.purge_expired(now_ms, Tombstones::Drop);
-        if key.kind(now_ms)? != Kind::Hash {
+    pub fn of_field(mut key: Key, field: &[u8], now_ms: UnixMs) -> Option<CounterReport> {
+        key.purge_expired(now_ms.get(), Tombstones::Drop);
+        if key.kind(now_ms.get())? != Kind::Hash {
             return None;
         }
-        let value = key.field(now_ms, field)?;
-        let fields = key.members::<Field>(now_ms).filter_map(|hash| hash.get(field));
+        let value = key.field(now_ms.get(), field)?;
+        let fields = key.members::<Field>(now_ms.get()).filter_map(|hash| hash.get(field));
         let counters: Vec<Counter> = fields.map(|field| field.to_counter()).collect();
         Some(CounterReport::made_of(value, &counters.iter().collect::<Vec<_>>()))
     }
@@ -48,14 +51,14 @@ impl CounterReport {
 }
 
 /// Returns for each node the sum of what its replicas have counted, without what was deleted since.
-fn contributions(counters: &[&Counter]) -> BTreeMap<u32, Decimal> {
-    let mut by_node: BTreeMap<u32, Decimal> = BTreeMap::new();
+fn contributions(counters: &[&Counter]) -> BTreeMap<NodeId, Decimal> {
+    let mut by_node: BTreeMap<NodeId, Decimal> = BTreeMap::new();
     for counter in counters {
         for (replica, slot) in counter.cells().filter(|(_, slot)| !slot.is_reset()) {
-            *by_node.entry(replica.node).or_default() += &Decimal::from(slot.value());
+            *by_node.entry(replica.node_id()).or_default() += &Decimal::from(slot.value());
         }
         for (replica, slot) in counter.floats().filter(|(_, slot)| !slot.is_reset()) {
-            *by_node.entry(replica.node).or_default() += &slot.value();
+            *by_node.entry(replica.node_id()).or_default() += &slot.value();
         }
     }
     by_node
@@ -92,7 +95,7 @@ mod tests {
         key.add(&write(2, 1, 4), -3);
         let quarter = Decimal::parse(b"104.25").expect("a number");
         assert!(key.move_number_to(&write(3, 1, 5), &quarter, b"104.25"));
-        let report = CounterReport::of(&key, 5).expect("a counter");
+        let report = CounterReport::of(&key, UnixMs::new(5)).expect("a counter");
         assert_eq!(text(&report.value), "104.25");
         assert_eq!(report.base.as_deref().map(text).as_deref(), Some("100"));
         assert_eq!(contributions_of(&report), "1:7 2:-3 3:0.25");
@@ -106,12 +109,12 @@ mod tests {
         let mut elsewhere = Key::default();
         elsewhere.add(&write(3, 1, 1), 7);
         key.merge(&elsewhere, Tombstones::KEEP);
-        let report = CounterReport::of(&key, 5).expect("a string");
+        let report = CounterReport::of(&key, UnixMs::new(5)).expect("a string");
         assert_eq!(
             (text(&report.value).as_str(), contributions_of(&report).as_str()),
             ("text", "")
         );
         key.delete(&write(1, 1, 3));
-        assert_eq!(CounterReport::of(&key, 5), None);
+        assert_eq!(CounterReport::of(&key, UnixMs::new(5)), None);
     }
 }

@@ -9,6 +9,7 @@ use super::groups::SlotMap;
 use super::roster::Roster;
 use super::wire::{ClientAddress, Service};
 use headcount_base::decimal::Decimal;
+use headcount_base::{NodeId, UnixMs};
 use std::collections::BTreeMap;
 
 /// The failure detector's opinion of a member.
@@ -22,7 +23,7 @@ pub enum Health {
 /// The status of one other member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
-    pub node: u32,
+    pub node: NodeId,
     /// The group of this member.
     pub group: String,
     pub address: String,
@@ -82,7 +83,7 @@ pub struct GarbageStatus {
     /// Its estimated size; 0 while all members keep up.
     pub bytes: u64,
     /// The members for which it waits.
-    pub awaited: Vec<u32>,
+    pub awaited: Vec<NodeId>,
     /// Whether this node or a connected one has more than `cluster-garbage-budget` allows.
     pub is_over_budget: bool,
     /// Whether nothing of new keys and members is kept for these members.
@@ -90,13 +91,13 @@ pub struct GarbageStatus {
     /// When it will have filled `maxmemory`, if it goes on growing as it has.
     pub full_in_ms: Option<u64>,
     /// The nodes that are refused because their last visits were too short.
-    pub kept_out: Vec<u32>,
+    pub kept_out: Vec<NodeId>,
 }
 
 /// The status of replication on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    pub node: u32,
+    pub node: NodeId,
     /// The group of this node.
     pub group: String,
     pub slot_map: SlotMap,
@@ -104,7 +105,7 @@ pub struct Status {
     pub moves_wait_for: Vec<String>,
     /// The groups whose connected nodes have none of the group's earlier data, each with the Unix
     /// time in milliseconds at which it started empty.
-    pub losses: BTreeMap<String, u64>,
+    pub losses: BTreeMap<String, UnixMs>,
     pub epoch: u32,
     pub incarnation: u64,
     pub address: String,
@@ -124,7 +125,7 @@ pub struct Status {
     /// Whether this node receives nothing, because too much waits for its disk.
     pub waits_for_disk: bool,
     /// The members that have to be back before this node can rejoin after its removal.
-    pub awaited: Vec<u32>,
+    pub awaited: Vec<NodeId>,
     /// Whether all members hold this node's membership view.
     pub view_agreed: bool,
     /// Number of batches that were drained so far.
@@ -158,11 +159,11 @@ pub struct CounterReport {
     /// The value that was SET, on top of which the nodes count; `None` if there is none.
     pub base: Option<Vec<u8>>,
     /// What each node has contributed to the value, in all of its epochs.
-    pub contributions: Vec<(u32, Decimal)>,
+    pub contributions: Vec<(NodeId, Decimal)>,
     /// For each other member, the part of this node's contribution that it has not confirmed;
     /// `None` if that is not known any more, because the member has lagged for too long.
-    pub unconfirmed: Vec<(u32, Option<Decimal>)>,
+    pub unconfirmed: Vec<(NodeId, Option<Decimal>)>,
     /// For each other member, the milliseconds since it was last heard. The value may lack what it
     /// has written since.
-    pub heard_ms: Vec<(u32, Option<u64>)>,
+    pub heard_ms: Vec<(NodeId, Option<u64>)>,
 }

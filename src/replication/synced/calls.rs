@@ -1,5 +1,6 @@
 //! The calls of SYNCED that wait. Serving threads use this without the engine's lock.
 
+use headcount_base::NodeId;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -20,7 +21,7 @@ pub struct SyncedCalls {
 /// A node of which writes may be missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MissingNode {
-    pub node: u32,
+    pub node: NodeId,
     pub address: String,
     pub lack: Lack,
     /// The age of the oldest write that may be missing.
@@ -100,7 +101,12 @@ mod tests {
     fn a_call_waits_only_for_nodes_that_have_not_answered_since_it_began() {
         let calls = Arc::<SyncedCalls>::default();
         let (first, second) = (calls.begin(), calls.begin());
-        let slow = MissingNode { node: 7, address: "a".into(), lack: Lack::Unanswered, age_ms: 5 };
+        let slow = MissingNode {
+            node: NodeId::new(7),
+            address: "a".into(),
+            lack: Lack::Unanswered,
+            age_ms: 5,
+        };
         calls.publish(2, vec![(1, slow.clone())]);
         assert_eq!((first.is_passed(), first.missing()), (true, vec![]));
         assert_eq!((second.is_passed(), second.missing()), (false, vec![slow]));

@@ -5,7 +5,7 @@ use super::Lack;
 use crate::caller::LinkId;
 use crate::quorum::Barrier;
 use crate::wire::{SyncedAnswer, VersionVector, vector};
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, is_planted};
 
 /// The pause before a peer with another membership view is asked again.
 const OTHER_VIEW_MS: u64 = 20;
@@ -36,7 +36,7 @@ enum Stage {
     Answered(SyncedAnswer),
     /// The answer was given under another view. The peer is asked again at this time (monotonic
     /// ms).
-    Paused(u64),
+    Paused(MonoMs),
     Fetching {
         call: u64,
         may: VersionVector,
@@ -51,7 +51,7 @@ impl Inquiry {
     }
 
     /// Whether to ask the peer now, on behalf of the calls up to `call`.
-    pub(crate) fn take_question(&mut self, call: u64, links: Links, now_ms: u64) -> bool {
+    pub(crate) fn take_question(&mut self, call: u64, links: Links, now_ms: MonoMs) -> bool {
         let is_due = match &self.stage {
             Stage::Idle => self.passed < call,
             Stage::Asked { links: used, .. } => *used != links,
@@ -71,7 +71,7 @@ impl Inquiry {
     }
 
     /// Takes the answer that has arrived, if it was given under this `view`.
-    pub(crate) fn take_answer(&mut self, view: u64, now_ms: u64) -> Option<SyncedAnswer> {
+    pub(crate) fn take_answer(&mut self, view: u64, now_ms: MonoMs) -> Option<SyncedAnswer> {
         let Stage::Answered(answer) = &self.stage else { return None };
         let answer = Some(answer.clone()).filter(|it| it.view == view);
         self.stage = Stage::Paused(now_ms + OTHER_VIEW_MS);
@@ -80,7 +80,7 @@ impl Inquiry {
 
     /// Begins to wait for the batches that an answer names or, if it `needs_round`, for an
     /// anti-entropy round.
-    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, needs_round: bool, now_ms: u64) {
+    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, needs_round: bool, now_ms: MonoMs) {
         let SyncedAnswer { call, may, .. } = answer;
         let barrier = match needs_round {
             true => Barrier::of_round(now_ms),

@@ -12,7 +12,7 @@ pub use calls::{Lack, MissingNode, SyncedCall, SyncedCalls};
 pub(crate) use inquiry::{Inquiry, Links};
 
 use crate::caller::LinkId;
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,9 +21,9 @@ use std::sync::Arc;
 pub(crate) struct Synced {
     pub(crate) calls: Arc<SyncedCalls>,
     sources: Sources,
-    pub(crate) inquiries: BTreeMap<u32, Inquiry>,
+    pub(crate) inquiries: BTreeMap<NodeId, Inquiry>,
     /// The latest unanswered question of each peer, and the connection on which it has arrived.
-    pub(crate) questions: BTreeMap<u32, (u64, LinkId)>,
+    pub(crate) questions: BTreeMap<NodeId, (u64, LinkId)>,
     /// The value of `Owners::hand_overs` when all members were last known to have exchanged their
     /// keys.
     pub(crate) exchanged_hand_overs: Option<u64>,
@@ -35,7 +35,7 @@ pub(crate) struct Sources {
     /// The hash of the membership view.
     pub(crate) view: u64,
     /// Each peer that is asked, with the replica as which it writes.
-    pub(crate) writers: BTreeMap<u32, Option<Replica>>,
+    pub(crate) writers: BTreeMap<NodeId, Option<Replica>>,
 }
 
 impl Synced {
@@ -56,6 +56,6 @@ impl Synced {
 impl Sources {
     /// Whether the writer of a batch log is asked, and so says itself how far that log goes.
     pub(crate) fn has_writer_of(&self, batch_log: Replica) -> bool {
-        self.writers.get(&batch_log.node) == Some(&Some(batch_log))
+        self.writers.get(&batch_log.node_id()) == Some(&Some(batch_log))
     }
 }

@@ -9,7 +9,7 @@
 
 use super::reports::VersionReports;
 use crate::caller::Now;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, Replica};
 use std::collections::BTreeMap;
 
 /// The part of an ended batch log that some member may have and this node does not hold.
@@ -19,7 +19,7 @@ struct BatchLogGap {
     upto: u64,
     /// Monotonic time since which the gap is known. Rounds that begin later see all that is left of
     /// the batch log.
-    since_ms: u64,
+    since_ms: MonoMs,
 }
 
 /// The known gaps in batch logs that have ended.

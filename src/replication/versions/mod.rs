@@ -10,7 +10,7 @@ pub(crate) use inbound::Inbound;
 pub(crate) use reports::VersionReports;
 
 use super::wire::{KnownBatchLog, VersionVector, vector};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{NodeId, Replica, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lower and upper bounds of what this node has of each batch log.
@@ -28,7 +28,7 @@ pub(crate) struct Versions {
     ends: VersionVector,
     /// The removed nodes whose refusal has named fewer batches as held than had arrived. They bring
     /// the others again, even if these have become durable since.
-    resending: BTreeSet<u32>,
+    resending: BTreeSet<NodeId>,
     /// The batches whose multi-key commands other nodes have forwarded to this one.
     forwarded: VersionVector,
 }
@@ -123,8 +123,10 @@ impl Versions {
     /// Whether this node has all batches that `node` has written, according to that node's version
     /// report. A report follows the batches that it covers, so any that are missing have left the
     /// sender's window and will not come.
-    pub(crate) fn has_all_from(&self, node: u32, reported: &VersionVector) -> bool {
-        reported.exceeding(&self.holds).all(|(batch_log, seq)| batch_log.node != node || seq == 0)
+    pub(crate) fn has_all_from(&self, node: NodeId, reported: &VersionVector) -> bool {
+        reported
+            .exceeding(&self.holds)
+            .all(|(batch_log, seq)| batch_log.node_id() != node || seq == 0)
     }
 
     /// Records that a peer's batch is merged. `incomplete` means that a delta had a causal gap.
@@ -187,8 +189,8 @@ impl Versions {
     }
 
     /// Records how much this node holds of each batch log of a node that has ceased to be a member.
-    pub(crate) fn note_ends_of(&mut self, node: u32) {
-        let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node == node);
+    pub(crate) fn note_ends_of(&mut self, node: NodeId) {
+        let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node_id() == node);
         batch_logs
             .collect::<Vec<_>>()
             .into_iter()
@@ -211,13 +213,13 @@ impl Versions {
 
     /// Discards the ends of a node's batch logs when the node is a member again. It has rejoined as
     /// another incarnation, so nobody will ask for them.
-    pub(crate) fn discard_ends(&mut self, node: u32) {
-        self.ends.retain(|batch_log, _| batch_log.node != node);
+    pub(crate) fn discard_ends(&mut self, node: NodeId) {
+        self.ends.retain(|batch_log, _| batch_log.node_id() != node);
         self.resending.remove(&node);
     }
 
     /// Records what a refusal has told a removed node of its batch logs.
-    pub(crate) fn note_refused(&mut self, node: u32, batch_logs: &[KnownBatchLog]) {
+    pub(crate) fn note_refused(&mut self, node: NodeId, batch_logs: &[KnownBatchLog]) {
         if batch_logs.iter().any(|known| known.held < known.upto) {
             self.resending.insert(node);
         }

@@ -8,7 +8,7 @@ use crate::peers::{ArrivedReport, PeerState, PeerTable, boots_digest};
 use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};
 use crate::wire::{BootId, MemberState, VersionVector};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs, is_planted};
 use std::collections::BTreeMap;
 
 /// The latest version reports of the other members, together with this node's own state.
@@ -69,7 +69,7 @@ impl<'a> VersionReports<'a> {
 
     /// Whether a member has reported at least this progress in the current step of the move
     /// protocol.
-    pub(crate) fn has_moved(&self, node: u32, progress: MoveProgress) -> bool {
+    pub(crate) fn has_moved(&self, node: NodeId, progress: MoveProgress) -> bool {
         let view = self.view.hash();
         self.of(node).is_some_and(|it| it.view == view && it.move_progress.0 >= progress)
     }
@@ -77,11 +77,11 @@ impl<'a> VersionReports<'a> {
     /// Returns the members that no other member can reach. Returns `None` unless all remaining
     /// members are [settled](Self::settled) and none is connected with `node`, whose incarnation is
     /// being refused.
-    pub(crate) fn away_without(&self, node: u32) -> Option<Vec<u32>> {
+    pub(crate) fn away_without(&self, node: NodeId) -> Option<Vec<NodeId>> {
         let view = self.view.hash();
-        let is_here = |other: &u32| self.peers.get(other).is_some_and(PeerState::is_connected);
+        let is_here = |other: &NodeId| self.peers.get(other).is_some_and(PeerState::is_connected);
         let others = self.others().filter(|other| *other != node);
-        let (here, away): (Vec<u32>, Vec<u32>) = others.partition(is_here);
+        let (here, away): (Vec<NodeId>, Vec<NodeId>) = others.partition(is_here);
         let boot_mark_of = |other| match other == node || away.contains(&other) {
             true => None,
             false => self.boot_mark_of(other),
@@ -95,17 +95,17 @@ impl<'a> VersionReports<'a> {
 
     /// The number of the last connection that a boot of `node` has dialled to the member `to`, if
     /// that member has reported it.
-    pub(crate) fn last_connection(&self, node: u32, boot_id: BootId, to: u32) -> Option<u64> {
+    pub(crate) fn last_connection(&self, node: NodeId, boot_id: BootId, to: NodeId) -> Option<u64> {
         let parted = &self.of(to)?.parted.0;
         let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
         known.map(|parted| parted.connection)
     }
 
-    fn others(&self) -> impl Iterator<Item = u32> {
+    fn others(&self) -> impl Iterator<Item = NodeId> {
         self.view.others().map(|entry| entry.node)
     }
 
-    fn is_me(&self, node: u32) -> bool {
+    fn is_me(&self, node: NodeId) -> bool {
         node == self.identity.settings().node
     }
 
@@ -142,9 +142,9 @@ impl<'a> VersionReports<'a> {
         let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
         let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
         let own = (self.identity.settings().node, self.versions.ends(), self.certain());
-        let held = |(node, ends, durable): (u32, &VersionVector, &VersionVector)| {
+        let held = |(node, ends, durable): (NodeId, &VersionVector, &VersionVector)| {
             let held = *ends.get(&batch_log)?.min(durable.get(&batch_log).unwrap_or(&0));
-            Some(if self.view.are_in_one_group(node, batch_log.node) { held } else { 0 })
+            Some(if self.view.are_in_one_group(node, batch_log.node_id()) { held } else { 0 })
         };
         reported.chain([own]).filter_map(held).max()
     }
@@ -152,31 +152,31 @@ impl<'a> VersionReports<'a> {
     /// Whether a batch log has ended, because its node is not a member or writes in another epoch.
     /// Only members that have batches of an ended batch log can still forward them.
     pub(crate) fn has_ended(&self, batch_log: Replica) -> bool {
-        if self.is_me(batch_log.node) {
+        if self.is_me(batch_log.node_id()) {
             return batch_log != self.identity.replica();
         }
-        let writes = self.peers.get(&batch_log.node).and_then(PeerState::replica);
-        !self.view.is_member(batch_log.node)
+        let writes = self.peers.get(&batch_log.node_id()).and_then(PeerState::replica);
+        !self.view.is_member(batch_log.node_id())
             || writes.is_some_and(|replica| replica.epoch != batch_log.epoch)
     }
 
     /// Whether this node has finished a round that began after `since_ms` with every other member.
-    pub(crate) fn has_compared_since(&self, since_ms: u64) -> bool {
+    pub(crate) fn has_compared_since(&self, since_ms: MonoMs) -> bool {
         self.others().all(|node| self.has_compared_with(node, since_ms))
     }
 
     /// Whether this node has finished a round that began after `since_ms` with this member.
-    pub(crate) fn has_compared_with(&self, node: u32, since_ms: u64) -> bool {
+    pub(crate) fn has_compared_with(&self, node: NodeId, since_ms: MonoMs) -> bool {
         let compared_ms = self.peers.get(&node).and_then(|peer| peer.sync.compared_ms());
         compared_ms.is_some_and(|began_ms| began_ms > since_ms)
     }
 
     /// The latest report of a node.
-    pub(crate) fn of(&self, node: u32) -> Option<&'a VersionReport> {
+    pub(crate) fn of(&self, node: NodeId) -> Option<&'a VersionReport> {
         Some(&self.peers.get(&node)?.version_report()?.report)
     }
 
-    fn boot_mark_of(&self, node: u32) -> Option<u64> {
+    fn boot_mark_of(&self, node: NodeId) -> Option<u64> {
         match self.is_me(node) {
             true => Some(self.identity.boot_id().mark),
             false => self.peers.get(&node).map(|peer| peer.boot_id().mark),
@@ -185,9 +185,9 @@ impl<'a> VersionReports<'a> {
 
     /// Whether the member `of` is connected with exactly those boots of the other members that
     /// `boot_mark_of` names.
-    fn has_met(&self, of: u32, boot_mark_of: impl Fn(u32) -> Option<u64>) -> bool {
+    fn has_met(&self, of: NodeId, boot_mark_of: impl Fn(NodeId) -> Option<u64>) -> bool {
         let Some(report) = self.of(of) else { return false };
-        let met: BTreeMap<u32, u64> = report.met.iter().copied().collect();
+        let met: BTreeMap<NodeId, u64> = report.met.iter().copied().collect();
         let mut members = self.view.members().map(|entry| entry.node).filter(|node| *node != of);
         members.all(|node| met.get(&node).copied() == boot_mark_of(node))
     }
@@ -203,7 +203,7 @@ impl<'a> VersionReports<'a> {
         let has_all = |node| {
             let Some(VersionReport { holds, .. }) = self.of(node) else { return false };
             let mut lacked = holds.exceeding(self.versions.holds()).filter(|(_, seq)| *seq > 0);
-            lacked.all(|(batch_log, _)| batch_log.node != node && !self.has_ended(batch_log))
+            lacked.all(|(batch_log, _)| batch_log.node_id() != node && !self.has_ended(batch_log))
         };
         self.others().all(has_all)
     }
@@ -224,38 +224,38 @@ impl<'a> VersionReports<'a> {
 }
 
 impl Confirmations for VersionReports<'_> {
-    fn confirmed(&self, may: &VersionVector, since_ms: u64) -> bool {
+    fn confirmed(&self, may: &VersionVector, since_ms: MonoMs) -> bool {
         covers(self.certain(), may)
             && self.all(|member| member.at_ms >= since_ms && covers(&member.report.holds, may))
-            && self.arrived().all(|report| report.passed_ms.0 != Some(0))
+            && self.arrived().all(|report| report.passed_ms.0 != Some(UnixMs::ZERO))
             && self.has_heard()
     }
 
-    fn stable(&self, may: &VersionVector, swept_ms: u64) -> bool {
+    fn stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool {
         self.all(|ArrivedReport { report, .. }| {
             report.fence().is_none() && report.swept_ms >= swept_ms && covers(&report.stable, may)
         }) || is_planted!(DroppedBeforeStable)
     }
 
-    fn passed_ms(&self) -> u64 {
+    fn passed_ms(&self) -> UnixMs {
         let passed_ms = |node| match self.of(node) {
             Some(it) if self.versions.has_all_from(node, &it.may) => it.passed_ms.0,
-            _ => Some(0),
+            _ => Some(UnixMs::ZERO),
         };
-        self.others().filter_map(passed_ms).min().unwrap_or(u64::MAX)
+        self.others().filter_map(passed_ms).min().unwrap_or(UnixMs::NEVER)
     }
 
-    fn partly_delivered(&self) -> Vec<u32> {
+    fn partly_delivered(&self) -> Vec<NodeId> {
         let view = self.view;
         // A node whose group has no members rejoins with all its data.
         let is_meant = |it: &&Replica| {
-            view.get(it.node).is_some_and(|entry| entry.state == MemberState::Removed)
+            view.get(it.node_id()).is_some_and(|entry| entry.state == MemberState::Removed)
                 && (self.held_at_end(**it).is_some_and(|held| held < self.furthest(**it))
-                    || self.versions.resending.contains(&it.node))
-                && view.members().any(|member| view.are_in_one_group(member.node, it.node))
+                    || self.versions.resending.contains(&it.node_id()))
+                && view.members().any(|member| view.are_in_one_group(member.node, it.node_id()))
         };
-        let mut nodes: Vec<u32> =
-            self.versions.may().keys().filter(is_meant).map(|it| it.node).collect();
+        let mut nodes: Vec<NodeId> =
+            self.versions.may().keys().filter(is_meant).map(|it| it.node_id()).collect();
         nodes.dedup();
         nodes
     }

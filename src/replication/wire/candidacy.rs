@@ -1,5 +1,6 @@
 //! What a node tells all others of its fitness to be the primary, and of the one that it follows.
 
+use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// The last part of a notice. Earlier releases do not send it.
@@ -43,7 +44,7 @@ pub(crate) enum Condition {
 /// A node that could be the primary, as another node knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Choice {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     pub(crate) claim: Claim,
     pub(crate) merit: Merit,
     /// The number in the node's `Service::Since`. The lowest one is the most senior.

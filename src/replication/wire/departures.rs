@@ -1,5 +1,6 @@
 //! What nodes tell each other of members and writers that are gone.
 
+use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// The part of a version report that folding and the removal of members need.
@@ -23,7 +24,7 @@ pub(crate) struct Departures {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Removal {
     pub(crate) number: u64,
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     /// The epochs of which the node may have undelivered writes; empty if that is not known.
     pub(crate) epochs: Vec<u32>,
 }
@@ -40,7 +41,7 @@ pub(crate) struct Electorate {
 /// Two sorted lists of node ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Voters {
-    pub(crate) nodes: Vec<u32>,
+    pub(crate) nodes: Vec<NodeId>,
     /// The absent members whose votes new members have taken over.
-    pub(crate) displaced: Vec<u32>,
+    pub(crate) displaced: Vec<NodeId>,
 }

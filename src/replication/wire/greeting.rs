@@ -1,14 +1,14 @@
 //! The handshake messages: the identity of a node, and the reason for refusing a connection.
 
 use super::member::{BootId, ViewEntry};
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica};
 use serde::{Deserialize, Serialize};
 
 /// The identity of a node, as sent in the handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Greeting {
     /// The node's persistent id.
-    pub node: u32,
+    pub node: NodeId,
     /// The epoch that the node writes in.
     pub epoch: u32,
     /// Other epochs that the node has written in during its current incarnation.
@@ -29,12 +29,12 @@ pub struct Greeting {
     /// Number of databases, which has to be the same on all nodes.
     pub databases: u16,
     /// The incarnations of other nodes that this node has met, as pairs of node id and incarnation.
-    pub met: Vec<(u32, u64)>,
+    pub met: Vec<(NodeId, u64)>,
 }
 
 impl Greeting {
     pub(crate) fn replica(&self) -> Replica {
-        Replica { node: self.node, epoch: self.epoch }
+        self.node.in_epoch(self.epoch)
     }
 }
 
@@ -123,7 +123,7 @@ impl Awaiting {
 /// A member that no other member can reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Away {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     /// The member's latest boot.
     pub(crate) boot_id: BootId,
     /// Number of the last connection that the refused node had dialled to the member when the
@@ -146,7 +146,7 @@ pub struct KnownBatchLog {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovalNotice {
     /// The node that refuses.
-    pub by: u32,
+    pub by: NodeId,
     /// The incarnation that was refused.
     pub incarnation: u64,
     /// The latest known incarnation of the refused node.

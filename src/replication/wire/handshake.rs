@@ -30,6 +30,7 @@
 
 use super::frame::{EncodedFrame, PeerFrame};
 use super::greeting::{Greeting, PeerRefusal, Resume};
+use headcount_base::NodeId;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
@@ -96,7 +97,7 @@ impl DialPurpose for Greeting {
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Forwarder {
     /// The dialler's node id.
-    pub node: u32,
+    pub node: NodeId,
     /// Whether the connection is a link for all clients of a thread, or a session for one.
     #[serde(skip)]
     pub is_link: bool,
@@ -110,7 +111,7 @@ impl DialPurpose for Forwarder {
 
 /// The dialler, which has this node id, sends keepalives.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct BusyNode(pub u32);
+pub struct BusyNode(pub NodeId);
 
 impl DialPurpose for BusyNode {
     fn kind(&self) -> u8 {

@@ -3,6 +3,7 @@
 
 use super::packet_body::{Fields, PacketBody, append};
 use super::shared_settings::SharedSettings;
+use headcount_base::{NodeId, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -64,7 +65,7 @@ pub struct NodeStatistics {
     /// When the last scheduled backup was complete, in Unix seconds; 0 if there is none.
     pub last_backup_s: u64,
     /// For each peer that lags, the age of the oldest write that it has not confirmed.
-    pub lags_ms: BTreeMap<u32, u64>,
+    pub lags_ms: BTreeMap<NodeId, u64>,
     /// The advice for this node's worst problem.
     pub remedy: Option<Remedy>,
 }
@@ -102,7 +103,7 @@ pub struct WorstProblem {
     pub is_critical: bool,
     pub title: String,
     /// When the problem began, in Unix milliseconds by the clock of its node.
-    pub since_ms: u64,
+    pub since_ms: UnixMs,
 }
 
 impl PacketBody<'_> for Box<HealthReport> {

@@ -1,6 +1,6 @@
 //! What nodes tell each other about the members of the cluster.
 
-use headcount_base::is_planted;
+use headcount_base::{NodeId, is_planted};
 use serde::{Deserialize, Serialize};
 
 /// Identifies one boot of a node: the life of one process.
@@ -39,7 +39,7 @@ pub enum MemberState {
 /// One node in the membership view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewEntry {
-    pub node: u32,
+    pub node: NodeId,
     pub(crate) incarnation: u64,
     pub state: MemberState,
     /// The latest incarnation of the node that was removed, 0 for none. The node may have written
@@ -51,7 +51,7 @@ pub struct ViewEntry {
 }
 
 impl ViewEntry {
-    pub(crate) fn member(node: u32, incarnation: u64, address: &str) -> ViewEntry {
+    pub(crate) fn member(node: NodeId, incarnation: u64, address: &str) -> ViewEntry {
         ViewEntry {
             node,
             incarnation,

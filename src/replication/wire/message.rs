@@ -9,6 +9,7 @@ use super::histories::OmittedHistories;
 use super::member::ViewEntry;
 use super::transfer::{LargeCollection, TransferQuestion, TransferReply};
 use super::vector::VersionVector;
+use headcount_base::{NodeId, UnixMs};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
@@ -56,9 +57,9 @@ pub struct Ack {
     /// The batch up to which the sender has all of the receiver's batch log in memory.
     pub held: u64,
     /// The sender's wall clock now.
-    pub wall_ms: u64,
+    pub wall_ms: UnixMs,
     /// The receiver's wall clock in its last acknowledgement; 0 if none has arrived yet.
-    pub echo_wall_ms: u64,
+    pub echo_wall_ms: UnixMs,
     /// How long ago the receiver's last acknowledgement arrived.
     pub echo_age_ms: u64,
     /// The batch up to which the sender durably has all of the receiver's batch log. It is 0 unless
@@ -111,13 +112,13 @@ pub struct VersionReport {
     pub(crate) stable: VersionVector,
     /// The sender's wall clock at its last search for expired incarnations whose results are all
     /// causally stable.
-    pub(crate) swept_ms: u64,
+    pub(crate) swept_ms: UnixMs,
     /// Upper bound of the state that the sender has collected (see `collected`).
     pub(crate) collected: VersionVector,
     /// How many record groups the sender has made durable. This number only rises.
     pub(crate) kept: u64,
     /// The peers that have a connection to the sender, each with the random mark of its boot.
-    pub(crate) met: Vec<(u32, u64)>,
+    pub(crate) met: Vec<(NodeId, u64)>,
     /// The members that have no connection to the sender.
     pub(crate) parted: TrailingField<Vec<Parted>>,
     /// The sender's progress in the current step of the move protocol, under the same view.
@@ -128,7 +129,7 @@ pub struct VersionReport {
     pub(crate) is_at_rest: TrailingField<bool>,
     /// The sender has drained all that it wrote before its clock showed this Unix time. It is 0
     /// while writes from before its removal wait, and then the report confirms no deletion.
-    pub(crate) passed_ms: TrailingField<Option<u64>>,
+    pub(crate) passed_ms: TrailingField<Option<UnixMs>>,
     /// Whether the sender is loading, and may have yet to find the nodes that have the data.
     pub(crate) is_searching: TrailingField<bool>,
     /// Whether the sender has started in a hand-over, and has yet to fetch its keys.
@@ -152,7 +153,7 @@ impl VersionReport {
 /// `absence`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SideReport {
-    pub(crate) absent: Vec<u32>,
+    pub(crate) absent: Vec<NodeId>,
     pub(crate) mark: u64,
     pub(crate) fence: Option<u64>,
 }
@@ -162,7 +163,7 @@ pub(crate) struct SideReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmptyStart {
     /// Unix time in milliseconds.
-    pub(crate) at_ms: u64,
+    pub(crate) at_ms: UnixMs,
     pub(crate) finding: Finding,
 }
 
@@ -205,7 +206,7 @@ pub enum MoveProgress {
 /// A member that has no connection to the sender of a version report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parted {
-    pub(crate) node: u32,
+    pub(crate) node: NodeId,
     /// The random mark of the member's latest known boot.
     pub(crate) mark: u64,
     /// Number of the last connection that this boot has dialled to the sender, 0 for none.

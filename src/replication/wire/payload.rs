@@ -2,8 +2,8 @@
 //! every byte.
 
 use super::vector::VersionVector;
-use headcount_base::Stamp;
 use headcount_base::codec::Malformed;
+use headcount_base::{NodeId, Stamp, UnixMs};
 use headcount_crdt::Key;
 use headcount_crdt::wire::{Decoder, Encoder};
 use thiserror::Error;
@@ -17,7 +17,7 @@ const CHECKSUM_BYTES: usize = 4;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Payload {
     /// The wall clock when the state was read, in Unix milliseconds.
-    pub read_ms: u64,
+    pub read_ms: UnixMs,
     pub origin: PayloadOrigin,
     pub state: Key,
 }
@@ -32,7 +32,7 @@ pub struct PayloadOrigin {
     pub may: VersionVector,
     /// The node that wrote the payload and the other members, with their incarnations. The state
     /// may contain what only these have counted.
-    pub met: Vec<(u32, u64)>,
+    pub met: Vec<(NodeId, u64)>,
 }
 
 /// Why bytes are not a payload.
@@ -49,7 +49,7 @@ pub enum PayloadError {
 impl Payload {
     /// Encodes the payload.
     pub fn encode(&self) -> Vec<u8> {
-        let mut encoder = Encoder::new(Stamp::at_ms(self.read_ms));
+        let mut encoder = Encoder::new(Stamp::at(self.read_ms));
         for batch_logs in [&self.origin.holds, &self.origin.may] {
             encoder.varint(batch_logs.iter().count() as u64);
             for (batch_log, seq) in batch_logs.iter() {
@@ -59,7 +59,7 @@ impl Payload {
         }
         encoder.varint(self.origin.met.len() as u64);
         for (node, incarnation) in &self.origin.met {
-            encoder.varint(u64::from(*node));
+            encoder.varint(u64::from(node.get()));
             encoder.varint(*incarnation);
         }
         encoder.key(&self.state);
@@ -95,11 +95,15 @@ impl Payload {
         let mut met = Vec::new();
         for _ in 0..decoder.varint()? {
             let node = u32::try_from(decoder.varint()?).map_err(|_| Malformed("a node id"))?;
-            met.push((node, decoder.varint()?));
+            met.push((NodeId::new(node), decoder.varint()?));
         }
         let state = decoder.key()?;
         match decoder.is_empty() {
-            true => Ok(Payload { read_ms, origin: PayloadOrigin { holds, may, met }, state }),
+            true => Ok(Payload {
+                read_ms: UnixMs::new(read_ms),
+                origin: PayloadOrigin { holds, may, met },
+                state,
+            }),
             false => Err(Malformed("bytes after the key")),
         }
     }

@@ -2,6 +2,7 @@
 
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
+use headcount_base::{NodeId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// A message of `primary-quorum`.
@@ -19,7 +20,7 @@ pub enum QuorumMessage {
     Release {
         slot_map: u64,
         /// No primary of those groups may have written with a later stamp (Unix ms).
-        fence_ms: u64,
+        fence_ms: UnixMs,
         /// Spares the receiver a round, if the sender can vouch for it.
         batches: Option<ReleasedBatches>,
     },
@@ -51,7 +52,7 @@ pub struct Vote {
     /// The upper bound of the sender's state.
     pub(crate) may: VersionVector,
     /// No primary that the sender has followed may have written with a later stamp (Unix ms).
-    pub(crate) fence_ms: u64,
+    pub(crate) fence_ms: UnixMs,
     pub(crate) voters: VoterRecord,
 }
 
@@ -63,7 +64,7 @@ pub struct Probe {
     /// The primary's last batch.
     pub(crate) seq: u64,
     /// The primary asks to write with stamps up to this Unix time in milliseconds.
-    pub(crate) ceiling_ms: u64,
+    pub(crate) ceiling_ms: UnixMs,
     /// The writes of other nodes that the follower needs, beyond those of earlier probes.
     pub(crate) needs: VersionVector,
     /// The record to store, unless an earlier probe had it.
@@ -81,7 +82,7 @@ pub(crate) struct VoterRecord {
     pub(crate) ballot: u64,
     pub(crate) step: u64,
     /// Sorted node ids: one list, two during a change, and none before the first primary.
-    pub(crate) sets: Vec<Vec<u32>>,
+    pub(crate) sets: Vec<Vec<NodeId>>,
     /// Whether the node that keeps this record has dropped its data, and so may lack writes that it
     /// has confirmed. Merges leave this field alone.
     pub(crate) lacks_writes: bool,

@@ -2,7 +2,7 @@
 
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
-use headcount_base::EntryId;
+use headcount_base::{EntryId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// What the recorder of a group and the other nodes tell each other.
@@ -18,7 +18,7 @@ pub enum RecorderMessage {
     /// Says that a majority of the sender's group has the events of the parcel with this number.
     Receipt(u64),
     /// Says when the sender last restored events from a backup (Unix ms).
-    Restored(u64),
+    Restored(UnixMs),
     FeedQuery(FeedQuery),
     FeedPage(FeedPage),
 }
@@ -41,7 +41,7 @@ pub struct RoundAnswer {
     pub(crate) is_yes: bool,
     /// Whether a client is restoring keys on the sender.
     pub(crate) is_restoring: bool,
-    pub(crate) wall_ms: u64,
+    pub(crate) wall_ms: UnixMs,
     /// The lower and the upper bound of what the sender has of its group's batch logs.
     pub(crate) holds: VersionVector,
     pub(crate) may: VersionVector,
@@ -92,7 +92,7 @@ pub struct FeedPage {
     /// The encoded entries, the newest first.
     pub(crate) bodies: Vec<Vec<u8>>,
     /// The time up to which entries may have been trimmed or deleted (Unix ms).
-    pub(crate) trimmed_ms: u64,
+    pub(crate) trimmed_ms: UnixMs,
     /// `None` after the oldest entry of the last database.
     pub(crate) next: Option<FeedCursor>,
 }

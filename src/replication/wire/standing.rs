@@ -2,6 +2,7 @@
 
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
+use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// A node's part in the change of primaries. Each connection begins with the default.
@@ -20,7 +21,7 @@ pub struct Standing {
 pub(crate) struct Consent {
     pub(crate) bid: u64,
     /// The nodes of the group with which the sender has a connection.
-    pub(crate) connected: Vec<u32>,
+    pub(crate) connected: Vec<NodeId>,
 }
 
 impl PlainBody for (Standing, VersionVector) {}

@@ -1,6 +1,7 @@
 //! The packets of `single-server-view` (docs/design/view.md), which the engine does not see.
 
 use super::packet_body::PlainBody;
+use headcount_base::UnixMs;
 use serde::{Deserialize, Serialize};
 
 /// What one node has queued for another since its last packet.
@@ -28,11 +29,11 @@ impl PlainBody for ViewPacket<'_> {}
 pub enum ViewMessage<'m> {
     /// The sender's client ids follow `id_base`. It has served clients since this Unix time, if it
     /// does.
-    Identity { id_base: u64, group: &'m str, since_ms: Option<u64> },
+    Identity { id_base: u64, group: &'m str, since_ms: Option<UnixMs> },
     /// How many of the sender's clients have subscribed to a name in the namespace `space`.
     Subscribers { space: u8, name: &'m [u8], count: usize },
     /// The value of `notify-keyspace-events`, and when CONFIG SET has set it.
-    EventSetting { stamp_ms: u64, classes: u32 },
+    EventSetting { stamp_ms: UnixMs, classes: u32 },
     /// A script for the cache.
     Script(&'m [u8]),
     /// SCRIPT FLUSH.

@@ -3,6 +3,7 @@
 use super::blocked::encode;
 use super::{Connection, End};
 use crate::link::{Channel, ChannelEvent, TARGET_TIMEOUT};
+use headcount_base::NodeId;
 use headcount_command::OtherNodes;
 use headcount_command::request::merge::{error_text, is_error};
 use headcount_node::clients::flag;
@@ -44,8 +45,8 @@ impl Connection<'_> {
     async fn ask_nodes(
         &mut self,
         request: &Words,
-        is_meant: impl Fn(u32) -> bool,
-    ) -> Result<Vec<(u32, Outcome)>, End> {
+        is_meant: impl Fn(NodeId) -> bool,
+    ) -> Result<Vec<(NodeId, Outcome)>, End> {
         let (shared, request, context) = (self.shared, encode(request), self.context(false));
         let account = self.session.account.clone();
         // All links are opened first, because the request may change the secret that they need.
@@ -103,8 +104,8 @@ fn join(replies: &[Vec<u8>], out: &mut ReplyWriter<'_>) {
 }
 
 /// Derives the reply from the outcomes on all nodes, of which this one is the first.
-fn summary(outcomes: Vec<(u32, Outcome)>) -> Outcome {
-    let failure = |(node, outcome): &(u32, Outcome)| {
+fn summary(outcomes: Vec<(NodeId, Outcome)>) -> Outcome {
+    let failure = |(node, outcome): &(NodeId, Outcome)| {
         outcome.as_ref().err().map(|why| format!("node {node:08x}: {why}"))
     };
     let failures: Vec<String> = outcomes.iter().filter_map(failure).collect();

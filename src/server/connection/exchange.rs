@@ -4,6 +4,7 @@
 use super::pops::PopTicket;
 use super::{Connection, End};
 use crate::link::{Channel, ForwardingLink, RoundContext, TARGET_TIMEOUT};
+use headcount_base::NodeId;
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
@@ -149,7 +150,7 @@ impl Connection<'_> {
 
     /// Waits until the online nodes that `is_meant` selects have this node's changes of function
     /// libraries. A node that lags for too long runs its old versions of the functions.
-    async fn await_libraries(&mut self, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
+    async fn await_libraries(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         self.await_drain(cluster.functions_drain.load(SeqCst), is_meant).await
     }
@@ -166,7 +167,11 @@ impl Connection<'_> {
 
     /// Waits until the online nodes that `is_meant` selects have a drain of this node, but no
     /// longer than [`TARGET_TIMEOUT`].
-    async fn await_drain(&mut self, drain: u64, is_meant: impl Fn(u32) -> bool) -> Result<(), End> {
+    async fn await_drain(
+        &mut self,
+        drain: u64,
+        is_meant: impl Fn(NodeId) -> bool,
+    ) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let lacks = |node| is_meant(node) && cluster.progress.lacks(node, drain);
         let is_awaited =

@@ -4,6 +4,7 @@
 use super::Connection;
 use super::exchange::{Exchange, UNKNOWN};
 use crate::link::ServedChannel;
+use headcount_base::NodeId;
 use headcount_command::request::merge::{error_text, is_error};
 use headcount_command::{After, Args};
 use headcount_node::{Listings, Node};
@@ -112,7 +113,7 @@ impl Connection<'_> {
 
 /// Returns when the node of this group that has forwarded a blocked request is offline. The
 /// request then returns to it, so that elements go to clients that can be reached.
-pub(super) async fn origin_lost(node: &Node, origin: Option<u32>) {
+pub(super) async fn origin_lost(node: &Node, origin: Option<NodeId>) {
     let (Some(cluster), Some(origin)) = (&node.cluster, origin) else { return pending().await };
     let config = node.config();
     let is_lost = |listings: &Listings| {

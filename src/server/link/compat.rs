@@ -6,6 +6,7 @@
 
 use super::frame::RoundContext;
 use super::target::{Executor, ServedChannel};
+use headcount_base::NodeId;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::request::permission;
 use headcount_command::shared::script_lookup::find_by_digest;
@@ -33,7 +34,7 @@ const REFUSAL: &[u8] =
 const READ_BYTES: usize = 16 << 10;
 
 /// Says why a node of f80affc or 7d72417, which accept not even sessions, cannot be a target.
-pub(super) fn lacks_forwarding(node: u32, group: &str) -> String {
+pub(super) fn lacks_forwarding(node: NodeId, group: &str) -> String {
     format!(
         "node {node:08x} of group '{group}', which has the keys, runs a release without groups \
          and has to be upgraded"

@@ -4,6 +4,7 @@ use super::compat;
 use super::origin::ForwardingLink;
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
+use headcount_base::{MonoMs, NodeId};
 use headcount_node::{Cluster, Listing, Listings, Node, Presence};
 use headcount_peer::{PeerThread, open_link};
 use headcount_replication::Owners;
@@ -50,7 +51,7 @@ impl Links {
         &self,
         owners: &Owners,
         group: usize,
-        origin: Option<u32>,
+        origin: Option<NodeId>,
     ) -> Option<Rc<ForwardingLink>> {
         if group == Owners::OWN_GROUP {
             return Some(self.own()).filter(|link| link.is_open());
@@ -71,7 +72,7 @@ impl Links {
         &self,
         owners: &Owners,
         group: usize,
-        origin: Option<u32>,
+        origin: Option<NodeId>,
         search: TargetSearch,
     ) -> Result<Rc<ForwardingLink>, String> {
         let name = owners.name(group);
@@ -112,8 +113,8 @@ impl Links {
     }
 
     /// The time on the directory's monotonic clock.
-    pub(crate) fn now_ms(&self) -> u64 {
-        self.node.cluster.as_ref().map_or(0, |cluster| cluster.now().mono_ms)
+    pub(crate) fn now_ms(&self) -> MonoMs {
+        self.node.cluster.as_ref().map_or(MonoMs::ZERO, |cluster| cluster.now().mono_ms)
     }
 
     /// How long a request looks for a target. The notice of a primary that shuts down may arrive
@@ -127,9 +128,9 @@ impl Links {
     /// one. This node comes first.
     pub(crate) async fn reach_all(
         &self,
-        is_meant: impl Fn(u32) -> bool,
-    ) -> Vec<(u32, Option<Rc<ForwardingLink>>)> {
-        let me = self.node.keyspace.me().node;
+        is_meant: impl Fn(NodeId) -> bool,
+    ) -> Vec<(NodeId, Option<Rc<ForwardingLink>>)> {
+        let me = self.node.keyspace.me().node_id();
         let mut all = Vec::from_iter(is_meant(me).then(|| (me, Some(self.own()))));
         let Some(cluster) = &self.node.cluster else { return all };
         let members = cluster.directory.read(|listings| listings.members.clone());
@@ -146,7 +147,7 @@ impl Links {
 
     /// Executes what the node `origin` forwards on a link, until the link ends or the failure
     /// detector declares that node down. Its blocked requests must not pop elements for nobody.
-    pub(crate) async fn serve(&self, origin: u32, stream: impl Duplex + 'static) {
+    pub(crate) async fn serve(&self, origin: NodeId, stream: impl Duplex + 'static) {
         let Some(cluster) = &self.node.cluster else { return };
         cluster.directory.note_used();
         let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
@@ -171,7 +172,11 @@ impl Links {
         known.unwrap_or_else(|| self.connect(target))
     }
 
-    fn known(&self, target: Option<u32>, presence: Option<Presence>) -> Option<Rc<ForwardingLink>> {
+    fn known(
+        &self,
+        target: Option<NodeId>,
+        presence: Option<Presence>,
+    ) -> Option<Rc<ForwardingLink>> {
         let links = self.links.borrow();
         let mut usable =
             links.iter().filter(|(known, link)| *known == presence && !link.is_closed());
@@ -263,7 +268,7 @@ async fn run_in_thread(link: &ForwardingLink, target: &LinkTarget) -> io::Error 
 fn choose(
     cluster: &Cluster,
     group: &str,
-    origin: Option<u32>,
+    origin: Option<NodeId>,
     search: TargetSearch,
 ) -> TargetChoice {
     let is_down =

@@ -6,6 +6,7 @@ use super::frame::{
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::User;
+use headcount_base::NodeId;
 use headcount_command::request::permission::catalog;
 use headcount_node::Account;
 use headcount_replication::forwarding::{ChannelEnd, Verdict};
@@ -31,7 +32,7 @@ thread_local! {
 #[derive(Default)]
 pub(crate) struct ForwardingLink {
     /// The target's node id; `None` if it is this node.
-    pub(crate) target: Option<u32>,
+    pub(crate) target: Option<NodeId>,
     pipe: Pipe,
     channels: RefCell<HashMap<u64, Weak<Channel>, foldhash::fast::FixedState>>,
     /// Whether the target has said that it serves the link. A node that is stopping may complete
@@ -85,7 +86,7 @@ pub(crate) enum ChannelEvent {
 }
 
 impl ForwardingLink {
-    pub(super) fn new(target: Option<u32>) -> Rc<ForwardingLink> {
+    pub(super) fn new(target: Option<NodeId>) -> Rc<ForwardingLink> {
         Rc::new(ForwardingLink { target, ..ForwardingLink::default() })
     }
 

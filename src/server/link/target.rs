@@ -7,6 +7,7 @@ use super::frame::{
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, UnknownNames, User};
+use headcount_base::NodeId;
 use headcount_command::Args;
 use headcount_command::request::permission::catalog;
 use headcount_command::request::undo::undo_pop;
@@ -33,7 +34,7 @@ pub(crate) type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output
 pub(super) struct LinkTarget {
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node, whose clients are registered already.
-    origin: Option<u32>,
+    origin: Option<NodeId>,
     executor: Executor,
     pipe: Rc<Pipe>,
     channels: RefCell<HashMap<u64, Rc<ChannelState>, foldhash::fast::FixedState>>,
@@ -68,14 +69,14 @@ pub(crate) struct ServedChannel {
     pipe: Rc<Pipe>,
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node.
-    pub(crate) origin: Option<u32>,
+    pub(crate) origin: Option<NodeId>,
     /// Whether everything that was executed has been answered. The executor sets this before it
     /// drops the channel.
     pub(crate) is_clean: bool,
 }
 
 impl LinkTarget {
-    pub(crate) fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> LinkTarget {
+    pub(crate) fn new(node: Arc<Node>, origin: Option<NodeId>, executor: Executor) -> LinkTarget {
         let (pipe, channels, tasks) = Default::default();
         LinkTarget { node, origin, executor, pipe, channels, tasks }
     }
@@ -168,7 +169,7 @@ impl LinkTarget {
         let (node, tasks) = (self.node.clone(), &mut *self.tasks.borrow_mut());
         let client = match self.origin {
             Some(origin) => node.clients.register_forwarded(origin),
-            None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node)),
+            None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node_id())),
         };
         let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
         let state = ChannelState {

@@ -1,6 +1,7 @@
 //! Scheduled backups that 795faf89 and earlier releases have written.
 
 use super::{BackupError, BackupReader};
+use headcount_base::NodeId;
 use headcount_node::Node;
 use headcount_replication::Payload;
 use std::fs::File;
@@ -17,9 +18,9 @@ pub(crate) fn is_backup_of(node: &Node, path: &Path) -> bool {
     };
     // Another cluster may have configured the same id.
     let is_drawn = node.config().cluster_member.id.is_none();
-    let is_me = |met: &(u32, u64)| met.0 == id && (is_drawn || met.1 == incarnation);
+    let is_me = |met: &(NodeId, u64)| met.0 == id && (is_drawn || met.1 == incarnation);
     // A server without `cluster-port` has written no id into the header.
-    [0, id].contains(&writer) && payload.origin.met.iter().any(is_me)
+    [0, id.get()].contains(&writer) && payload.origin.met.iter().any(is_me)
 }
 
 /// Returns the node id in a backup's header, and its first payload.

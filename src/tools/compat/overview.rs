@@ -2,7 +2,7 @@
 
 use crate::cli::{Login, ServerAddress};
 use crate::remote::{self, RemoteError, ask, call};
-use headcount_base::{FIRST_GROUP, KEY_SLOTS};
+use headcount_base::{FIRST_GROUP, KEY_SLOTS, UnixMs};
 use headcount_client::{Client, Reply};
 use headcount_node::health::{
     ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems,
@@ -70,7 +70,7 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
     if groups.is_empty() {
         groups.push(group(FIRST_GROUP, KEY_SLOTS as u64));
     }
-    let time_ms = field(info, "server_time_usec").parse::<u64>().unwrap_or(0) / 1000;
+    let time_ms = UnixMs::new(field(info, "server_time_usec").parse::<u64>().unwrap_or(0) / 1000);
     let title = "The node that was asked runs an earlier release, which does not list its problems";
     let problem = Problem::new(Severity::Warning, "earlier-release", title)
         .effect("It knows neither the statistics of the other nodes nor the progress of moves.")
@@ -106,7 +106,7 @@ fn of_self(info: &str) -> NodeView {
         commands_per_second: number("instantaneous_ops_per_sec"),
         clients: number("connected_clients"),
         version: text("headcount_version"),
-        last_backup_ms: number("headcount_last_backup_time").map(|last_s| last_s * 1000),
+        last_backup_ms: number("headcount_last_backup_time").map(UnixMs::from_seconds),
         ..NodeView::default()
     }
 }

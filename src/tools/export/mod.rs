@@ -194,7 +194,7 @@ impl<W: Write> Export<W> {
         let Some((encoded, state)) = value_and_state(payload) else {
             // Only what Redis does not have stands alone. Older servers do so with all types.
             let state = Payload::decode(payload).map_err(|_| ExportError::OldServer)?;
-            return match state.state.kind(state.read_ms) {
+            return match state.state.kind(state.read_ms.get()) {
                 Some(Kind::Limit) | None => {
                     self.limits += 1;
                     Ok(())
@@ -226,7 +226,7 @@ impl<W: Write> Export<W> {
             return None;
         }
         let Payload { state, read_ms, .. } = Payload::decode(state).ok()?;
-        let value = Value::of_state(name, state, read_ms)?;
+        let value = Value::of_state(name, state, read_ms.get())?;
         let expiring = value.rdb_elements().filter(|it| it.deadline_ms().is_some()).count() as u64;
         let is_kept =
             matches!(value, Value::Hash(_)) && self.version == RdbVersion::WithFieldDeadlines;

@@ -244,7 +244,7 @@ impl Restore {
             Ok(payload) => payload,
             Err(error) => return self.summary.refuse(key.name, &error.to_string()),
         };
-        let expires_at_ms = payload.state.deadline_ms(payload.read_ms);
+        let expires_at_ms = payload.state.deadline_ms(payload.read_ms.get());
         if expires_at_ms.is_some_and(|expires_at_ms| expires_at_ms <= now_ms) {
             self.summary.expired += 1;
             return;

@@ -4,6 +4,7 @@
 use super::style::{Style, Tone};
 use super::table::{self, Align, TableCell};
 use crate::remote::{bar, keys};
+use headcount_base::UnixMs;
 use headcount_node::health::text::{grouped, size, time};
 use headcount_node::health::{
     GroupState, GroupView, Move, MovePhase, NodeState, NodeView, Overview, Problem, Severity,
@@ -51,13 +52,13 @@ pub(crate) fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String 
     parts.join("\n")
 }
 
-fn problem(problem: &Problem, now_ms: u64, style: Style) -> String {
+fn problem(problem: &Problem, now_ms: UnixMs, style: Style) -> String {
     let (tone, label) = match problem.severity {
         Severity::Critical => (Tone::Bad, "CRITICAL"),
         Severity::Warning => (Tone::Doubtful, "WARNING"),
         Severity::Hint => (Tone::Soft, "HINT"),
     };
-    let title = match now_ms.saturating_sub(problem.since_ms) {
+    let title = match now_ms.since(problem.since_ms) {
         age_ms @ 2_000.. => format!("{} (for {})", problem.title, time(age_ms)),
         _ => problem.title.clone(),
     };
@@ -132,22 +133,22 @@ fn nodes(overview: &Overview, uses_tls: bool, style: Style) -> String {
     text
 }
 
-fn known(value: Option<u64>, format: impl Fn(u64) -> String) -> TableCell {
+fn known<T>(value: Option<T>, format: impl Fn(T) -> String) -> TableCell {
     value.map_or_else(
         || TableCell::new(Tone::Soft, UNKNOWN),
         |value| TableCell::plain(format(value)),
     )
 }
 
-fn backup(last_ms: Option<u64>, now_ms: u64) -> TableCell {
-    known(last_ms, |last_ms| match now_ms.saturating_sub(last_ms) {
-        _ if last_ms == 0 => "none".to_owned(),
+fn backup(last_ms: Option<UnixMs>, now_ms: UnixMs) -> TableCell {
+    known(last_ms, |last_ms| match now_ms.since(last_ms) {
+        _ if last_ms == UnixMs::ZERO => "none".to_owned(),
         0..2_000 => "just now".to_owned(),
         age_ms => format!("{} ago", time(age_ms)),
     })
 }
 
-fn group_row(group: &GroupView, now_ms: u64) -> NodeTableRow {
+fn group_row(group: &GroupView, now_ms: UnixMs) -> NodeTableRow {
     let mut state = match group.state {
         GroupState::Ok => TableCell::new(Tone::Good, "ok"),
         GroupState::NoSlots => TableCell::plain("no slots"),
@@ -177,7 +178,7 @@ fn group_row(group: &GroupView, now_ms: u64) -> NodeTableRow {
     ]
 }
 
-fn node_row(node: &NodeView, uses_tls: bool, now_ms: u64) -> NodeTableRow {
+fn node_row(node: &NodeView, uses_tls: bool, now_ms: UnixMs) -> NodeTableRow {
     let addresses = [node.address.as_deref(), node.tls_address.as_deref()];
     let address = addresses[usize::from(uses_tls)].or(addresses[usize::from(!uses_tls)]);
     let indent = if node.id.is_some() { "  " } else { "" };

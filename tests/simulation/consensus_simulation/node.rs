@@ -6,8 +6,8 @@ use crate::consensus_simulation::clocks::unix_ms;
 use crate::consensus_simulation::plan::{NodeIndex, RequestedMembershipChange, Setting};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
-use headcount_base::Name;
 use headcount_base::clock::{CheckedClock, MedianClock};
+use headcount_base::{MonoMs, Name, UnixMs};
 use headcount_consensus::{Runtime, VoterLog, VoterLogLimits, run_effects};
 use headcount_log::ZeroFilled;
 use headcount_paxos::configuration::Configuration;
@@ -81,7 +81,10 @@ impl Clock {
     /// The clocks as replication sees them, with the wall clock unchecked.
     fn unchecked(&self, now_ms: u64) -> headcount_replication::Now {
         let wall_ms = unix_ms(now_ms, self.wall_offset_ms);
-        headcount_replication::Now::new(wall_ms, self.now(now_ms).elapsed_ms)
+        headcount_replication::Now::new(
+            UnixMs::new(wall_ms),
+            MonoMs::new(self.now(now_ms).elapsed_ms),
+        )
     }
 }
 
@@ -267,8 +270,8 @@ impl Node {
         }
         let now = self.clock.unchecked(now_ms);
         let others = self.peer_clocks.values().filter_map(|other| other.peer_ms(now));
-        let median = MedianClock::of(others.chain([now.wall_ms]).collect());
-        self.clock.checked.follow(median, CLOCK_SLACK_MS, now.mono_ms);
+        let median = MedianClock::of(others.chain([now.wall_ms]).map(UnixMs::get).collect());
+        self.clock.checked.follow(median, CLOCK_SLACK_MS, now.mono_ms.get());
     }
 
     /// Takes the messages and replies that the process sends in this millisecond.

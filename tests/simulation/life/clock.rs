@@ -4,6 +4,7 @@
 //! pass by skipping: the nodes run for the first second of each hour, and all are suspended for the
 //! rest of it. Expiry times are stretched alike, and the nodes' own time limits are not.
 
+use headcount_base::{MonoMs, UnixMs};
 use headcount_replication::Now;
 
 /// Unix time at which a run begins.
@@ -24,7 +25,7 @@ impl Clock {
 
     pub fn now(self, at_ms: u64) -> Now {
         let mono_ms = at_ms / 1_000 * self.second_ms + at_ms % 1_000;
-        Now::new(START_MS + mono_ms, mono_ms)
+        Now::new(UnixMs::new(START_MS + mono_ms), MonoMs::new(mono_ms))
     }
 
     /// Returns the first time at which the nodes' monotonic clocks have reached `mono_ms`.

@@ -4,8 +4,8 @@ use super::clock::Clock;
 use super::commands::execute;
 use super::network::{BYTES_PER_MS, Connection};
 use super::process::{Process, address_of, default_settings};
-use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
+use headcount_base::{NodeId, Replica, UnixMs};
 use headcount_replication::{InputFault, JournalRecord, LinkId, Now, Status};
 use headcount_store::{KeyRef, Keys, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
@@ -118,8 +118,9 @@ impl SimulatedCluster {
 
     fn now(&self, node: usize) -> Now {
         let Now { wall_ms, mono_ms, .. } = self.clock.now(self.now_ms);
-        let system_ms = wall_ms.saturating_add_signed(self.conditions.offsets_ms[node]);
-        Now { wall_ms: self.machines[node].checked.check(system_ms, mono_ms), system_ms, mono_ms }
+        let system_ms = wall_ms.get().saturating_add_signed(self.conditions.offsets_ms[node]);
+        let wall_ms = UnixMs::new(self.machines[node].checked.check(system_ms, mono_ms.get()));
+        Now { wall_ms, system_ms: UnixMs::new(system_ms), mono_ms }
     }
 
     /// Runs a command on a key. Returns `None` if the node does not serve clients.
@@ -131,8 +132,8 @@ impl SimulatedCluster {
     ) -> Option<R> {
         let (now, key) = (self.now(node), KeyRef::new(0, name.as_bytes()));
         Some(self.machines[node].serving()?.run(|_, keyspace| {
-            keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
-            command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms), key)
+            keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
+            command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms.get()), key)
         }))
     }
 
@@ -278,7 +279,7 @@ impl SimulatedCluster {
     fn tick(&mut self, node: usize) {
         let now = self.now(node);
         let Some(process) = self.machines[node].awake() else { return };
-        let is_due = process.due_ms() <= now.mono_ms;
+        let is_due = process.due_ms() <= now.mono_ms.get();
         let memory = self
             .conditions
             .max_bytes
@@ -295,7 +296,7 @@ impl SimulatedCluster {
         if is_due {
             let (median, slack_ms) = process
                 .run(|engine, _| (engine.median_clock(now), engine.settings().clock_slack_ms()));
-            self.machines[node].checked.follow(median, slack_ms, now.mono_ms);
+            self.machines[node].checked.follow(median, slack_ms, now.mono_ms.get());
         }
         closings.into_iter().for_each(|(link, _)| self.close(link));
         dials.iter().flatten().for_each(|dial| self.dial(node, &dial.address));
@@ -354,7 +355,10 @@ impl SimulatedCluster {
     pub fn forget(&mut self, node: usize) {
         let lost = self.machines[node].id;
         let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
-        assert!(awake.any(|it| it.run(|engine, _| engine.forget(lost))), "the node was a member");
+        assert!(
+            awake.any(|it| it.run(|engine, _| engine.forget(NodeId::new(lost)))),
+            "the node was a member"
+        );
     }
 
     /// Starts a new machine, with another address, in place of one that is not running.

@@ -44,7 +44,8 @@ impl Cluster for SingleServer {
     fn call(&mut self, _: usize, commands: &[(&str, Command<'_>)]) -> io::Result<Answer> {
         let replies = commands.iter().map(|(name, command)| {
             let key = KeyRef::new(0, name.as_bytes());
-            let mut keys = self.node.keyspace.open(key, Mode::Exclusive, at(self.now_ms).wall_ms);
+            let mut keys =
+                self.node.keyspace.open(key, Mode::Exclusive, at(self.now_ms).wall_ms.get());
             execute(&mut keys, key, (self.defect)(*command), 1_000).expect("the right type")
         });
         Ok(Answer::Replies(replies.collect()))

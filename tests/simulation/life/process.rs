@@ -1,7 +1,7 @@
 //! One boot of a node: its engine, its store, and the memory that they hold.
 
 use super::memory::Account;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, Replica};
 use headcount_config::Config;
 use headcount_replication::{
     JournalRecord, JournalReplay, Now, ReplicationEngine, ReplicationSettings,
@@ -26,14 +26,14 @@ impl Process {
 
     /// Like [`Process::start`], without an account of its memory.
     pub fn load(settings: &ReplicationSettings, log: &[JournalRecord], now: Now) -> Node {
-        let replica = Replica { node: settings.node, epoch: settings.epoch };
-        let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms);
+        let replica = settings.node.in_epoch(settings.epoch);
+        let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms.get());
         let mut replay = JournalReplay::default();
         for JournalRecord { kind, payload } in log {
             replay.apply(&keyspace, *kind, payload, now.wall_ms).expect("a valid record");
         }
         let state = replay.into_replica_state();
-        let incarnation = if state.is_some() { 0 } else { now.wall_ms };
+        let incarnation = if state.is_some() { 0 } else { now.wall_ms.get() };
         let settings = ReplicationSettings { incarnation, ..settings.clone() };
         let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
         engine.keep_journal();
@@ -41,7 +41,7 @@ impl Process {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
         engine.resume_journal();
-        keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
+        keyspace.rewrite_as(engine.writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 
@@ -77,8 +77,8 @@ impl Process {
     /// Returns the monotonic time at which the engine wants its next tick.
     pub fn due_ms(&self) -> u64 {
         let Node { engine, keyspace } = &self.node;
-        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { u64::MAX };
-        drain_ms.min(engine.next_wake_ms())
+        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { MonoMs::NEVER };
+        drain_ms.min(engine.next_wake_ms()).get()
     }
 
     /// Takes the records for the log, which are durable at once.

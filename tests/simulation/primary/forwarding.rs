@@ -5,6 +5,7 @@ use super::commands::{Command, number};
 use super::machine::State;
 use super::requests::{Caller, Outcome, Request, Stage};
 use super::world::{Way, World};
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::forwarding::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState,
     Unanswered, Verdict, Waiting, pause_before_hop_ms,
@@ -28,7 +29,7 @@ pub struct Hop {
 impl Hop {
     /// Whether the machine knows that its link has ended.
     fn is_broken(&self, world: &World) -> bool {
-        let peer = || world.roster(self.at.0)?.member(self.to.0 as u32 + 1);
+        let peer = || world.roster(self.at.0)?.member(NodeId::new(self.to.0 as u32 + 1));
         let is_lost = || peer().is_none_or(|it| it.contact == Contact::Lost);
         let has_ended = match world.way(self.at.0, self.to.0) {
             Way::Reset => true,
@@ -62,18 +63,20 @@ impl Request {
         &mut self,
         world: &mut World,
         target: Target,
-        node: Option<u32>,
+        node: Option<NodeId>,
     ) -> Option<Stage> {
         let refused = Some(Stage::Returning(Some(Outcome::Refused(target))));
         let hops = if self.caller == Caller::Ledger { HOPS_MAX } else { self.path.len() as u8 };
         let Some(pause_ms) = pause_before_hop_ms(hops, matches!(target, Target::Primary(_))) else {
             return refused;
         };
-        let to = node.map(|id| id as usize - 1).map(|at| (at, world.machines[at].boots));
+        let to = node.map(|id| id.get() as usize - 1).map(|at| (at, world.machines[at].boots));
         let hop = to.map(|to| Hop { at: self.at, to, target, retries: self.retries });
         let Some(hop) = hop.filter(|hop| !hop.is_broken(world)) else {
-            let search = self.search.get_or_insert(TargetSearch::begin(world.now_ms, SEARCH_MS));
-            let step = search.attempt_failed(TargetState::Unusable, world.now_ms);
+            let search = self
+                .search
+                .get_or_insert(TargetSearch::begin(MonoMs::new(world.now_ms), SEARCH_MS));
+            let step = search.attempt_failed(TargetState::Unusable, MonoMs::new(world.now_ms));
             let SearchStep::TryAgain { pause_ms } = step else { return refused };
             self.arrives_ms = world.now_ms + pause_ms;
             return None;
@@ -112,7 +115,7 @@ impl Request {
         if let Some(ticket) = self.pop_ticket.take().filter(|_| is_known) {
             let (verdict, group) =
                 (Verdict { ticket, is_missed, hops: 0 }, world.group_of_keys(home.0));
-            world.machines[home.0].pops.queue(&group, verdict, world.now_ms);
+            world.machines[home.0].pops.queue(&group, verdict, MonoMs::new(world.now_ms));
         }
     }
 
@@ -134,7 +137,7 @@ impl Request {
             _ if self.writes() => Unanswered::Writes,
             _ => Unanswered::Reads,
         };
-        let step = retries.channel_ended(end, unanswered, world.now_ms, SEARCH_MS);
+        let step = retries.channel_ended(end, unanswered, MonoMs::new(world.now_ms), SEARCH_MS);
         (self.at, self.retries, self.arrives_ms) = (at, retries, world.now_ms);
         (self.from, self.search, self.executed) = (None, None, None);
         (self.stage, orphan.caller) = match step {
@@ -166,15 +169,21 @@ pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
         };
         let is_reached =
             |to: &usize| world.way(at, *to) == Way::Open && world.machines[*to].is_awake();
-        let Some(to) = node.map(|id| id as usize - 1).filter(is_reached) else { continue };
+        let Some(to) = node.map(|id| id.get() as usize - 1).filter(is_reached) else { continue };
         let verdicts = world.machines[at].pops.verdicts(&group);
-        verdicts.iter().for_each(|it| world.machines[to].pops.receive(*it, &group, now_ms));
+        verdicts
+            .iter()
+            .for_each(|it| world.machines[to].pops.receive(*it, &group, MonoMs::new(now_ms)));
         world.machines[at].pops.confirm(&group, &verdicts);
     }
-    if matches!(role.route(0, now_ms), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum) {
+    if matches!(
+        role.route(0, MonoMs::new(now_ms)),
+        PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum
+    ) {
         world.machines[at].pops.lose_role();
     }
-    let missed = world.machines[at].pops.missed().into_iter().filter(|_| role.serves(now_ms));
+    let missed =
+        world.machines[at].pops.missed().into_iter().filter(|_| role.serves(MonoMs::new(now_ms)));
     let undo = |ticket| {
         let undo = world.machines[at].pops.undo(ticket)?;
         world.machines[at].pops.release(ticket);
@@ -182,7 +191,7 @@ pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
         Some(Request { caller: Caller::Ledger, ..Request::new(world, at, "queue", push) })
     };
     let mut requests: Vec<Request> = missed.filter_map(undo).collect();
-    if world.machines[at].config.one_address.rules.quorum && role.serves(now_ms) {
+    if world.machines[at].config.one_address.rules.quorum && role.serves(MonoMs::new(now_ms)) {
         requests.extend(reclaim_pops(world, at));
     }
     requests
@@ -196,11 +205,11 @@ fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
         machine.pops.verdicts(&machine.group).into_iter().partition(|it| it.is_missed);
     if !delivered.is_empty() {
         let tickets = Vec::from_iter(delivered.iter().map(|it| it.ticket));
-        assert!(keyspace.drop_pop_records(&tickets, now.wall_ms));
+        assert!(keyspace.drop_pop_records(&tickets, now.wall_ms.get()));
         machine.pops.confirm(&machine.group, &delivered);
     }
     if !missed.is_empty() {
-        keyspace.retain_recorded_pops(&mut missed, |it| it.ticket, now.wall_ms);
+        keyspace.retain_recorded_pops(&mut missed, |it| it.ticket, now.wall_ms.get());
     }
     let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
     let elements = engine.reclaim_pops(keyspace, &tickets, now).expect("a primary");

@@ -101,7 +101,7 @@ fn a_primary_marks_removals_only_while_it_lacks_a_member() {
         let now_ms = run.world.machines[1].now(run.world.now_ms).wall_ms;
         let keyspace = &run.world.machines[1].awake().expect("a node").keyspace;
         let key = KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0pop marks");
-        let keys = keyspace.open(key, Mode::Exclusive, now_ms);
+        let keys = keyspace.open(key, Mode::Exclusive, now_ms.get());
         keys.set(key).expect("a set").map_or(0, |marks| marks.len())
     };
     run.apply(Fault::Kill, 0);

@@ -91,7 +91,7 @@ fn each_case(run: &mut Run, at: usize, mut visit: impl FnMut(&mut Keys<'_>, KeyR
     for case in 0..CASES.len() {
         let name = format!("{PREFIX}{case}");
         let key = KeyRef::new(0, name.as_bytes());
-        visit(&mut keyspace.open(key, Mode::Exclusive, now_ms), key, case);
+        visit(&mut keyspace.open(key, Mode::Exclusive, now_ms.get()), key, case);
     }
 }
 

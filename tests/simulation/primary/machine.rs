@@ -1,8 +1,8 @@
 //! A machine with its disk and its clock, and the process that runs on it.
 
 use crate::life::process::{Process, address_of, default_settings};
-use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
+use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_config::Config;
 use headcount_replication::forwarding::PopLedger;
 use headcount_replication::{JournalRecord, LinkId, Now, PrimarySettings, ReplicationSettings};
@@ -59,7 +59,8 @@ impl Machine {
 
     pub fn now(&self, mono_ms: u64) -> Now {
         let system_ms = (START_MS + mono_ms).saturating_add_signed(self.offset_ms);
-        Now { wall_ms: self.checked.check(system_ms, mono_ms), system_ms, mono_ms }
+        let wall_ms = UnixMs::new(self.checked.check(system_ms, mono_ms));
+        Now { wall_ms, system_ms: UnixMs::new(system_ms), mono_ms: MonoMs::new(mono_ms) }
     }
 
     pub fn is_awake(&self) -> bool {
@@ -166,10 +167,10 @@ impl Machine {
     /// When the process has something to do, if nothing arrives.
     pub fn due_ms(&self) -> u64 {
         let Some(Node { engine, keyspace }) = &self.node else { return u64::MAX };
-        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { u64::MAX };
+        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { MonoMs::NEVER };
         match self.is_woken || self.is_probe_due || !self.closed.is_empty() {
             true => 0,
-            false => drain_ms.min(engine.next_wake_ms()).min(self.sync_ms),
+            false => drain_ms.min(engine.next_wake_ms()).get().min(self.sync_ms),
         }
     }
 }

@@ -98,7 +98,7 @@ fn a_removed_node_brings_back_its_counts_under_a_prefix_that_was_added_meanwhile
         let count = |run: &mut super::run::Run, at: usize, command| {
             let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
             let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
-            execute(keyspace, "new:count", command, now_ms)
+            execute(keyspace, "new:count", command, now_ms.get())
         };
         run.suffer(Fault::Isolate(Way::Silent), at, 7_000);
         assert_eq!(count(&mut run, at, Command::Incr), Ok(Some(1)));

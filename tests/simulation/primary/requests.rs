@@ -3,7 +3,7 @@
 use super::commands::{Command, PREFIX, Reply, execute_with_ticket, return_element};
 use super::forwarding::Hop;
 use super::world::World;
-use headcount_base::key_slot;
+use headcount_base::{MonoMs, NodeId, key_slot};
 use headcount_replication::forwarding::{
     Retries, RoutingFacts, Target, TargetSearch, Undo, Verdict,
 };
@@ -171,10 +171,11 @@ impl Request {
         let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
         let owner = owner.filter(|it| *it != Owner::ThisNode);
         let followers_min = if self.writes() { rules.followers_min() } else { 0 };
-        let role = Some(engine.primary_role().route(followers_min, world.now_ms));
+        let role = Some(engine.primary_role().route(followers_min, MonoMs::new(world.now_ms)));
         let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
-        let is_online = |node: u32| roster.member(node).is_some_and(RosterEntry::is_online);
-        let has_origin = self.path.last().is_none_or(|hop| is_online(hop.at.0 as u32 + 1));
+        let is_online = |node: NodeId| roster.member(node).is_some_and(RosterEntry::is_online);
+        let has_origin =
+            self.path.last().is_none_or(|hop| is_online(NodeId::new(hop.at.0 as u32 + 1)));
         match (self.stage, target) {
             (Stage::Blocked, _) if target != Target::Here || !has_origin => {
                 Some(Stage::Returning(None))
@@ -201,14 +202,18 @@ impl Request {
         let ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
         let machine = &mut world.machines[self.at.0];
         let (now, Node { keyspace, .. }) = (machine.now(world.now_ms), machine.node.as_ref()?);
-        keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
+        keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
         let name = format!("{PREFIX}{}", self.key);
         let reply = match (self.caller, self.command) {
             _ if !self.reclaimed.is_empty() => {
-                Ok(keyspace.return_popped(&self.reclaimed, now.wall_ms).then_some(1))
+                Ok(keyspace.return_popped(&self.reclaimed, now.wall_ms.get()).then_some(1))
             }
-            (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now.wall_ms),
-            (_, command) => execute_with_ticket(keyspace, &name, command, ticket, now.wall_ms),
+            (Caller::Ledger, Command::Push(it)) => {
+                return_element(keyspace, &name, it, now.wall_ms.get())
+            }
+            (_, command) => {
+                execute_with_ticket(keyspace, &name, command, ticket, now.wall_ms.get())
+            }
         };
         let reply = reply.expect("the right type");
         if self.command == Command::BlockingPop && reply.is_none() {
@@ -220,7 +225,7 @@ impl Request {
         let drain = has_quorum.then(|| machine.request_probe());
         if let Some((ticket, value)) = ticket.zip(reply).filter(|_| !has_quorum) {
             let undo = Undo { db: 0, request: value.to_le_bytes().into() };
-            machine.pops.keep(ticket, undo, world.now_ms);
+            machine.pops.keep(ticket, undo, MonoMs::new(world.now_ms));
         }
         Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))
     }

@@ -6,7 +6,7 @@ use super::machine::State;
 use super::requests::{Outcome, Request, Stage};
 use super::verdict;
 use super::world::{Way, World};
-use headcount_base::key_slot;
+use headcount_base::{MonoMs, NodeId, key_slot};
 use headcount_config::Config;
 use headcount_testkit::engines::Node;
 
@@ -86,7 +86,7 @@ impl Run {
         if run.world.primary_at(0) != Some(0) {
             let now = run.world.machines[0].now(run.world.now_ms);
             let node = run.world.machines[0].awake().expect("a node");
-            node.engine.fail_over(groups[0], Some(1), now).expect("a successor");
+            node.engine.fail_over(groups[0], Some(NodeId::new(1)), now).expect("a successor");
             run.pass(20 * delay_max_ms + 100);
         }
         run
@@ -126,7 +126,7 @@ impl Run {
             (Fault::TakeOver, Some(node)) => node.engine.take_over(&node.keyspace, now),
             (Fault::Failover, Some(node)) => _ = node.engine.fail_over(&group, None, now),
             (Fault::Forget(other), Some(node)) => {
-                _ = node.engine.forget((other % count) as u32 + 1)
+                _ = node.engine.forget(NodeId::new((other % count) as u32 + 1))
             }
             (Fault::Move, Some(Node { engine, keyspace })) => {
                 let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
@@ -231,7 +231,7 @@ impl Run {
             if let Some(node) = machine.awake().filter(|it| {
                 it.engine.readiness().is_ready() && !it.engine.slot_table().is_partial()
             }) {
-                super::commands::execute(&node.keyspace, "views", Command::Incr, now.wall_ms)
+                super::commands::execute(&node.keyspace, "views", Command::Incr, now.wall_ms.get())
                     .expect("a counter");
             }
         }
@@ -282,11 +282,13 @@ impl Run {
     /// Whether a machine and the primary of a majority have removed each other.
     fn is_kept_apart(&self, at: usize) -> bool {
         let has_removed = |by: usize, other: usize| {
-            self.world.roster(by).is_some_and(|it| it.member(other as u32 + 1).is_none())
+            self.world
+                .roster(by)
+                .is_some_and(|it| it.member(NodeId::new(other as u32 + 1)).is_none())
         };
         let serves = |at: usize| {
             let node = self.world.machines[at].node.as_ref();
-            node.is_some_and(|it| it.engine.primary_role().serves(self.world.now_ms))
+            node.is_some_and(|it| it.engine.primary_role().serves(MonoMs::new(self.world.now_ms)))
         };
         (0..self.world.machines.len())
             .any(|other| serves(other) && has_removed(at, other) && has_removed(other, at))

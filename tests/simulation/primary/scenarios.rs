@@ -5,7 +5,7 @@ use super::requests::Outcome;
 use super::run::{Fault, Run};
 use super::verdict::delivered;
 use super::world::Way;
-use headcount_base::key_slot;
+use headcount_base::{NodeId, key_slot};
 use headcount_replication::forwarding::Target;
 
 pub(super) const QUORUM: &str = "primary-quorum yes";
@@ -197,12 +197,12 @@ fn voters_change_only_with_a_majority_or_by_force() {
     run.recover();
     run.pass(8_000);
     let voters = |run: &Run| run.world.roster(0).expect("a node").voters.clone();
-    assert_eq!(voters(&run), [1, 2, 3, 4, 5]);
+    assert_eq!(voters(&run), [1, 2, 3, 4, 5].map(NodeId::new));
     for lost in [4, 3] {
         run.suffer(Fault::Kill, lost, 500);
         run.suffer(Fault::Forget(lost), 0, 500);
     }
-    assert_eq!(voters(&run), [1, 2, 3]);
+    assert_eq!(voters(&run), [1, 2, 3].map(NodeId::new));
     [1, 2].into_iter().for_each(|lost| run.suffer(Fault::Kill, lost, 500));
     [1, 2].into_iter().for_each(|lost| run.suffer(Fault::Forget(lost), 0, 500));
     assert_eq!(run.call(0, "id", Command::Incr), NO_QUORUM);
@@ -220,7 +220,7 @@ fn a_voter_that_starts_with_a_wrong_clock_leaves_the_stamps_alone() {
     run.pause_ms(1);
     let now_ms = run.world.machines[1].now(run.world.now_ms).system_ms;
     let stamp = run.world.machines[1].awake().expect("a node").keyspace.last_stamp();
-    assert!(stamp.ms() < now_ms + 15_000);
+    assert!(stamp.time() < now_ms + 15_000);
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn nodes_that_replace_lost_ones_take_their_votes() {
         run.suffer(Fault::Join, 0, 7_000);
         assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(id)));
     }
-    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 4, 5]);
+    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 4, 5].map(NodeId::new));
 }
 
 #[test]
@@ -285,7 +285,7 @@ fn a_group_that_has_shrunk_without_the_directive_gets_new_voters() {
     }
     set(&mut run, "yes");
     assert_eq!(run.call(1, "id", Command::Incr), Outcome::Answered(Some(1)));
-    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 2]);
+    assert_eq!(run.world.roster(0).expect("a node").voters, [1, 2].map(NodeId::new));
 }
 
 /// The steps of a large flush delete keys without being routed.
@@ -300,7 +300,7 @@ fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
         let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
         let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
         assert_eq!(
-            execute(keyspace, &format!("{PREFIX}session"), Command::Del, now_ms),
+            execute(keyspace, &format!("{PREFIX}session"), Command::Del, now_ms.get()),
             Ok(Some(1))
         );
         run.recover();
@@ -379,7 +379,7 @@ fn replies_do_not_wait_for_keys_that_are_still_being_copied() {
     let usual_ms = run.pause_ms(0);
     let now_ms = run.world.machines[3].now(run.world.now_ms).wall_ms;
     let keyspace = &run.world.machines[3].awake().expect("a node").keyspace;
-    assert_eq!(execute(keyspace, "x", Command::Push(1), now_ms), Ok(Some(1)));
+    assert_eq!(execute(keyspace, "x", Command::Push(1), now_ms.get()), Ok(Some(1)));
     assert!((0..20).all(|_| run.pause_ms(0) <= usual_ms + 1));
 }
 

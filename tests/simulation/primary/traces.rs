@@ -4,6 +4,7 @@
 use super::commands::Command as Request;
 use super::run::{Fault, Run};
 use super::world::Way;
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::PrimaryRoute;
 use std::error::Error;
 
@@ -32,13 +33,19 @@ impl Cluster {
     fn roles(&self) -> Vec<String> {
         let world = &self.run.world;
         let role = |at: usize| {
-            let route =
-                world.machines[at].node.as_ref()?.engine.primary_role().route(0, world.now_ms);
+            let route = world.machines[at]
+                .node
+                .as_ref()?
+                .engine
+                .primary_role()
+                .route(0, MonoMs::new(world.now_ms));
             let primary = world.primary_at(at)? as u32 + 1;
             let text = match route {
                 PrimaryRoute::Here => "executes commands".to_owned(),
                 PrimaryRoute::Wait => "lets commands wait".to_owned(),
-                PrimaryRoute::Forward(next) if next == primary => format!("follows n{primary}"),
+                PrimaryRoute::Forward(next) if next == NodeId::new(primary) => {
+                    format!("follows n{primary}")
+                }
                 PrimaryRoute::Forward(next) => format!("follows n{primary} through n{next}"),
                 PrimaryRoute::NoQuorum | PrimaryRoute::NoReplicas => "refuses commands".to_owned(),
             };

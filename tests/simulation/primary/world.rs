@@ -4,7 +4,7 @@ use super::commands::PREFIX;
 use super::machine::{Machine, State};
 use crate::life::network::Connection;
 use crate::life::process::address_of;
-use headcount_base::key_slot;
+use headcount_base::{MonoMs, NodeId, key_slot};
 use headcount_config::Config;
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, is_of_round,
@@ -115,7 +115,7 @@ impl World {
 
     /// The machine that another takes for the primary of its group.
     pub fn primary_at(&self, at: usize) -> Option<usize> {
-        self.roster(at)?.primary_of(&self.machines[at].group).map(|id| id as usize - 1)
+        self.roster(at)?.primary_of(&self.machines[at].group).map(|id| id.get() as usize - 1)
     }
 
     pub fn way(&self, one: usize, other: usize) -> Way {
@@ -210,11 +210,11 @@ impl World {
             self.machines[from].id,
             self.machines[from].node.as_ref().map(|it| it.engine.stalls()),
         );
-        if stalls.is_some_and(|stalls| stalls.take_keepalive(self.now_ms)) {
+        if stalls.is_some_and(|stalls| stalls.take_keepalive(MonoMs::new(self.now_ms))) {
             for to in 0..self.machines.len() {
                 let (now, way) = (self.machines[to].now(self.now_ms), self.way(from, to));
                 if let Some(node) = self.machines[to].awake().filter(|_| way == Way::Open) {
-                    node.engine.receive_keepalive(id, now);
+                    node.engine.receive_keepalive(NodeId::new(id), now);
                 }
             }
         }

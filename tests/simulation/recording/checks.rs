@@ -156,7 +156,7 @@ impl Checks {
                 .set(key(CROWD))
                 .expect("a set")
                 .map(|it| it.len() as i64);
-            let peak = peaks.get(&(world.now(node).wall_ms / MINUTE_MS * MINUTE_MS)).copied();
+            let peak = peaks.get(&(world.now(node).wall_ms.get() / MINUTE_MS * MINUTE_MS)).copied();
             require!(peak >= size, "the peak is {peak:?}, and the size {size:?}");
         }
         Ok(())

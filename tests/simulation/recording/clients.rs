@@ -62,7 +62,7 @@ pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
 /// Locks a key on a running node.
 pub fn open<'w>(world: &'w World<'_>, node: NodeIndex, key: KeyRef<'_>) -> Keys<'w> {
     let process = world.nodes[node].process.as_ref().expect("it runs");
-    process.keyspace.open(key, Mode::Exclusive, world.now(node).wall_ms)
+    process.keyspace.open(key, Mode::Exclusive, world.now(node).wall_ms.get())
 }
 
 impl Clients {

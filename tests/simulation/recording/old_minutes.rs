@@ -38,7 +38,7 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     let (world, mut config) = (World::new(&plan, false), Config::default());
     config.apply("history-prefix", &[COUNTER]).expect("a prefix");
     config.apply("history-timezone", &["Asia/Kolkata"]).expect("a zone");
-    let past_ms = world.now(0).wall_ms - 72 * HOUR_MS;
+    let past_ms = world.now(0).wall_ms.get() - 72 * HOUR_MS;
     let mut run = Run { world, random, config, past_ms, ledger: Vec::new() };
     run.pass(6_000)?;
     (0..3).try_for_each(|_| run.episode())?;

@@ -134,7 +134,7 @@ impl Run<'_> {
         let (token, now_ms) = (token.map(|it| it.to_string()), self.world.now(node).wall_ms);
         let token = token.as_ref().map(String::as_bytes);
         let held: Vec<_> = token.into_iter().flat_map(once_tokens::to_lock).chain([key]).collect();
-        let mut keys = keyspace.open(Scope::Keys(&held), Mode::Exclusive, now_ms);
+        let mut keys = keyspace.open(Scope::Keys(&held), Mode::Exclusive, now_ms.get());
         if token.is_some_and(|it| !keys.find_token(it).is_empty()) {
             return false;
         }
@@ -147,7 +147,7 @@ impl Run<'_> {
                 token,
                 record,
                 Some(Counted::new(key, Increment::String(by))),
-                expires_at_ms,
+                expires_at_ms.get(),
             );
         }
         true

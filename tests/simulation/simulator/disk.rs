@@ -4,6 +4,7 @@
 use super::snapshot::{STATES_BLOCK, Snapshot};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
+use headcount_base::UnixMs;
 use headcount_log::{
     AppendError, LogFiles, LogIdentity, LogSettings, LogWriter, RecordKind, Recovered,
     SnapshotReader, find, remove_unfinished, replay,
@@ -89,15 +90,15 @@ impl Disk {
                 let read = match block.kind {
                     STATES_BLOCK => {
                         let states = EncodedStates { bytes: &bytes, count: block.entries };
-                        merge(keyspace, states, LoadPartition::WHOLE, now_ms).map(drop)
+                        merge(keyspace, states, LoadPartition::WHOLE, UnixMs::new(now_ms)).map(drop)
                     }
-                    kind => state.apply(keyspace, kind, &bytes, now_ms),
+                    kind => state.apply(keyspace, kind, &bytes, UnixMs::new(now_ms)),
                 };
                 read.expect("what was written");
             }
         }
         let recovered = replay(&self.storage, &found, |record| {
-            let read = state.apply(keyspace, record.kind, record.payload, now_ms);
+            let read = state.apply(keyspace, record.kind, record.payload, UnixMs::new(now_ms));
             read.expect("what was written");
         });
         let recovered = recovered.expect("nothing durable is damaged");

@@ -8,6 +8,7 @@ use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
 use super::world::{Boot, World};
+use headcount_base::NodeId;
 use headcount_replication::{PeerRefusal, PeerStatus, Status};
 use std::collections::BTreeSet;
 
@@ -246,10 +247,10 @@ impl World<'_> {
         let Some(process) = &self.nodes[node].process else { return BTreeSet::new() };
         let wall_ms = self.now(node).wall_ms;
         if is_typed(key_id) {
-            let seen = witnessed(&self.history, &process.keyspace, key_id, wall_ms);
+            let seen = witnessed(&self.history, &process.keyspace, key_id, wall_ms.get());
             return seen.into_iter().flatten().collect();
         }
-        let key = state(&process.keyspace, key_id, wall_ms);
+        let key = state(&process.keyspace, key_id, wall_ms.get());
         let contents = KeyContents::of(&self.history, key_id, &key).unwrap_or_default();
         contents.events().into_iter().map(|(_, id)| id).collect()
     }
@@ -401,7 +402,7 @@ impl World<'_> {
         };
         let state_at = |node: NodeIndex, key_id: KeyId| {
             let process = self.nodes[node].process.as_ref()?;
-            let key = state(&process.keyspace, key_id, self.now(node).wall_ms);
+            let key = state(&process.keyspace, key_id, self.now(node).wall_ms.get());
             Some((self.events_at(node, key_id), key.max_stamp()))
         };
         let is_exposed = |key_id: &KeyId| {
@@ -440,7 +441,7 @@ impl World<'_> {
         }
         for other in self.nodes.iter().filter(|other| other.index != node) {
             let Some(theirs) = &other.process else { continue };
-            let is_known = peers.iter().any(|peer| peer.node == other.id());
+            let is_known = peers.iter().any(|peer| peer.node == NodeId::new(other.id()));
             if self.survival.note_look(process.number, theirs.number, is_known) {
                 self.history.note_apart(theirs.number);
             }
@@ -460,7 +461,7 @@ impl World<'_> {
     /// The events that have set the deadlines which a running node has of a key.
     fn deadlines_at(&self, node: NodeIndex, key_id: KeyId) -> Vec<EventId> {
         let Some(process) = &self.nodes[node].process else { return Vec::new() };
-        let key = state(&process.keyspace, key_id, self.now(node).wall_ms);
+        let key = state(&process.keyspace, key_id, self.now(node).wall_ms.get());
         let is_there = |(_, deadline): &(IncarnationId, DeadlineWrite)| {
             key.incarnations().iter().any(|it| deadline.write_id == it.deadline().tag().into())
         };

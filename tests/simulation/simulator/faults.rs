@@ -8,6 +8,7 @@ use super::plan::{Fault, NodeIndex};
 use super::snapshot::{Snapshot, Stage};
 use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
 use crate::faulty_storage::Faults;
+use headcount_base::NodeId;
 use std::collections::BTreeMap;
 
 /// Time that a leaving node has to hand over its data.
@@ -352,7 +353,7 @@ impl World<'_> {
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
         let id = self.nodes[node].id();
         let Some(process) = &mut self.nodes[on].process else { return };
-        process.engine.forget(id);
+        process.engine.forget(NodeId::new(id));
         self.follow_up(on);
     }
 

@@ -6,9 +6,9 @@ use super::keys::DATABASES;
 use super::plan::{NodeIndex, Setting};
 use crate::faulty_storage::Faults;
 use crate::random::Random;
-use headcount_base::Replica;
 #[cfg(debug_assertions)]
 use headcount_base::planted::{self, Bug};
+use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_log::LogIdentity;
 use headcount_replication::{Now, PageSize, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace};
@@ -93,7 +93,7 @@ impl Node {
     pub fn now(&self, now_ms: u64) -> Now {
         let wall_ms = (START_MS + now_ms).saturating_add_signed(self.offset_ms);
         // Monotonic clocks start at a different value on each machine.
-        Now::new(wall_ms, now_ms + self.mono_start_ms())
+        Now::new(UnixMs::new(wall_ms), MonoMs::new(now_ms + self.mono_start_ms()))
     }
 
     /// Converts a time of the node's monotonic clock to virtual time.
@@ -128,15 +128,16 @@ impl Node {
     ) -> bool {
         let now = self.now(now_ms);
         let replica = Replica { node: self.id(), epoch: self.epoch(random) };
-        let keyspace = Keyspace::new(DATABASES, replica, ChangeHistory::Replicated, now.wall_ms);
+        let keyspace =
+            Keyspace::new(DATABASES, replica, ChangeHistory::Replicated, now.wall_ms.get());
         if setting.durable && self.disk.is_none() {
             self.disk = Some(Disk::new(random.next()));
         }
-        let mut loaded = self.disk.as_ref().map(|disk| disk.load(&keyspace, now.wall_ms));
+        let mut loaded = self.disk.as_ref().map(|disk| disk.load(&keyspace, now.wall_ms.get()));
         let memory = loaded.as_mut().and_then(|loaded| loaded.memory.take());
         // A node with data reads its incarnation from the disk. A node without data begins a new
         // one.
-        let incarnation = if memory.is_some() { 0 } else { now.wall_ms };
+        let incarnation = if memory.is_some() { 0 } else { now.wall_ms.get() };
         let mut engine =
             ReplicationEngine::new(settings(setting, replica, incarnation), random.next(), now);
         if setting.durable {
@@ -150,7 +151,7 @@ impl Node {
             true => engine.resume_journal(),
             false => engine.suspend_journal(now.wall_ms),
         }
-        keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
+        keyspace.rewrite_as(engine.writes_as(), now.wall_ms.get());
         let (incarnation, replica) = (engine.settings().incarnation, engine.me());
         let mut process = Process {
             engine,
@@ -224,7 +225,7 @@ impl Node {
 
     /// Has the wall clock jump to another offset.
     pub fn set_clock(&mut self, offset_ms: i64, now_ms: u64) {
-        self.jumped_from_ms = self.jumped_from_ms.max(self.now(now_ms).wall_ms);
+        self.jumped_from_ms = self.jumped_from_ms.max(self.now(now_ms).wall_ms.get());
         self.offset_ms = offset_ms;
     }
 
@@ -267,7 +268,7 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
     // One seed address is enough to join. The node learns the others from there.
     let seed = if index == 0 { 1 } else { 0 };
     ReplicationSettings {
-        node: replica.node,
+        node: replica.node_id(),
         epoch: replica.epoch,
         incarnation,
         address: address_of(index),

@@ -54,8 +54,9 @@ impl World<'_> {
         let nodes = self.nodes.iter().filter(|node| node.memory != 0 && !node.is_gone);
         let states = nodes.map(|node| {
             let (process, wall_ms) = (node.process.as_ref()?, self.now(node.index).wall_ms);
-            let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, wall_ms));
-            (a == b).then(|| PAIR_KEY_IDS.map(|key_id| state(&process.keyspace, key_id, wall_ms)))
+            let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, wall_ms.get()));
+            (a == b)
+                .then(|| PAIR_KEY_IDS.map(|key_id| state(&process.keyspace, key_id, wall_ms.get())))
         });
         let states: Option<Vec<_>> = states.collect();
         states.is_some_and(|states| states.windows(2).all(|pair| pair[0] == pair[1]))
@@ -97,7 +98,7 @@ impl World<'_> {
         if is_unwritten {
             return Ok(());
         }
-        let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms));
+        let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms.get()));
         let (a, b) = (a?, b?);
         if a != b {
             let error = || format!("node {index} shows half of what was written: {a:?} and {b:?}");

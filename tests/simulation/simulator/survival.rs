@@ -181,10 +181,15 @@ impl World<'_> {
             let mut seen = Vec::new();
             for key_id in self.history.key_ids() {
                 if is_typed(key_id) {
-                    seen.extend(witnessed(&self.history, &process.keyspace, key_id, wall_ms)?);
+                    seen.extend(witnessed(
+                        &self.history,
+                        &process.keyspace,
+                        key_id,
+                        wall_ms.get(),
+                    )?);
                     continue;
                 }
-                let key = state(&process.keyspace, key_id, wall_ms);
+                let key = state(&process.keyspace, key_id, wall_ms.get());
                 let contents = KeyContents::of(&self.history, key_id, &key)?;
                 seen.extend(contents.events().into_iter().map(|(_, id)| id));
             }

@@ -152,9 +152,9 @@ impl World<'_> {
     fn invisible(&self, index: NodeIndex) -> String {
         let wall_ms = self.now(index).wall_ms;
         let Some(process) = &self.nodes[index].process else { return String::new() };
-        let states = (0..=COPIES).map(|at| (at, state(&process.keyspace, at, wall_ms)));
-        let invisible =
-            states.filter(|(_, key)| !key.incarnations().is_empty() && key.kind(wall_ms).is_none());
+        let states = (0..=COPIES).map(|at| (at, state(&process.keyspace, at, wall_ms.get())));
+        let invisible = states
+            .filter(|(_, key)| !key.incarnations().is_empty() && key.kind(wall_ms.get()).is_none());
         invisible.map(|(at, key)| format!("\n  {}: {key:?}", show(at))).collect()
     }
 
@@ -164,9 +164,9 @@ impl World<'_> {
         let wall_ms = self.now(index).wall_ms;
         let Some(process) = &self.nodes[index].process else { return 0 };
         let ends_alone = |key_id: &KeyId| {
-            let key = state(&process.keyspace, *key_id, wall_ms);
+            let key = state(&process.keyspace, *key_id, wall_ms.get());
             let is_to_end =
-                |life: &Incarnation| life.deadline().at_ms().is_some_and(|at| at > wall_ms);
+                |life: &Incarnation| life.deadline().at_ms().is_some_and(|at| at > wall_ms.get());
             let is_empty = |life: &Incarnation| {
                 !life.counter().has_value()
                     && life.collections().each().all(|(_, members)| members.is_empty())
@@ -181,7 +181,7 @@ impl World<'_> {
         let wall_ms = self.now(index).wall_ms;
         let process = self.nodes[index].process.as_ref();
         process.map_or_else(Digest::default, |process| {
-            process.keyspace.open(Scope::All(&[]), Mode::Shared, wall_ms).digest()
+            process.keyspace.open(Scope::All(&[]), Mode::Shared, wall_ms.get()).digest()
         })
     }
 
@@ -229,7 +229,7 @@ impl World<'_> {
     pub fn view(&self, index: NodeIndex, key_id: KeyId) -> Result<View, String> {
         let wall_ms = self.now(index).wall_ms;
         let Some(process) = &self.nodes[index].process else { return Ok(View::Nothing) };
-        look(&process.keyspace, key_id, wall_ms)
+        look(&process.keyspace, key_id, wall_ms.get())
     }
 
     /// Checks that each key has the value that follows from the acknowledged commands.
@@ -304,7 +304,7 @@ impl World<'_> {
         for index in self.shown() {
             let wall_ms = self.now(index).wall_ms;
             let process = self.nodes[index].process.as_ref();
-            let state = process.map(|process| state(&process.keyspace, key_id, wall_ms));
+            let state = process.map(|process| state(&process.keyspace, key_id, wall_ms.get()));
             error += &format!("\n  node {index} at {wall_ms}: {state:?}");
         }
         for (id, _) in self.history.of(key_id) {
@@ -315,7 +315,7 @@ impl World<'_> {
 
     /// Unix time by the clock of the first running node.
     pub fn wall_ms(&self) -> u64 {
-        self.shown().first().map_or(0, |index| self.now(*index).wall_ms)
+        self.shown().first().map_or(0, |index| self.now(*index).wall_ms.get())
     }
 
     /// Whether a key has a value that is right for this choice of unknown outcomes.

@@ -15,7 +15,7 @@ use super::reading::state;
 use super::room::LARGE_WINDOW_BYTES;
 use super::survival::Survival;
 use super::types::visible_value;
-use headcount_base::{Replica, Tag};
+use headcount_base::{NodeId, Tag};
 use headcount_crdt::Key;
 use headcount_replication::{DrainProgress, LinkId, Now};
 use std::collections::BTreeMap;
@@ -185,9 +185,11 @@ impl<'p> World<'p> {
                 let wall_ms = self.now(index).wall_ms;
                 let Some(process) = &self.nodes[index].process else { continue };
                 let known = match is_typed(key_id) {
-                    _ if shows_states => format!("{:?}", state(&process.keyspace, key_id, wall_ms)),
-                    true => visible_value(&process.keyspace, key_of(key_id), wall_ms),
-                    false => brief(&state(&process.keyspace, key_id, wall_ms)),
+                    _ if shows_states => {
+                        format!("{:?}", state(&process.keyspace, key_id, wall_ms.get()))
+                    }
+                    true => visible_value(&process.keyspace, key_of(key_id), wall_ms.get()),
+                    false => brief(&state(&process.keyspace, key_id, wall_ms.get())),
                 };
                 if self.known.get(&(index, key_id)) != Some(&known) {
                     self.note(|| format!("node {index} knows of {}: {known}", show(key_id)));
@@ -207,7 +209,7 @@ impl<'p> World<'p> {
             let ((at_ms, _), event) = entry.remove_entry();
             self.now_ms = at_ms;
             let clocks = (0..NODES_MAX).map(|index| self.now(index).wall_ms);
-            self.latest_ms = clocks.max().unwrap_or_default().max(self.latest_ms);
+            self.latest_ms = clocks.max().unwrap_or_default().get().max(self.latest_ms);
             if let Some(node) = self.paused_node_of(&event) {
                 self.postpone(node, event);
                 continue;
@@ -294,8 +296,8 @@ impl<'p> World<'p> {
         let is_due = now_ms >= process.expired_ms + EXPIRE_EVERY_MS;
         if is_due {
             process.expired_ms = now_ms;
-            process.keyspace.expire(now.wall_ms, EXPIRE_BUDGET);
-            process.keyspace.measure_tokens(now.wall_ms);
+            process.keyspace.expire(now.wall_ms.get(), EXPIRE_BUDGET);
+            process.keyspace.measure_tokens(now.wall_ms.get());
         }
         process.engine.tick(&process.keyspace, now);
         let dials = process.engine.dials(now);
@@ -331,11 +333,12 @@ impl<'p> World<'p> {
         let Some(process) = node.process.as_ref().filter(|_| !self.is_paused(index)) else {
             return;
         };
-        let mut wake_ms = node.virtual_ms(process.engine.next_wake_ms());
+        let mut wake_ms = node.virtual_ms(process.engine.next_wake_ms().get());
         if process.keyspace.has_dirty() {
             let step_ms = if self.plan.seed % 5 == 4 { 1 } else { self.plan.setting.tick_ms };
             let noticed_ms = (self.now_ms + 1).next_multiple_of(step_ms);
-            wake_ms = wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms())));
+            wake_ms =
+                wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms().get())));
         }
         let wake_ms = wake_ms.max(self.now_ms + 1);
         if let Some(process) = self.nodes[index].process.as_mut().filter(|it| wake_ms < it.wake_ms)
@@ -368,27 +371,27 @@ impl<'p> World<'p> {
             boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });
         let settings = process.engine.settings();
-        let replica = Replica { node: settings.node, epoch: settings.epoch };
+        let replica = settings.node.in_epoch(settings.epoch);
         let drain = process.engine.progress().ticket();
         let origin = Origin { process: process.number, epoch: replica.epoch, drain };
         if let Command::Delivery { dice } = *command {
             return self.deliver(index, origin, dice);
         }
         let first_incarnation = |history: &History, key_id: KeyId| {
-            first_incarnation(history, key_id, origin, now_ms, boots, &members)
+            first_incarnation(history, key_id, origin, now_ms.get(), boots, &members)
         };
         let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES
             && !self.survival.has_emptied_a_group;
         let mut client = Client {
             delivers_in_order,
-            latest_ms: now_ms.max(jumped_from_ms),
+            latest_ms: now_ms.get().max(jumped_from_ms),
             keyspace: &process.keyspace,
             history: &mut self.history,
             tolerance: &self.tolerance,
             author: Author {
                 origin,
                 replica,
-                now_ms,
+                now_ms: now_ms.get(),
                 first: FirstIncarnation::default(),
                 is_alone,
             },
@@ -469,7 +472,7 @@ fn first_incarnation(
     // The count alone is not enough, because it includes nodes that have left since.
     let progress = &boots[origin.process].progress;
     let is_confirmed = progress.confirmed_by(origin.drain) + 1 >= members.len()
-        && !members.iter().any(|member| progress.lacks(*member, origin.drain));
+        && !members.iter().any(|member| progress.lacks(NodeId::new(*member), origin.drain));
     if is_cleared || !has_passed(&deadline) {
         // Members that lack the latest deadline may have dropped the incarnation by an earlier one.
         return FirstIncarnation { is_loose: has_any_passed && !is_confirmed, ..open };

@@ -169,7 +169,8 @@ impl Run<'_> {
         let (key, field) = (KeyRef::new(0, name.as_bytes()), CUSTOMERS[customer].as_bytes());
         let held: Vec<_> = once_tokens::to_lock(token).into_iter().chain([key]).collect();
         let keyspace = &self.world.nodes[node].process.as_ref().expect("it runs").keyspace;
-        let mut keys = keyspace.open(&held[..], Mode::Exclusive, self.world.now(node).wall_ms);
+        let mut keys =
+            keyspace.open(&held[..], Mode::Exclusive, self.world.now(node).wall_ms.get());
         if keys.find_token(token).is_empty() {
             keys.edit_hash(key, Missing::Create, |hash| hash.add(field, units)).expect("a hash");
             let count = Counted::new(key, Increment::Field(Name::from_slice(field), units));
@@ -206,7 +207,7 @@ impl Run<'_> {
     fn check(&self, month: usize, Call { node, key, .. }: &Call) -> Result<(), String> {
         let keyspace = &self.world.nodes[*node].process.as_ref().expect("it runs").keyspace;
         let key = KeyRef::new(0, key.as_bytes());
-        let keys = keyspace.open(key, Mode::Exclusive, self.world.now(*node).wall_ms);
+        let keys = keyspace.open(key, Mode::Exclusive, self.world.now(*node).wall_ms.get());
         let usage = keys.hash(key).expect("a hash");
         for (customer, name) in CUSTOMERS.into_iter().enumerate() {
             let events =

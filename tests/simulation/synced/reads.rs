@@ -243,7 +243,8 @@ impl Run<'_> {
     fn write(&mut self, node: NodeIndex, key: &'static str) {
         let process = self.world.nodes[node].process.as_ref().expect("it runs");
         let (name, member) = (KeyRef::new(0, key.as_bytes()), self.writes.len().to_le_bytes());
-        let mut keys = process.keyspace.open(name, Mode::Exclusive, self.world.now(node).wall_ms);
+        let mut keys =
+            process.keyspace.open(name, Mode::Exclusive, self.world.now(node).wall_ms.get());
         keys.edit_set(name, Missing::Create, |set| set.insert(&member, MemberDeadline::Set(None)))
             .expect("a set");
         let drain = process.engine.progress().ticket();
@@ -269,7 +270,8 @@ impl Run<'_> {
         let Call { node, key, .. } = &read.call;
         let process = self.world.nodes[*node].process.as_ref().expect("it runs");
         let name = KeyRef::new(0, key.as_bytes());
-        let keys = process.keyspace.open(name, Mode::Exclusive, self.world.now(*node).wall_ms);
+        let keys =
+            process.keyspace.open(name, Mode::Exclusive, self.world.now(*node).wall_ms.get());
         let set = keys.set(name).expect("a set");
         let is_away = |write: &Write| {
             read.removed

@@ -2,7 +2,7 @@
 
 pub mod mesh;
 
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
     EncodedFrame, FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine,
@@ -25,11 +25,11 @@ impl Node {
 
     /// Creates a node that starts at the given time.
     pub fn with(settings: ReplicationSettings, ms: u64) -> Node {
-        let me = Replica { node: settings.node, epoch: settings.epoch };
-        let seed = u64::from(settings.node);
+        let me = settings.node.in_epoch(settings.epoch);
+        let seed = u64::from(settings.node.get());
         Node {
             engine: ReplicationEngine::new(settings, seed, at(ms)),
-            keyspace: Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms),
+            keyspace: Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get()),
         }
     }
 
@@ -37,7 +37,7 @@ impl Node {
     pub fn restore(settings: ReplicationSettings, disk: &Disk, ms: u64) -> Node {
         let mut node = Node::with(settings.clone(), ms);
         for (name, state) in &disk.states {
-            node.keyspace.merge_delta(0, name, state, at(ms).wall_ms);
+            node.keyspace.merge_delta(0, name, state, at(ms).wall_ms.get());
         }
         node.engine = ReplicationEngine::restore(settings, disk.memory.clone(), 1, at(ms));
         node
@@ -57,31 +57,31 @@ impl Node {
 
     /// Whether the engine asks for a tick.
     pub fn is_due(&self, ms: u64) -> bool {
-        self.engine.next_wake_ms() <= ms
-            || self.keyspace.has_dirty() && self.engine.next_drain_ms() <= ms
+        self.engine.next_wake_ms() <= at(ms).mono_ms
+            || self.keyspace.has_dirty() && self.engine.next_drain_ms() <= at(ms).mono_ms
     }
 
     pub fn count(&self, name: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         keys.add(key, 1).expect("a counter");
     }
 
     pub fn delete(&self, name: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms).delete(key);
+        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()).delete(key);
     }
 
     /// Has a key expire `in_ms` milliseconds later.
     pub fn expire(&self, name: &[u8], ms: u64, in_ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        keys.set_deadline(key, Some(at(ms).wall_ms + in_ms));
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
+        keys.set_deadline(key, Some((at(ms).wall_ms + in_ms).get()));
     }
 
     pub fn value(&self, name: &[u8], ms: u64) -> String {
         let key = KeyRef::new(0, name);
-        let keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let text = keys.string(key).expect("a string");
         text.map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default()
     }
@@ -104,7 +104,7 @@ pub struct Disk {
 /// Settings of a node that knows no seed addresses. `memory` is its epoch and its node incarnation.
 pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
     ReplicationSettings {
-        node,
+        node: NodeId::new(node),
         epoch: memory,
         incarnation: memory.into(),
         address: format!("node-{node}:7000"),
@@ -130,7 +130,7 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
 }
 
 pub fn at(ms: u64) -> Now {
-    Now::new(1_000_000 + ms, ms)
+    Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
 pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {

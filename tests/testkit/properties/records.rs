@@ -1,7 +1,7 @@
 //! Properties that hold for any records that a start may read. Tests and the fuzz target share
 //! them.
 
-use headcount_base::{Name, Replica, Tag};
+use headcount_base::{Name, Replica, Tag, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::JournalReplay;
 use headcount_replication::batch::EncodedStates;
@@ -29,7 +29,7 @@ pub fn are_taken_or_refused(records: &[Record]) {
     let (keyspace, mut replay) = (empty(), JournalReplay::default());
     for (kind, payload) in records {
         // A start would end here. The test continues, because the next record may still be valid.
-        let _ = replay.apply(&keyspace, *kind, payload, NOW_MS);
+        let _ = replay.apply(&keyspace, *kind, payload, UnixMs::new(NOW_MS));
     }
     is_a_state(&keyspace);
     if let Some(memory) = replay.into_replica_state() {
@@ -41,7 +41,12 @@ pub fn are_taken_or_refused(records: &[Record]) {
 /// keyspace is consistent.
 pub fn states_are_taken_or_refused(states: &[u8], count: u32) {
     let keyspace = empty();
-    let _ = merge(&keyspace, EncodedStates { bytes: states, count }, LoadPartition::WHOLE, NOW_MS);
+    let _ = merge(
+        &keyspace,
+        EncodedStates { bytes: states, count },
+        LoadPartition::WHOLE,
+        UnixMs::new(NOW_MS),
+    );
     is_a_state(&keyspace);
 }
 

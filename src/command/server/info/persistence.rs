@@ -67,7 +67,7 @@ fn snapshots(node: &Node, report: &mut InfoReport) {
     let changes = node.changes().saturating_sub(last.map_or(0, |last| last.changes));
     report.field("rdb_changes_since_last_save", changes);
     report.field("rdb_bgsave_in_progress", begun.is_some());
-    report.field("rdb_last_save_time", last.map_or(node.started_ms / 1000, |last| last.saved_s));
+    report.field("rdb_last_save_time", last.map_or(node.started_ms.seconds(), |last| last.saved_s));
     let has_failed = last.is_some_and(|last| last.has_last_failed());
     report.field("rdb_last_bgsave_status", InfoValue::flag(!has_failed, OK_OR_ERR));
     report.field("rdb_last_bgsave_time_sec", seconds(last.and_then(|last| last.took_s)));
@@ -107,7 +107,7 @@ fn loading(node: &Node, disk: &Disk, report: &mut InfoReport) {
     let total = disk.stats.loading_bytes.load(Relaxed);
     let loaded = disk.stats.loaded_bytes.load(Relaxed);
     let percent = 100.0 * loaded as f64 / total.max(1) as f64;
-    report.field("loading_start_time", node.started_ms / 1000);
+    report.field("loading_start_time", node.started_ms.seconds());
     report.field("loading_total_bytes", total);
     report.field("loading_loaded_bytes", loaded);
     report.field("loading_loaded_perc", format!("{percent:.2}"));

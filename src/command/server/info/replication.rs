@@ -3,6 +3,7 @@
 use super::report::{InfoReport, InfoValue};
 use crate::shared::cluster_members::ranges_text;
 use crate::shared::role::ReportedRole;
+use headcount_base::NodeId;
 use headcount_node::{Node, reported_primary};
 use headcount_replication::{GroupStatus, Health, PeerStatus, Status};
 use headcount_store::ClaimKind;
@@ -85,7 +86,7 @@ fn write_role(node: &Node, report: &mut InfoReport) {
 /// No name may end with `role`: clients and load balancers search the whole reply for `role:`.
 fn write_primary(status: &Status, is_needed: bool, report: &mut InfoReport) {
     let (roster, primary) = (&status.roster, reported_primary(status, &status.group));
-    let id = |node: &u32| format!("{node:08x}");
+    let id = |node: &NodeId| format!("{node:08x}");
     report.field("is_primary", primary == Some(status.node));
     report.field("primary_node", primary.as_ref().map(id).unwrap_or_default());
     report.field("primary_needed", is_needed);
@@ -202,7 +203,7 @@ mod tests {
     fn peer(node: u32) -> PeerStatus {
         PeerStatus {
             group: "main".to_owned(),
-            node,
+            node: NodeId::new(node),
             address: "b:7000".to_owned(),
             health: Health::Alive,
             clients: ClientAddress::default(),

@@ -2,6 +2,7 @@
 //! and so few that fresh writes hardly wait behind the answers. Like LEDBAT (RFC 6817), it goes by
 //! how much longer an answer takes than the fastest one did.
 
+use headcount_base::MonoMs;
 use std::collections::VecDeque;
 
 pub(super) const OPEN_MAX: usize = 256;
@@ -14,7 +15,7 @@ const QUEUED_PART: u64 = 8;
 #[derive(Debug)]
 pub(super) struct Pacer {
     /// When each was asked (monotonic ms), and how many were open with it.
-    asked: VecDeque<(u64, u64)>,
+    asked: VecDeque<(MonoMs, u64)>,
     open_max: usize,
     fastest_ms: u64,
     /// Whether an answer has been queued for too long.
@@ -36,13 +37,13 @@ impl Pacer {
         self.open() < self.open_max
     }
 
-    pub(super) fn note_question(&mut self, now_ms: u64) {
+    pub(super) fn note_question(&mut self, now_ms: MonoMs) {
         self.asked.push_back((now_ms, self.open() as u64 + 1));
     }
 
-    pub(super) fn note_answer(&mut self, now_ms: u64) {
+    pub(super) fn note_answer(&mut self, now_ms: MonoMs) {
         let Some((asked_ms, open)) = self.asked.pop_front() else { return };
-        let took_ms = now_ms.saturating_sub(asked_ms);
+        let took_ms = now_ms.since(asked_ms);
         self.fastest_ms = self.fastest_ms.min(took_ms);
         let target_ms = self.fastest_ms + self.fastest_ms / QUEUED_PART + QUEUED_MS;
         // One more page is allowed for, because the fastest answer may have been an empty one.
@@ -65,17 +66,17 @@ mod tests {
             let (mut pacer, mut answers) = (Pacer::default(), VecDeque::new());
             let (mut now_ms, mut free_ms, mut queued_ms) = (0, 0, 0);
             // The first page is empty.
-            pacer.note_question(0);
+            pacer.note_question(MonoMs::ZERO);
             answers.push_back(round_trip_ms);
             for _ in 0..5_000 {
                 while pacer.has_room() {
-                    pacer.note_question(now_ms);
+                    pacer.note_question(MonoMs::new(now_ms));
                     free_ms = now_ms.max(free_ms) + page_ms;
                     queued_ms = queued_ms.max(free_ms - now_ms);
                     answers.push_back(free_ms + round_trip_ms);
                 }
                 now_ms = answers.pop_front().expect("an open question");
-                pacer.note_answer(now_ms);
+                pacer.note_answer(MonoMs::new(now_ms));
             }
             let figures = format!("{round_trip_ms}, {page_ms}: {now_ms} ms, {queued_ms} queued");
             assert!(now_ms < 7_000 * page_ms && queued_ms < 110 + round_trip_ms, "{figures}");

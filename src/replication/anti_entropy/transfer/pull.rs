@@ -9,6 +9,7 @@ use crate::wire::message::SyncQuestion;
 use crate::wire::transfer::{
     LargeCollection, ScanProgress, Subject, TransferPlan, TransferQuestion, TransferReply,
 };
+use headcount_base::MonoMs;
 use headcount_store::{Extent, Keyspace};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
@@ -130,7 +131,7 @@ impl Pull {
         (turn, reply): (u32, TransferReply),
         large: &mut BTreeSet<LargeCollection>,
         keyspace: &Keyspace,
-        now_ms: u64,
+        now_ms: MonoMs,
     ) -> bool {
         if turn != self.turn {
             return true;
@@ -234,7 +235,7 @@ impl Pull {
     }
 
     /// Returns the questions that can be asked now.
-    pub(crate) fn questions(&mut self, keyspace: &Keyspace, now_ms: u64) -> Vec<SyncQuestion> {
+    pub(crate) fn questions(&mut self, keyspace: &Keyspace, now_ms: MonoMs) -> Vec<SyncQuestion> {
         let mut questions = Vec::new();
         while self.pacer.has_room()
             && let Some(what) = self.next_question(keyspace)

@@ -4,7 +4,7 @@ use super::sketch::{Sketch, item_id};
 use crate::anti_entropy::answer::AnswerDraft;
 use crate::settings::PageSize;
 use crate::wire::transfer::{ScanProgress, SketchShape, Subject};
-use headcount_base::Name;
+use headcount_base::{Name, UnixMs};
 use headcount_crdt::{CausalContext, MemberCursor, MemberScan, MemberVisitor};
 use headcount_store::{CollectionId, Extent, Keyspace, SlotSet};
 use std::sync::Arc;
@@ -84,7 +84,8 @@ impl Items {
                         false => progress.items += 1,
                     };
                     let (limit, now_ms) = (budget.members, page.known.now_ms);
-                    let next = keyspace.walk(*db, slots, *at as u64, limit, now_ms, &mut visit);
+                    let next =
+                        keyspace.walk(*db, slots, *at as u64, limit, now_ms.get(), &mut visit);
                     (*at, *found, *sent) =
                         (next.map_or(NO_SHARD, |it| it as usize), names.into(), 0);
                 }
@@ -137,7 +138,13 @@ impl Sketching {
     }
 
     /// Adds the next items to the sketch, if any are left.
-    pub(super) fn step(&mut self, items: &Items, keyspace: &Keyspace, page: PageSize, now_ms: u64) {
+    pub(super) fn step(
+        &mut self,
+        items: &Items,
+        keyspace: &Keyspace,
+        page: PageSize,
+        now_ms: UnixMs,
+    ) {
         if !self.sketch.allocate() {
             return;
         }
@@ -151,7 +158,7 @@ impl Sketching {
         self.unadded.truncate(left);
     }
 
-    fn read(&mut self, items: &Items, keyspace: &Keyspace, page: PageSize, now_ms: u64) {
+    fn read(&mut self, items: &Items, keyspace: &Keyspace, page: PageSize, now_ms: UnixMs) {
         let PageCursor { progress: ScanProgress { is_done, .. }, at, member, .. } =
             &mut self.cursor;
         let mut budget = page.budget();
@@ -160,7 +167,8 @@ impl Sketching {
         match items {
             Items::Keys { db, slots } => {
                 let visit = &mut |name: &[u8], fingerprint| add(0, name, fingerprint);
-                let next = keyspace.walk(*db, slots, *at as u64, budget.members, now_ms, visit);
+                let next =
+                    keyspace.walk(*db, slots, *at as u64, budget.members, now_ms.get(), visit);
                 (*at, *is_done) = (next.map_or(NO_SHARD, |it| it as usize), next.is_none());
             }
             Items::Members(collections) => {
@@ -200,7 +208,7 @@ mod tests {
         let mut sketching = Sketching::new(SketchShape::for_subject(extent, 0));
         for _ in 0..10_000 {
             let before = sketching.progress().items;
-            sketching.step(&items, &store, PageSize(64), 9);
+            sketching.step(&items, &store, PageSize(64), UnixMs::new(9));
             let ScanProgress { items: added, is_done } = sketching.progress();
             assert!(added - before <= 8, "from {before} to {added}");
             assert!(!is_done || added == 10_000, "{added}");

@@ -1,6 +1,7 @@
 //! Tells operators why slots do not move on.
 
 use super::{MoveFacts, MoveProgress, Moves, empty_target_group};
+use headcount_base::{MonoMs, NodeId};
 
 impl Moves {
     /// Describes for operators what the moves are waiting for.
@@ -12,7 +13,7 @@ impl Moves {
             return vec![format!("a node of group '{group}'")];
         }
         let mut awaited = Vec::new();
-        let mut wait_for = |what: &str, is_done: &dyn Fn(u32) -> bool| {
+        let mut wait_for = |what: &str, is_done: &dyn Fn(NodeId) -> bool| {
             let late = facts.others().filter(|node| !is_done(*node));
             awaited.extend(late.map(|node| format!("node {node:08x} {what}")));
         };
@@ -20,7 +21,9 @@ impl Moves {
             wait_for("to be back", &|node| facts.is_up(node));
             wait_for("to fetch its keys", &|node| !facts.is_up(node) || !facts.is_copying(node));
             if self.is_copying(facts) {
-                wait_for("to send its keys", &|it| !facts.is_up(it) || facts.has_compared(it, 0));
+                wait_for("to send its keys", &|it| {
+                    !facts.is_up(it) || facts.has_compared(it, MonoMs::ZERO)
+                });
             }
             if awaited.is_empty() {
                 awaited.push("all nodes to hear of the move".to_owned());

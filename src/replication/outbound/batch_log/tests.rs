@@ -1,7 +1,7 @@
 //! Tests what the batch log keeps and drops.
 
 use super::*;
-use headcount_base::Name;
+use headcount_base::{MonoMs, Name};
 use headcount_crdt::{Delta, Kind, LocalContribution};
 use headcount_store::Baseline;
 
@@ -21,7 +21,7 @@ fn frames() -> BatchFrames {
 fn push(batch_log: &mut BatchLog, n: u64) {
     let mut baselines = Baselines::default();
     baselines.note(0, b"hot", &Baseline { own: own(n - 1), since: Stamp(n) }, &Delta::Removed);
-    batch_log.push(n, Stamp(n), (frames(), None), baselines);
+    batch_log.push(MonoMs::new(n), Stamp(n), (frames(), None), baselines);
     batch_log.finish_drain(n);
 }
 
@@ -59,7 +59,7 @@ fn push_members(batch_log: &mut BatchLog, n: u64, members: u64) {
     });
     let mut baselines = Baselines::default();
     baselines.note(0, b"hot", &Baseline { own, since: Stamp(n) }, &Delta::Removed);
-    batch_log.push(n, Stamp(n), (frames(), None), baselines);
+    batch_log.push(MonoMs::new(n), Stamp(n), (frames(), None), baselines);
     batch_log.finish_drain(n);
 }
 
@@ -101,7 +101,7 @@ fn the_baselines_of_many_keys_are_freed_in_steps() {
             &Delta::Removed,
         );
     }
-    batch_log.push(1, Stamp(1), (frames(), None), baselines);
+    batch_log.push(MonoMs::new(1), Stamp(1), (frames(), None), baselines);
     batch_log.trim(&[0..=0], limits(0, 1_000_000));
     let steps = (1..100).find(|_| {
         batch_log.trim(&[1..=1], limits(0, 1_000_000));

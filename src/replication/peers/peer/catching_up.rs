@@ -4,6 +4,7 @@ use super::PeerState;
 use crate::caller::Now;
 use crate::peers::HeldFrames;
 use crate::wire::{Service, VersionVector, vector};
+use headcount_base::MonoMs;
 
 /// How long after one peer has connected the others may still be on their way. It exceeds the
 /// longest pause between two dials.
@@ -19,7 +20,7 @@ impl PeerState {
     }
 
     /// When the peer's current connection was accepted (monotonic ms).
-    pub(crate) fn link_since_ms(&self) -> Option<u64> {
+    pub(crate) fn link_since_ms(&self) -> Option<MonoMs> {
         self.incoming.as_ref().map(|incoming| incoming.since_ms())
     }
 
@@ -35,7 +36,7 @@ impl PeerState {
     }
 
     /// When a part of these kept batches last arrived (monotonic ms), unless all have.
-    pub(crate) fn replayed_ms(&self) -> Option<u64> {
+    pub(crate) fn replayed_ms(&self) -> Option<MonoMs> {
         self.incoming.as_ref().filter(|incoming| !incoming.has_reported)?.data_ms
     }
 

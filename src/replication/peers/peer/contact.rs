@@ -3,6 +3,7 @@
 use super::PeerState;
 use crate::caller::{LinkId, Now};
 use crate::wire::{Candidacy, Claim, Contact, Service};
+use headcount_base::MonoMs;
 
 impl PeerState {
     /// The peer's candidacy, without the time that changes in each notice.
@@ -14,7 +15,9 @@ impl PeerState {
     /// heard: a second primary would otherwise hand out the jobs that arrive from the first.
     pub(super) fn note_candidacy(&mut self, candidacy: Option<Candidacy>) {
         let choice = candidacy.and_then(|it| it.choice).zip(self.replica);
-        if choice.is_some_and(|(it, peer)| it.node == peer.node && it.claim == Claim::OfMajority) {
+        if choice
+            .is_some_and(|(it, peer)| it.node == peer.node_id() && it.claim == Claim::OfMajority)
+        {
             self.reached_ms = self.heard_ms;
         }
         self.candidacy = candidacy;
@@ -27,8 +30,8 @@ impl PeerState {
             self.reached_ms = Some(self.last_sign_ms());
             return Contact::Connected;
         }
-        let busy_ms = self.keepalive_ms.unwrap_or(0);
-        let is_awaited = |at_ms: &u64| !is_overdue(now.mono_ms.saturating_sub(busy_ms.max(*at_ms)));
+        let busy_ms = self.keepalive_ms.unwrap_or(MonoMs::ZERO);
+        let is_awaited = |at_ms: &MonoMs| !is_overdue(now.mono_ms.since(busy_ms.max(*at_ms)));
         self.reached_ms =
             self.reached_ms.filter(is_awaited).filter(|_| self.service() != Service::Ending);
         if self.reached_ms.is_some() { Contact::Silent } else { Contact::Lost }

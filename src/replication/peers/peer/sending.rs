@@ -7,7 +7,7 @@ use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingLink, QueuedKind};
 use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
 use crate::wire::{EncodedFrame, ReportFrames};
-use headcount_base::{Replica, assert_rule};
+use headcount_base::{MonoMs, Replica, assert_rule};
 use std::ops::RangeInclusive;
 
 /// How long the acknowledgement of a batch waits for further batches, unless the peer requests it.
@@ -134,13 +134,13 @@ impl PeerState {
 
     /// Schedules an acknowledgement and a version report for the next tick.
     pub(crate) fn report_soon(&mut self) {
-        self.out.iter_mut().for_each(|out| out.report_by(0));
+        self.out.iter_mut().for_each(|out| out.report_by(MonoMs::ZERO));
     }
 
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
     /// A peer that does not say when somebody waits always gets it at once. A version
     /// report goes with it, if the peer `needs_report`.
-    pub(crate) fn ack_batch(&mut self, is_light: bool, needs_report: bool, now: Now) -> u64 {
+    pub(crate) fn ack_batch(&mut self, is_light: bool, needs_report: bool, now: Now) -> MonoMs {
         let delay_ms = if is_light { LIGHT_ACK_DELAY_MS } else { ACK_DELAY_MS };
         let due_ms = now.mono_ms + if self.knows(Capability::AckRequests) { delay_ms } else { 0 };
         match &mut self.out {
@@ -153,12 +153,12 @@ impl PeerState {
 
     /// Schedules a heartbeat for the next tick.
     pub(crate) fn heartbeat_soon(&mut self) {
-        self.out.iter_mut().for_each(|out| out.ack_by(0));
+        self.out.iter_mut().for_each(|out| out.ack_by(MonoMs::ZERO));
     }
 
     /// When an acknowledgement or a version report is due (monotonic ms).
-    pub(crate) fn ack_due_ms(&self) -> u64 {
-        self.out.as_ref().map_or(u64::MAX, OutgoingLink::due_ms)
+    pub(crate) fn ack_due_ms(&self) -> MonoMs {
+        self.out.as_ref().map_or(MonoMs::NEVER, OutgoingLink::due_ms)
     }
 
     /// Whether a version report is due.

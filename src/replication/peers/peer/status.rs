@@ -7,6 +7,7 @@ use crate::outbound::Unconfirmed;
 use crate::peers::connection::{IncomingLink, OutgoingLink};
 use crate::status::{Health, PeerStatus};
 use crate::wire::Service;
+use headcount_base::{MonoMs, NodeId};
 
 impl PeerState {
     /// Whether the peer serves clients, as far as is known. A peer without notices counts as
@@ -27,11 +28,11 @@ impl PeerState {
 
     /// The time since this node has known of the peer.
     pub(crate) fn known_for_ms(&self, now: Now) -> u64 {
-        now.mono_ms.saturating_sub(self.known_ms)
+        now.mono_ms.since(self.known_ms)
     }
 
     /// Whether the peer has last reported a connection from a node.
-    pub(crate) fn reaches(&self, node: u32) -> bool {
+    pub(crate) fn reaches(&self, node: NodeId) -> bool {
         self.version_report().is_some_and(|it| it.report.met.iter().any(|(met, _)| *met == node))
     }
 
@@ -42,7 +43,7 @@ impl PeerState {
 
     pub(crate) fn status(
         &self,
-        (node, group): (u32, String),
+        (node, group): (NodeId, String),
         health: Health,
         (unconfirmed, data_age_ms): (Unconfirmed, u64),
         now: Now,
@@ -72,6 +73,6 @@ impl PeerState {
 }
 
 /// The time since a moment on the monotonic clock.
-fn age_ms(at_ms: Option<u64>, now: Now) -> Option<u64> {
-    at_ms.map(|at_ms| now.mono_ms.saturating_sub(at_ms))
+fn age_ms(at_ms: Option<MonoMs>, now: Now) -> Option<u64> {
+    at_ms.map(|at_ms| now.mono_ms.since(at_ms))
 }

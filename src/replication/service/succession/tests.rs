@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::roster::Roster;
+use headcount_base::{MonoMs, NodeId};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::VecDeque;
@@ -21,7 +22,8 @@ struct TestNode {
 }
 
 fn facts(node: usize, service: Service, peers: Vec<PeerFacts>, now_ms: u64) -> GroupFacts {
-    let (node, silent_ms, lease_ms, node_timeout_ms) = (node as u32 + 1, 1500, 1000, 5000);
+    let (node, silent_ms, lease_ms, node_timeout_ms) =
+        (NodeId::new(node as u32 + 1), 1500, 1000, 5000);
     let all = peers.iter().filter(|it| it.is_connected).map(|it| (it.node, "main", it.service));
     let chosen = Roster::by_seniority(all.chain([(node, "main", service)])).primary_of("main");
     let (route, has_tenure, failover_ms) = (chosen.zip(chosen), false, node_timeout_ms);
@@ -31,7 +33,7 @@ fn facts(node: usize, service: Service, peers: Vec<PeerFacts>, now_ms: u64) -> G
         has_tenure,
         failover_ms,
         peers,
-        now_ms,
+        now_ms: MonoMs::new(now_ms),
         silent_ms,
         lease_ms,
         node_timeout_ms,
@@ -39,7 +41,7 @@ fn facts(node: usize, service: Service, peers: Vec<PeerFacts>, now_ms: u64) -> G
 }
 
 fn connected(node: usize, service: Service) -> PeerFacts {
-    let node = node as u32 + 1;
+    let node = NodeId::new(node as u32 + 1);
     PeerFacts { node, service, is_connected: true, ..PeerFacts::default() }
 }
 
@@ -57,7 +59,7 @@ fn tick(nodes: &mut [TestNode; NODES], me: usize) {
     for peer in &facts.peers {
         let standing = nodes[me].succession.standing_for(peer, &facts);
         let message = (nodes[me].service, standing, nodes[me].writes);
-        nodes[peer.node as usize - 1].inboxes[me].push_back(message);
+        nodes[peer.node.get() as usize - 1].inboxes[me].push_back(message);
     }
 }
 
@@ -78,7 +80,9 @@ fn connected_nodes_have_at_most_one_primary_and_it_has_all_writes() {
                 }
             }
             serving = 0;
-            for node in nodes.iter_mut().filter(|node| node.succession.published.serves(0)) {
+            for node in
+                nodes.iter_mut().filter(|node| node.succession.published.serves(MonoMs::ZERO))
+            {
                 assert_eq!((serving, node.writes), (0, writes), "seed {seed}, step {step}");
                 (node.writes, writes, serving) = (writes + 1, writes + 1, 1);
             }
@@ -93,7 +97,7 @@ fn serves_after_ms(peer: &PeerFacts) -> Option<u64> {
     (0..40_000).step_by(100).find(|now_ms| {
         let peer = PeerFacts { silence_ms: *now_ms, ..peer.clone() };
         succession.advance(&facts(0, Service::Since(1), vec![peer], *now_ms));
-        succession.published.serves(*now_ms)
+        succession.published.serves(MonoMs::new(*now_ms))
     })
 }
 
@@ -111,28 +115,32 @@ fn every_wait_for_a_peer_ends() {
 
 #[test]
 fn a_majority_that_has_just_started_waits_for_the_other_member() {
-    let consent = Some(Consent { bid: 1, connected: vec![1] });
+    let consent = Some(Consent { bid: 1, connected: vec![NodeId::new(1)] });
     let standing = Standing { consent, ..Standing::default() };
     let friend = PeerFacts { standing, is_caught_up_with: true, ..connected(1, Service::Since(2)) };
     for (was_heard, silence_ms, serves) in [(true, 0, true), (false, 0, false), (false, 1500, true)]
     {
-        let other = PeerFacts { node: 3, was_heard, silence_ms, ..PeerFacts::default() };
+        let other =
+            PeerFacts { node: NodeId::new(3), was_heard, silence_ms, ..PeerFacts::default() };
         let mut succession = Succession { is_wanted: true, ..Succession::default() };
         succession.advance(&facts(0, Service::Since(1), vec![friend.clone(), other], 0));
-        assert_eq!(succession.published.serves(0), serves);
+        assert_eq!(succession.published.serves(MonoMs::ZERO), serves);
     }
 }
 
 #[test]
 fn a_bid_waits_for_as_long_as_earlier_writes_keep_arriving() {
     let mute = connected(1, Service::Since(2));
-    assert_eq!(serves_after_ms(&PeerFacts { backlog_since_ms: Some(0), ..mute.clone() }), None);
     assert_eq!(
-        serves_after_ms(&PeerFacts { backlog_since_ms: Some(1), ..mute.clone() }),
+        serves_after_ms(&PeerFacts { backlog_since_ms: Some(MonoMs::ZERO), ..mute.clone() }),
+        None
+    );
+    assert_eq!(
+        serves_after_ms(&PeerFacts { backlog_since_ms: Some(MonoMs::new(1)), ..mute.clone() }),
         Some(5000)
     );
     assert_eq!(serves_after_ms(&PeerFacts { is_pulled_from: true, ..mute.clone() }), Some(5000));
-    let consent = Some(Consent { bid: 1, connected: vec![1] });
+    let consent = Some(Consent { bid: 1, connected: vec![NodeId::new(1)] });
     let ahead = PeerFacts { standing: Standing { consent, ..Standing::default() }, ..mute };
     assert_eq!(serves_after_ms(&ahead), Some(5000));
     assert_eq!(serves_after_ms(&PeerFacts { is_pulled_from: true, ..ahead }), None);

@@ -5,7 +5,7 @@ use crate::capabilities::Capability;
 use crate::slot_map::SlotMap;
 use crate::wire::message::TrailingField;
 use crate::wire::*;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_crdt::Kind;
 use proptest::prelude::*;
 
@@ -71,7 +71,7 @@ fn marks(hops: u8) -> Marks {
 
 fn slot_map() -> (SlotMap, &'static str) {
     let mut map = SlotMap::default();
-    map.join_group(7, 1, "b");
+    map.join_group(NodeId::new(7), 1, "b");
     map.assign(&(5..=6).collect(), "b", (Stamp(9), WRITER)).expect("a move");
     let hex = "fdfdfdfdfd 01 07 01 0162 02 05 01 00 09 0702 046d61696e 0162 \
         07 00 02 00 0000 046d61696e 046d61696e";
@@ -79,7 +79,7 @@ fn slot_map() -> (SlotMap, &'static str) {
 }
 
 fn standings() -> [((Standing, VersionVector), &'static str); 2] {
-    let consent = Some(Consent { bid: 5, connected: vec![6, 8] });
+    let consent = Some(Consent { bid: 5, connected: vec![NodeId::new(6), NodeId::new(8)] });
     let standing = Standing { bid: Some(4), last_served: 3, consent };
     [
         (Default::default(), "fbfbfbfbfb 00 00 00 00"),
@@ -89,13 +89,19 @@ fn standings() -> [((Standing, VersionVector), &'static str); 2] {
 
 fn recorder_messages() -> [(RecorderMessage, &'static str); 10] {
     let (holds, may) = (vector(8), vector(9));
-    let answer =
-        RoundAnswer { round: 4, is_yes: true, is_restoring: false, wall_ms: 5, holds, may };
+    let answer = RoundAnswer {
+        round: 4,
+        is_yes: true,
+        is_restoring: false,
+        wall_ms: UnixMs::new(5),
+        holds,
+        may,
+    };
     let feeds = vec![FeedEntries { db: 2, name: b"f".into(), bodies: vec![b"e".into()] }];
     let from = FeedCursor { db: 2, ms: 3, seq: 4 };
     let query = FeedQuery { audit: 6, feed: b"f".into(), from };
     let (bodies, next) = (vec![b"e".into()], Some(from));
-    let page = FeedPage { query: query.clone(), bodies, trimmed_ms: 5, next };
+    let page = FeedPage { query: query.clone(), bodies, trimmed_ms: UnixMs::new(5), next };
     [
         (RecorderMessage::Fitness(Fitness::Fit), "f9f9f9f9f9 00 00"),
         (RecorderMessage::Fitness(Fitness::WasAhead), "f9f9f9f9f9 00 01"),
@@ -107,7 +113,7 @@ fn recorder_messages() -> [(RecorderMessage, &'static str); 10] {
             "f9f9f9f9f9 03 06 01 02 0166 010165",
         ),
         (RecorderMessage::Receipt(6), "f9f9f9f9f9 04 06"),
-        (RecorderMessage::Restored(300), "f9f9f9f9f9 05 ac02"),
+        (RecorderMessage::Restored(UnixMs::new(300)), "f9f9f9f9f9 05 ac02"),
         (RecorderMessage::FeedQuery(query), "f9f9f9f9f9 06 06 0166 020304"),
         (RecorderMessage::FeedPage(page), "f9f9f9f9f9 07 06 0166 020304 010165 05 01020304"),
     ]
@@ -119,7 +125,11 @@ fn short_report() -> HealthReport {
         memory_bytes: 2,
         memory_max_bytes: 3,
         clients: 4,
-        problem: Some(WorstProblem { is_critical: true, title: "t".into(), since_ms: 5 }),
+        problem: Some(WorstProblem {
+            is_critical: true,
+            title: "t".into(),
+            since_ms: UnixMs::new(5),
+        }),
         ..HealthReport::default()
     }
 }
@@ -132,7 +142,7 @@ fn health_report() -> (HealthReport, &'static str) {
         keys: KeyCounts { held: 6, owned: 7, moving },
         keys_pulled: 9,
         last_backup_s: 10,
-        lags_ms: [(11, 12)].into(),
+        lags_ms: [(NodeId::new(11), 12)].into(),
         remedy: Some(Remedy { kind, effect, advice, command: Some(command), docs }),
     });
     let named = [(b"u".into(), UserDigest { permissions: 13, passwords: 14 })].into();
@@ -171,9 +181,12 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
     let (client, recipient, names) = (5, 6, || vec![&b"n"[..]]);
     let tracker = ViewMessage::Tracker { client, redirect: 6, no_loop: true, prefixes: names() };
     for (message, hex) in [
-        (ViewMessage::Identity { id_base: 2, group: "g", since_ms: Some(3) }, "06 00 02 0167 0103"),
+        (
+            ViewMessage::Identity { id_base: 2, group: "g", since_ms: Some(UnixMs::new(3)) },
+            "06 00 02 0167 0103",
+        ),
         (ViewMessage::Subscribers { space: 2, name: b"n", count: 3 }, "05 01 02 016e 03"),
-        (ViewMessage::EventSetting { stamp_ms: 3, classes: 4 }, "03 02 03 04"),
+        (ViewMessage::EventSetting { stamp_ms: UnixMs::new(3), classes: 4 }, "03 02 03 04"),
         (ViewMessage::Script(b"s"), "03 03 0173"),
         (ViewMessage::FlushScripts, "01 04"),
         (tracker, "07 05 05 06 01 01016e"),
@@ -195,23 +208,29 @@ fn the_messages_in_a_view_packet_keep_their_bytes() {
 
 fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
-    let choice =
-        Some(Choice { node: 7, claim: Claim::None, merit, seniority: 5, contact: Contact::Silent });
+    let choice = Some(Choice {
+        node: NodeId::new(7),
+        claim: Claim::None,
+        merit,
+        seniority: 5,
+        contact: Contact::Silent,
+    });
     let candidacy =
         Some(Candidacy { merit, choice, tenure: Some(6), takeovers: Some(9), served_ms: 8 });
     let voters = VoterRecord {
         promised: 3,
         ballot: 2,
         step: 1,
-        sets: vec![vec![7]],
+        sets: vec![vec![NodeId::new(7)]],
         ..VoterRecord::default()
     };
-    let vote = Vote { tenure: 6, id: 5, may: vector(9), fence_ms: 4, voters: voters.clone() };
+    let vote =
+        Vote { tenure: 6, id: 5, may: vector(9), fence_ms: UnixMs::new(4), voters: voters.clone() };
     let probe = Probe {
         vote: 5,
         drain: 1,
         seq: 2,
-        ceiling_ms: 3,
+        ceiling_ms: UnixMs::new(3),
         needs: vector(9),
         voters: Some(voters),
         counts: true,
@@ -233,7 +252,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
         (
             Packet::Quorum(QuorumMessage::Release {
                 slot_map: 5,
-                fence_ms: 1,
+                fence_ms: UnixMs::new(1),
                 batches: Some(ReleasedBatches { copied_in: 7, seq: 2 }),
             }),
             "f8f8f8f8f8 03 05 01 01 07 02",

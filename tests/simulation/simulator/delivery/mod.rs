@@ -62,7 +62,7 @@ impl World<'_> {
         self.excuse_readers();
         let (now_ms, deliveries) = (self.now(node).wall_ms, &mut self.deliveries);
         let Some(process) = &self.nodes[node].process else { return Ok(()) };
-        let mut keys = open(&process.keyspace, now_ms);
+        let mut keys = open(&process.keyspace, now_ms.get());
         let mut turn =
             Turn { keys: &mut keys, id: self.history.len(), random: Random::new(dice, 11) };
         let has_written = match turn.random.below(20) {
@@ -101,7 +101,7 @@ impl World<'_> {
         for node in nodes {
             let Some(process) = &self.nodes[node].process else { continue };
             let now_ms = self.now(node).wall_ms;
-            let keys = &open(&process.keyspace, now_ms);
+            let keys = &open(&process.keyspace, now_ms.get());
             let checked = self.deliveries.with_readers(node, &self.tolerance, |it| it.finish(keys));
             checked.map_err(|error| format!("node {node}: {error}"))?;
             all.push((node, &process.keyspace, now_ms));
@@ -109,7 +109,7 @@ impl World<'_> {
         for check in [Self::check_counts, Self::check_entries, Self::check_group] {
             self.tolerance.judge(|| {
                 all.iter().try_for_each(|(node, keyspace, now_ms)| {
-                    check(self, &open(keyspace, *now_ms))
+                    check(self, &open(keyspace, now_ms.get()))
                         .map_err(|error| format!("node {node}: {error}"))
                 })
             })?;

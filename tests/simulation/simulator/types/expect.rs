@@ -111,7 +111,7 @@ impl World<'_> {
     pub fn visible_values(&self, key_id: KeyId) -> Vec<String> {
         let running = self.holders().filter_map(|node| Some((node, node.process.as_ref()?)));
         let shown = running.map(|(node, process)| {
-            visible_value(&process.keyspace, key_of(key_id), node.now(self.now_ms).wall_ms)
+            visible_value(&process.keyspace, key_of(key_id), node.now(self.now_ms).wall_ms.get())
         });
         shown.collect()
     }
