@@ -55,7 +55,7 @@ impl DiskThread {
             return Err(DiskStartError::Unread { directory: directory() });
         }
         let disk = Arc::new(Disk::without_files(cluster));
-        disk.cluster.engine.lock().begin_journal(wall_ms());
+        disk.cluster.engine.lock().persistence().begin_journal(wall_ms());
         let work = begin(node, &disk, &files).and_then(|work| {
             let shared = disk.clone();
             let work = move || {
@@ -72,7 +72,7 @@ impl DiskThread {
                 Ok(keeper)
             }
             Err(why) => {
-                disk.cluster.engine.lock().abandon_journal();
+                disk.cluster.engine.lock().persistence().abandon_journal();
                 Err(DiskStartError::Failed { directory: directory(), why })
             }
         }
@@ -134,16 +134,16 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
                 .resume(keyspace, replica_state, cluster.now())
                 .map_err(|error| error.to_string())?;
         }
-        if !engine.logs_all() {
+        if !engine.durability().logs_all() {
             // The node has started without files: the first snapshot will include its present data.
         } else if node.config().appendonly {
-            engine.resume_journal();
+            engine.persistence().resume_journal();
             disk.set_logging(true);
         } else {
-            engine.suspend_journal(wall_ms());
+            engine.persistence().suspend_journal(wall_ms());
         }
         // This has an effect only if the data was loaded under another replica id.
-        keyspace.rewrite_as(engine.writes_as(), unix_ms());
+        keyspace.rewrite_as(engine.identity().writes_as(), unix_ms());
         let settings = engine.settings();
         LogIdentity { node: settings.node.get(), incarnation: settings.incarnation }
     };

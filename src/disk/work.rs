@@ -129,7 +129,7 @@ impl LogWriterLoop {
         loop {
             self.commit_unappended()?;
             // While too many records wait, the engine drains nothing, so another round is needed.
-            let is_last = !self.disk.cluster.engine.lock().is_under_back_pressure();
+            let is_last = !self.disk.cluster.engine.lock().durability().is_under_back_pressure();
             self.take();
             if is_last {
                 break;
@@ -213,8 +213,9 @@ impl LogWriterLoop {
                     self.disk.request_write();
                 }
             }
-            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
-            (record_group, engine.wants_sync())
+            let record_group =
+                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            (record_group, engine.durability().wants_sync())
         };
         if is_awaited {
             self.disk.request_sync();
@@ -333,7 +334,7 @@ impl LogWriterLoop {
         }
         self.report_pending();
         if let Some(record_group) = durable_group {
-            self.disk.cluster.engine.lock().note_durable(record_group);
+            self.disk.cluster.engine.lock().persistence().note_durable(record_group);
             // Peers may now get batches and acknowledgements that had to wait for the disk.
             self.disk.cluster.wake.notify_one();
         }

@@ -22,7 +22,7 @@ pub(crate) async fn waiting(consensus: Option<&Consensus>) {
 pub(crate) fn send(shared: &PeerContext) {
     let Some(consensus) = &shared.node.consensus else { return };
     let waiting = consensus.take_outgoing();
-    let links = shared.engine(|engine, _| engine.links_to());
+    let links = shared.engine(|engine, _| engine.traffic().links_to());
     for outgoing in waiting {
         let frame = EncodedFrame::new(KIND_ENVELOPES, outgoing.envelope);
         let is_meant = |peer: NodeId| outgoing.to.is_none_or(|to| to == PeerId(peer.get()));
@@ -34,7 +34,7 @@ pub(crate) fn send(shared: &PeerContext) {
 
 /// Handles a frame of envelopes from a peer.
 pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
-    link.shared.engine(|engine, now| engine.heard(link.id, now))?;
+    link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
     if let Some(consensus) = &link.shared.node.consensus {
         consensus.receive(PeerId(link.peer.get()), payload.to_vec());
     }

@@ -53,7 +53,7 @@ impl DeferredFrames {
     pub(crate) fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
         let Some(beside) = link.shared.block_scripts() else {
             // This node is stalled, not the peer, so the peer does not count as silent.
-            return Ok(link.shared.engine(|engine, now| engine.heard(link.id, now))?);
+            return Ok(link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?);
         };
         self.bytes = 0;
         self.frames.drain(..).try_for_each(|frame| link.receive(&beside, &frame))

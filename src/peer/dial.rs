@@ -162,9 +162,9 @@ fn meet_others(shared: &PeerContext, name: &str, sockets: &[SocketAddr], reached
     dropped.retain(|socket| !all.values().any(|latest| latest.contains(socket)));
     shared.engine(|engine, _| {
         for socket in new {
-            engine.meet(socket.to_string());
+            engine.administration().meet(socket.to_string());
         }
-        dropped.iter().for_each(|socket| engine.unmeet(&socket.to_string()));
+        dropped.iter().for_each(|socket| engine.administration().unmeet(&socket.to_string()));
     });
 }
 
@@ -207,13 +207,13 @@ async fn try_one(
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
     let stream = stream.map_err(|_| LinkError::Slow)??;
     set_options(&stream, &config)?;
-    shared.engine(|engine, _| engine.note_contact());
+    shared.engine(|engine, _| engine.handshakes().note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
     let mut wire = FramedSocket::new(secured.map_err(|_| LinkError::Silent)??);
     // Links are numbered in the order of their greetings.
     let id = shared.next_link();
-    let greeting = shared.engine(|engine, now| match engine.may_dial(address, now) {
-        true => Ok(engine.greeting()),
+    let greeting = shared.engine(|engine, now| match engine.identity().may_dial(address, now) {
+        true => Ok(engine.handshakes().greeting()),
         false => Err(PeerRefusal::NotReady),
     })?;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
@@ -224,7 +224,8 @@ async fn try_one(
     if attempt.node.is_some_and(|expected| expected != node) {
         return Err(LinkError::OtherNode);
     }
-    shared.engine(|engine, now| engine.opened(id, address, peer.clone(), resume, now))?;
+    shared
+        .engine(|engine, now| engine.handshakes().opened(id, address, peer.clone(), resume, now))?;
     sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
     Ok((PeerLink::new(shared.clone(), (id, node), true, title, &config), wire))
 }
@@ -293,7 +294,7 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
         shared.cluster.meetings.end(address, &result);
     }
     if errors.iter().all(LinkError::is_vacant) {
-        shared.engine(|engine, now| engine.note_vacant(address, now));
+        shared.engine(|engine, now| engine.failover().note_vacant(address, now));
     }
     if errors.iter().all(|error| matches!(error, LinkError::RefusedPeer(_))) {
         // The engine of this node has refused the peer, so it knows already.
@@ -301,11 +302,11 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
     }
     match shared.block_scripts() {
         Some(blocked) => shared.engine_with_keys(&blocked, |engine, keyspace, now| {
-            engine.refused(keyspace, address, refusal, now);
+            engine.handshakes().refused(keyspace, address, refusal, now);
         }),
         // A long-running script keeps the engine from the keys, which a refusal may concern. The
         // peer repeats its refusal when it is dialled again.
-        None => shared.engine(|engine, now| engine.not_reached(address, now)),
+        None => shared.engine(|engine, now| engine.handshakes().not_reached(address, now)),
     }
 }
 

@@ -102,8 +102,10 @@ mod tests {
     fn with_lagging_peer() -> Status {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let mut mine = engine(NodeId::new(1), now);
-        mine.accept(1, engine(NodeId::new(2), now).greeting(), now).expect("admission");
-        let mut status = mine.status_without_keys(now);
+        mine.handshakes()
+            .accept(1, engine(NodeId::new(2), now).handshakes().greeting(), now)
+            .expect("admission");
+        let mut status = mine.inspection().status_without_keys(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
         Status { is_only_source: false, ..status }
     }

@@ -118,8 +118,8 @@ async fn admit(
     let answer = shared.engine(|engine, now| {
         // The greeting is made before the peer is admitted, so it names the members that this node
         // had met by then.
-        let greeting = engine.greeting();
-        Ok((greeting, engine.accept(id, peer.clone(), now)?))
+        let greeting = engine.handshakes().greeting();
+        Ok((greeting, engine.handshakes().accept(id, peer.clone(), now)?))
     });
     match answer {
         Ok((greeting, resume)) => {
@@ -201,13 +201,13 @@ async fn receive_some(
         () = sleep(LOOK), if !deferred_frames.is_empty() => return Ok(()),
     };
     let mut is_held_up = link.shared.engine(|engine, now| {
-        engine.transferred(link.id, count as u64, now);
-        engine.is_held_up(link.id)
+        engine.traffic().transferred(link.id, count as u64, now);
+        engine.traffic().is_held_up(link.id)
     });
     while is_held_up {
         sleep(LOOK).await;
         is_held_up = link.shared.engine(|engine, now| {
-            engine.heard(link.id, now).map(|()| engine.is_held_up(link.id))
+            engine.traffic().heard(link.id, now).map(|()| engine.traffic().is_held_up(link.id))
         })?;
     }
     Ok(())
@@ -249,8 +249,15 @@ mod tests {
     async fn a_turn_takes_several_small_frames_but_not_all() {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let mut mine = engine(NodeId::new(1), now);
-        mine.accept(1, engine(NodeId::new(2), now).greeting(), now).expect("admission");
-        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms.get());
+        mine.handshakes()
+            .accept(1, engine(NodeId::new(2), now).handshakes().greeting(), now)
+            .expect("admission");
+        let keyspace = Keyspace::new(
+            16,
+            mine.identity().replica(),
+            ChangeHistory::Replicated,
+            now.wall_ms.get(),
+        );
         let node = Arc::new(Node::new(Config::default(), keyspace, 1));
         let cluster = Arc::new(Cluster::new(mine));
         let shared = PeerContext::new(node, cluster.clone(), InternalConnector::new().0);

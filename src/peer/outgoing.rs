@@ -69,7 +69,7 @@ async fn send(
             while outbox.remaining() > COUNTED_BYTES {
                 writer.write_all_buf(&mut (&mut outbox).take(COUNTED_BYTES)).await?;
                 let next = outbox.remaining().min(COUNTED_BYTES) as u64;
-                link.shared.engine(|engine, now| engine.transferred(link.id, next, now));
+                link.shared.engine(|engine, now| engine.traffic().transferred(link.id, next, now));
             }
             writer.write_all_buf(&mut outbox).await?;
             // A socket that takes everything at once must not keep other tasks waiting.
@@ -89,9 +89,9 @@ fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
     let of_view = link.shared.node.view.take_frames(link.peer, link.id);
     link.shared.engine(|engine, now| {
         outbox.writer.shortens =
-            may_shorten && engine.peer_knows(link.peer, Capability::ShortFrames);
+            may_shorten && engine.inspection().peer_knows(link.peer, Capability::ShortFrames);
         for _ in 0..BATCH_FRAMES {
-            match engine.next_frame(link.id) {
+            match engine.traffic().next_frame(link.id) {
                 Some(frame) => outbox.push(&frame),
                 None => break,
             }
@@ -108,6 +108,6 @@ fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
             outbox.push(&frame);
         }
         of_view.iter().for_each(|frame| outbox.push(frame));
-        engine.transferred(link.id, outbox.remaining().min(COUNTED_BYTES) as u64, now);
+        engine.traffic().transferred(link.id, outbox.remaining().min(COUNTED_BYTES) as u64, now);
     });
 }

@@ -13,7 +13,8 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(crate) fn send(shared: &PeerContext) {
     let posts = &shared.cluster.posts;
     let waiting = posts.take();
-    let (links, peers) = shared.engine(|engine, _| (engine.links_to(), engine.peer_count()));
+    let (links, peers) =
+        shared.engine(|engine, _| (engine.traffic().links_to(), engine.inspection().peer_count()));
     if waiting.messages == 0 || peers == 0 {
         return;
     }
@@ -27,7 +28,7 @@ pub(crate) fn send(shared: &PeerContext) {
 /// Handles a packet of `single-server-view`. Its invalidations precede its published messages, so
 /// a subscriber that hears of a write finds no old value in its cache.
 pub(crate) fn receive_packet(link: &PeerLink, packet: &ViewPacket<'_>) -> Result<(), LinkError> {
-    link.shared.engine(|engine, now| engine.heard(link.id, now))?;
+    link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
     if packet.acknowledged == 0 && link.shared.node.view.is_on() {
         // The snapshot of a new pairing must be current even if the view was off at the last tick.
         link.shared.node.tick_view();
@@ -40,7 +41,7 @@ pub(crate) fn receive_packet(link: &PeerLink, packet: &ViewPacket<'_>) -> Result
 pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
     let shared = &link.shared;
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
-    shared.engine(|engine, now| engine.heard(link.id, now))?;
+    shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
     for post in posts {
         let space = if post.is_sharded { Space::ShardChannels } else { Space::Channels };

@@ -37,9 +37,9 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
         if is_standalone { standalone_settings(config, id) } else { settings(config, id) };
     let mut engine = ReplicationEngine::new(settings, rand::random(), now);
     let clients = announce::for_clients(config, &engine.settings().address);
-    engine.serve_clients_at(clients);
+    engine.notices_mut().set_clients(clients);
     if survives {
-        engine.keep_journal();
+        engine.persistence().keep_journal();
     }
     Ok(Some(Cluster::new(engine)))
 }

@@ -191,7 +191,10 @@ impl PeerContext {
             None => self.engine(|engine, now| engine.tick_beside_script(keyspace, now)),
         }
         self.engine(|engine, now| {
-            follow_clocks(engine.median_clock(now), engine.settings().clock_slack_ms());
+            follow_clocks(
+                engine.inspection().median_clock(now),
+                engine.settings().clock_slack_ms(),
+            );
         });
     }
 
@@ -200,7 +203,9 @@ impl PeerContext {
     pub(crate) fn probe(&self) -> bool {
         let Some(beside) = self.block_scripts() else { return false };
         self.planned_ms.set(MonoMs::ZERO);
-        let probed = self.engine_with_keys(&beside, ReplicationEngine::probe);
+        let probed = self.engine_with_keys(&beside, |engine, keyspace, now| {
+            engine.failover().probe(keyspace, now)
+        });
         drop(beside);
         probed.into_iter().for_each(|peer| self.follow_up_with(peer));
         self.cluster.notify_confirmed();
@@ -213,7 +218,8 @@ impl PeerContext {
     pub(crate) fn follow_up(&self) {
         let links = self.links.borrow();
         self.engine(|engine, _| {
-            let waiting = engine.links_with_frames().filter_map(|link| links.get(&link));
+            let traffic = engine.traffic();
+            let waiting = traffic.links_with_frames().filter_map(|link| links.get(&link));
             waiting.for_each(|signals| signals.wake.notify_one());
         });
         self.cluster.notify_confirmed();
@@ -223,7 +229,10 @@ impl PeerContext {
     /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
     pub(crate) fn follow_up_with(&self, peer: NodeId) {
         let (link, is_full) = self.engine(|engine, _| {
-            (engine.link_with_frames_to(peer), engine.journal_bytes() >= JOURNAL_BYTES)
+            (
+                engine.traffic().link_with_frames_to(peer),
+                engine.durability().journal_bytes() >= JOURNAL_BYTES,
+            )
         });
         if let Some(signals) = link.and_then(|link| self.links.borrow().get(&link).cloned()) {
             signals.wake.notify_one();
@@ -239,7 +248,9 @@ impl PeerContext {
         let Some(disk) = self.node.disk() else { return };
         let is_awaited = {
             let engine = self.cluster.engine.lock();
-            engine.holds_back() || engine.wants_sync() || engine.journal_bytes() >= JOURNAL_BYTES
+            engine.durability().holds_back()
+                || engine.durability().wants_sync()
+                || engine.durability().journal_bytes() >= JOURNAL_BYTES
         };
         if is_awaited {
             disk.request_write();
@@ -368,7 +379,7 @@ impl Drop for PeerLink {
             true => self.shared.node.close_view_link(self.peer, self.id),
             false => self.shared.node.interrupt_view(self.peer),
         }
-        self.shared.engine(|engine, now| engine.closed(self.id, now));
+        self.shared.engine(|engine, now| engine.handshakes().closed(self.id, now));
     }
 }
 
@@ -392,8 +403,13 @@ pub(crate) mod tests {
     fn a_new_member_wakes_the_disk_thread() {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let (mut mine, mut other) = (engine(NodeId::new(1), now), engine(NodeId::new(2), now));
-        mine.keep_journal();
-        let keyspace = Keyspace::new(16, mine.me(), ChangeHistory::Replicated, now.wall_ms.get());
+        mine.persistence().keep_journal();
+        let keyspace = Keyspace::new(
+            16,
+            mine.identity().replica(),
+            ChangeHistory::Replicated,
+            now.wall_ms.get(),
+        );
         let cluster = Arc::new(Cluster::new(mine));
         let disk = Arc::new(Disk::without_files(cluster.clone()));
         let node = Node::new(Config::default(), keyspace, 1);
@@ -405,8 +421,11 @@ pub(crate) mod tests {
         };
         let sync = || {
             shared.engine(|engine, now| {
-                let group = engine.take_record_group(&shared.node.keyspace, now).expect("records");
-                engine.note_durable(group.number);
+                let group = engine
+                    .persistence()
+                    .take_record_group(&shared.node.keyspace, now)
+                    .expect("records");
+                engine.persistence().note_durable(group.number);
             });
         };
         assert!(wakes_disk(), "the log does not name this node's epoch yet");
@@ -414,8 +433,14 @@ pub(crate) mod tests {
         assert!(!wakes_disk());
 
         shared.engine(|engine, now| {
-            let resume = other.accept(2, engine.greeting(), now).expect("admission");
-            engine.opened(2, "node-2:7000", other.greeting(), resume, now).expect("a connection");
+            let resume = other
+                .handshakes()
+                .accept(2, engine.handshakes().greeting(), now)
+                .expect("admission");
+            engine
+                .handshakes()
+                .opened(2, "node-2:7000", other.handshakes().greeting(), resume, now)
+                .expect("a connection");
         });
         assert!(wakes_disk(), "the log does not name the member yet");
         sync();

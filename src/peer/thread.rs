@@ -167,7 +167,7 @@ impl PeerTasks {
             // A script is still running, and the peers miss what it did.
             None => shared.tick(),
         }
-        shared.engine(ReplicationEngine::stop_voting);
+        shared.engine(|engine, now| engine.failover().stop_voting(now));
         shared.wake_all();
         shared.cluster.await_peers();
         if !is_hurried {
@@ -176,7 +176,9 @@ impl PeerTasks {
         self.listener.close();
         // A node with a disk comes back as the same incarnation, so it is away, and has not left.
         if !survives && let Some(beside) = shared.block_scripts() {
-            shared.engine_with_keys(&beside, ReplicationEngine::leave);
+            shared.engine_with_keys(&beside, |engine, keyspace, now| {
+                engine.administration().leave(keyspace, now)
+            });
         }
         shared.leaving.set(true);
         shared.wake_all();
@@ -193,8 +195,8 @@ impl PeerTasks {
             (false, false) => OwnData::InMemory,
             (false, true) => OwnData::Lacking,
         });
-        let status = || shared.engine(|engine, now| engine.status_without_keys(now));
-        let has_vote = || shared.engine(|engine, _| engine.has_vote());
+        let status = || shared.engine(|engine, now| engine.inspection().status_without_keys(now));
+        let has_vote = || shared.engine(|engine, _| engine.roles().has_vote());
         while wait.waits(&status(), began.elapsed()) || has_vote() && began.elapsed() < VOTE {
             // A confirmation does not make a tick due.
             tokio::select! {

@@ -82,12 +82,16 @@ impl Ticker {
         let shared = &self.shared;
         if let Some(disk) = shared.node.disk() {
             let is_failing = disk.refuses_writes(&self.applied);
-            shared.engine(|engine, _| engine.set_disk_failing(is_failing));
+            shared.engine(|engine, _| engine.failover().set_disk_failing(is_failing));
         }
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
             self.directory_due_ms = shared.cluster.directory.update_if_stale(engine, now);
-            (engine.dials(now), engine.take_closings(), StoredIdentity::of(engine.settings()))
+            (
+                engine.handshakes().dials(now),
+                engine.traffic().take_closings(),
+                StoredIdentity::of(engine.settings()),
+            )
         });
         closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
         if shared.node.view.is_on() {
@@ -110,15 +114,16 @@ impl Ticker {
             self.shared.engine(|engine, _| {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
-                engine.serve_clients_at(clients);
+                engine.notices_mut().set_clients(clients);
             });
             self.follow_needed_roles();
         }
     }
 
     fn follow_needed_roles(&self) {
-        self.shared
-            .engine(|engine, _| engine.configure_primary(PrimarySettings::of(&self.applied)));
+        self.shared.engine(|engine, _| {
+            engine.failover().configure_primary(PrimarySettings::of(&self.applied))
+        });
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node

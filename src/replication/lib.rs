@@ -40,11 +40,15 @@ mod wire;
 
 pub use caller::{Affected, Dial, InputFault, LinkId, Now};
 pub use capabilities::{Capabilities, Capability};
-pub use engine::ReplicationEngine;
+pub use engine::{
+    Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence,
+    ReplicationEngine, Roles, Traffic,
+};
 pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{
     HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotTable,
 };
+pub use identity::ReplicaIdentity;
 pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
@@ -54,7 +58,7 @@ pub use recorder::EventRecorder;
 pub use roster::{NoSuccessor, Roster, RosterEntry};
 pub use service::{
     BUSY_TIMEOUTS, Confirmations, KEEPALIVE_MS, PrimaryRole, PrimaryRoute, QuorumOutcome,
-    Readiness, Stalls,
+    Readiness, ServiceNotices, Stalls,
 };
 pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Status};

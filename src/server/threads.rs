@@ -69,7 +69,9 @@ impl Threads {
         if let Some(peers) = peers {
             let ended = end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
             if ended.is_some() && are_clients_gone && is_script_over {
-                node.cluster.iter().for_each(|cluster| cluster.engine.lock().close_epoch());
+                node.cluster
+                    .iter()
+                    .for_each(|cluster| cluster.engine.lock().persistence().close_epoch());
             }
         }
         let disk_thread = disk_thread.lock().take();

@@ -103,7 +103,7 @@ impl Group {
     }
 
     fn forget(&mut self) {
-        assert!(self.mesh.nodes[0].engine.forget(NodeId::new(LOST as u32 + 1)));
+        assert!(self.mesh.nodes[0].engine.administration().forget(NodeId::new(LOST as u32 + 1)));
         self.rest(15_000);
     }
 
@@ -250,7 +250,7 @@ fn a_node_that_dials_all_the_time_waits_until_its_archive_is_written() {
             keys.edit_set(key, Missing::Create, |it| { names }.all(|name| it.remove(&name)))
         ));
     });
-    assert!(group.mesh.nodes[0].engine.forget(NodeId::new(LOST as u32 + 1)));
+    assert!(group.mesh.nodes[0].engine.administration().forget(NodeId::new(LOST as u32 + 1)));
     assert!((0..300).any(|_| {
         group.rest(50);
         !group.archives().is_empty()

@@ -61,7 +61,7 @@ impl Clocked {
 
     /// Returns the next frame for a connection, as the node's release would send it.
     fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
-        std::iter::from_fn(|| self.node.engine.next_frame(link))
+        std::iter::from_fn(|| self.node.engine.traffic().next_frame(link))
             .find(|frame| !self.is_old || !is_notice(frame))
     }
 }
@@ -91,7 +91,7 @@ impl Mesh {
         for ms in times_ms.step_by(50) {
             for at in 0..self.nodes.len() {
                 self.nodes[at].tick(ms);
-                for (link, _) in self.nodes[at].node.engine.take_closings() {
+                for (link, _) in self.nodes[at].node.engine.traffic().take_closings() {
                     self.close(link, ms);
                 }
             }
@@ -110,12 +110,20 @@ impl Mesh {
         self.last_link += 1;
         let (link, [from, to]) = (self.last_link, [pair.0, pair.1]);
         let nodes = &mut self.nodes;
-        let (greeting, answer) =
-            (nodes[from].node.engine.greeting(), nodes[to].node.engine.greeting());
+        let (greeting, answer) = (
+            nodes[from].node.engine.handshakes().greeting(),
+            nodes[to].node.engine.handshakes().greeting(),
+        );
         let (from_now, to_now) = (nodes[from].now(ms), nodes[to].now(ms));
-        let resume = nodes[to].node.engine.accept(link, greeting, to_now).expect("it is let in");
+        let resume = nodes[to]
+            .node
+            .engine
+            .handshakes()
+            .accept(link, greeting, to_now)
+            .expect("it is let in");
         let address = answer.address.clone();
-        let opened = nodes[from].node.engine.opened(link, &address, answer, resume, from_now);
+        let opened =
+            nodes[from].node.engine.handshakes().opened(link, &address, answer, resume, from_now);
         opened.expect("it is wanted");
         self.links.insert(pair, link);
     }
@@ -142,7 +150,7 @@ impl Mesh {
         self.links.retain(|_, known| *known != link);
         for node in &mut self.nodes {
             let now = node.now(ms);
-            node.node.engine.closed(link, now);
+            node.node.engine.handshakes().closed(link, now);
         }
     }
 

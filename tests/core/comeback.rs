@@ -65,10 +65,10 @@ fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
 }
 
 fn dial(from: &mut ReplicationEngine, to: &mut ReplicationEngine, link: LinkId, ms: u64) {
-    let greeting = from.greeting();
-    let resume = to.accept(link, greeting, at(ms)).expect("it may come");
-    let (address, greeting) = (to.settings().address.clone(), to.greeting());
-    from.opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
+    let greeting = from.handshakes().greeting();
+    let resume = to.handshakes().accept(link, greeting, at(ms)).expect("it may come");
+    let (address, greeting) = (to.settings().address.clone(), to.handshakes().greeting());
+    from.handshakes().opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
 }
 
 fn hand_over(
@@ -78,7 +78,7 @@ fn hand_over(
     link: LinkId,
     ms: u64,
 ) {
-    while let Some(frame) = from.next_frame(link) {
+    while let Some(frame) = from.traffic().next_frame(link) {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
@@ -93,7 +93,12 @@ fn come_back(engine: &mut ReplicationEngine, keyspace: &Keyspace, upto: u64, ms:
     let incarnation = engine.settings().incarnation;
     let batch_logs = vec![KnownBatchLog { epoch: engine.settings().epoch, held: upto, upto }];
     let told = RemovalNotice { incarnation, settled: true, batch_logs, ..RemovalNotice::default() };
-    engine.refused(keyspace, "n2:1", Some(PeerRefusal::Removed(Box::new(told))), at(ms));
+    engine.handshakes().refused(
+        keyspace,
+        "n2:1",
+        Some(PeerRefusal::Removed(Box::new(told))),
+        at(ms),
+    );
     // The refusal names no member, so the next housekeeping merges the undelivered writes.
     engine.tick(keyspace, at(ms + 1_000));
 }
@@ -167,7 +172,7 @@ fn nothing_counted_in_new_databases_meanwhile_is_lost() {
 #[test]
 fn nothing_counted_after_reset_was_answered_is_lost() {
     let (mut engine, keyspace) = node(1);
-    engine.reset(&keyspace, false, at(5));
+    engine.administration().reset(&keyspace, false, at(5));
     let counted = while_counting(
         &keyspace,
         |_| (0, b"a".to_vec()),
@@ -192,7 +197,7 @@ fn what_is_counted_when_reset_is_answered_stays() {
     count(&keyspace, 0, b"early", 1);
     engine.tick(&keyspace, at(5));
     count(&keyspace, 0, b"a", 6);
-    engine.reset(&keyspace, false, at(7));
+    engine.administration().reset(&keyspace, false, at(7));
     engine.tick(&keyspace, at(400));
     assert_eq!([&b"early"[..], b"a"].map(|name| value(&keyspace, 0, name, 500)), [0, 1]);
 }
@@ -202,7 +207,7 @@ fn what_is_counted_when_reset_is_answered_stays() {
 fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() {
     let ((mut engine, keyspace), (_, theirs)) = (node(1), node(2));
     let key = KeyRef::new(0, b"a");
-    engine.reset(&keyspace, false, at(5));
+    engine.administration().reset(&keyspace, false, at(5));
     let bits = [(0, true)].into_iter();
     let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms.get()).put_bits(key, bits);
     put.expect("there is nothing else");
@@ -235,8 +240,8 @@ fn what_is_born_during_a_drain_is_told_once() {
                 hand_over(&mut a, &mut b, &theirs, 1, ms);
                 wait_for_one(counted);
             }
-            assert!(b.forget(NodeId::new(1)));
-            let refused = b.accept(2, a.greeting(), at(110));
+            assert!(b.administration().forget(NodeId::new(1)));
+            let refused = b.handshakes().accept(2, a.handshakes().greeting(), at(110));
             let Err(PeerRefusal::Removed(told)) = refused else { panic!("it was forgotten") };
             upto = told.batch_logs[0].upto;
             wait_for_one(counted);
@@ -259,7 +264,7 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     let ((mut a, keyspace), (mut b, theirs)) = (node(1), node(2));
     a.tick(&keyspace, at(5));
     count(&keyspace, 0, b"x", 6);
-    let ticket = a.progress().ticket();
+    let ticket = a.handles().progress.ticket();
     a.tick(&keyspace, at(10));
     come_back(&mut a, &keyspace, 0, 12);
     dial(&mut a, &mut b, 1, 1_016);
@@ -268,9 +273,9 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     b.tick(&theirs, at(1_017));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_017);
     a.tick(&keyspace, at(1_020));
-    assert_eq!((value(&theirs, 0, b"x", 1_030), a.progress().confirmed_by(ticket)), (0, 0));
+    assert_eq!((value(&theirs, 0, b"x", 1_030), a.handles().progress.confirmed_by(ticket)), (0, 0));
     hand_over(&mut a, &mut b, &theirs, 1, 1_030);
     b.tick(&theirs, at(1_035));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_035);
-    assert_eq!((value(&theirs, 0, b"x", 1_040), a.progress().confirmed_by(ticket)), (1, 1));
+    assert_eq!((value(&theirs, 0, b"x", 1_040), a.handles().progress.confirmed_by(ticket)), (1, 1));
 }

@@ -44,7 +44,8 @@ fn run(mesh: &mut Mesh, times_ms: Range<u64>, act: impl Fn(&Mesh, u64)) -> usize
 fn count_in_hash(mesh: &Mesh, ms: u64) {
     let turn = ms as usize / 5;
     let name = format!("hash:{}", turn * 7 % 300).into_bytes();
-    let serves = |node: &&Node| node.engine.slot_table().answers(key_slot(&name), Sender::Client);
+    let serves =
+        |node: &&Node| node.engine.handles().slot_table.answers(key_slot(&name), Sender::Client);
     let mut nodes = mesh.nodes.iter().cycle().skip(turn % 11).take(mesh.nodes.len());
     if let Some(node) = nodes.find(serves) {
         let key = KeyRef::new(0, &name);
@@ -69,9 +70,12 @@ fn keys_that_were_only_pulled_together_are_not_forwarded() {
     for (group, first) in [("b", 0), ("c", 1)] {
         let slots: SlotSet = (0..KEY_SLOTS as u16).filter(|slot| slot / 8_192 == first).collect();
         let node = &mut mesh.nodes[0];
-        node.engine.assign_slots(&node.keyspace, &slots, group, at(ms)).expect("no move");
+        node.engine
+            .administration()
+            .assign_slots(&node.keyspace, &slots, group, at(ms))
+            .expect("no move");
         moving += run(&mut mesh, ms..ms + 1_000, count_in_hash);
-        assert!(mesh.nodes.iter().all(|node| !node.engine.slot_map().is_moving()));
+        assert!(mesh.nodes.iter().all(|node| !node.engine.inspection().slot_map().is_moving()));
         ms += 1_000;
     }
     assert!(moving < 5 * resting, "{moving} bytes with moves, {resting} without");

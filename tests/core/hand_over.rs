@@ -17,7 +17,11 @@ fn of_new_group(node: u32, memory: u32, ms: u64) -> Node {
 /// What a client reads on a node; `None` if the node does not execute the command itself.
 fn read(mesh: &Mesh, node: usize, ms: u64) -> Option<String> {
     let node = &mesh.nodes[node];
-    node.engine.slot_table().answers(key_slot(KEY), Sender::Client).then(|| node.value(KEY, ms))
+    node.engine
+        .handles()
+        .slot_table
+        .answers(key_slot(KEY), Sender::Client)
+        .then(|| node.value(KEY, ms))
 }
 
 /// Moves a counter of 1 until the new group answers, and returns the time.
@@ -28,12 +32,15 @@ fn until_handed_over() -> (Mesh, u64) {
     mesh.nodes[OLD].count(KEY, 0);
     mesh.run(0..3_000);
     let (old, slots) = (&mut mesh.nodes[OLD], [key_slot(KEY)].into_iter().collect());
-    old.engine.assign_slots(&old.keyspace, &slots, "b", at(3_000)).expect("no other move");
+    old.engine
+        .administration()
+        .assign_slots(&old.keyspace, &slots, "b", at(3_000))
+        .expect("no other move");
     let ms = (3_000..9_000).step_by(5).find(|ms| {
         mesh.step(*ms);
         read(&mesh, NEW, *ms).is_some()
     });
-    assert!(mesh.nodes.iter().all(|node| node.engine.slot_map().is_moving()));
+    assert!(mesh.nodes.iter().all(|node| node.engine.inspection().slot_map().is_moving()));
     (mesh, ms.expect("a hand-over"))
 }
 

@@ -56,7 +56,7 @@ fn start_in(
     ms: u64,
 ) -> (Node, Option<ReplicaState>) {
     let mut engine = ReplicationEngine::new(settings(epoch), u64::from(epoch), at(ms));
-    engine.keep_journal();
+    engine.persistence().keep_journal();
     let mut replay = JournalReplay::default();
     for JournalRecord { kind, payload } in log {
         replay.apply(&keyspace, *kind, payload, at(ms).wall_ms).expect("a record");
@@ -121,9 +121,10 @@ impl Node {
     /// Ticks the engine and appends every group of records that is ready to the log.
     fn tick(&mut self, ms: u64) {
         self.engine.tick(&self.keyspace, at(ms));
-        while let Some(group) = self.engine.take_record_group(&self.keyspace, at(ms)) {
+        while let Some(group) = self.engine.persistence().take_record_group(&self.keyspace, at(ms))
+        {
             self.log.extend(group.records);
-            self.engine.note_durable(group.number);
+            self.engine.persistence().note_durable(group.number);
         }
     }
 
@@ -275,17 +276,18 @@ fn a_life_that_was_dropped_does_not_end_the_one_that_was_created_again() {
 fn a_drain_is_durable_when_its_group_is() {
     let (mut node, _) = start(&[], 1, 0);
     node.tick(0);
-    let progress = node.engine.progress();
+    let progress = node.engine.handles().progress;
     node.incr(b"a", 1);
     let ticket = progress.seen(&node.keyspace);
     assert_eq!(ticket, progress.ticket());
     node.engine.flush(&node.keyspace, at(2));
     assert_eq!(progress.seen(&node.keyspace), ticket);
-    let group = node.engine.take_record_group(&node.keyspace, at(2)).expect("a group");
+    let group =
+        node.engine.persistence().take_record_group(&node.keyspace, at(2)).expect("a group");
     node.incr(b"a", 3);
     node.engine.flush(&node.keyspace, at(4));
     assert!(progress.durable() < ticket, "it was handed out only");
-    node.engine.note_durable(group.number);
+    node.engine.persistence().note_durable(group.number);
     assert_eq!(progress.durable(), ticket);
     assert!(progress.seen(&node.keyspace) > ticket, "the second one waits");
 }
@@ -421,7 +423,7 @@ fn what_was_collected_before_a_restart_stays_deleted() {
     let last = node.log.iter().rposition(|record| record.kind == 3).expect("a memory");
     let (mut again, _) = start(&node.log[last..=last], 2, 7_000);
     again.tick(7_000);
-    let (key, collected) = (KeyRef::new(0, b"a"), again.engine.collected());
+    let (key, collected) = (KeyRef::new(0, b"a"), again.engine.handles().collected);
     let mut keys = again.keyspace.open(key, Mode::Exclusive, at(7_000).wall_ms.get());
     let admits = |upto| collected.admit(&kept.origin, upto, at(7_000));
     let refused =
@@ -434,10 +436,10 @@ fn what_was_collected_before_a_restart_stays_deleted() {
 fn the_memory_for_the_next_batch_counts_as_a_buffer_of_the_log() {
     const LEN: u64 = 100_000;
     let (mut node, _) = start(&[], 1, 0);
-    let progress = node.engine.progress();
+    let progress = node.engine.handles().progress;
     node.set(b"a", &vec![b'a'; LEN as usize], 1);
     node.engine.flush(&node.keyspace, at(1));
-    assert!(node.engine.take_record_group(&node.keyspace, at(1)).is_some());
+    assert!(node.engine.persistence().take_record_group(&node.keyspace, at(1)).is_some());
     assert!(progress.buffer_bytes() >= LEN, "the batch was encoded in as much memory");
     node.engine.flush(&node.keyspace, at(2));
     assert_eq!(progress.buffer_bytes(), 0, "no batch was needed");

@@ -31,7 +31,8 @@ fn three_nodes() -> Mesh {
 }
 
 fn rounds(mesh: &Mesh) -> [u64; 3] {
-    [0, 1, 2].map(|node| mesh.nodes[node].engine.status_without_keys(at(0)).sync_rounds)
+    [0, 1, 2]
+        .map(|node| mesh.nodes[node].engine.inspection().status_without_keys(at(0)).sync_rounds)
 }
 
 /// Has a node count every 100 ms.
@@ -88,7 +89,8 @@ fn nodes_at_rest_tick_a_few_times_a_second() {
 #[test]
 fn an_idle_node_sends_at_once_and_a_busy_one_in_batches() {
     let mut mesh = three_nodes();
-    let batches = |mesh: &Mesh| mesh.nodes[0].engine.status_without_keys(at(0)).stream_batches;
+    let batches =
+        |mesh: &Mesh| mesh.nodes[0].engine.inspection().status_without_keys(at(0)).stream_batches;
     for ms in BEGUN_MS..BEGUN_MS + 1_000 {
         mesh.nodes[0].count(b"views", ms);
         mesh.run_on_demand(ms..ms + 1);
@@ -102,7 +104,7 @@ fn an_idle_node_sends_at_once_and_a_busy_one_in_batches() {
 #[test]
 fn peers_acknowledge_at_once_only_if_somebody_waits() {
     let mut mesh = three_nodes();
-    let progress = mesh.nodes[0].engine.progress();
+    let progress = mesh.nodes[0].engine.handles().progress;
     let write = |mesh: &mut Mesh, ms| {
         mesh.nodes[0].count(b"views", ms);
         let drain = progress.ticket();
@@ -136,13 +138,13 @@ fn a_node_of_an_earlier_release_gets_every_acknowledgement_at_once() {
     hand_over(&mut new, &mut old, 2, 1_060);
 
     old.count(b"views", 1_070);
-    let drain = old.engine.progress().ticket();
+    let drain = old.engine.handles().progress.ticket();
     old.tick(1_070);
     hand_over(&mut old, &mut new, 1, 1_070);
     assert!(new.is_due(1_070));
     new.tick(1_070);
     hand_over(&mut new, &mut old, 2, 1_070);
-    assert_eq!(old.engine.progress().confirmed_by(drain), 1);
+    assert_eq!(old.engine.handles().progress.confirmed_by(drain), 1);
 }
 
 /// Nobody has the first batch of a removed node, and one member has the second.
@@ -150,15 +152,15 @@ fn a_node_of_an_earlier_release_gets_every_acknowledgement_at_once() {
 fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
     let mut mesh = three_nodes();
     let [dying, witness, _] = &mut mesh.nodes[..] else { panic!("three nodes") };
-    let (_, link) = dying.engine.links_to()[0];
+    let (_, link) = dying.engine.traffic().links_to()[0];
     for is_lost in [true, false] {
         dying.count(b"views", BEGUN_MS);
         dying.tick(BEGUN_MS);
-        let frames = std::iter::from_fn(|| dying.engine.next_frame(link));
+        let frames = std::iter::from_fn(|| dying.engine.traffic().next_frame(link));
         frames.filter(|_| !is_lost).for_each(|frame| deliver(&frame, witness, link, BEGUN_MS));
     }
     mesh.cut_off(0, BEGUN_MS);
-    assert!(mesh.nodes[1].engine.forget(NodeId::new(1)));
+    assert!(mesh.nodes[1].engine.administration().forget(NodeId::new(1)));
     mesh.nodes[1].delete(b"views", BEGUN_MS);
     mesh.run_on_demand(BEGUN_MS..BEGUN_MS + 100);
     assert_eq!(mesh.nodes[1].tombstones(BEGUN_MS + 100), 1);
@@ -211,7 +213,8 @@ fn a_scrub_after_many_writes_finds_no_difference() {
     }
     assert!(mesh.nodes.iter().all(|node| !node.keyspace.refresh_fingerprints(1)));
     let pulled = |mesh: &Mesh| {
-        [0, 1, 2].map(|node| mesh.nodes[node].engine.status_without_keys(at(0)).keys_pulled)
+        [0, 1, 2]
+            .map(|node| mesh.nodes[node].engine.inspection().status_without_keys(at(0)).keys_pulled)
     };
     let before = (rounds(&mesh), pulled(&mesh));
     mesh.run_on_demand(BEGUN_MS + 300..SCRUB_INTERVAL_MS + 10_000);

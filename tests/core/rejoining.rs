@@ -27,14 +27,14 @@ fn cut_off() -> Mesh {
 /// Has the members remove the lost node, and returns their answer when it dials one of them.
 fn return_removed(mesh: &mut Mesh, ms: u64) -> Result<(), PeerRefusal> {
     let lost = mesh.nodes[LOST].engine.settings().node;
-    assert!(mesh.nodes[0].engine.forget(lost));
+    assert!(mesh.nodes[0].engine.administration().forget(lost));
     mesh.run(ms..ms + 1_000);
     mesh.dial(LOST, 0, ms + 1_000)
 }
 
 fn awaited(mesh: &Mesh, ms: u64) -> Vec<u32> {
     let Node { engine, keyspace } = &mesh.nodes[LOST];
-    engine.status(keyspace, at(ms)).awaited.into_iter().map(NodeId::get).collect()
+    engine.inspection().status(keyspace, at(ms)).awaited.into_iter().map(NodeId::get).collect()
 }
 
 fn values(mesh: &Mesh, nodes: &[usize], ms: u64) -> Vec<String> {
@@ -81,7 +81,7 @@ fn a_removed_node_does_not_wait_for_a_member_that_has_more() {
 /// seconds later.
 fn rejoin(mesh: &mut Mesh, ms: u64) {
     let lost = mesh.nodes[LOST].engine.settings().node;
-    assert!(mesh.nodes[0].engine.forget(lost));
+    assert!(mesh.nodes[0].engine.administration().forget(lost));
     mesh.run(ms..ms + 10_000);
     assert_eq!(mesh.nodes[0].tombstones(ms + 10_000), 0);
     assert!(mesh.dial(LOST, 0, ms + 10_000).is_err());
@@ -143,7 +143,7 @@ fn a_removed_node_does_not_rejoin_at_a_newcomer_that_has_removed_it() {
     // The newcomer meets the node, but does not get its view.
     assert!(mesh.dial(4, LOST, 3_000).is_ok());
     mesh.cut_off(4, 3_000);
-    assert!(mesh.nodes[4].engine.forget(NodeId::new(4)));
+    assert!(mesh.nodes[4].engine.administration().forget(NodeId::new(4)));
     let before = mesh.nodes[LOST].engine.settings().incarnation;
     for ms in [4_000, 20_000] {
         assert!(matches!(mesh.dial(LOST, 4, ms), Err(PeerRefusal::Removed(_))));
@@ -155,13 +155,14 @@ fn a_removed_node_does_not_rejoin_at_a_newcomer_that_has_removed_it() {
 fn writes_that_wait_are_logged_once() {
     let mut mesh = cut_off();
     (0..1_000).for_each(|at| mesh.nodes[LOST].count(format!("key:{at}").as_bytes(), 3_000));
-    mesh.nodes[LOST].engine.keep_journal();
+    mesh.nodes[LOST].engine.persistence().keep_journal();
     assert!(return_removed(&mut mesh, 3_000).is_err());
     let node = &mut mesh.nodes[LOST];
     let mut logged = |ms| {
         node.count(b"k", ms);
         node.tick(ms);
-        let group = node.engine.take_record_group(&node.keyspace, at(ms)).expect("records");
+        let group =
+            node.engine.persistence().take_record_group(&node.keyspace, at(ms)).expect("records");
         group.records.iter().map(|record| record.payload.len()).sum::<usize>()
     };
     let (first, second) = (logged(4_100), logged(4_200));
@@ -186,7 +187,7 @@ fn a_node_whose_address_another_one_has_taken_is_removed() {
         mesh.connect(0, 1, 3_000);
         let peers = |mesh: &Mesh, ms| {
             let Node { engine, keyspace } = &mesh.nodes[0];
-            let peers = engine.status(keyspace, at(ms)).peers;
+            let peers = engine.inspection().status(keyspace, at(ms)).peers;
             peers.iter().map(|peer| peer.node.get()).collect::<Vec<u32>>()
         };
         mesh.run(3_000..50_000);
@@ -205,13 +206,13 @@ fn a_member_keeps_its_data_when_another_is_removed_right_after_they_agreed() {
     (1..=3).for_each(|node| mesh.join(Node::new(node, node, WINDOW_BYTES), 0));
     mesh.run(50..700);
     let Node { engine, keyspace } = &mesh.nodes[2];
-    assert!(engine.status(keyspace, at(700)).view_agreed);
+    assert!(engine.inspection().status(keyspace, at(700)).view_agreed);
     (0..3).for_each(|node| mesh.cut_off(node, 700));
     mesh.nodes.push(Node::new(4, 4, WINDOW_BYTES));
     mesh.connect(3, 1, 700);
     mesh.run(700..800);
-    assert!(mesh.nodes[3].engine.forget(NodeId::new(1)));
+    assert!(mesh.nodes[3].engine.administration().forget(NodeId::new(1)));
     mesh.connect(3, 2, 800);
     mesh.run(800..900);
-    assert!(!mesh.nodes[2].engine.greeting().is_outdated);
+    assert!(!mesh.nodes[2].engine.handshakes().greeting().is_outdated);
 }

@@ -79,7 +79,8 @@ impl Cluster {
     fn exchange(&mut self, trace: &mut String) -> bool {
         let mut has_sent = false;
         for (from, to) in self.ways() {
-            while let Some(frame) = self.nodes[from - 1].engine.next_frame(link(from, to)) {
+            while let Some(frame) = self.nodes[from - 1].engine.traffic().next_frame(link(from, to))
+            {
                 if let Some(text) = self.describer.describe(&frame, link(from, to)) {
                     *trace += &format!("n{from} → n{to} {text}\n");
                 }
@@ -93,8 +94,8 @@ impl Cluster {
     fn show(&self, key: &str) -> String {
         let show = |(node, number): (&Node, usize)| {
             let state = node.keyspace.state(0, key.as_bytes());
-            let table = node.engine.slot_table();
-            let answers = node.engine.readiness().is_ready()
+            let table = node.engine.handles().slot_table;
+            let answers = node.engine.handles().readiness.is_ready()
                 && table.answers(key_slot(key.as_bytes()), Sender::Client);
             let value = node.value(key.as_bytes(), self.now_ms);
             let value = if value.is_empty() { "nil" } else { &value };
@@ -139,12 +140,12 @@ impl goldenscript::Runner for Cluster {
             }
             Command::Dial(from, to) => return Ok(self.dial(*from, *to)),
             Command::Forget(on, node) => {
-                assert!(self.nodes[on - 1].engine.forget(NodeId::new(*node)))
+                assert!(self.nodes[on - 1].engine.administration().forget(NodeId::new(*node)))
             }
             Command::Move(on, key, group) => {
                 let Node { engine, keyspace } = &mut self.nodes[on - 1];
                 let slots = [key_slot(key.as_bytes())].into_iter().collect();
-                engine.assign_slots(keyspace, &slots, group, at(now_ms))?;
+                engine.administration().assign_slots(keyspace, &slots, group, at(now_ms))?;
             }
             Command::Run(ms) => return Ok(Cluster::run(self, *ms)),
         }

@@ -93,19 +93,23 @@ impl Run<'_> {
         let process = self.world.nodes[node].process.as_ref()?;
         let held: Vec<_> = once_tokens::to_lock(token).into_iter().chain([key(counter)]).collect();
         let now_ms = self.world.now(node).wall_ms;
-        (process.engine.readiness().is_ready() && !self.world.is_paused(node))
+        (process.engine.handles().readiness.is_ready() && !self.world.is_paused(node))
             .then(|| process.keyspace.open(&held[..], Mode::Exclusive, now_ms.get()))
     }
 
     /// The reply to a command that a node has just run.
     fn reply_of(&self, node: NodeIndex) -> Option<Reply> {
         let process = self.world.nodes[node].process.as_ref()?;
-        Some(Reply { node, process: process.number, ticket: process.engine.progress().ticket() })
+        Some(Reply {
+            node,
+            process: process.number,
+            ticket: process.engine.handles().progress.ticket(),
+        })
     }
 
     fn is_sent(&self, Reply { node, process, ticket }: Reply) -> bool {
         let process = self.world.nodes[node].process.as_ref().filter(|it| it.number == process);
-        process.is_some_and(|it| it.engine.progress().durable() >= ticket)
+        process.is_some_and(|it| it.engine.handles().progress.durable() >= ticket)
     }
 
     /// Sends a request to any node. Returns `None` if its reply is going to be lost.

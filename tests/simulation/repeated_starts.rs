@@ -48,7 +48,7 @@ impl Machine {
         let me = Replica { node, epoch };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get());
         let mut engine = ReplicationEngine::new(settings, u64::from(epoch), at(ms));
-        engine.keep_journal();
+        engine.persistence().keep_journal();
         let (mut replay, now_ms) = (JournalReplay::default(), at(ms).wall_ms);
         let apply = |replay: &mut JournalReplay, records: &[JournalRecord]| {
             for JournalRecord { kind, payload } in records {
@@ -65,7 +65,7 @@ impl Machine {
         if let Some(memory) = replay.into_replica_state() {
             engine.resume(&keyspace, memory, at(ms)).expect("the last memory");
         }
-        keyspace.rewrite_as(engine.writes_as(), now_ms.get());
+        keyspace.rewrite_as(engine.identity().writes_as(), now_ms.get());
         let Disk { snapshot, states, log } = disk;
         let mut machine = Machine { node: Node { engine, keyspace }, snapshot, states, log };
         machine.keep(ms);
@@ -82,9 +82,9 @@ impl Machine {
     fn keep(&mut self, ms: u64) {
         let Node { engine, keyspace } = &mut self.node;
         engine.flush(keyspace, at(ms));
-        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
+        while let Some(group) = engine.persistence().take_record_group(keyspace, at(ms)) {
             self.log.extend(group.records);
-            engine.note_durable(group.number);
+            engine.persistence().note_durable(group.number);
         }
     }
 
@@ -99,7 +99,8 @@ impl Machine {
             };
             keyspace.save(0, part, save).expect("a small state");
         }
-        (self.states, self.snapshot) = (Some(saving.take()), vec![engine.replica_state_record()]);
+        (self.states, self.snapshot) =
+            (Some(saving.take()), vec![engine.durability().replica_state_record()]);
         self.log.clear();
     }
 
@@ -119,7 +120,7 @@ impl Machine {
     }
 
     fn is_ready(&self) -> bool {
-        self.node.engine.readiness().is_ready()
+        self.node.engine.handles().readiness.is_ready()
     }
 
     /// The size of both keys' states and of the `ReplicaState` in bytes, and the counter's number
@@ -130,7 +131,7 @@ impl Machine {
         let slots = state(COUNTER).incarnations()[0].counter().cells().len();
         deltas.push(0, COUNTER, &state(COUNTER));
         deltas.push(0, SET, &state(SET));
-        [deltas.bytes(), self.node.engine.replica_state_record().payload.len(), slots]
+        [deltas.bytes(), self.node.engine.durability().replica_state_record().payload.len(), slots]
     }
 }
 

@@ -38,7 +38,13 @@ fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let report = match &call.node.cluster {
         Some(cluster) => {
             let engine = cluster.engine.lock();
-            engine.counter_report(&call.node.keyspace, key.db, key.name, field, cluster.now())
+            engine.inspection().counter_report(
+                &call.node.keyspace,
+                key.db,
+                key.name,
+                field,
+                cluster.now(),
+            )
         }
         None => report_without_engine(call, key, field),
     };
@@ -59,8 +65,9 @@ fn limit_info(call: &mut Call<'_, '_>, key: KeyRef<'_>) -> Result<bool, CommandE
     };
     let Some(report) = report else { return Ok(false) };
     let cluster = call.node.cluster.as_ref();
-    let heard_ms =
-        cluster.map(|cluster| cluster.engine.lock().heard_ms(cluster.now())).unwrap_or_default();
+    let heard_ms = cluster
+        .map(|cluster| cluster.engine.lock().inspection().heard_ms(cluster.now()))
+        .unwrap_or_default();
     write_limit(&mut call.reply, &report, &heard_ms, now_ms);
     Ok(true)
 }

@@ -55,8 +55,9 @@ impl LogWriterLoop {
             let Some(_beside) = self.node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
-            engine.suspend_journal(now_ms);
+            let record_group =
+                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            engine.persistence().suspend_journal(now_ms);
             record_group
         };
         self.accept(record_group);
@@ -73,7 +74,7 @@ impl LogWriterLoop {
     /// Handles the end of a snapshot, if one has ended since the last call.
     pub(super) fn end_snapshot(&mut self) {
         let Some(written) = self.disk.snapshots.take_report() else { return };
-        self.disk.cluster.engine.lock().end_snapshot(written.is_some());
+        self.disk.cluster.engine.lock().persistence().end_snapshot(written.is_some());
         if written.is_some() {
             self.disk.set_logging(true);
         }
@@ -138,6 +139,7 @@ impl LogWriterLoop {
                 .cluster
                 .engine
                 .lock()
+                .persistence()
                 .garbage_needs_snapshot(&self.node.keyspace, last.bytes / 4)
             && self.disk.snapshots.request().is_some()
         {
@@ -151,9 +153,10 @@ impl LogWriterLoop {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            engine.begin_snapshot();
-            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
-            (record_group, engine.replica_state_record())
+            engine.persistence().begin_snapshot();
+            let record_group =
+                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            (record_group, engine.durability().replica_state_record())
         };
         self.accept(record_group);
         if !self.unappended.is_empty() {

@@ -119,7 +119,9 @@ impl PeerDirectory {
     /// Whether the listings have to be kept up to date. Links outlive the reason for which they
     /// were opened.
     fn is_needed(&self, engine: &ReplicationEngine) -> bool {
-        engine.slot_map().is_divided() || engine.wants_primary() || self.is_used.load(Relaxed)
+        engine.inspection().slot_map().is_divided()
+            || engine.roles().wants_primary()
+            || self.is_used.load(Relaxed)
     }
 
     /// Keeps the listings up to date from now on.
@@ -133,10 +135,12 @@ impl PeerDirectory {
             return;
         }
         self.note_used();
-        let (roster, followed) = (engine.roster(), engine.primary_role().followed());
+        let (roster, followed) =
+            (engine.roles().roster(), engine.roles().primary_role().followed());
         let (owners_version, lacks_quorum) =
-            (engine.slot_table().owners().version, roster.lacks_quorum);
-        let forwards = |it: &RosterEntry| engine.peer_knows(it.node, Capability::Forwarding);
+            (engine.inspection().slot_table().owners().version, roster.lacks_quorum);
+        let forwards =
+            |it: &RosterEntry| engine.inspection().peer_knows(it.node, Capability::Forwarding);
         let target_of = |group| roster.first_of(group, |it| it.is_online() && forwards(it));
         self.listings.send_if_modified(|listings| {
             let members = roster.others().map(|peer| Listing {

@@ -93,19 +93,17 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn new(engine: ReplicationEngine) -> Cluster {
-        let (progress, readiness) = (engine.progress(), engine.readiness());
-        let (collected, capabilities) = (engine.collected(), engine.member_capabilities());
-        let (slot_table, primary) = (engine.slot_table(), engine.primary_role().clone());
+        let handles = engine.handles();
         Cluster {
-            stalls: engine.stalls(),
-            synced: engine.synced_calls(),
+            primary: engine.roles().primary_role().clone(),
             engine: Mutex::new(engine),
-            progress,
-            readiness,
-            capabilities,
-            collected,
-            slot_table,
-            primary,
+            progress: handles.progress,
+            readiness: handles.readiness,
+            capabilities: handles.capabilities,
+            collected: handles.collected,
+            slot_table: handles.slot_table,
+            stalls: handles.stalls,
+            synced: handles.synced_calls,
             directory: PeerDirectory::default(),
             functions_drain: AtomicU64::new(0),
             cross_slot: CrossSlotCommands::default(),
@@ -126,7 +124,7 @@ impl Cluster {
     pub fn status(&self, keyspace: &Keyspace) -> Status {
         self.read_status(|engine| {
             let now = self.now();
-            let status = engine.status(keyspace, now);
+            let status = engine.inspection().status(keyspace, now);
             *self.noted.lock() = Some((status.clone(), now.mono_ms));
             status
         })
@@ -136,7 +134,7 @@ impl Cluster {
     /// caller that must not wait for a script can use it.
     pub fn status_without_keys(&self) -> Status {
         self.read_status(|engine| {
-            let status = engine.status_without_keys(self.now());
+            let status = engine.inspection().status_without_keys(self.now());
             if let Some((noted, _)) = &mut *self.noted.lock() {
                 let Status { keys_waiting, tombstones_waiting, .. } = *noted;
                 *noted = Status { keys_waiting, tombstones_waiting, ..status.clone() };
@@ -177,10 +175,10 @@ impl Cluster {
         let mut noted = self.noted.lock();
         let is_outdated = |(status, at_ms): &(Status, MonoMs)| {
             *at_ms + STATUS_NOTED_MS <= now.mono_ms
-                || status.slot_map.hash() != engine.slot_map().hash()
+                || status.slot_map.hash() != engine.inspection().slot_map().hash()
         };
         if noted.as_ref().is_none_or(is_outdated) {
-            *noted = Some((engine.status(keyspace, now), now.mono_ms));
+            *noted = Some((engine.inspection().status(keyspace, now), now.mono_ms));
         }
     }
 
@@ -193,7 +191,7 @@ impl Cluster {
     ) -> R {
         let (mut engine, now) = (self.engine.lock(), self.now());
         let changed = change(&mut engine, now);
-        *self.noted.lock() = Some((engine.status(keyspace, now), now.mono_ms));
+        *self.noted.lock() = Some((engine.inspection().status(keyspace, now), now.mono_ms));
         self.wake.notify_one();
         changed
     }
@@ -201,19 +199,19 @@ impl Cluster {
     /// Sends this node's health report to all connected peers, with the next heartbeat at the
     /// latest.
     pub(crate) fn send_health_report(&self, report: &HealthReport) {
-        self.engine.lock().send_health_report(report);
+        self.engine.lock().traffic().send_health_report(report);
     }
 
     /// Sends this node's claims to its group, unless the engine is busy.
     pub(crate) fn send_claims(&self, keyspace: &Keyspace) {
         if let Some(mut engine) = self.engine.try_lock_for(STATUS_WAIT) {
-            engine.send_claims(keyspace);
+            engine.traffic().send_claims(keyspace);
         }
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
     pub(crate) fn health_reports(&self) -> Option<BTreeMap<NodeId, HealthReport>> {
-        Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
+        Some(self.engine.try_lock_for(STATUS_WAIT)?.inspection().health_reports(self.now()))
     }
 
     /// Records why the node at `address` could not be joined; `None` clears the record.
@@ -245,10 +243,10 @@ impl Cluster {
         requests: &[(SlotSet, &str)],
     ) -> Result<(), HandingOver> {
         self.change(keyspace, |engine, now| {
-            let check = |(slots, _): &(SlotSet, &str)| engine.slot_map().check(slots);
+            let check = |(slots, _): &(SlotSet, &str)| engine.inspection().slot_map().check(slots);
             requests.iter().try_for_each(check)?;
             for (slots, group) in requests {
-                engine.assign_slots(keyspace, slots, group, now)?;
+                engine.administration().assign_slots(keyspace, slots, group, now)?;
             }
             Ok(())
         })
@@ -257,7 +255,7 @@ impl Cluster {
     /// Announces to all peers that this node stops serving clients. Peers then stop redirecting
     /// clients to this node.
     pub fn end_service(&self) {
-        self.engine.lock().end_service();
+        self.engine.lock().notices_mut().end_service();
         self.wake.notify_one();
     }
 

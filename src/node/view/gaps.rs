@@ -127,7 +127,7 @@ impl Node {
         if !is_due(&view.state.lock().gaps) {
             return;
         }
-        let peers = cluster.engine.lock().status_without_keys(now).peers;
+        let peers = cluster.engine.lock().inspection().status_without_keys(now).peers;
         let timeout_ms = self.config().cluster_node_timeout_ms.into();
         let overdue = view.state.lock().gaps.take_overdue(&peers, now.mono_ms, timeout_ms);
         view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);

@@ -214,16 +214,6 @@ impl ReplicationEngine {
             && self.absence.visits.keeps_out(peer, is_wary)
     }
 
-    /// Whether a node without a log should take a snapshot, because much garbage waits for one.
-    /// Less than `min_bytes` of new garbage is not worth it while memory lasts.
-    pub fn garbage_needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
-        let memory = keyspace.memory.get();
-        let step_bytes = budget_bytes(self.settings(), memory).max(min_bytes);
-        let garbage = &mut self.absence.garbage;
-        self.collector.has_garbage()
-            && (garbage.take_growth(step_bytes) || garbage.is_critical(memory))
-    }
-
     /// Removes the members for which the garbage waits, if the others are a majority.
     fn remove_awaited(&mut self, now: Now) {
         let (me, timeout_ms) = (self.settings().node, self.settings().node_timeout_ms);

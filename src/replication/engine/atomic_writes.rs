@@ -19,7 +19,7 @@ impl ReplicationEngine {
         bytes: usize,
     ) {
         let within = || VersionVector::from([(sender, seq)]);
-        let is_marking = self.peer_knows(sender.node_id(), Capability::BatchMarks);
+        let is_marking = self.inspection().peer_knows(sender.node_id(), Capability::BatchMarks);
         if let Some(marks) = marks {
             self.note_atomic_write(keyspace, &within(), &marks, deltas, bytes);
         } else if !is_marking || deltas.len() > MARKED_MAX {

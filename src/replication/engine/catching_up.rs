@@ -7,29 +7,30 @@ use crate::peers::PeerState;
 use crate::service::{ALONE, LocalData};
 use crate::wire::Service;
 use crate::wire::VersionVector;
-use headcount_base::{NodeId, Replica};
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_store::Keyspace;
 
 /// The age of the data from which a restart does not forget it.
 const STORED_AGE_MS: u64 = 3_000;
 
-fn has_data(peer: &PeerState) -> bool {
+/// What this node knows of writes that it lacks.
+#[derive(Default)]
+pub(super) struct Staleness {
+    /// The members that may have the rest, if this node has fetched only a part of the data.
+    partial_sources: Vec<NodeId>,
+    /// The Unix time in milliseconds since which writes may be missing, while the data is old.
+    pub(super) old_since_ms: Option<UnixMs>,
+    /// The age of the data on disk when this node started.
+    pub(super) downtime_ms: u64,
+    /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
+    lacks_ended_since_ms: Option<MonoMs>,
+}
+
+pub(super) fn has_data(peer: &PeerState) -> bool {
     peer.service() != Service::Loading
 }
 
 impl ReplicationEngine {
-    /// Records that something has answered a dial, so that a handshake begins.
-    pub fn note_contact(&mut self) {
-        self.gate.note_contact();
-    }
-
-    /// Whether this node may still lack data of a connected node of its group that serves clients,
-    /// which that node had when they met.
-    pub fn awaits_comparison(&self) -> bool {
-        let mut serving = self.group_peers().filter(|it| it.is_up() && has_data(it));
-        serving.any(|peer| !self.has_data_of(peer))
-    }
-
     /// Whether this node has finished the anti-entropy rounds with its group that it needs after a
     /// rejoin. A round with a peer that is loading, too, is enough only if no other is left.
     pub(super) fn has_fetched(&self) -> bool {
@@ -37,7 +38,7 @@ impl ReplicationEngine {
         let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
         (self.group_peers().any(|peer| has_data(peer) && is_compared(peer))
             || group.all(|entry| self.peers.get(&entry.node).is_some_and(is_compared)))
-            && !self.awaits_comparison()
+            && !self.inspection().awaits_comparison()
     }
 
     pub(super) fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
@@ -97,7 +98,7 @@ impl ReplicationEngine {
         if is_complete || round.is_some() && lacked.iter().any(|it| has_data(it)) {
             self.gate.note_partial(!is_complete);
         }
-        self.partial_sources = self.unfetched_members();
+        self.staleness.partial_sources = self.unfetched_members();
         self.gate.note_done(round.unwrap_or(batches), now);
         if is_complete && !awaits_member {
             let pulling = self.peers.values().find(|peer| peer.sync.is_pulling());
@@ -126,7 +127,8 @@ impl ReplicationEngine {
 
     /// Whether this node has yet to get the rest of the data from one of `partial_sources`.
     pub(super) fn is_partial(&self) -> bool {
-        let sources = || self.partial_sources.iter().filter_map(|node| self.peers.get(node));
+        let sources =
+            || self.staleness.partial_sources.iter().filter_map(|node| self.peers.get(node));
         sources().next().is_some() && !sources().any(|peer| self.has_data_of(peer))
     }
 
@@ -220,8 +222,8 @@ impl ReplicationEngine {
     pub(super) fn data_age_of(&self, peer: &PeerState, now: Now) -> u64 {
         match peer.freshness.complete_ms(self.held_of(peer)) {
             Some(complete_ms) => now.mono_ms.since(complete_ms),
-            None if peer.sync.is_acquainted() || self.old_since_ms.is_some() => {
-                peer.known_for_ms(now) + self.downtime_ms
+            None if peer.sync.is_acquainted() || self.staleness.old_since_ms.is_some() => {
+                peer.known_for_ms(now) + self.staleness.downtime_ms
             }
             None => peer.known_for_ms(now),
         }
@@ -234,8 +236,8 @@ impl ReplicationEngine {
 
     /// Whether this node is cut off from most members, or by its own disk.
     fn is_cut_off(&self, now: Now) -> bool {
-        2 * (1 + self.heard_members(now).count()) < 1 + self.peer_count()
-            || self.is_under_back_pressure()
+        2 * (1 + self.heard_members(now).count()) < 1 + self.inspection().peer_count()
+            || self.durability().is_under_back_pressure()
     }
 
     /// The batch logs of which a connected node of this group holds more than this one.
@@ -256,17 +258,17 @@ impl ReplicationEngine {
             self.peers.values().any(|peer| peer.sync.has_gap())
                 && (self.has_rounds() || is_suspended() || self.is_cut_off(now)),
         );
-        if !self.partial_sources.is_empty() && !self.is_partial() {
-            self.partial_sources.clear();
+        if !self.staleness.partial_sources.is_empty() && !self.is_partial() {
+            self.staleness.partial_sources.clear();
         }
         let has_ended =
             |log: Replica| self.peers.get(&log.node_id()).and_then(PeerState::replica) != Some(log);
         let lacks_ended = self.lacked_logs().any(has_ended);
-        self.lacks_ended_since_ms =
-            lacks_ended.then(|| self.lacks_ended_since_ms.unwrap_or(now.mono_ms));
+        self.staleness.lacks_ended_since_ms =
+            lacks_ended.then(|| self.staleness.lacks_ended_since_ms.unwrap_or(now.mono_ms));
         let age_ms = self.data_age_ms(now);
-        self.old_since_ms = (age_ms >= STORED_AGE_MS)
-            .then(|| self.old_since_ms.unwrap_or(now.wall_ms.saturating_sub(age_ms)));
+        self.staleness.old_since_ms = (age_ms >= STORED_AGE_MS)
+            .then(|| self.staleness.old_since_ms.unwrap_or(now.wall_ms.saturating_sub(age_ms)));
     }
 
     /// The age of the oldest write to its group's keys that this node may lack.
@@ -277,13 +279,13 @@ impl ReplicationEngine {
         let is_cut_off = self.is_cut_off(now);
         let counts = |(node, peer): &(NodeId, &PeerState)| {
             is_cut_off
-                || self.partial_sources.contains(node)
+                || self.staleness.partial_sources.contains(node)
                 || peer.link_in().is_some()
                 || self.heard_members(now).any(|other| other.reaches(*node))
                 || self.lacked_logs().any(|log| peer.replica() == Some(log))
         };
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let of_ended = self.lacks_ended_since_ms.map(|at_ms| now.mono_ms.since(at_ms));
+        let of_ended = self.staleness.lacks_ended_since_ms.map(|at_ms| now.mono_ms.since(at_ms));
         group
             .filter(counts)
             .map(|(_, it)| self.data_age_of(it, now))

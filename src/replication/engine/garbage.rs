@@ -20,7 +20,7 @@ const DELETION_STEPS_AHEAD: usize = 2;
 impl ReplicationEngine {
     /// Takes a step of FLUSHDB or FLUSHALL, unless other writes would queue up after it.
     pub(super) fn go_on_deleting(&mut self, keyspace: &Keyspace, now: Now) {
-        if !keyspace.is_flushing() || self.is_under_back_pressure() {
+        if !keyspace.is_flushing() || self.durability().is_under_back_pressure() {
             return;
         }
         let (budget, batch_log) =
@@ -56,7 +56,7 @@ impl ReplicationEngine {
 
     /// Takes a step in closing a GC epoch, if one is due.
     pub(super) fn go_on_closing(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.collector.is_closing() && !self.is_under_back_pressure() {
+        if self.collector.is_closing() && !self.durability().is_under_back_pressure() {
             self.close_some(keyspace, self.garbage_step(), now);
         }
     }

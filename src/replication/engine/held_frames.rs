@@ -7,7 +7,7 @@
 //! R2 is not affected.
 
 use super::ReplicationEngine;
-use crate::caller::{InputFault, LinkId, Now};
+use crate::caller::{InputFault, Now};
 use crate::peers::{HeldFrame, HeldFrames};
 use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::{Packet, VersionVector, vector};
@@ -42,13 +42,6 @@ fn is_merged(frame: &HeldFrame) -> bool {
 }
 
 impl ReplicationEngine {
-    /// Whether so many frames of a connection are held that no more may be read from it. The caller
-    /// has to report the peer as [`heard`](ReplicationEngine::heard) meanwhile.
-    pub fn is_held_up(&self, link: LinkId) -> bool {
-        let peer = self.peers.of_link(link).filter(|_| !self.holding.is_empty());
-        peer.and_then(|(_, peer)| peer.held()).is_some_and(HeldFrames::is_full)
-    }
-
     pub(super) fn held_mut(&mut self, node: NodeId) -> Option<&mut HeldFrames> {
         self.peers.get_mut(&node)?.held_mut()
     }

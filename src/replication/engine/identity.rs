@@ -15,7 +15,7 @@ use crate::service::LocalData;
 use crate::versions::{VersionReports, Versions};
 use crate::wire::batch::Deltas;
 use crate::wire::{Away, KnownBatchLog, RemovalNotice};
-use headcount_base::{NodeId, Replica, is_planted};
+use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -29,11 +29,6 @@ pub(super) enum Cause {
 }
 
 impl ReplicationEngine {
-    /// Returns the replica id under which the store has to write.
-    pub fn writes_as(&self) -> Replica {
-        self.identity.writes_as()
-    }
-
     /// Continues this node's batch log after the last batch of an earlier boot in the same epoch.
     pub(super) fn restart_batch_log(&mut self) {
         self.outbound.restart(self.versions.last_of(self.me()), self.identity.confirmed());
@@ -170,10 +165,10 @@ impl ReplicationEngine {
     ) {
         self.gate.close(LocalData::Lacking, now);
         let (node, known) = (self.settings().node, self.held_by_members(refusal, away));
-        let is_listed = self.quorum.voters.sets.iter().any(|set| set.contains(&node));
+        let is_listed = self.roles.quorum.voters.sets.iter().any(|set| set.contains(&node));
         let was_voter = self.can_vote() && is_listed && has_met(&self.view, refusal);
         self.start_from_scratch(keyspace, node, &known, Cause::Removed, latest, now);
-        let served = std::mem::take(&mut self.quorum.voters.served);
+        let served = std::mem::take(&mut self.roles.quorum.voters.served);
         self.rejoining.served = if was_voter { served } else { Vec::new() };
     }
 
@@ -222,11 +217,12 @@ impl ReplicationEngine {
     ) {
         self.end_side();
         self.abandon_tenure(keyspace);
-        self.quorum.withdraw_vote();
+        self.roles.quorum.withdraw_vote();
         if matches!(cause, Cause::Reset) {
-            self.quorum = Quorum::default();
+            self.roles.quorum = Quorum::default();
         }
-        self.quorum.voters.lacks_writes = self.needs_quorum() && matches!(cause, Cause::Removed);
+        self.roles.quorum.voters.lacks_writes =
+            self.needs_quorum() && matches!(cause, Cause::Removed);
         let mut new = node.in_epoch(self.me().epoch);
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();
@@ -248,7 +244,7 @@ impl ReplicationEngine {
         self.collector.start_from_scratch();
         self.clear_members();
         self.ticks.put_off_housekeeping(now);
-        let (replica_state, count) = (self.replica_state(), kept.count());
+        let (replica_state, count) = (self.durability().replica_state(), kept.count());
         if let Some(journal) = &mut self.journal {
             journal.start_from_scratch(&FreshState {
                 replica_state,
@@ -265,11 +261,11 @@ impl ReplicationEngine {
             return;
         }
         // After a takeover, a tenure may lack writes that this node has acknowledged.
-        let takeovers = Some(self.quorum.voters.takeovers());
+        let takeovers = Some(self.roles.quorum.voters.takeovers());
         let is_led = |it: &PeerState| {
             it.is_up() && it.candidacy().is_some_and(|it| it.takeovers == takeovers)
         };
-        self.rejoining.has_successor |= !self.has_vote() && self.group_peers().any(is_led);
+        self.rejoining.has_successor |= !self.roles.has_vote() && self.group_peers().any(is_led);
         let ReplicationEngine {
             identity, versions, view, peers, moves, rejoining, outbound, ..
         } = self;
@@ -283,7 +279,7 @@ impl ReplicationEngine {
             let frame = self.outbound.append_atomic(&context, deltas);
             self.record_batches(&[frame]);
             self.recent_merges.note_unlisted(self.versions.may());
-            self.progress.set_journal_bytes(self.journal_bytes() as u64);
+            self.progress.set_journal_bytes(self.durability().journal_bytes() as u64);
             // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();
         }

@@ -124,14 +124,6 @@ impl ReplicationEngine {
         Ok(true)
     }
 
-    /// Counts a frame that bypasses the engine as a sign of life.
-    ///
-    /// # Errors
-    /// The connection was superseded.
-    pub fn heard(&mut self, link: LinkId, now: Now) -> Result<(), InputFault> {
-        self.peers.heard(link, false, now).map(drop).ok_or(InputFault::Superseded)
-    }
-
     /// Computes some stale fingerprints if messages wait for them, and handles these messages once
     /// none is left.
     pub(super) fn receive_deferred_roots(&mut self, keyspace: &Keyspace, now: Now) {

@@ -2,13 +2,19 @@
 //! what the others have found out, and tells the caller what to send, dial, close and write. The
 //! rules of replication are in the parts.
 //!
-//! The caller holds a lock around the engine, as several threads call it:
+//! The caller holds a lock around the engine, as several threads call it. The engine's own methods
+//! advance time, drain the store and receive frames. Each other job has a type of its own:
 //!
-//! | thread | calls | purpose |
+//! | job | type | used by |
 //! |---|---|---|
-//! | peer thread | `tick`, and the methods in `links` and `incoming` | runs the protocol |
-//! | disk thread | `flush`, and the methods in `disk` | takes records, reports them as durable |
-//! | serving threads | the methods in `commands` | CLUSTER, INFO, DUMP |
+//! | begin and end connections | [`Handshakes`] | the peer thread |
+//! | send frames | [`Traffic`] | the peer thread |
+//! | write the journal | [`Persistence`], [`Durability`] | the disk thread |
+//! | change members and slots | [`Administration`] | CLUSTER, the shutdown |
+//! | choose the primary | [`Failover`], [`Roles`] | the peer thread, FAILOVER |
+//! | announce the service | [`ServiceNotices`] | the start, the shutdown |
+//! | report | [`Inspection`], [`ReplicaIdentity`] | INFO, CLUSTER, health checks |
+//! | read without the lock | [`Handles`] | the serving threads |
 //!
 //! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
 //! disk would also wait for the peer thread, which may be busy with a large merge. On a node
@@ -24,16 +30,17 @@ mod held_frames;
 mod housekeeping;
 mod identity;
 mod incoming;
-mod links;
+mod interfaces;
+mod members;
 mod moves;
 mod packets;
-mod pops;
 mod primary;
 mod quorum;
 mod recording;
 mod releases;
 mod reports;
 mod retirement;
+mod roles;
 mod roster;
 mod rounds;
 mod rules;
@@ -42,37 +49,40 @@ mod synced;
 mod ticks;
 mod votes;
 
+pub use interfaces::{
+    Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence, Traffic,
+};
+pub use roles::Roles;
+
 use super::absence::{Absence, Side, window_bytes};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
-use super::capabilities::{Capabilities, Capability};
+use super::capabilities::Capability;
 use super::folding::Folding;
-use super::garbage::{Collector, GcRecord};
-use super::groups::{Moves, SlotTable};
+use super::garbage::Collector;
+use super::groups::Moves;
 use super::identity::ReplicaIdentity;
 use super::journal::Journal;
 use super::members::{FailureDetector, MembershipView};
 use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
-use super::peers::{MemberCapabilities, PeerTable};
+use super::peers::PeerTable;
 use super::progress::DrainProgress;
-use super::quorum::Quorum;
 use super::recorder::EventRecorder;
 use super::rejoin::Rejoining;
-use super::roster::{Election, Roster};
-use super::service::{Gate, Readiness, ServiceNotices, Stalls, Succession};
-use super::settings::{PrimarySettings, ReplicationSettings};
+use super::service::{Gate, ServiceNotices, Stalls};
+use super::settings::ReplicationSettings;
 use super::synced::Synced;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{EncodedFrame, Service};
 use crate::wire::VersionVector;
-use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
+use catching_up::Staleness;
+use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use reports::Reported;
-use roster::Review;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
@@ -115,25 +125,13 @@ pub struct ReplicationEngine {
     moves: Moves,
     /// Decides whether clients are served.
     gate: Gate,
-    /// The members that may have the rest, if this node has fetched only a part of the data.
-    partial_sources: Vec<NodeId>,
-    /// The Unix time in milliseconds since which writes may be missing, while the data is old.
-    old_since_ms: Option<UnixMs>,
-    /// The age of the data on disk when this node started.
-    downtime_ms: u64,
-    /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
-    lacks_ended_since_ms: Option<MonoMs>,
+    staleness: Staleness,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
     /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
     deleted_ms: MonoMs,
     notices: ServiceNotices,
-    primary: PrimarySettings,
-    roster: Roster,
-    review: Review,
-    election: Election,
-    succession: Succession,
-    quorum: Quorum,
+    roles: Roles,
     recorder: EventRecorder,
     synced: Synced,
     stalls: Arc<Stalls>,
@@ -188,19 +186,11 @@ impl ReplicationEngine {
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
-            partial_sources: Vec::new(),
-            old_since_ms: None,
-            downtime_ms: 0,
-            lacks_ended_since_ms: None,
+            staleness: Staleness::default(),
             is_archiving: false,
             deleted_ms: MonoMs::ZERO,
             notices: ServiceNotices::default(),
-            primary: PrimarySettings::default(),
-            roster: Roster::default(),
-            review: Review::default(),
-            election: Election::default(),
-            succession: Succession::default(),
-            quorum: Quorum::default(),
+            roles: Roles::default(),
             recorder: EventRecorder::default(),
             synced: Synced::default(),
             stalls: Arc::default(),
@@ -216,34 +206,19 @@ impl ReplicationEngine {
         self.identity.settings()
     }
 
-    /// Returns the progress that WAIT reads without locking the engine.
-    pub fn progress(&self) -> Arc<DrainProgress> {
-        self.progress.clone()
+    /// Who this node is, and in which epoch it writes.
+    pub fn identity(&self) -> &ReplicaIdentity {
+        &self.identity
     }
 
-    /// Returns the record of garbage collection that DUMP and RESTORE consult.
-    pub fn collected(&self) -> Arc<GcRecord> {
-        self.collector.record().clone()
+    /// Which node is the primary, and whether this one votes.
+    pub fn roles(&self) -> &Roles {
+        &self.roles
     }
 
-    /// Returns a handle by which commands learn what all members know.
-    pub fn member_capabilities(&self) -> Arc<MemberCapabilities> {
-        self.peers.capabilities()
-    }
-
-    /// Whether a peer has a capability, or knows a data type.
-    pub fn peer_knows(&self, node: NodeId, needed: impl Into<Capabilities>) -> bool {
-        self.peers.get(&node).is_some_and(|peer| peer.knows(needed))
-    }
-
-    /// Returns a handle by which commands learn which slots this node serves.
-    pub fn slot_table(&self) -> Arc<SlotTable> {
-        self.moves.table().clone()
-    }
-
-    /// Returns a handle by which other threads learn whether clients are served.
-    pub fn readiness(&self) -> Arc<Readiness> {
-        self.gate.published()
+    /// What this node announces about its service. The next tick sends a change to the peers.
+    pub fn notices_mut(&mut self) -> &mut ServiceNotices {
+        &mut self.notices
     }
 
     /// Does everything that is due: drains the store, compares with peers, collects garbage, probes
@@ -311,7 +286,8 @@ impl ReplicationEngine {
 
     fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
         // A client that begins to wait later may have written after the drain.
-        let is_awaited = !self.is_under_back_pressure() && self.progress.take_awaited();
+        let is_awaited =
+            !self.durability().is_under_back_pressure() && self.progress.take_awaited();
         self.flush(keyspace, now);
         if is_awaited && self.notices.latest().service == Service::Ending {
             // Other groups would otherwise find a gap at the end of this node's batch log.
@@ -331,8 +307,8 @@ impl ReplicationEngine {
         self.flush_beside_script(keyspace, now);
         self.review_service(now);
         self.send_notice(now);
-        self.review.script_ms = now.mono_ms;
-        self.succession.renew(now.mono_ms, self.lease_ms());
+        self.roles.review.script_ms = now.mono_ms;
+        self.roles.succession.renew(now.mono_ms, self.lease_ms());
         self.send_acks(now);
         self.report_progress();
         self.end_tick(now.mono_ms);
@@ -341,7 +317,7 @@ impl ReplicationEngine {
     /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next if nothing is
     /// written. Any other call may make it earlier.
     pub fn next_wake_ms(&self) -> MonoMs {
-        self.ticks.due_ms().min(self.quorum.probe_ms.unwrap_or(MonoMs::NEVER))
+        self.ticks.due_ms().min(self.roles.quorum.probe_ms.unwrap_or(MonoMs::NEVER))
     }
 
     /// Returns the monotonic time from which a local write makes a tick due. On an idle node that
@@ -356,8 +332,8 @@ impl ReplicationEngine {
         let is_busy = !self.gate.is_open()
             || self.identity.is_asking()
             || self.departure.is_some()
-            || self.succession.is_bidding()
-            || self.quorum.is_busy()
+            || self.roles.succession.is_bidding()
+            || self.roles.quorum.is_busy()
             || self.has_rounds()
             || self.has_synced_calls()
             || self.is_archiving
@@ -369,12 +345,12 @@ impl ReplicationEngine {
             || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
-            || self.is_under_back_pressure()
+            || self.durability().is_under_back_pressure()
             || keyspace.is_flushing()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
         let roles_ms =
-            self.recorder.due_ms().unwrap_or(MonoMs::NEVER).min(self.review.deadline_ms());
+            self.recorder.due_ms().unwrap_or(MonoMs::NEVER).min(self.roles.review.deadline_ms());
         if is_busy {
             MonoMs::ZERO
         } else {
@@ -384,7 +360,7 @@ impl ReplicationEngine {
 
     /// Drains local writes immediately, unless the journal is full.
     pub fn flush(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_under_back_pressure() {
+        if !self.durability().is_under_back_pressure() {
             self.drain(keyspace, now);
         }
     }
@@ -392,7 +368,7 @@ impl ReplicationEngine {
     /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
     /// script does not hold.
     pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_under_back_pressure() {
+        if !self.durability().is_under_back_pressure() {
             // This drain is never marked as finished, as dirty keys may be left. Clients wait for
             // the next one.
             self.progress.begin();
@@ -401,7 +377,7 @@ impl ReplicationEngine {
     }
 
     /// The replica as which this node writes.
-    pub fn me(&self) -> Replica {
+    fn me(&self) -> Replica {
         self.identity.replica()
     }
 
@@ -417,10 +393,10 @@ impl ReplicationEngine {
         let stalled_ms = self.ticks.since_last_ms(now);
         if stalled_ms >= self.lease_ms() {
             let unannounced_ms = now.mono_ms.since(self.stalls.last_keepalive_ms());
-            self.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
-            self.succession.note_stall();
+            self.roles.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
+            self.roles.succession.note_stall();
         }
-        self.quorum.probe_ms = None;
+        self.roles.quorum.probe_ms = None;
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);
         }
@@ -479,7 +455,7 @@ impl ReplicationEngine {
         self.progress
             .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());
         // The journal may also have grown by batches of peers.
-        self.progress.set_journal_bytes(self.journal_bytes() as u64);
+        self.progress.set_journal_bytes(self.durability().journal_bytes() as u64);
     }
 
     /// Records new batches of this node in the journal and in its version vectors.

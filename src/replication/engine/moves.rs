@@ -2,7 +2,7 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::groups::{HandingOver, MoveEffect, MoveFacts, SlotMap};
+use crate::groups::{MoveEffect, MoveFacts, SlotMap};
 use crate::journal::Journal;
 use crate::peers::{PeerState, QueuedKind};
 use crate::rejoin::Rejoining;
@@ -14,30 +14,6 @@ use headcount_base::{MonoMs, NodeId};
 use headcount_store::{Keyspace, SlotSet};
 
 impl ReplicationEngine {
-    /// The slot map, which assigns key slots to groups.
-    pub fn slot_map(&self) -> &SlotMap {
-        self.view.slot_map()
-    }
-
-    /// Moves key slots to a group, and returns how many were not there yet.
-    ///
-    /// # Errors
-    /// One of the slots is being handed over.
-    pub fn assign_slots(
-        &mut self,
-        keyspace: &Keyspace,
-        slots: &SlotSet,
-        to: &str,
-        now: Now,
-    ) -> Result<usize, HandingOver> {
-        let mut slot_map = self.view.slot_map().clone();
-        let requested = (keyspace.stamp(now.wall_ms.get()), self.me());
-        let count = slot_map.assign(slots, to, requested)?;
-        self.learn_slot_map(keyspace, &slot_map);
-        self.ticks.wake_soon();
-        Ok(count)
-    }
-
     /// Merges a slot map. If this node's map changes, it is sent to all peers, ahead of any frame
     /// that depends on it.
     pub(super) fn learn_slot_map(&mut self, keyspace: &Keyspace, slot_map: &SlotMap) {
@@ -66,7 +42,7 @@ impl ReplicationEngine {
     }
 
     fn is_hand_over_stored(&self) -> bool {
-        self.stored_drain() >= self.quorum.hand_over_drain
+        self.stored_drain() >= self.roles.quorum.hand_over_drain
     }
 
     /// Advances the move protocol, and carries out its effects.
@@ -93,7 +69,7 @@ impl ReplicationEngine {
                     keyspace.await_commands();
                     self.drain(keyspace, now);
                     if self.moves.one_way().is_some() {
-                        self.quorum.hand_over_drain = self.progress.begun();
+                        self.roles.quorum.hand_over_drain = self.progress.begun();
                     }
                     self.outbound.request_all_acks();
                     self.moves.note_drained(self.outbound.batch_log().last());

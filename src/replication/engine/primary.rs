@@ -3,35 +3,12 @@
 use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::peers::PeerState;
-use crate::service::{GroupFacts, PeerFacts, PrimaryRole, Stalls};
+use crate::service::{GroupFacts, PeerFacts};
 use crate::wire::{Standing, VersionVector, vector};
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
-use std::sync::Arc;
 
 impl ReplicationEngine {
-    /// Returns a handle by which commands learn which node is the primary of this node's group.
-    pub fn primary_role(&self) -> &Arc<PrimaryRole> {
-        self.succession.published()
-    }
-
-    /// Returns a handle by which another thread learns when to send keepalives.
-    pub fn stalls(&self) -> Arc<Stalls> {
-        self.stalls.clone()
-    }
-
-    /// Records that a peer is alive, although it is too busy to send heartbeats.
-    pub fn receive_keepalive(&mut self, node: NodeId, now: Now) {
-        if let Some(peer) = self.peers.get_mut(&node) {
-            peer.note_keepalive(now);
-        }
-    }
-
-    /// Whether any commands have to run on the primary.
-    pub fn wants_primary(&self) -> bool {
-        self.succession.is_wanted
-    }
-
     /// Updates this node's role. `route` is that of [`GroupFacts`]. Returns the facts, unless no
     /// node needs a standing. No script may run.
     pub(super) fn advance_succession(
@@ -39,18 +16,18 @@ impl ReplicationEngine {
         route: Option<(NodeId, NodeId)>,
         now: Now,
     ) -> Option<GroupFacts> {
-        if self.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
+        if self.roles.succession.is_idle() && !self.peers.values().any(PeerState::bids) {
             return None;
         }
         let facts = self.group_facts(route, now);
-        self.succession.advance(&facts);
+        self.roles.succession.advance(&facts);
         Some(facts)
     }
 
     /// Tells the peers what has changed for them.
     pub(super) fn send_standings(&mut self, keyspace: &Keyspace, facts: &GroupFacts, now: Now) {
         for told in &facts.peers {
-            let standing = self.succession.standing_for(told, facts);
+            let standing = self.roles.succession.standing_for(told, facts);
             if !self.peers.get(&told.node).is_some_and(|peer| peer.lacks_standing(&standing)) {
                 continue;
             }
@@ -70,12 +47,12 @@ impl ReplicationEngine {
         (standing, may): (Standing, VersionVector),
         now: Now,
     ) {
-        let is_awaited = self.succession.consent_in(&standing).is_some();
+        let is_awaited = self.roles.succession.consent_in(&standing).is_some();
         let Some(peer) = self.peers.get_mut(&node) else { return };
         // Only a round brings what the peer has of a node that has failed.
         let is_ahead = is_awaited && !vector::covers(self.versions.holds(), &may);
         if peer.note_standing(standing, may, now) {
-            self.succession.note_rival();
+            self.roles.succession.note_rival();
         }
         if is_ahead {
             self.peers.compare_after(node, now);
@@ -109,7 +86,7 @@ impl ReplicationEngine {
         GroupFacts {
             node: self.settings().node,
             route,
-            has_tenure: self.quorum.tenure.is_some(),
+            has_tenure: self.roles.quorum.tenure.is_some(),
             failover_ms: self.failover_ms(),
             peers: members.map(facts_of).collect(),
             now_ms: now.mono_ms,

@@ -1,9 +1,9 @@
 //! Connects the primary's side of `primary-quorum` with the other parts of the engine.
 
-use super::ReplicationEngine;
 use super::votes::has_fetched;
+use super::{ReplicationEngine, Roles};
 use crate::caller::Now;
-use crate::quorum::{Majorities, ProbeFacts, Tenure};
+use crate::quorum::{Barrier, Majorities, ProbeFacts, Tenure};
 use crate::roster::RosterEntry;
 use crate::service::BUSY_TIMEOUTS;
 use crate::settings::ReplicationSettings;
@@ -20,23 +20,30 @@ const COUNTING_MS: u64 = 100;
 const FENCE_AHEAD_MS_MAX: u64 = 10_000;
 
 impl ReplicationEngine {
-    /// Makes the connected nodes of this group its only voters, and this node their primary.
-    pub fn take_over(&mut self, keyspace: &Keyspace, now: Now) {
-        let group = self.roster.of_group(&self.identity.settings().group);
-        let mut voters: Vec<NodeId> = group.filter(|it| it.is_online()).map(|it| it.node).collect();
-        voters.sort_unstable();
-        self.abandon_tenure(keyspace);
-        self.quorum.voters.force(voters);
-        self.accept_appointment(now);
+    /// Lets this node stop marking removals once it has the pops of all its group's `peers` (Q7).
+    pub(super) fn end_doubt(&mut self, peers: &[&RosterEntry]) {
+        let Some(tenure) = self.roles.quorum.tenure.as_mut().filter(|it| !it.has_fetched_all)
+        else {
+            return;
+        };
+        let is_fetched = |it: &&RosterEntry| {
+            let compared_ms = self.peers.get(&it.node).and_then(|peer| peer.sync.compared_ms());
+            let is_passed = |data: &Barrier| data.is_passed(self.versions.holds(), compared_ms);
+            tenure.has_vote_of(it.node) && tenure.data_of(it.node).is_some_and(is_passed)
+        };
+        // The pops of a removed node can still arrive through others, and it does not vote.
+        let is_none_removed = self.view.count_known() == self.view.members().count();
+        tenure.has_fetched_all =
+            tenure.is_established() && is_none_removed && peers.iter().all(is_fetched);
     }
 
     pub(super) fn needs_quorum(&self) -> bool {
-        self.primary.is_wanted && self.primary.needs_quorum
+        self.roles.settings.is_wanted && self.roles.settings.needs_quorum
     }
 
     /// The majorities that a primary of this group needs.
     pub(super) fn majorities(&self) -> Majorities {
-        let mut sets = self.quorum.voters.sets.clone();
+        let mut sets = self.roles.quorum.voters.sets.clone();
         let has_left =
             |node: &NodeId| self.view.get(*node).is_some_and(|it| it.state == MemberState::Left);
         sets.iter_mut().for_each(|set| set.retain(|node| !has_left(node)));
@@ -70,14 +77,14 @@ impl ReplicationEngine {
         now: Now,
     ) -> bool {
         let (me, is_wanted) = (self.settings().node, is_chosen && self.needs_quorum());
-        if !is_wanted && self.quorum.tenure.is_none() {
+        if !is_wanted && self.roles.quorum.tenure.is_none() {
             return false;
         }
         self.change_voters(peers);
         self.end_doubt(peers);
         let (majorities, timeout_ms) = (self.majorities(), self.failover_ms());
         let is_overdue = self.is_tenure_overdue(peers, now);
-        if let Some(tenure) = &mut self.quorum.tenure {
+        if let Some(tenure) = &mut self.roles.quorum.tenure {
             tenure.majorities = majorities.clone();
             let follows = |node| peers.iter().any(|it| it.node == node && it.supports(me));
             let is_lost = tenure.is_established() && (is_overdue || !tenure.is_supported(follows))
@@ -99,24 +106,24 @@ impl ReplicationEngine {
                 self.stop_commands(keyspace);
             }
         }
-        if is_wanted && self.quorum.tenure.is_none() {
-            self.quorum.withdraw_vote();
+        if is_wanted && self.roles.quorum.tenure.is_none() {
+            self.roles.quorum.withdraw_vote();
             self.stop_commands(keyspace);
             let heartbeat_ms = self.settings().heartbeat_ms();
             let mut tenure = Tenure::new(self.rng.random(), me, heartbeat_ms, now.mono_ms);
             (tenure.majorities, tenure.is_retry) = (majorities, is_overdue);
-            self.quorum.tenure = Some(tenure);
+            self.roles.quorum.tenure = Some(tenure);
         }
-        self.quorum.tenure.is_some()
+        self.roles.quorum.tenure.is_some()
     }
 
     /// Whether no majority has answered for too long. Busy nodes get more time than failing disks.
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], now: Now) -> bool {
-        let Some(tenure) = &self.quorum.tenure else { return false };
+        let Some(tenure) = &self.roles.quorum.tenure else { return false };
         let counts = |node| !tenure.is_established() || tenure.has_vote_of(node);
         let can_confirm = |node| counts(node) && self.has_disk(node, peers);
         let timeouts = if tenure.majorities.are_met_by(can_confirm) { BUSY_TIMEOUTS } else { 1 };
-        let since_ms = tenure.confirmed_ms().max(self.review.script_ms);
+        let since_ms = tenure.confirmed_ms().max(self.roles.review.script_ms);
         now.mono_ms >= since_ms + timeouts * self.failover_ms()
     }
 
@@ -131,7 +138,7 @@ impl ReplicationEngine {
     fn has_disk(&self, node: NodeId, peers: &[&RosterEntry]) -> bool {
         match peers.iter().find(|it| it.node == node) {
             Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
-            None => !self.review.is_disk_failing,
+            None => !self.roles.review.is_disk_failing,
         }
     }
 
@@ -142,18 +149,18 @@ impl ReplicationEngine {
         let is_primary =
             |it: Choice| it.claim == Claim::OfMajority && it.contact == Contact::Connected;
         if !self.needs_quorum()
-            && self.quorum.tenure.is_none()
+            && self.roles.quorum.tenure.is_none()
             && choice.is_some_and(is_primary)
             && !peers.iter().any(|it| it.is_alive() && has_tenure(it))
         {
-            self.quorum.voters.clear();
+            self.roles.quorum.voters.clear();
         }
     }
 
     /// Makes voters of the nodes that follow, and drops those that are no members any more.
     fn change_voters(&mut self, peers: &[&RosterEntry]) {
         let me = self.settings().node;
-        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let Some(tenure) = &mut self.roles.quorum.tenure else { return };
         let is_voter =
             |node: NodeId| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
         let is_new = |it: &RosterEntry| {
@@ -170,14 +177,14 @@ impl ReplicationEngine {
         // A change that the new voters cannot confirm would leave the group without a primary.
         let is_here = |node| node == me || is_connected(node, peers);
         if Majorities(vec![wanted.clone()]).are_met_by(|it| is_here(it) && tenure.has_vote_of(it)) {
-            tenure.change_voters(&mut self.quorum.voters, wanted, self.progress.ticket());
+            tenure.change_voters(&mut self.roles.quorum.voters, wanted, self.progress.ticket());
         }
     }
 
     /// Waits for the commands that this node executes as the primary, and lets no more begin.
     fn stop_commands(&self, keyspace: &Keyspace) {
-        if self.primary_role().is_held() {
-            self.primary_role().set_lease(MonoMs::ZERO);
+        if self.roles.primary_role().is_held() {
+            self.roles.primary_role().set_lease(MonoMs::ZERO);
             keyspace.await_commands();
         }
         // The rest of a large flush goes on, and must spare what a successor writes (Q4).
@@ -187,22 +194,22 @@ impl ReplicationEngine {
 
     /// Ends a tenure without an answer to the commands that no majority has confirmed.
     pub(super) fn abandon_tenure(&mut self, keyspace: &Keyspace) {
-        let Some(tenure) = self.quorum.tenure.take() else { return };
+        let Some(tenure) = self.roles.quorum.tenure.take() else { return };
         self.stop_commands(keyspace);
         if tenure.confirmed() > 0 {
             tracing::warn!("This node is no longer the primary: no majority of its group follows");
-            self.primary_role().confirmations.abandon(self.progress.ticket());
+            self.roles.primary_role().confirmations.abandon(self.progress.ticket());
         }
-        self.primary_role().confirmations.confirm(self.progress.ticket());
-        self.primary_role().confirmations.wake_at_count(1);
-        self.review.is_due = true;
+        self.roles.primary_role().confirmations.confirm(self.progress.ticket());
+        self.roles.primary_role().confirmations.wake_at_count(1);
+        self.roles.review.is_due = true;
     }
 
     /// Has to precede the merge of a stamp, which all later stamps of this node exceed (Q4).
     pub(super) fn keep_below_ceiling(&mut self, keyspace: &Keyspace, stamp: Stamp) {
-        if let Some(tenure) = &mut self.quorum.tenure
+        if let Some(tenure) = &mut self.roles.quorum.tenure
             && stamp.time() + COUNTING_MS > tenure.ceiling_ms()
-            && self.succession.published().is_held()
+            && self.roles.succession.published().is_held()
         {
             tenure.probe_now();
             self.stop_commands(keyspace);
@@ -213,7 +220,7 @@ impl ReplicationEngine {
     /// Has to follow the merge of a frame. `may` returns the upper bound of its states (Q3).
     pub(super) fn note_foreign_writes(&mut self, may: impl FnOnce() -> VersionVector) {
         if std::mem::take(&mut self.merger.has_changed_quorum_key)
-            && let Some(tenure) = &mut self.quorum.tenure
+            && let Some(tenure) = &mut self.roles.quorum.tenure
             && !is_planted!(ForeignWritesUnconfirmed)
         {
             tenure.note_merged(&may(), self.identity.settings().syncs_before_sending);
@@ -222,10 +229,11 @@ impl ReplicationEngine {
     }
 
     pub(super) fn receive_vote(&mut self, keyspace: &Keyspace, node: NodeId, vote: Vote, now: Now) {
-        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.id == vote.tenure) else {
+        let Some(tenure) = self.roles.quorum.tenure.as_mut().filter(|it| it.id == vote.tenure)
+        else {
             return;
         };
-        let has_later_voters = self.quorum.voters.merge(&vote.voters);
+        let has_later_voters = self.roles.quorum.voters.merge(&vote.voters);
         tenure.receive_vote(node, vote, self.progress.ticket(), now.mono_ms);
         if has_later_voters && tenure.is_established() {
             self.abandon_tenure(keyspace);
@@ -235,13 +243,14 @@ impl ReplicationEngine {
 
     /// Fetches, probes, and publishes what is confirmed. Returns whether probes were sent.
     pub(super) fn advance_tenure(&mut self, keyspace: &Keyspace, now: Now) -> bool {
-        if self.quorum.tenure.as_ref().is_some_and(|it| !it.is_established()) {
+        if self.roles.quorum.tenure.as_ref().is_some_and(|it| !it.is_established()) {
             self.establish_tenure(keyspace, now);
         }
         self.count_confirmations(keyspace, now);
-        let confirmations = &self.primary_role().confirmations;
+        let confirmations = &self.roles.primary_role().confirmations;
         let waiting = confirmations.waiting();
-        let Some(tenure) = self.quorum.tenure.as_ref().filter(|it| it.is_established()) else {
+        let Some(tenure) = self.roles.quorum.tenure.as_ref().filter(|it| it.is_established())
+        else {
             if waiting > 0 {
                 // No command is in doubt. A ticket may just be later than the end of its tenure.
                 confirmations.take_requests();
@@ -250,26 +259,20 @@ impl ReplicationEngine {
             return false;
         };
         let is_due = tenure.is_probe_due(waiting, self.settings().tick_ms, now.mono_ms)
-            && !self.is_under_back_pressure();
+            && !self.durability().is_under_back_pressure();
         if is_due {
             self.send_probes(keyspace, now);
             self.count_confirmations(keyspace, now);
         }
-        self.quorum.probe_ms =
-            self.quorum.tenure.as_ref().and_then(|it| it.gathers_until_ms(now.mono_ms));
+        self.roles.quorum.probe_ms =
+            self.roles.quorum.tenure.as_ref().and_then(|it| it.gathers_until_ms(now.mono_ms));
         is_due
     }
 
-    /// Does what [`Confirmations::request`](crate::service::Confirmations::request) has asked for,
-    /// and returns the peers that were probed. The batches for the others can wait for the next
-    /// tick. No script may run.
-    pub fn probe(&mut self, keyspace: &Keyspace, now: Now) -> Vec<NodeId> {
-        let has_probed = self.advance_tenure(keyspace, now);
-        self.quorum.tenure.iter().filter(|_| has_probed).flat_map(Tenure::last_probed).collect()
-    }
-
     fn establish_tenure(&mut self, keyspace: &Keyspace, now: Now) {
-        let ReplicationEngine { quorum, peers, versions, review, roster, .. } = self;
+        let ReplicationEngine {
+            roles: Roles { quorum, review, roster, .. }, peers, versions, ..
+        } = self;
         // A vote may have named other voters since the last review.
         let Some(tenure) = quorum.tenure.as_mut().filter(|_| !review.is_due) else { return };
         let fetched = |node, data: &mut _| {
@@ -293,11 +296,11 @@ impl ReplicationEngine {
     }
 
     fn send_probes(&mut self, keyspace: &Keyspace, now: Now) {
-        self.primary_role().confirmations.wake_at_count(u64::MAX);
-        let clients = self.primary_role().confirmations.take_requests();
+        self.roles.primary_role().confirmations.wake_at_count(u64::MAX);
+        let clients = self.roles.primary_role().confirmations.take_requests();
         self.drain(keyspace, now);
         keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
-        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let Some(tenure) = &mut self.roles.quorum.tenure else { return };
         let ReplicationSettings { group, syncs_before_sending, .. } = self.identity.settings();
         if self.moves.one_way().is_some_and(|it| it.has_fetched())
             && self.view.slot_map().is_moving_to(group)
@@ -312,7 +315,7 @@ impl ReplicationEngine {
             clients,
             clock_ms: stamp_clock_ms(keyspace, now),
             stamp_ms: keyspace.last_stamp().time(),
-            voters: &self.quorum.voters,
+            voters: &self.roles.quorum.voters,
             now_ms: now.mono_ms,
         };
         for (node, probe) in tenure.probe(&facts, |node| self.peers.get(&node)?.link_out()) {
@@ -321,22 +324,23 @@ impl ReplicationEngine {
                 peer.send_after(facts.seq, packet.to_frame());
             }
         }
-        self.quorum.stored_by = tenure.stored_by();
+        self.roles.quorum.stored_by = tenure.stored_by();
         self.ticks.wake_soon();
     }
 
     fn count_confirmations(&mut self, keyspace: &Keyspace, now: Now) {
-        let (stored, role) = (self.stored_drain(), self.succession.published());
-        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let (stored, role) = (self.stored_drain(), self.roles.succession.published());
+        let Some(tenure) = &mut self.roles.quorum.tenure else { return };
         let was_confirmed = tenure.confirmed() > 0;
         let is_step_done = tenure.count(stored, role.confirmations.waiting(), now.mono_ms);
         if !was_confirmed && tenure.confirmed() > 0 {
             tracing::info!("This node is the primary of its group");
-            self.quorum.voters.lacks_writes = false;
+            self.roles.quorum.voters.lacks_writes = false;
         }
-        let (served, prefixes) = (&mut self.quorum.voters.served, &*self.primary.prefixes);
-        if tenure.confirmed() >= self.quorum.configured_drain.max(1)
-            && self.primary.needs_quorum
+        let (served, prefixes) =
+            (&mut self.roles.quorum.voters.served, &*self.roles.settings.prefixes);
+        if tenure.confirmed() >= self.roles.quorum.configured_drain.max(1)
+            && self.roles.settings.needs_quorum
             && served != prefixes
         {
             *served = prefixes.to_vec();
@@ -352,14 +356,14 @@ impl ReplicationEngine {
             let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
             keyspace
                 .quorum_keys
-                .serve(&self.primary.prefixes, ServedTenure { first_stamp, is_in_doubt });
+                .serve(&self.roles.settings.prefixes, ServedTenure { first_stamp, is_in_doubt });
             role.set_lease(end_ms);
         } else {
             self.stop_commands(keyspace);
         }
         if is_over {
             role.confirmations.confirm(self.progress.ticket());
-            self.quorum.tenure = None;
+            self.roles.quorum.tenure = None;
         }
         if is_over || is_step_done {
             self.review_soon(now);

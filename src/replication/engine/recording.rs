@@ -36,7 +36,8 @@ impl ReplicationEngine {
                 }
                 RecorderEffect::Post(group, parcel) => {
                     let members = self.view.members().map(|entry| entry.node);
-                    let nodes = members.filter(|node| self.slot_map().group_of(*node) == group);
+                    let nodes =
+                        members.filter(|node| self.view.slot_map().group_of(*node) == group);
                     for node in nodes.collect::<Vec<_>>() {
                         let parcel = RecorderMessage::Parcel(parcel.clone());
                         self.send_to_recorder(keyspace, node, parcel, now);
@@ -71,7 +72,7 @@ impl ReplicationEngine {
 
     /// Answers the question of a round, after all writes so far (E4).
     fn answer_round(&mut self, keyspace: &Keyspace, node: NodeId, round: u64, now: Now) {
-        if self.is_under_back_pressure() {
+        if self.durability().is_under_back_pressure() {
             return;
         }
         let is_yes = self.with_recorder(now, |recorder, facts| recorder.vote(node, facts));
@@ -125,13 +126,16 @@ impl ReplicationEngine {
             compared_ms: peer.sync.compared_ms(),
         };
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let hold = match self.member_capabilities().lacking(Kind::Stream) {
+        let hold = match self.peers.capabilities().lacking(Kind::Stream) {
             Some(node) => Some(format!("node {node:08x} runs a release without streams")),
-            None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
+            None => self
+                .durability()
+                .is_under_back_pressure()
+                .then(|| "the disk is too slow".to_owned()),
         };
         let undelivered_slots = self.moves.undelivered_slots();
         let old_groups = self.moves.old_groups().iter().map(|group| {
-            let is_member = |(node, _): &(NodeId, _)| self.slot_map().group_of(*node) == group;
+            let is_member = |(node, _): &(NodeId, _)| self.view.slot_map().group_of(*node) == group;
             self.other_members().filter(is_member).map(facts_of).collect()
         });
         let joined_ms = self.view.members().map(|entry| entry.incarnation).max();
@@ -141,7 +145,7 @@ impl ReplicationEngine {
             service: self.departure.map_or(self.notices.latest().service, |_| Service::Ending),
             group: &settings.group,
             peers: members.map(facts_of).collect(),
-            roster: &self.roster,
+            roster: &self.roles.roster,
             slot_map: self.view.slot_map(),
             undelivered_slots,
             old_groups: old_groups.collect(),

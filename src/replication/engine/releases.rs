@@ -16,7 +16,7 @@ impl ReplicationEngine {
         let (slot_map, settings) = (self.view.slot_map(), self.identity.settings());
         let gives = slot_map.hand_overs().any(|(from, _)| from == settings.group);
         let mut is_released = false;
-        if let Some(tenure) = self.quorum.tenure.as_mut().filter(|_| gives) {
+        if let Some(tenure) = self.roles.quorum.tenure.as_mut().filter(|_| gives) {
             if tenure.store_slot_map(slot_map.hash(), self.progress.ticket()) {
                 keyspace.await_commands();
             }
@@ -29,7 +29,7 @@ impl ReplicationEngine {
             has_fetched,
             now.mono_ms.get() / settings.heartbeat_ms(),
         );
-        if self.quorum.last_releases.replace(state) == Some(state) {
+        if self.roles.quorum.last_releases.replace(state) == Some(state) {
             return;
         }
         let seq = self.outbound.batch_log().last();

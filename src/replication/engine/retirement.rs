@@ -134,7 +134,8 @@ impl ReplicationEngine {
         }
         self.folding.follow_view(self.view.hash(), self.leads_folds(), now);
         let is_restoring = self.collector.record().is_merging(now);
-        self.folding.is_paused = !self.may_fold() || self.is_under_back_pressure() || is_restoring;
+        self.folding.is_paused =
+            !self.may_fold() || self.durability().is_under_back_pressure() || is_restoring;
         if self.folding.is_paused {
             return;
         }
@@ -178,7 +179,7 @@ mod tests {
         for (day, is_restoring, folds) in days {
             let now = Now::new(UnixMs::new(day * 86_400_000), MonoMs::ZERO);
             engine.folding.note_restore(is_restoring, now);
-            let record = engine.replica_state().record();
+            let record = engine.durability().replica_state().record();
             let state = ReplicaState::read(record.kind, &record.payload).expect("a state");
             engine = ReplicationEngine::restore(settings(), state, 1, now);
             assert_eq!(engine.departure_report().folds, folds, "day {day}");

@@ -5,9 +5,8 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::peers::PeerState;
 use crate::quorum::Tenure;
-use crate::roster::{Election, NoSuccessor, Roster, RosterEntry};
-use crate::settings::PrimarySettings;
-use crate::wire::{Candidacy, Choice, Condition, Contact, Packet, Service};
+use crate::roster::{Election, Roster, RosterEntry};
+use crate::wire::{Candidacy, Choice, Condition, Contact, Service};
 use headcount_base::{MonoMs, NodeId, is_planted};
 use headcount_store::Keyspace;
 
@@ -41,70 +40,21 @@ impl Review {
 }
 
 impl ReplicationEngine {
-    /// Which members are alive, and which are the primaries.
-    pub fn roster(&self) -> &Roster {
-        &self.roster
-    }
-
-    /// Applies the directives that concern the primary.
-    pub fn configure_primary(&mut self, settings: PrimarySettings) {
-        if settings.priority != self.primary.priority {
-            self.election.end_appointment();
-        }
-        (self.succession.is_wanted, self.gate.is_patient) =
-            (settings.is_wanted, settings.is_wanted);
-        (self.primary, self.review.is_due) = (settings, true);
-        self.merger.quorum_prefixes = self.needs_quorum().then(|| self.primary.prefixes.clone());
-        let prefixes = self.merger.quorum_prefixes.as_deref().unwrap_or_default();
-        self.quorum.voters.served.retain(|prefix| prefixes.contains(prefix));
-        self.quorum.configured_drain = self.progress.ticket();
-    }
-
-    /// Says whether this node refuses writes because of its disk.
-    pub fn set_disk_failing(&mut self, is_failing: bool) {
-        self.review.is_due |= self.review.is_disk_failing != is_failing;
-        self.review.is_disk_failing = is_failing;
-    }
-
-    /// Records that a dial was refused, or closed without an answer: the node's process has ended.
-    pub fn note_vacant(&mut self, address: &str, now: Now) {
-        if self.peers.note_vacant(address) {
-            self.review_soon(now);
-        }
-    }
-
-    /// Asks the primary of a group to hand over to the node `to`, or to the best other one.
-    ///
-    /// # Errors
-    /// No such node can take the role.
-    pub fn fail_over(
-        &mut self,
-        group: &str,
-        to: Option<NodeId>,
-        now: Now,
-    ) -> Result<(), NoSuccessor> {
-        match self.peers.get_mut(&self.roster.successor(group, to)?) {
-            Some(peer) => peer.send(Packet::Appointment(()).to_frame()),
-            None => self.accept_appointment(now),
-        }
-        Ok(())
-    }
-
     pub(super) fn accept_appointment(&mut self, now: Now) {
-        let group = self.roster.of_group(&self.identity.settings().group);
-        self.election.appoint(group, now.mono_ms + 2 * self.failover_ms());
+        let group = self.roles.roster.of_group(&self.identity.settings().group);
+        self.roles.election.appoint(group, now.mono_ms + 2 * self.failover_ms());
         self.review_soon(now);
     }
 
     pub(super) fn review_soon(&mut self, now: Now) {
-        self.review.is_due = true;
+        self.roles.review.is_due = true;
         self.ticks.wake_now(now);
     }
 
     /// The silence after which a primary is replaced. Earlier releases wait only until they close
     /// their connections.
     pub(super) fn failover_ms(&self) -> u64 {
-        match self.succession.has_earlier_release || is_planted!(ShortSilenceCounts) {
+        match self.roles.succession.has_earlier_release || is_planted!(ShortSilenceCounts) {
             true => self.silent_ms(),
             false => self.silent_ms().max(self.settings().node_timeout_ms),
         }
@@ -113,18 +63,22 @@ impl ReplicationEngine {
     /// Does what is due for the role of the primary. No script may run.
     pub(super) fn advance_roles(&mut self, keyspace: &Keyspace, now: Now) {
         if self.settings().is_alone() {
-            return self.review.is_due = false;
+            return self.roles.review.is_due = false;
         }
         let links = self.peers.values().filter(|peer| peer.is_up()).filter_map(PeerState::link_out);
-        let digests = [links.fold(0, u64::wrapping_add), self.view.hash(), self.slot_map().hash()];
+        let digests =
+            [links.fold(0, u64::wrapping_add), self.view.hash(), self.view.slot_map().hash()];
         let inputs = (digests, self.notices.latest().service);
-        let due_ms = self.review.deadline_ms().min(self.review.last_ms + REVIEW_MS);
-        if inputs != self.review.inputs || now.mono_ms >= due_ms || self.succession.is_bidding() {
-            let review = &mut self.review;
+        let due_ms = self.roles.review.deadline_ms().min(self.roles.review.last_ms + REVIEW_MS);
+        if inputs != self.roles.review.inputs
+            || now.mono_ms >= due_ms
+            || self.roles.succession.is_bidding()
+        {
+            let review = &mut self.roles.review;
             (review.inputs, review.last_ms, review.is_due) = (inputs, now.mono_ms, false);
             self.review_roster(keyspace, now);
         }
-        self.succession.renew(now.mono_ms, self.lease_ms());
+        self.roles.succession.renew(now.mono_ms, self.lease_ms());
         self.send_releases(keyspace, now);
         self.advance_tenure(keyspace, now);
         self.confirm_probes(now);
@@ -133,20 +87,23 @@ impl ReplicationEngine {
     pub(super) fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
         let (me, others) = (self.settings().node, self.list_other_members(now));
         let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
-        self.succession.has_earlier_release = peers.iter().any(|it| it.is_of_earlier_release());
-        let was_frozen = std::mem::take(&mut self.review.was_frozen);
-        if (self.election.is_newly_cut_off(&peers) || was_frozen) && !peers.is_empty() {
-            self.election.resign();
-            self.succession.note_rival();
+        self.roles.succession.has_earlier_release =
+            peers.iter().any(|it| it.is_of_earlier_release());
+        let was_frozen = std::mem::take(&mut self.roles.review.was_frozen);
+        if (self.roles.election.is_newly_cut_off(&peers) || was_frozen) && !peers.is_empty() {
+            self.roles.election.resign();
+            self.roles.succession.note_rival();
             self.notices.rank_last(self.last_seniority(now), now);
         }
-        let merit = self.election.merit(self.condition(&peers, now), self.primary.priority);
+        let merit =
+            self.roles.election.merit(self.condition(&peers, now), self.roles.settings.priority);
         let facts = (me, self.notices.latest().service, merit);
-        let own = self.election.own(facts, &peers);
+        let own = self.roles.election.own(facts, &peers);
         let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
         let mut eligible = peers.clone();
         eligible.retain(|it| {
-            !self.primary.is_wanted || self.peer_knows(it.node, Capability::Forwarding)
+            !self.roles.settings.is_wanted
+                || self.inspection().peer_knows(it.node, Capability::Forwarding)
         });
         let mut choice = Election::choose(me, own, &eligible);
         if self.review_tenure(keyspace, is_me(choice), &peers, now) {
@@ -154,19 +111,22 @@ impl ReplicationEngine {
         }
         self.drop_unused_voters(choice, &peers);
         let followers = self.count_followers(&peers, now);
-        self.primary_role().set_followers(followers);
+        self.roles.primary_role().set_followers(followers);
         let route = choice.map(|it| (it.node, Election::next_hop(it, &peers)));
         let group = self.advance_succession(route, now);
         // Followers that did not know of a tenure could leave it before its replies are confirmed.
-        let is_established = self.quorum.tenure.as_ref().is_some_and(Tenure::is_established);
-        let serves = !self.primary.is_wanted || self.primary_role().is_held() || is_established;
-        self.election.note(me, choice, serves, now.mono_ms);
+        let is_established = self.roles.quorum.tenure.as_ref().is_some_and(Tenure::is_established);
+        let serves =
+            !self.roles.settings.is_wanted || self.roles.primary_role().is_held() || is_established;
+        self.roles.election.note(me, choice, serves, now.mono_ms);
         if is_me(choice) {
-            choice = self.election.own(facts, &peers);
+            choice = self.roles.election.own(facts, &peers);
         }
-        let tenure = self.quorum.tenure.as_ref().map(|tenure| tenure.id);
-        let vote_counts = self.quorum.follower.as_ref().is_some_and(|it| it.counts_from.is_some());
-        let takeovers = (is_established || vote_counts).then(|| self.quorum.voters.takeovers());
+        let tenure = self.roles.quorum.tenure.as_ref().map(|tenure| tenure.id);
+        let vote_counts =
+            self.roles.quorum.follower.as_ref().is_some_and(|it| it.counts_from.is_some());
+        let takeovers =
+            (is_established || vote_counts).then(|| self.roles.quorum.voters.takeovers());
         let candidacy = Candidacy { merit, choice, tenure, takeovers, served_ms: 0 };
         self.notices.set_candidacy(candidacy);
         self.send_notice(now);
@@ -191,7 +151,7 @@ impl ReplicationEngine {
     }
 
     fn publish_roster(&mut self, others: Vec<RosterEntry>, followers: usize, now: Now) {
-        self.review.has_silent_peer = others.iter().any(|it| it.contact == Contact::Silent);
+        self.roles.review.has_silent_peer = others.iter().any(|it| it.contact == Contact::Silent);
         let (settings, notice) = (self.settings(), self.notices.latest());
         let name = (settings.node, &*settings.group);
         let own = RosterEntry::new(name, Contact::Connected, notice.service, notice.candidacy);
@@ -200,14 +160,14 @@ impl ReplicationEngine {
         let is_served = choice.is_some_and(|it| it.merit.condition != Condition::CutOff);
         let peers = Vec::from_iter(&others);
         let lacks_quorum = self.is_tenure_overdue(&peers, now)
-            || self.quorum.tenure.as_ref().is_some_and(|it| it.is_retry)
+            || self.roles.quorum.tenure.as_ref().is_some_and(|it| it.is_retry)
             || self.lacks_voters(&peers) && !is_served && self.gate.is_open();
-        self.primary_role().set_lacks_quorum(lacks_quorum);
+        self.roles.primary_role().set_lacks_quorum(lacks_quorum);
         // A follower leaves that refusal to the primary, which may still answer reads.
         let lacks_quorum = lacks_quorum || choice.is_some() && self.lacks_disks(&peers);
-        self.roster = Roster {
+        self.roles.roster = Roster {
             entries: [own].into_iter().chain(others).collect(),
-            failovers: self.election.failovers(),
+            failovers: self.roles.election.failovers(),
             followers,
             voters: voters.unwrap_or_default(),
             lacks_quorum,
@@ -216,12 +176,12 @@ impl ReplicationEngine {
 
     fn condition(&self, peers: &[&RosterEntry], now: Now) -> Condition {
         // A primary lacks no write that it has to order, however late its peers' own writes are.
-        let is_old = self.old_since_ms.is_some() && !self.election.is_incumbent();
+        let is_old = self.staleness.old_since_ms.is_some() && !self.roles.election.is_incumbent();
         if self.notices.latest().service == Service::Ending {
             Condition::Stopping
         } else if self.lacks_voters(peers) {
             Condition::CutOff
-        } else if self.review.is_disk_failing {
+        } else if self.roles.review.is_disk_failing {
             Condition::DiskFails
         } else if is_old || self.is_partial() {
             Condition::Stale
@@ -237,7 +197,8 @@ impl ReplicationEngine {
         let keeps_up = |node: NodeId, peer: &PeerState| {
             let lacked = self.outbound.batch_log().unconfirmed(self.lacks_none_upto(node, peer));
             let lag_ms = lacked.since_ms.map_or(0, |since_ms| now.mono_ms.since(since_ms));
-            self.ticks.silence_ms(lag_ms.max(peer.away_ms(now)), now) <= self.primary.lag_max_ms
+            self.ticks.silence_ms(lag_ms.max(peer.away_ms(now)), now)
+                <= self.roles.settings.lag_max_ms
         };
         let counts = |it: &&&RosterEntry| {
             it.supports(self.settings().node)

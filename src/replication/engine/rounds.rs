@@ -1,6 +1,7 @@
 //! Connects the anti-entropy rounds, in both directions, with the other parts of the engine.
 
 use super::ReplicationEngine;
+use super::disk::last_sendable;
 use crate::anti_entropy::{AnswerContext, FoundStates, PreparedAnswer};
 use crate::caller::Now;
 use crate::capabilities::Capability;
@@ -79,7 +80,7 @@ impl ReplicationEngine {
     /// much less.
     pub(super) fn skip_backlogs(&mut self, keyspace: &Keyspace, now: Now) {
         let (batch_log, page) = (self.outbound.batch_log(), self.settings().page);
-        let last = self.last_sendable().min(batch_log.last());
+        let last = last_sendable(self.journal.as_ref(), &self.identity).min(batch_log.last());
         for (node, peer) in self.peers.iter_mut() {
             let is_cheaper = |first| {
                 self.view.is_in_my_group(*node)

@@ -7,19 +7,13 @@ use crate::capabilities::Capability;
 use crate::groups::MoveFacts;
 use crate::peers::PeerState;
 use crate::slot_map::SlotPhase;
-use crate::synced::{Lack, Links, MissingNode, Sources, SyncedCalls};
+use crate::synced::{Lack, Links, MissingNode, Sources};
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, Service, SyncedAnswer, SyncedMessage, vector};
 use headcount_base::{NodeId, Replica, Stamp, is_planted};
 use headcount_store::Keyspace;
-use std::sync::Arc;
 
 impl ReplicationEngine {
-    /// Returns a handle by which commands wait until this node has all acknowledged writes.
-    pub fn synced_calls(&self) -> Arc<SyncedCalls> {
-        self.synced.calls.clone()
-    }
-
     pub(super) fn receive_for_synced(&mut self, node: NodeId, message: SyncedMessage, now: Now) {
         match message {
             SyncedMessage::Question(call) => {
@@ -73,7 +67,7 @@ impl ReplicationEngine {
     }
 
     fn answer_questions(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.is_under_back_pressure() {
+        if self.durability().is_under_back_pressure() {
             return;
         }
         self.drain(keyspace, now);
@@ -157,7 +151,8 @@ impl ReplicationEngine {
 
     /// Whether only this node's group can have writes to the keys that it serves (S4).
     fn are_moves_over(&self) -> bool {
-        !self.slot_map().is_divided() || self.synced.exchanged_hand_overs == Some(self.hand_overs())
+        !self.view.slot_map().is_divided()
+            || self.synced.exchanged_hand_overs == Some(self.hand_overs())
     }
 
     fn hand_overs(&self) -> u64 {
@@ -170,7 +165,7 @@ impl ReplicationEngine {
             return;
         }
         let is_over = {
-            let (facts, slot_map) = (self.move_facts(), self.slot_map());
+            let (facts, slot_map) = (self.move_facts(), self.view.slot_map());
             slot_map.latest() == Stamp::NEVER
                 || slot_map.ranges().all(|it| it.assignment.phase() != SlotPhase::HandingOver)
                     && self.moves.progress(&facts) >= MoveProgress::Exchanged

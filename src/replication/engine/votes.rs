@@ -1,7 +1,7 @@
 //! Connects a follower's side of `primary-quorum` with the other parts of the engine.
 
-use super::ReplicationEngine;
 use super::quorum::stamp_clock_ms;
+use super::{ReplicationEngine, Roles};
 use crate::caller::{Affected, Now};
 use crate::peers::{PeerState, PeerTable};
 use crate::quorum::{Barrier, Follower, LEASE_HEARTBEATS};
@@ -17,9 +17,10 @@ impl ReplicationEngine {
     pub(super) fn restore_voters(&mut self, voters: VoterRecord, now: Now) {
         if !voters.sets.is_empty() {
             let ahead_ms = LEASE_HEARTBEATS * self.settings().heartbeat_ms();
-            self.quorum.boot_fence_ms = now.mono_ms + ahead_ms + self.settings().clock_slack_ms();
+            self.roles.quorum.boot_fence_ms =
+                now.mono_ms + ahead_ms + self.settings().clock_slack_ms();
         }
-        self.quorum.voters = voters;
+        self.roles.quorum.voters = voters;
     }
 
     /// Votes for the node that this one follows, and for no other (Q1).
@@ -30,45 +31,30 @@ impl ReplicationEngine {
         let up = link.filter(|_| peer.is_some_and(PeerState::is_up));
         let is_unheard = |it: &Follower| up.is_none() || up != it.sent_on;
         let is_over = |it: &Follower| {
-            Some((it.primary, it.tenure)) != wanted || self.quorum.is_stopping && is_unheard(it)
+            Some((it.primary, it.tenure)) != wanted
+                || self.roles.quorum.is_stopping && is_unheard(it)
         };
-        if self.quorum.follower.as_ref().is_some_and(is_over) {
-            self.quorum.withdraw_vote();
+        if self.roles.quorum.follower.as_ref().is_some_and(is_over) {
+            self.roles.quorum.withdraw_vote();
         }
-        let Some((primary, tenure)) = wanted.filter(|_| !self.quorum.is_stopping) else { return };
+        let Some((primary, tenure)) = wanted.filter(|_| !self.roles.quorum.is_stopping) else {
+            return;
+        };
         let new = || Follower::new(primary, tenure, self.rng.random());
-        let follower = self.quorum.follower.get_or_insert_with(new);
+        let follower = self.roles.quorum.follower.get_or_insert_with(new);
         if std::mem::replace(&mut follower.sent_on, link) == link || link.is_none() {
             return;
         }
         let id = follower.vote;
         keyspace.await_commands();
         self.drain(keyspace, now);
-        let fence_ms = self.quorum.fence_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
+        let fence_ms = self.roles.quorum.fence_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
         let fence_ms = fence_ms.max(keyspace.last_stamp().time());
-        let (may, voters) = (self.versions.may().clone(), self.quorum.voters.clone());
+        let (may, voters) = (self.versions.may().clone(), self.roles.quorum.voters.clone());
         let vote = QuorumMessage::Vote(Box::new(Vote { tenure, id, may, fence_ms, voters }));
         if let Some(peer) = self.peers.get_mut(&primary) {
             peer.send_after(self.outbound.batch_log().last(), Packet::Quorum(vote).to_frame());
         }
-    }
-
-    /// Tells the primary that this node is about to end. It should stay as long as it
-    /// [`has_vote`](ReplicationEngine::has_vote), so that no reply is left in doubt (Q8).
-    pub fn stop_voting(&mut self, now: Now) {
-        if !std::mem::replace(&mut self.quorum.is_stopping, true)
-            && let Some(Follower { primary, vote, .. }) = self.quorum.follower
-            && let Some(peer) = self.peers.get_mut(&primary)
-        {
-            let packet = Packet::Quorum(QuorumMessage::Stopping { vote });
-            peer.send_after(self.outbound.batch_log().last(), packet.to_frame());
-            self.review_soon(now);
-        }
-    }
-
-    /// Whether a primary may count on this node to confirm its probes.
-    pub fn has_vote(&self) -> bool {
-        self.quorum.follower.is_some()
     }
 
     pub(super) fn receive_for_quorum(
@@ -79,11 +65,11 @@ impl ReplicationEngine {
         now: Now,
     ) -> Affected {
         let mut has_probed = false;
-        match (message, &mut self.quorum.follower, &mut self.quorum.tenure) {
+        match (message, &mut self.roles.quorum.follower, &mut self.roles.quorum.tenure) {
             (QuorumMessage::Vote(vote), ..) => self.receive_vote(keyspace, node, *vote, now),
             (QuorumMessage::Probe(probe), Some(follower), _) if follower.vote == probe.vote => {
                 if let Some(voters) = &probe.voters {
-                    self.review.is_due |= self.quorum.voters.merge(voters);
+                    self.roles.review.is_due |= self.roles.quorum.voters.merge(voters);
                 }
                 let syncs = self.identity.settings().syncs_before_sending;
                 follower.receive(
@@ -102,7 +88,7 @@ impl ReplicationEngine {
                 self.review_soon(now);
             }
             (QuorumMessage::MayStop { vote }, Some(follower), _) if follower.vote == vote => {
-                self.quorum.withdraw_vote();
+                self.roles.quorum.withdraw_vote();
                 self.ticks.wake_now(now);
             }
             (QuorumMessage::Release { slot_map, fence_ms, batches }, ..)
@@ -112,7 +98,7 @@ impl ReplicationEngine {
             }
             _ => {}
         }
-        if self.quorum.is_busy() {
+        if self.roles.quorum.is_busy() {
             self.ticks.wake_soon();
         }
         if has_probed || self.awaits_disk() { Affected::AllPeers } else { Affected::Sender }
@@ -121,7 +107,7 @@ impl ReplicationEngine {
     /// Confirms the probes whose data has arrived, and is on disk if it has to be (Q3).
     pub(super) fn confirm_probes(&mut self, now: Now) {
         let (stored, ticket) = (self.stored_drain(), self.progress.ticket());
-        let ReplicationEngine { quorum, peers, versions, .. } = self;
+        let ReplicationEngine { roles: Roles { quorum, .. }, peers, versions, .. } = self;
         let Some(follower) = &mut quorum.follower else { return };
         let (node, vote) = (follower.primary, follower.vote);
         let Some(writer) = peers.get(&node).and_then(|peer| peer.replica()) else { return };
@@ -144,7 +130,7 @@ impl ReplicationEngine {
 
     /// Whether a confirmation or a hand-over waits for this node's disk.
     pub(super) fn awaits_disk(&self) -> bool {
-        self.quorum.stored_by.max(self.quorum.hand_over_drain) > self.stored_drain()
+        self.roles.quorum.stored_by.max(self.roles.quorum.hand_over_drain) > self.stored_drain()
     }
 }
 

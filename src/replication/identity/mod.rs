@@ -29,7 +29,7 @@ const WITNESS_FIRST_MS: u64 = 20_000;
 const TOLD_EPOCHS_MAX: usize = 256;
 
 /// The identity of this node.
-pub(crate) struct ReplicaIdentity {
+pub struct ReplicaIdentity {
     settings: ReplicationSettings,
     boot_id: BootId,
     /// The epochs of this node's current incarnation.
@@ -99,13 +99,13 @@ impl ReplicaIdentity {
     }
 
     /// The replica as which this node writes.
-    pub(crate) fn replica(&self) -> Replica {
+    pub fn replica(&self) -> Replica {
         self.settings.node.in_epoch(self.settings.epoch)
     }
 
     /// The replica id under which the store has to write. While the members are asked whether an
     /// epoch may be reused, this has the fresh epoch, and the node writes nothing.
-    pub(crate) fn writes_as(&self) -> Replica {
+    pub fn writes_as(&self) -> Replica {
         let fresh = self.proposal.map(|proposal| proposal.fresh);
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
     }
@@ -308,7 +308,7 @@ impl ReplicaIdentity {
     /// Whether this node may dial an address. At first an outdated node dials only the peer that
     /// has later data. Other peers may run on old copies too. If those removed this node, they
     /// would refuse the members that have joined since, which would then drop their data.
-    pub(crate) fn may_dial(&self, address: &str, now: Now) -> bool {
+    pub fn may_dial(&self, address: &str, now: Now) -> bool {
         let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
         witness.is_none_or(|(witness, _)| witness == address)
     }

@@ -9,7 +9,7 @@ mod stalls;
 mod succession;
 
 pub use confirmations::{Confirmations, QuorumOutcome};
-pub(crate) use notices::ServiceNotices;
+pub use notices::ServiceNotices;
 pub use primary_role::{PrimaryRole, PrimaryRoute};
 pub use readiness::Readiness;
 pub(crate) use readiness::{ALONE, Gate, LocalData};

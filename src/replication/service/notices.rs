@@ -9,7 +9,7 @@ const SAME_AGE_MS: u64 = 1_000;
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
-pub(crate) struct ServiceNotices {
+pub struct ServiceNotices {
     notice: Notice,
     is_due: bool,
     /// When this node took its seniority (monotonic ms).
@@ -29,13 +29,13 @@ impl ServiceNotices {
     }
 
     /// Records that clients reach this node at `address`.
-    pub(crate) fn set_clients(&mut self, address: ClientAddress) {
+    pub fn set_clients(&mut self, address: ClientAddress) {
         self.is_due |= self.notice.clients != address;
         self.notice.clients = address;
     }
 
     /// Records that the node is about to stop serving clients because it shuts down.
-    pub(crate) fn end_service(&mut self) {
+    pub fn end_service(&mut self) {
         self.notice.service = Service::Ending;
         self.is_due = true;
     }

@@ -73,7 +73,7 @@ struct Machine {
 impl Machine {
     fn serving(&mut self) -> Option<&mut Process> {
         let process = self.process.as_mut().filter(|_| self.state == State::Running);
-        process.filter(|it| it.engine().readiness().is_ready())
+        process.filter(|it| it.engine().handles().readiness.is_ready())
     }
 
     fn awake(&mut self) -> Option<&mut Process> {
@@ -144,7 +144,7 @@ impl SimulatedCluster {
 
     pub fn status(&self, node: usize) -> Status {
         let process = self.machines[node].process.as_ref().expect("a running node");
-        process.engine().status_without_keys(self.now(node))
+        process.engine().inspection().status_without_keys(self.now(node))
     }
 
     pub fn tombstones_waiting(&mut self, node: usize) -> usize {
@@ -223,7 +223,10 @@ impl SimulatedCluster {
     fn run_node(&mut self, node: usize) -> io::Result<()> {
         match self.machines[node].state {
             State::StopsAt(at_ms) if at_ms <= self.now_ms => {
-                self.machines[node].awake().expect("a node").run(|engine, _| engine.close_epoch());
+                self.machines[node]
+                    .awake()
+                    .expect("a node")
+                    .run(|engine, _| engine.persistence().close_epoch());
                 self.sync(node);
                 self.end_process(node);
                 self.machines[node].state = State::StartsAt(at_ms + RESTART_MS);
@@ -235,7 +238,10 @@ impl SimulatedCluster {
         self.tick(node);
         let machine = &mut self.machines[node];
         let is_sync_due = machine.next_sync_ms <= self.now_ms;
-        if machine.awake().is_some_and(|process| is_sync_due || process.engine().wants_sync()) {
+        if machine
+            .awake()
+            .is_some_and(|process| is_sync_due || process.engine().durability().wants_sync())
+        {
             self.sync(node);
         }
         self.send(node);
@@ -246,13 +252,14 @@ impl SimulatedCluster {
         let (now, closed) = (self.now(node), take(&mut self.machines[node].closed));
         let mut busy_until_us = self.machines[node].busy_until_us.max(1_000 * self.now_ms);
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
-        process.run(|engine, _| closed.iter().for_each(|link| engine.closed(*link, now)));
+        process
+            .run(|engine, _| closed.iter().for_each(|link| engine.handshakes().closed(*link, now)));
         let mut blocked_senders = Vec::new();
         for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.to == node) {
             blocked_senders.extend((!connection.has_room()).then_some(connection.from));
             if !take(&mut connection.has_unread) {
                 let bytes @ 1.. = connection.arrive(self.now_ms) as u64 else { continue };
-                process.run(|engine, _| engine.transferred(*link, bytes, now));
+                process.run(|engine, _| engine.traffic().transferred(*link, bytes, now));
             }
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
                 let received = process.run(|engine, keyspace| {
@@ -289,13 +296,14 @@ impl SimulatedCluster {
             let dials = is_due.then(|| {
                 engine.tick(keyspace, now);
                 keyspace.deferred_frees.free_all();
-                engine.dials(now)
+                engine.handshakes().dials(now)
             });
-            (dials, engine.take_closings())
+            (dials, engine.traffic().take_closings())
         });
         if is_due {
-            let (median, slack_ms) = process
-                .run(|engine, _| (engine.median_clock(now), engine.settings().clock_slack_ms()));
+            let (median, slack_ms) = process.run(|engine, _| {
+                (engine.inspection().median_clock(now), engine.settings().clock_slack_ms())
+            });
             self.machines[node].checked.follow(median, slack_ms, now.mono_ms.get());
         }
         closings.into_iter().for_each(|(link, _)| self.close(link));
@@ -307,13 +315,17 @@ impl SimulatedCluster {
         self.last_link += 1;
         let (now, link) = (self.now(from), self.last_link);
         let Some(dialler) = self.machines[from].awake() else { return };
-        let greeting = dialler.run(|engine, _| engine.greeting());
+        let greeting = dialler.run(|engine, _| engine.handshakes().greeting());
         let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
         let to = to.filter(|to| self.cut_off.is_none_or(|node| node != from && node != *to));
         let then = self.now(to.unwrap_or(from));
         let answer = to.and_then(|to| self.machines[to].awake()).map(|acceptor| {
-            acceptor
-                .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), then)))
+            acceptor.run(|engine, _| {
+                (
+                    engine.handshakes().greeting(),
+                    engine.handshakes().accept(link, greeting.clone(), then),
+                )
+            })
         });
         if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
             let Conditions { delays_ms, bytes_per_ms, .. } = self.conditions;
@@ -322,9 +334,16 @@ impl SimulatedCluster {
         }
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, keyspace| match answer.clone() {
-            Some((peer, Ok(resume))) => engine.opened(link, address, peer, resume, now).is_ok(),
+            Some((peer, Ok(resume))) => {
+                engine.handshakes().opened(link, address, peer, resume, now).is_ok()
+            }
             other => {
-                engine.refused(keyspace, address, other.and_then(|(_, it)| it.err()), now);
+                engine.handshakes().refused(
+                    keyspace,
+                    address,
+                    other.and_then(|(_, it)| it.err()),
+                    now,
+                );
                 false
             }
         });
@@ -338,8 +357,9 @@ impl SimulatedCluster {
         for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == node) {
             while connection.has_room() {
                 // The first copy of a frame allocates its reference count.
-                let frame = process
-                    .run(|engine, _| engine.next_frame(*link).inspect(|it| drop(it.clone())));
+                let frame = process.run(|engine, _| {
+                    engine.traffic().next_frame(*link).inspect(|it| drop(it.clone()))
+                });
                 let Some(frame) = frame else { break };
                 connection.writer.shortens = true;
                 let bytes = connection.writer.write(&frame).concat();
@@ -356,7 +376,7 @@ impl SimulatedCluster {
         let lost = self.machines[node].id;
         let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
         assert!(
-            awake.any(|it| it.run(|engine, _| engine.forget(NodeId::new(lost)))),
+            awake.any(|it| it.run(|engine, _| engine.administration().forget(NodeId::new(lost)))),
             "the node was a member"
         );
     }
@@ -417,7 +437,10 @@ impl Cluster for SimulatedCluster {
             }
             Fault::Heal => self.cut_off = None,
             Fault::Restart => {
-                machine.awake().expect("a running node").run(|engine, _| engine.end_service());
+                machine
+                    .awake()
+                    .expect("a running node")
+                    .run(|engine, _| engine.notices_mut().end_service());
                 machine.state = State::StopsAt(self.now_ms + SHUTDOWN_MS);
             }
             Fault::Replace => {

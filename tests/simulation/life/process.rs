@@ -36,12 +36,12 @@ impl Process {
         let incarnation = if state.is_some() { 0 } else { now.wall_ms.get() };
         let settings = ReplicationSettings { incarnation, ..settings.clone() };
         let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
-        engine.keep_journal();
+        engine.persistence().keep_journal();
         if let Some(state) = state {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
-        engine.resume_journal();
-        keyspace.rewrite_as(engine.writes_as(), now.wall_ms.get());
+        engine.persistence().resume_journal();
+        keyspace.rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 
@@ -54,7 +54,7 @@ impl Process {
 
     /// The memory that counts towards `maxmemory`.
     pub fn counted_bytes(&self) -> u64 {
-        let progress = self.engine().progress();
+        let progress = self.engine().handles().progress;
         (self.memory.bytes as u64).saturating_sub(progress.window_bytes() + progress.buffer_bytes())
     }
 
@@ -85,8 +85,10 @@ impl Process {
     pub fn sync(&mut self, now: Now) -> Vec<JournalRecord> {
         self.run(|engine, keyspace| {
             engine.flush(keyspace, now);
-            let Some(group) = engine.take_record_group(keyspace, now) else { return Vec::new() };
-            engine.note_durable(group.number);
+            let Some(group) = engine.persistence().take_record_group(keyspace, now) else {
+                return Vec::new();
+            };
+            engine.persistence().note_durable(group.number);
             group.records
         })
     }

@@ -159,7 +159,7 @@ impl Request {
 /// Sends a machine's verdicts, and returns the requests that undo its missed pops.
 pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
     let (now_ms, machine) = (world.now_ms, &mut world.machines[at]);
-    let Some(role) = machine.awake().map(|node| node.engine.primary_role().clone()) else {
+    let Some(role) = machine.awake().map(|node| node.engine.roles().primary_role().clone()) else {
         return Vec::new();
     };
     for group in machine.pops.groups() {
@@ -200,7 +200,7 @@ pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
 /// Has a primary with a quorum act on the verdicts for its group.
 fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
     let (now, machine) = (world.machines[at].now(world.now_ms), &mut world.machines[at]);
-    let Node { engine, keyspace } = machine.node.as_ref().expect("a node");
+    let Node { engine, keyspace } = machine.node.as_mut().expect("a node");
     let (mut missed, delivered): (Vec<Verdict>, Vec<Verdict>) =
         machine.pops.verdicts(&machine.group).into_iter().partition(|it| it.is_missed);
     if !delivered.is_empty() {
@@ -212,7 +212,7 @@ fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
         keyspace.retain_recorded_pops(&mut missed, |it| it.ticket, now.wall_ms.get());
     }
     let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
-    let elements = engine.reclaim_pops(keyspace, &tickets, now).expect("a primary");
+    let elements = engine.failover().reclaim_pops(keyspace, &tickets, now).expect("a primary");
     let request = |(element, verdict): (PoppedElement, Verdict)| {
         let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
         let stage = Stage::Reclaimed(world.machines[at].request_probe(), verdict);

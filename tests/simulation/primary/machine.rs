@@ -77,8 +77,8 @@ impl Machine {
         let now = self.now(now_ms);
         let is_overdue = matches!(self.state, State::StopsAt(at_ms) if now_ms >= at_ms + VOTE_MS);
         self.node.as_mut().is_none_or(|node| {
-            node.engine.stop_voting(now);
-            !node.engine.has_vote() || is_overdue
+            node.engine.failover().stop_voting(now);
+            !node.engine.roles().has_vote() || is_overdue
         })
     }
 
@@ -92,7 +92,7 @@ impl Machine {
         };
         (self.checked, self.closed, self.state, self.pops) = Default::default();
         let node = self.node.insert(Process::load(&settings, &self.log, self.now(now_ms)));
-        node.engine.configure_primary(PrimarySettings::of(&self.config));
+        node.engine.failover().configure_primary(PrimarySettings::of(&self.config));
         (self.boots, self.is_disk_full) = (self.boots + 1, false);
         self.sync(now_ms);
     }
@@ -105,7 +105,7 @@ impl Machine {
     pub fn configure(&mut self, name: &str, value: &str) {
         self.config.apply(name, &[value]).expect("a directive");
         if let Some(node) = &mut self.node {
-            node.engine.configure_primary(PrimarySettings::of(&self.config));
+            node.engine.failover().configure_primary(PrimarySettings::of(&self.config));
         }
     }
 
@@ -113,12 +113,12 @@ impl Machine {
         let now = self.now(now_ms);
         self.sync_ms = now_ms + EVERY_MS;
         let Some(Node { engine, keyspace }) = &mut self.node else { return };
-        engine.set_disk_failing(self.is_disk_full);
+        engine.failover().set_disk_failing(self.is_disk_full);
         if !self.is_disk_full {
             engine.flush(keyspace, now);
-            if let Some(group) = engine.take_record_group(keyspace, now) {
+            if let Some(group) = engine.persistence().take_record_group(keyspace, now) {
                 self.log.extend(group.records);
-                engine.note_durable(group.number);
+                engine.persistence().note_durable(group.number);
             }
             self.is_woken = true;
         }
@@ -132,22 +132,24 @@ impl Machine {
         let is_probe_due = std::mem::take(&mut self.is_probe_due);
         let (now, is_due, mut dials) = (self.now(now_ms), self.due_ms() <= now_ms, Vec::new());
         let Some(Node { engine, keyspace }) = &mut self.node else { return dials };
-        if self.lags_as_primary && engine.primary_role().is_held() {
+        if self.lags_as_primary && engine.roles().primary_role().is_held() {
             return dials;
         }
         if is_due {
             self.is_woken = false;
             engine.tick(keyspace, now);
             self.checked.follow(
-                engine.median_clock(now),
+                engine.inspection().median_clock(now),
                 engine.settings().clock_slack_ms(),
                 now_ms,
             );
-            dials.extend(engine.dials(now).into_iter().map(|dial| dial.address));
+            dials.extend(engine.handshakes().dials(now).into_iter().map(|dial| dial.address));
         } else if is_probe_due {
-            engine.probe(keyspace, now);
+            engine.failover().probe(keyspace, now);
         }
-        if !self.is_disk_full && (engine.wants_sync() || engine.holds_back()) {
+        if !self.is_disk_full
+            && (engine.durability().wants_sync() || engine.durability().holds_back())
+        {
             self.request_sync(now_ms);
         }
         dials
@@ -156,8 +158,8 @@ impl Machine {
     /// Has a client wait for a majority. Returns the drain that this has to confirm.
     pub fn request_probe(&mut self) -> u64 {
         let Node { engine, .. } = self.node.as_ref().expect("a node");
-        self.is_probe_due |= engine.primary_role().confirmations.request();
-        engine.progress().ticket()
+        self.is_probe_due |= engine.roles().primary_role().confirmations.request();
+        engine.handles().progress.ticket()
     }
 
     pub fn request_sync(&mut self, now_ms: u64) {

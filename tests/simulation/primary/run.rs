@@ -86,7 +86,10 @@ impl Run {
         if run.world.primary_at(0) != Some(0) {
             let now = run.world.machines[0].now(run.world.now_ms);
             let node = run.world.machines[0].awake().expect("a node");
-            node.engine.fail_over(groups[0], Some(NodeId::new(1)), now).expect("a successor");
+            node.engine
+                .failover()
+                .fail_over(groups[0], Some(NodeId::new(1)), now)
+                .expect("a successor");
             run.pass(20 * delay_max_ms + 100);
         }
         run
@@ -120,17 +123,19 @@ impl Run {
             (Fault::Freeze, _) => machine.state = State::Frozen,
             (Fault::Busy, _) => machine.state = State::Busy,
             (Fault::Stop, Some(node)) => {
-                node.engine.end_service();
+                node.engine.notices_mut().end_service();
                 machine.state = State::StopsAt(world.now_ms + 100 + 10 * world.delay_max_ms);
             }
-            (Fault::TakeOver, Some(node)) => node.engine.take_over(&node.keyspace, now),
-            (Fault::Failover, Some(node)) => _ = node.engine.fail_over(&group, None, now),
+            (Fault::TakeOver, Some(node)) => node.engine.failover().take_over(&node.keyspace, now),
+            (Fault::Failover, Some(node)) => {
+                _ = node.engine.failover().fail_over(&group, None, now)
+            }
             (Fault::Forget(other), Some(node)) => {
-                _ = node.engine.forget(NodeId::new((other % count) as u32 + 1))
+                _ = node.engine.administration().forget(NodeId::new((other % count) as u32 + 1))
             }
             (Fault::Move, Some(Node { engine, keyspace })) => {
                 let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
-                _ = engine.assign_slots(keyspace, &slots, &group, now);
+                _ = engine.administration().assign_slots(keyspace, &slots, &group, now);
             }
         }
         self.world.machines[at].is_woken = true;
@@ -229,7 +234,8 @@ impl Run {
             let (now, machine) =
                 (self.world.machines[at].now(self.world.now_ms), &mut self.world.machines[at]);
             if let Some(node) = machine.awake().filter(|it| {
-                it.engine.readiness().is_ready() && !it.engine.slot_table().is_partial()
+                it.engine.handles().readiness.is_ready()
+                    && !it.engine.handles().slot_table.is_partial()
             }) {
                 super::commands::execute(&node.keyspace, "views", Command::Incr, now.wall_ms.get())
                     .expect("a counter");
@@ -288,7 +294,9 @@ impl Run {
         };
         let serves = |at: usize| {
             let node = self.world.machines[at].node.as_ref();
-            node.is_some_and(|it| it.engine.primary_role().serves(MonoMs::new(self.world.now_ms)))
+            node.is_some_and(|it| {
+                it.engine.roles().primary_role().serves(MonoMs::new(self.world.now_ms))
+            })
         };
         (0..self.world.machines.len())
             .any(|other| serves(other) && has_removed(at, other) && has_removed(other, at))

@@ -100,17 +100,18 @@ impl World {
     /// The group to which a running machine sends requests for the primary's keys.
     pub fn group_of_keys(&self, at: usize) -> String {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
+        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
     }
 
     /// Whether a machine knows that the primary's keys are changing hands.
     pub fn is_handing_over(&self, at: usize) -> bool {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).phase() == SlotPhase::HandingOver
+        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).phase()
+            == SlotPhase::HandingOver
     }
 
     pub fn roster(&self, at: usize) -> Option<&Roster> {
-        self.machines[at].node.as_ref().map(|node| node.engine.roster())
+        self.machines[at].node.as_ref().map(|node| node.engine.roles().roster())
     }
 
     /// The machine that another takes for the primary of its group.
@@ -184,7 +185,10 @@ impl World {
         match state {
             State::Busy => return self.send_keepalives(at),
             State::StopsAt(end_ms) if end_ms <= now_ms && self.machines[at].may_stop(now_ms) => {
-                self.machines[at].node.iter_mut().for_each(|node| node.engine.close_epoch());
+                self.machines[at]
+                    .node
+                    .iter_mut()
+                    .for_each(|node| node.engine.persistence().close_epoch());
                 self.machines[at].sync(now_ms);
                 return self.kill(at);
             }
@@ -194,27 +198,27 @@ impl World {
         let now = self.machines[at].now(now_ms);
         let Some(Node { engine, .. }) = self.machines[at].awake() else { return };
         for (.., address) in self.dials.extract_if(.., |it| it.1 == at && it.0 <= now_ms) {
-            engine.not_reached(&address, now);
+            engine.handshakes().not_reached(&address, now);
         }
         for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == at) {
-            while let Some(frame) = engine.next_frame(*link) {
+            while let Some(frame) = engine.traffic().next_frame(*link) {
                 let bytes = connection.writer.write(&frame).concat();
                 connection.send(&bytes, now_ms);
             }
         }
-        engine.take_closings().into_iter().for_each(|(link, _)| self.close(at, link));
+        engine.traffic().take_closings().into_iter().for_each(|(link, _)| self.close(at, link));
     }
 
     fn send_keepalives(&mut self, from: usize) {
         let (id, stalls) = (
             self.machines[from].id,
-            self.machines[from].node.as_ref().map(|it| it.engine.stalls()),
+            self.machines[from].node.as_ref().map(|it| it.engine.handles().stalls),
         );
         if stalls.is_some_and(|stalls| stalls.take_keepalive(MonoMs::new(self.now_ms))) {
             for to in 0..self.machines.len() {
                 let (now, way) = (self.machines[to].now(self.now_ms), self.way(from, to));
                 if let Some(node) = self.machines[to].awake().filter(|_| way == Way::Open) {
-                    node.engine.receive_keepalive(NodeId::new(id), now);
+                    node.engine.traffic().receive_keepalive(NodeId::new(id), now);
                 }
             }
         }
@@ -225,7 +229,7 @@ impl World {
         let (now, mut faulty) = (self.machines[at].now(self.now_ms), Vec::new());
         let closed = std::mem::take(&mut self.machines[at].closed);
         let Some(Node { engine, keyspace }) = self.machines[at].awake() else { return };
-        closed.into_iter().for_each(|link| engine.closed(link, now));
+        closed.into_iter().for_each(|link| engine.handshakes().closed(link, now));
         for (link, it) in self.connections.iter_mut() {
             if it.to != at || ways[it.from] != Way::Open || it.arrive(self.now_ms) == 0 {
                 continue;
@@ -260,25 +264,30 @@ impl World {
         if !is_vacant && (way == Way::Silent || !self.machines[to].is_awake()) {
             return self.dials.push((self.now_ms + CONNECT_TIMEOUT_MS, from, address));
         }
-        let Some(greeting) = self.machines[from].awake().map(|it| it.engine.greeting()) else {
+        let Some(greeting) =
+            self.machines[from].awake().map(|it| it.engine.handshakes().greeting())
+        else {
             return;
         };
         let acceptor = self.machines[to].awake().filter(|_| !is_vacant);
-        let answer =
-            acceptor.map(|it| (it.engine.greeting(), it.engine.accept(link, greeting, then)));
+        let answer = acceptor.map(|it| {
+            (it.engine.handshakes().greeting(), it.engine.handshakes().accept(link, greeting, then))
+        });
         let Some(Node { engine, keyspace }) = self.machines[from].awake() else { return };
         match answer {
             Some((peer, Ok(resume))) => {
                 let delay_ms = self.random.between(1, self.delay_max_ms);
                 self.connections.insert(link, Connection::new(from, to, delay_ms, 100_000));
-                if engine.opened(link, &address, peer, resume, now).is_err() {
+                if engine.handshakes().opened(link, &address, peer, resume, now).is_err() {
                     self.close(from, link);
                 }
             }
-            Some((_, Err(refusal))) => engine.refused(keyspace, &address, Some(refusal), now),
+            Some((_, Err(refusal))) => {
+                engine.handshakes().refused(keyspace, &address, Some(refusal), now)
+            }
             None => {
-                engine.note_vacant(&address, now);
-                engine.not_reached(&address, now);
+                engine.failover().note_vacant(&address, now);
+                engine.handshakes().not_reached(&address, now);
             }
         }
     }

@@ -124,8 +124,8 @@ impl Checks {
     /// Checks what has to hold some time after a fault.
     pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {
-            require!(process.engine.readiness().is_ready(), "a node is loading");
-            require!(!process.engine.slot_map().is_moving(), "slots are moving");
+            require!(process.engine.handles().readiness.is_ready(), "a node is loading");
+            require!(!process.engine.inspection().slot_map().is_moving(), "slots are moving");
         }
         // The simulator's disks may fail at a shutdown, too.
         let has_stopped = world.boots.iter().any(|boot| boot.kept_drain.is_some());

@@ -52,8 +52,8 @@ pub fn room_of(user: usize) -> &'static str {
 pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
     let serves = |node: &NodeIndex| {
         world.nodes[*node].process.as_ref().is_some_and(|it| {
-            it.engine.readiness().is_ready()
-                && it.engine.slot_table().answers(key_slot(name.as_bytes()), Sender::Client)
+            it.engine.handles().readiness.is_ready()
+                && it.engine.handles().slot_table.answers(key_slot(name.as_bytes()), Sender::Client)
         })
     };
     (0..world.nodes.len()).filter(|node| !world.is_paused(*node)).filter(serves).collect()

@@ -169,7 +169,12 @@ impl Run<'_> {
     fn await_hand_over(&mut self, node: NodeIndex) -> Result<(), String> {
         let is_copying = |world: &World<'_>| {
             let process = world.nodes[node].process.as_ref().expect("it runs");
-            process.engine.slot_map().ranges().any(|it| it.assignment.phase() == SlotPhase::Copying)
+            process
+                .engine
+                .inspection()
+                .slot_map()
+                .ranges()
+                .any(|it| it.assignment.phase() == SlotPhase::Copying)
         };
         let until_ms = self.world.now_ms + SETTLE_MS;
         self.pass(100)?;
@@ -231,7 +236,11 @@ impl Run<'_> {
         for name in ROOMS.into_iter().chain([FEED, COUNTER, CROWD]) {
             let slot = [key_slot(name.as_bytes())].into_iter().collect();
             let to = self.random.pick(&["main", "b"]);
-            process.engine.assign_slots(&process.keyspace, &slot, to, now).expect("nothing moves");
+            process
+                .engine
+                .administration()
+                .assign_slots(&process.keyspace, &slot, to, now)
+                .expect("nothing moves");
         }
     }
 

@@ -423,7 +423,7 @@ impl World<'_> {
     pub fn look_for_unmet_nodes(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
         let Status { peers, view_agreed, sync_rounds, .. } =
-            process.engine.status_without_keys(self.now(node));
+            process.engine.inspection().status_without_keys(self.now(node));
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
             let boot = &mut self.boots[process.number];
@@ -434,7 +434,7 @@ impl World<'_> {
                     [shared.unwrap_or(boot.shared_drains[0]), boot.shared_drains[0]];
             }
             let has_fetched = |peer: &PeerStatus| peer.is_reached() && !peer.syncing;
-            if process.engine.readiness().is_ready() && peers.iter().all(has_fetched) {
+            if process.engine.handles().readiness.is_ready() && peers.iter().all(has_fetched) {
                 let boots = self.boots.iter_mut().filter(|boot| boot.node == node);
                 boots.for_each(|boot| boot.fetched_ms = boot.fetched_ms.min(self.now_ms));
             }

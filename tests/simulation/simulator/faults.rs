@@ -95,7 +95,7 @@ impl World<'_> {
             node.memory = self.memories.len();
         }
         let Some(process) = &node.process else { return };
-        let progress = process.engine.progress();
+        let progress = process.engine.handles().progress;
         let first_event = self.history.len();
         self.boots.push(Boot {
             node: index,
@@ -160,7 +160,7 @@ impl World<'_> {
             return Ok(());
         };
         if process.log.is_none() {
-            process.engine.leave(&process.keyspace, now);
+            process.engine.administration().leave(&process.keyspace, now);
             self.nodes[index].is_gone = true;
             self.follow_up(index);
             self.at(self.now_ms + STOP_MS, Event::Stopped(index));
@@ -176,7 +176,7 @@ impl World<'_> {
         self.nodes[index].commit();
         self.follow_up(index);
         if let Some(process) = &mut self.nodes[index].process {
-            process.engine.close_epoch();
+            process.engine.persistence().close_epoch();
             process.take(now);
         }
         self.nodes[index].commit();
@@ -280,9 +280,9 @@ impl World<'_> {
         process.engine.tick(&process.keyspace, now);
         process.engine.flush(&process.keyspace, now);
         self.boots.iter_mut().filter(|it| it.node == index).for_each(|it| it.was_saved = true);
-        process.engine.begin_snapshot();
+        process.engine.persistence().begin_snapshot();
         process.take(now);
-        let memory = process.engine.replica_state_record();
+        let memory = process.engine.durability().replica_state_record();
         let is_durable = self.nodes[index].commit();
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -307,7 +307,7 @@ impl World<'_> {
         let Some(process) = &mut self.nodes[index].process else { return };
         let Some(log) = process.log.as_mut().filter(|_| process.number == number) else { return };
         let Some(snapshot) = &mut log.snapshot else { return };
-        let stage = snapshot.step(&process.keyspace, &process.engine.progress());
+        let stage = snapshot.step(&process.keyspace, &process.engine.handles().progress);
         if stage == Stage::Over {
             let snapshot = log.snapshot.take().filter(Snapshot::is_whole);
             let exists = snapshot.is_some_and(|snapshot| snapshot.finish(&log.storage));
@@ -324,11 +324,11 @@ impl World<'_> {
     fn end_snapshot(&mut self, index: NodeIndex, exists: bool) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.end_snapshot(exists);
+        process.engine.persistence().end_snapshot(exists);
         if !process.keeps_log {
             process.engine.flush(&process.keyspace, now);
             process.take(now);
-            process.engine.suspend_journal(now.wall_ms);
+            process.engine.persistence().suspend_journal(now.wall_ms);
         }
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -337,7 +337,7 @@ impl World<'_> {
     fn leave(&mut self, index: NodeIndex) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.leave(&process.keyspace, now);
+        process.engine.administration().leave(&process.keyspace, now);
         self.nodes[index].is_gone = true;
         self.follow_up(index);
         self.at(self.now_ms + LEAVE_MS, Event::Left(index));
@@ -353,7 +353,7 @@ impl World<'_> {
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
         let id = self.nodes[node].id();
         let Some(process) = &mut self.nodes[on].process else { return };
-        process.engine.forget(NodeId::new(id));
+        process.engine.administration().forget(NodeId::new(id));
         self.follow_up(on);
     }
 
@@ -389,7 +389,7 @@ impl World<'_> {
         }
         for index in running {
             if let Some(process) = &mut self.nodes[index].process {
-                process.engine.meet(address_of(on));
+                process.engine.administration().meet(address_of(on));
             }
         }
     }
@@ -404,7 +404,9 @@ impl World<'_> {
         if processes.iter().any(|process| self.boots[process.number].is_refused) {
             self.tolerance.count_once(Allowance::Introduced);
             for process in processes {
-                addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
+                addresses
+                    .iter()
+                    .for_each(|address| _ = process.engine.administration().meet(address.clone()));
             }
         }
     }

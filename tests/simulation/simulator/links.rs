@@ -26,10 +26,10 @@ impl World<'_> {
             return;
         };
         let Some(acceptor) = index_of(address).filter(|acceptor| *acceptor != index) else {
-            process.engine.refused(&process.keyspace, address, None, now);
+            process.engine.handshakes().refused(&process.keyspace, address, None, now);
             return;
         };
-        let (greeting, number) = (process.engine.greeting(), process.number);
+        let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
         let dialler = (index, number);
         let link = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
         let delay_ms = self.network.delay_ms();
@@ -54,8 +54,9 @@ impl World<'_> {
         let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_leaving) else {
             return self.fail_dial(link);
         };
-        let mine = process.engine.greeting();
-        let answer = process.engine.accept(link, greeting, now).map(|resume| (mine, resume));
+        let mine = process.engine.handshakes().greeting();
+        let answer =
+            process.engine.handshakes().accept(link, greeting, now).map(|resume| (mine, resume));
         let number = process.number;
         self.note(|| format!("node {to} answers {from} on link {link}: {answer:?}"));
         if let Some(connection) = self.network.connections.get_mut(&link) {
@@ -91,8 +92,8 @@ impl World<'_> {
             Some(Ok((peer, resume))) => {
                 let other = self.network.connections.get(&link).and_then(|it| it.acceptor_process);
                 let other = other.map(|other| (other, peer.incarnation));
-                let opened = process.engine.opened(link, &address, peer, resume, now);
-                let drain = process.engine.progress().ticket();
+                let opened = process.engine.handshakes().opened(link, &address, peer, resume, now);
+                let drain = process.engine.handles().progress.ticket();
                 if other.is_some_and(|it| opened.is_ok() && self.survival.met(number, it, drain)) {
                     self.note_late_meeting(from, to);
                 }
@@ -106,7 +107,7 @@ impl World<'_> {
                     refusal.as_ref().is_some_and(says_too_little);
                 self.boots[number].missed_members |=
                     matches!(refusal, Some(PeerRefusal::Awaiting(_)));
-                process.engine.refused(&process.keyspace, &address, refusal, now);
+                process.engine.handshakes().refused(&process.keyspace, &address, refusal, now);
                 self.drop_link(link);
                 return self.follow_up(from);
             }
@@ -202,14 +203,14 @@ impl World<'_> {
             return;
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        if process.engine.wants_sync() || process.engine.holds_back() {
+        if process.engine.durability().wants_sync() || process.engine.durability().holds_back() {
             self.persist(index);
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        let (number, closings) = (process.number, process.engine.take_closings());
+        let (number, closings) = (process.number, process.engine.traffic().take_closings());
         let incarnation = process.engine.settings().incarnation;
         let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
-        let replica = process.engine.me();
+        let replica = process.engine.identity().replica();
         // A node that continues its batch log has kept its data.
         if std::mem::replace(&mut process.replica, replica) != replica && is_renewed {
             // The node was removed and rejoins, keeping only what it had contributed itself.
@@ -237,7 +238,7 @@ impl World<'_> {
     fn send_all(&mut self, index: NodeIndex, link: LinkId) {
         while self.network.has_room(link) {
             let Some(process) = &mut self.nodes[index].process else { return };
-            let Some(frame) = process.engine.next_frame(link) else { return };
+            let Some(frame) = process.engine.traffic().next_frame(link) else { return };
             match self.network.send(link, &frame, self.now_ms) {
                 Sent::ArrivesAt(at_ms) => self.at(at_ms, Event::Arrive(link)),
                 Sent::Reset => return self.reset(link),
@@ -276,10 +277,10 @@ impl World<'_> {
             && Some(running.number) == process
         {
             match (was, side) {
-                (End::Open, _) => running.engine.closed(link, now),
+                (End::Open, _) => running.engine.handshakes().closed(link, now),
                 // The connection attempt has failed.
                 (_, Side::Dialler) => {
-                    running.engine.refused(&running.keyspace, &address, None, now);
+                    running.engine.handshakes().refused(&running.keyspace, &address, None, now);
                 }
                 _ => {}
             }
@@ -334,7 +335,7 @@ impl World<'_> {
         if let Some(process) = &mut self.nodes[node].process
             && process.number == number
         {
-            process.engine.refused(&process.keyspace, &address, None, now);
+            process.engine.handshakes().refused(&process.keyspace, &address, None, now);
         }
         self.follow_up(node);
     }

@@ -141,18 +141,18 @@ impl Node {
         let mut engine =
             ReplicationEngine::new(settings(setting, replica, incarnation), random.next(), now);
         if setting.durable {
-            engine.keep_journal();
+            engine.persistence().keep_journal();
         }
         if let Some(memory) = memory {
             engine.resume(&keyspace, memory, now).expect("the last memory");
         }
         let keeps_log = !setting.snapshots_only || random.chance(200);
         match keeps_log {
-            true => engine.resume_journal(),
-            false => engine.suspend_journal(now.wall_ms),
+            true => engine.persistence().resume_journal(),
+            false => engine.persistence().suspend_journal(now.wall_ms),
         }
-        keyspace.rewrite_as(engine.writes_as(), now.wall_ms.get());
-        let (incarnation, replica) = (engine.settings().incarnation, engine.me());
+        keyspace.rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        let (incarnation, replica) = (engine.settings().incarnation, engine.identity().replica());
         let mut process = Process {
             engine,
             keyspace,
@@ -209,11 +209,11 @@ impl Node {
         let Some(log) = &mut process.log else { return true };
         let is_done = log.commit();
         while let Some(group) = log.take_durable() {
-            process.engine.note_durable(group.group);
+            process.engine.persistence().note_durable(group.group);
             log.logged.push_back(group);
         }
         // Without a log, a group would only be restored once a snapshot has it, which is later.
-        let durable = process.engine.progress().durable();
+        let durable = process.engine.handles().progress.durable();
         while log.logged.front().is_some_and(|group| group.drain <= durable)
             && let Some(group) = log.logged.pop_front()
         {
@@ -248,8 +248,8 @@ impl Process {
     /// drain.
     pub fn take(&mut self, now: Now) {
         let Some(log) = &mut self.log else { return };
-        if let Some(group) = self.engine.take_record_group(&self.keyspace, now) {
-            log.take(group, self.engine.progress().ticket() - 1, self.last_stamp);
+        if let Some(group) = self.engine.persistence().take_record_group(&self.keyspace, now) {
+            log.take(group, self.engine.handles().progress.ticket() - 1, self.last_stamp);
         }
     }
 }

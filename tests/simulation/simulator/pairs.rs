@@ -44,7 +44,7 @@ impl World<'_> {
         let mut events = self.history.of(PAIR_KEY_IDS[0]);
         let has_written = events.any(|(_, event)| event.origin.process == writer.number);
         let met = self.survival.met_by(writer.number).filter(|boot| self.boots[*boot].node == to);
-        let is_late = met.count() == 1 || reader.engine.readiness().is_ready();
+        let is_late = met.count() == 1 || reader.engine.handles().readiness.is_ready();
         self.is_pair_split |= has_written && is_late || self.boots[writer.number].has_touched_pair;
     }
 
@@ -80,13 +80,13 @@ impl World<'_> {
         let now = self.now(index);
         let process = self.nodes[index].process.as_mut();
         let is_complete = |engine: &ReplicationEngine| {
-            engine.readiness().is_ready() && !engine.awaits_comparison()
+            engine.handles().readiness.is_ready() && !engine.inspection().awaits_comparison()
         };
         let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
         if process.compared_as != Some(process.incarnation) {
-            let peers = process.engine.status_without_keys(now).peers;
+            let peers = process.engine.inspection().status_without_keys(now).peers;
             if !peers.iter().any(|peer| peer.out_up() && matches!(peer.service, Service::Since(_)))
             {
                 return Ok(());

@@ -136,7 +136,8 @@ impl World<'_> {
     /// Records that a node has acknowledged the latest events.
     pub fn note_acknowledged(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
-        let last_batch = process.engine.status_without_keys(self.now(node)).stream_batches;
+        let last_batch =
+            process.engine.inspection().status_without_keys(self.now(node)).stream_batches;
         self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
         let batches = self.survival.batches.range((process.number, 0)..(process.number + 1, 0));
         let received = batches.map(|((_, epoch), last)| (*epoch, *last)).collect();
@@ -148,7 +149,7 @@ impl World<'_> {
         for node in 0..self.nodes.len() {
             let Some(process) = &self.nodes[node].process else { continue };
             let (epoch, drain) =
-                (process.engine.settings().epoch, process.engine.progress().ticket());
+                (process.engine.settings().epoch, process.engine.handles().progress.ticket());
             let origin = Origin { process: process.number, epoch, drain };
             for amendment in process.keyspace.amendments.take() {
                 record_amendment(&mut self.history, origin, &amendment)?;
@@ -169,7 +170,7 @@ impl World<'_> {
             let origin = self.history.event(id).origin;
             ending.is_some_and(|process| {
                 process.number == origin.process
-                    && process.engine.progress().logged() < origin.drain
+                    && process.engine.handles().progress.logged() < origin.drain
             })
         };
         for other in &self.nodes {

@@ -300,7 +300,7 @@ impl<'p> World<'p> {
             process.keyspace.measure_tokens(now.wall_ms.get());
         }
         process.engine.tick(&process.keyspace, now);
-        let dials = process.engine.dials(now);
+        let dials = process.engine.handshakes().dials(now);
         for dial in dials {
             self.dial(index, &dial.address);
         }
@@ -362,17 +362,17 @@ impl<'p> World<'p> {
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
             return Ok(());
         };
-        if !process.engine.readiness().is_ready() {
+        if !process.engine.handles().readiness.is_ready() {
             // The server refuses commands until the node is ready.
             return Ok(());
         }
-        let is_alone = process.engine.status_without_keys(now).peers.is_empty();
+        let is_alone = process.engine.inspection().status_without_keys(now).peers.is_empty();
         let is_restarted =
             boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });
         let settings = process.engine.settings();
         let replica = settings.node.in_epoch(settings.epoch);
-        let drain = process.engine.progress().ticket();
+        let drain = process.engine.handles().progress.ticket();
         let origin = Origin { process: process.number, epoch: replica.epoch, drain };
         if let Command::Delivery { dice } = *command {
             return self.deliver(index, origin, dice);

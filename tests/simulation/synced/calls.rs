@@ -31,8 +31,8 @@ pub enum Progress {
 pub fn serves(world: &World<'_>, node: NodeIndex, key: &str) -> bool {
     let process = world.nodes[node].process.as_ref().filter(|_| !world.is_paused(node));
     process.is_some_and(|it| {
-        it.engine.readiness().is_ready()
-            && it.engine.slot_table().answers(key_slot(key.as_bytes()), Sender::Peer)
+        it.engine.handles().readiness.is_ready()
+            && it.engine.handles().slot_table.answers(key_slot(key.as_bytes()), Sender::Peer)
     })
 }
 
@@ -45,9 +45,9 @@ impl Call {
             node,
             key: key.to_owned(),
             process: process.number,
-            hand_overs: process.engine.slot_table().owners().hand_overs,
+            hand_overs: process.engine.handles().slot_table.owners().hand_overs,
             until_ms: now_ms + TIMEOUT_MS,
-            call: process.engine.synced_calls().begin(),
+            call: process.engine.handles().synced_calls.begin(),
         };
         process.wake_ms = now_ms;
         world.at(now_ms, Event::Wake(node));
@@ -64,7 +64,7 @@ impl Call {
         let Some(process) = process.filter(|it| it.number == self.process) else {
             return Progress::Failed;
         };
-        let has_stayed = process.engine.slot_table().owners().hand_overs == self.hand_overs;
+        let has_stayed = process.engine.handles().slot_table.owners().hand_overs == self.hand_overs;
         match self.call.is_passed() {
             _ if world.is_paused(self.node) => Progress::Waiting,
             true if has_stayed && serves(world, self.node, &self.key) => Progress::Passed,

@@ -146,7 +146,7 @@ impl Run<'_> {
     fn advance(&mut self, attempt: Attempt) -> Option<Attempt> {
         let Attempt { event, node, process, drain } = attempt;
         let process = self.world.nodes[node].process.as_ref().filter(|it| it.number == process)?;
-        let progress = process.engine.progress();
+        let progress = process.engine.handles().progress;
         if !serves(&self.world, node, &usage_key(self.events[event].month)) {
             return self.world.is_paused(node).then_some(attempt);
         }

@@ -138,13 +138,16 @@ impl Run<'_> {
     fn move_keys(&mut self, awaits_hand_over: bool) -> Result<(), String> {
         let (now, slots) = (self.world.now(0), KEYS.map(|key| key_slot(key.as_bytes())));
         let process = self.world.nodes[0].process.as_mut().ok_or("node 0 is down")?;
-        let is_here = process.engine.slot_map().assignment(slots[0]).to() == "main";
+        let is_here = process.engine.inspection().slot_map().assignment(slots[0]).to() == "main";
         let (all, to) = (slots.into_iter().collect(), if is_here { "b" } else { "main" });
-        let assigned = process.engine.assign_slots(&process.keyspace, &all, to, now);
+        let assigned =
+            process.engine.administration().assign_slots(&process.keyspace, &all, to, now);
         assigned.map_err(|error| format!("{error:?}"))?;
         let is_copying = |world: &World<'_>| {
             let mut engines = world.nodes[0].process.iter().map(|it| &it.engine);
-            engines.any(|it| it.slot_map().assignment(slots[0]).phase() == SlotPhase::Copying)
+            engines.any(|it| {
+                it.inspection().slot_map().assignment(slots[0]).phase() == SlotPhase::Copying
+            })
         };
         let until_ms = self.world.now_ms + SETTLE_MS;
         while awaits_hand_over && is_copying(&self.world) && self.world.now_ms < until_ms {
@@ -157,7 +160,7 @@ impl Run<'_> {
     /// Ends a process. Its writes are lost unless a peer has them, or a disk that is kept.
     fn crash(&mut self, fault: Fault, node: NodeIndex) -> Result<(), String> {
         let Some(process) = &self.world.nodes[node].process else { return Ok(()) };
-        let progress = process.engine.progress();
+        let progress = process.engine.handles().progress;
         let durable = if matches!(fault, Fault::Kill { .. }) { progress.durable() } else { 0 };
         let read_by_all = self.read_by_all();
         for write in self.writes.iter_mut().skip(read_by_all) {
@@ -169,7 +172,7 @@ impl Run<'_> {
 
     fn remove(&mut self, node: NodeIndex, on: NodeIndex) -> Result<(), String> {
         let process = self.world.nodes[node].process.as_ref().ok_or("the node is down")?;
-        let (progress, incarnation) = (process.engine.progress(), process.incarnation);
+        let (progress, incarnation) = (process.engine.handles().progress, process.incarnation);
         let is_kept = |drain: &u64| progress.confirmed_by(*drain) > 0;
         let kept_drain = (0..progress.ticket()).rfind(is_kept).unwrap_or(0);
         self.removed = Some(Removed { node, process: process.number, incarnation, kept_drain });
@@ -188,7 +191,9 @@ impl Run<'_> {
     fn keeps_keys(&self, node: NodeIndex) -> bool {
         let slot = key_slot(KEYS[0].as_bytes());
         let mut engines = self.world.nodes.iter().flat_map(|it| &it.process).map(|it| &it.engine);
-        engines.any(|it| it.slot_map().assignment(slot).is_kept_by(self.world.group_of(node)))
+        engines.any(|it| {
+            it.inspection().slot_map().assignment(slot).is_kept_by(self.world.group_of(node))
+        })
     }
 
     /// Goes on until nothing moves, and each node has read what was written until then.
@@ -201,7 +206,9 @@ impl Run<'_> {
             }
             self.pass(STEP_MS)?;
             let mut processes = self.world.nodes.iter().flat_map(|it| &it.process);
-            if self.removed.is_some() || processes.any(|it| it.engine.slot_map().is_moving()) {
+            if self.removed.is_some()
+                || processes.any(|it| it.engine.inspection().slot_map().is_moving())
+            {
                 written = self.writes.len();
             }
         }
@@ -235,7 +242,8 @@ impl Run<'_> {
     /// Whether a member has admitted the removed node's next incarnation.
     fn has_rejoined(&self, removed: &Removed) -> bool {
         self.world.nodes[removed.node].process.as_ref().is_some_and(|it| {
-            let peers = || it.engine.status_without_keys(self.world.now(removed.node)).peers;
+            let peers =
+                || it.engine.inspection().status_without_keys(self.world.now(removed.node)).peers;
             it.incarnation != removed.incarnation && peers().iter().any(|peer| peer.out_up())
         })
     }
@@ -247,7 +255,7 @@ impl Run<'_> {
             process.keyspace.open(name, Mode::Exclusive, self.world.now(node).wall_ms.get());
         keys.edit_set(name, Missing::Create, |set| set.insert(&member, MemberDeadline::Set(None)))
             .expect("a set");
-        let drain = process.engine.progress().ticket();
+        let drain = process.engine.handles().progress.ticket();
         self.writes.push(Write { key, process: process.number, drain, is_lost: false });
     }
 

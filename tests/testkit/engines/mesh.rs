@@ -60,7 +60,7 @@ impl Mesh {
         for other in (0..self.nodes.len()).filter(|other| *other != node) {
             let links = [link(node, other), link(other, node)];
             self.slow.take_if(|slow| links.contains(&slow.link));
-            while self.nodes[node].engine.next_frame(links[0]).is_some() {}
+            while self.nodes[node].engine.traffic().next_frame(links[0]).is_some() {}
             self.nodes[node].closed(&links, ms);
             self.nodes[other].closed(&links, ms);
         }
@@ -110,7 +110,11 @@ impl Mesh {
             self.nodes.iter_mut().for_each(|node| node.tick(ms));
             self.exchange_all(ms);
             if let Some(slow) = self.slow.as_ref().filter(|slow| !slow.on_its_way.is_empty()) {
-                self.nodes[slow.link as usize % NODES_MAX].engine.transferred(slow.link, 1, at(ms));
+                self.nodes[slow.link as usize % NODES_MAX].engine.traffic().transferred(
+                    slow.link,
+                    1,
+                    at(ms),
+                );
             }
         }
     }
@@ -127,7 +131,7 @@ impl Mesh {
                 };
                 node.tick(ms);
                 // Nothing answers at the addresses of nodes that are cut off.
-                node.engine.dials(at(ms));
+                node.engine.handshakes().dials(at(ms));
                 ticks += 1;
             }
         }
@@ -174,9 +178,11 @@ impl Mesh {
         let mut sent = Vec::new();
         for from in senders {
             let engine = &mut self.nodes[from].engine;
-            for link in engine.links_with_frames().collect::<Vec<_>>() {
-                let (frames, to) =
-                    (std::iter::from_fn(|| engine.next_frame(link)), link as usize % NODES_MAX);
+            for link in engine.traffic().links_with_frames().collect::<Vec<_>>() {
+                let (frames, to) = (
+                    std::iter::from_fn(|| engine.traffic().next_frame(link)),
+                    link as usize % NODES_MAX,
+                );
                 sent.extend(frames.map(|frame| Sent { from, to, frame }));
             }
         }
@@ -196,7 +202,7 @@ impl Mesh {
         let ways = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
         for (from, to) in ways.filter(|(from, to)| from != to) {
             let link = link(from, to);
-            while let Some(frame) = self.nodes[from].engine.next_frame(link) {
+            while let Some(frame) = self.nodes[from].engine.traffic().next_frame(link) {
                 let slow = self.slow.as_mut().filter(|slow| slow.link == link);
                 match slow.filter(|slow| slow.kind == frame.kind() || !slow.on_its_way.is_empty()) {
                     Some(slow) => slow.on_its_way.push_back(frame),

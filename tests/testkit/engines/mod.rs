@@ -45,8 +45,8 @@ impl Node {
 
     /// Makes the node's state and the named keys durable. To be called after a tick.
     pub fn persist(&mut self, names: &[&[u8]]) -> Disk {
-        let memory = self.engine.replica_state();
-        self.engine.persisted(&memory);
+        let memory = self.engine.durability().replica_state();
+        self.engine.persistence().persisted(&memory);
         let state = |name: &&[u8]| Some((name.to_vec(), self.keyspace.state(0, name)?));
         Disk { memory, states: names.iter().filter_map(state).collect() }
     }
@@ -87,11 +87,11 @@ impl Node {
     }
 
     pub fn tombstones(&self, ms: u64) -> u64 {
-        self.engine.status(&self.keyspace, at(ms)).tombstones_waiting
+        self.engine.inspection().status(&self.keyspace, at(ms)).tombstones_waiting
     }
 
     pub fn closed(&mut self, links: &[LinkId], ms: u64) {
-        links.iter().for_each(|link| self.engine.closed(*link, at(ms)));
+        links.iter().for_each(|link| self.engine.handshakes().closed(*link, at(ms)));
     }
 }
 
@@ -135,11 +135,16 @@ pub fn at(ms: u64) -> Now {
 
 pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {
     let address = to.engine.settings().address.clone();
-    let (mine, theirs) = (from.engine.greeting(), to.engine.greeting());
-    match to.engine.accept(link, mine, at(ms)) {
-        Ok(resume) => from.engine.opened(link, &address, theirs, resume, at(ms)),
+    let (mine, theirs) = (from.engine.handshakes().greeting(), to.engine.handshakes().greeting());
+    match to.engine.handshakes().accept(link, mine, at(ms)) {
+        Ok(resume) => from.engine.handshakes().opened(link, &address, theirs, resume, at(ms)),
         Err(refusal) => {
-            from.engine.refused(&from.keyspace, &address, Some(refusal.clone()), at(ms));
+            from.engine.handshakes().refused(
+                &from.keyspace,
+                &address,
+                Some(refusal.clone()),
+                at(ms),
+            );
             Err(refusal)
         }
     }
@@ -152,7 +157,7 @@ pub fn hand_over(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> usize
 
 /// Delivers the next frame that `from` has to send. Returns whether there was one.
 pub fn hand_over_one(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> bool {
-    let frame = from.engine.next_frame(link);
+    let frame = from.engine.traffic().next_frame(link);
     frame.iter().for_each(|frame| deliver(frame, to, link, ms));
     frame.is_some()
 }

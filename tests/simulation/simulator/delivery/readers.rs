@@ -94,7 +94,7 @@ impl World<'_> {
     pub fn follow_stream(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
         if self.deliveries.readers.contains_key(&node)
-            && !process.engine.slot_table().answers(key_slot(stream().name), Sender::Peer)
+            && !process.engine.handles().slot_table.answers(key_slot(stream().name), Sender::Peer)
         {
             self.deliveries.restart_reader(node);
         }

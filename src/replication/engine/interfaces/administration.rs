@@ -1,0 +1,94 @@
+//! Changes the members and the slot map for an operator: CLUSTER MEET, FORGET, RESET, moves of key
+//! slots, and the shutdown.
+
+use crate::caller::Now;
+use crate::engine::Departure;
+use crate::engine::ReplicationEngine;
+use crate::groups::HandingOver;
+use crate::wire::MemberState;
+use crate::wire::message::ControlMessage;
+use headcount_base::NodeId;
+use headcount_store::{Keyspace, SlotSet};
+
+/// Delay between CLUSTER RESET and its effect, so that the other nodes learn that this one leaves.
+const FAREWELL_MS: u64 = 300;
+
+/// Changes which nodes belong to the cluster, and which keys they hold.
+pub struct Administration<'e> {
+    engine: &'e mut ReplicationEngine,
+}
+
+impl ReplicationEngine {
+    /// Borrows the engine to change the members or the slot map.
+    #[inline]
+    pub fn administration(&mut self) -> Administration<'_> {
+        Administration { engine: self }
+    }
+}
+
+impl Administration<'_> {
+    /// Dials an address for CLUSTER MEET. Returns false if the node at this address is connected
+    /// already.
+    pub fn meet(&mut self, address: String) -> bool {
+        self.engine.ticks.wake_soon();
+        self.engine.peers.meet(&address)
+    }
+
+    /// Undoes [`Administration::meet`] for an address to which a host name no longer resolves.
+    /// The address is still dialled if the configuration names it or a member announces it.
+    pub fn unmeet(&mut self, address: &str) {
+        if !self.engine.settings().seeds.iter().any(|seed| seed == address) {
+            self.engine.peers.unmeet(address);
+        }
+    }
+
+    /// Removes a member for CLUSTER FORGET. Returns false if there is no such member. Nothing waits
+    /// for the removed node's confirmation any more, and it can rejoin only as a new incarnation.
+    pub fn forget(&mut self, node: NodeId) -> bool {
+        node != self.engine.settings().node
+            && self.engine.remove_member(node, MemberState::Removed, "is removed")
+    }
+
+    /// Begins CLUSTER RESET on a node without keys. The node leaves the cluster and, a moment
+    /// later, clears its membership view. With `hard` it also takes a new node id.
+    pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
+        // The last batch is read before `leave` drains. Undrained writes may have come after the
+        // command found the node empty, and must survive the reset.
+        let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.engine.outbound.batch_log().last());
+        self.engine.departure = Some(Departure::Reset { due_ms, hard, since });
+        self.leave(keyspace, now);
+    }
+
+    /// Sends all local writes to the peers, and then tells them that this node leaves. The caller
+    /// has to flush the connections before closing them.
+    pub fn leave(&mut self, keyspace: &Keyspace, now: Now) {
+        let engine = &mut *self.engine;
+        engine.departure.get_or_insert(Departure::Shutdown);
+        engine.drain(keyspace, now);
+        engine.ticks.wake_soon();
+        engine.detector.leave(now);
+        engine.follow_detector(now);
+        let last = engine.outbound.batch_log().last();
+        engine.peers.send_to_all_after(last, &ControlMessage::Leaving.to_frame());
+    }
+
+    /// Moves key slots to a group, and returns how many were not there yet.
+    ///
+    /// # Errors
+    /// One of the slots is being handed over.
+    pub fn assign_slots(
+        &mut self,
+        keyspace: &Keyspace,
+        slots: &SlotSet,
+        to: &str,
+        now: Now,
+    ) -> Result<usize, HandingOver> {
+        let engine = &mut *self.engine;
+        let mut slot_map = engine.view.slot_map().clone();
+        let requested = (keyspace.stamp(now.wall_ms.get()), engine.me());
+        let count = slot_map.assign(slots, to, requested)?;
+        engine.learn_slot_map(keyspace, &slot_map);
+        engine.ticks.wake_soon();
+        Ok(count)
+    }
+}

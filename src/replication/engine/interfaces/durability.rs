@@ -1,0 +1,96 @@
+//! Tells what waits for the disk, and describes the state that a restart needs.
+
+use crate::engine::ReplicationEngine;
+use crate::engine::disk::{last_sendable, may_send_to};
+use crate::journal::{Journal, JournalRecord, ReplicaState, Unfetched};
+use crate::rejoin::ReplayedBatches;
+use crate::settings::ReplicationSettings;
+use crate::wire::message::TrailingField;
+use headcount_base::Stamp;
+
+/// Reads the state that [`Persistence`](super::Persistence) changes.
+pub struct Durability<'e> {
+    engine: &'e ReplicationEngine,
+}
+
+impl ReplicationEngine {
+    /// Borrows the engine to ask what waits for the disk.
+    #[inline]
+    pub fn durability(&self) -> Durability<'_> {
+        Durability { engine: self }
+    }
+}
+
+impl Durability<'_> {
+    /// Whether so many records wait for the disk that the node must not receive more.
+    pub fn is_under_back_pressure(&self) -> bool {
+        self.engine.journal.as_ref().is_some_and(Journal::is_full)
+    }
+
+    /// Size of the records that wait to be written to disk.
+    pub fn journal_bytes(&self) -> usize {
+        self.engine.journal.as_ref().map_or(0, Journal::bytes)
+    }
+
+    /// Whether a batch has to reach the disk before it may be sent to a connected peer.
+    pub fn holds_back(&self) -> bool {
+        let engine = self.engine;
+        engine.outbound.batch_log().last()
+            > last_sendable(engine.journal.as_ref(), &engine.identity)
+            && engine.peers.links_out().next().is_some()
+    }
+
+    /// Whether peers are waiting for records of this node to become durable.
+    pub fn wants_sync(&self) -> bool {
+        let engine = self.engine;
+        engine.identity.is_open() && !engine.is_announced()
+            || engine.awaits_disk()
+            || engine.peers.links_out().any(|(node, _)| !may_send_to(engine.journal.as_ref(), node))
+    }
+
+    /// Whether the journal is complete, so that a restart would recover every logged write.
+    pub fn logs_all(&self) -> bool {
+        self.engine.journal.as_ref().is_some_and(Journal::is_whole)
+    }
+
+    /// Describes the store's current state. Call this after a drain.
+    pub fn replica_state(&self) -> ReplicaState {
+        let engine = self.engine;
+        let ReplicationSettings { node, incarnation, .. } = *engine.settings();
+        let uncompared = engine.peers.iter().filter(|(_, peer)| !peer.sync.is_acquainted());
+        ReplicaState {
+            node,
+            incarnation,
+            holds: engine.versions.holds().clone(),
+            may: engine.versions.may().clone(),
+            inbound: engine.versions.inbound().clone(),
+            view: engine.view.entries().clone(),
+            departures: engine.view.departures.clone(),
+            voters: engine.roles.quorum.voters.clone(),
+            restored_ms: engine.folding.restored_ms,
+            in_sync_replicas: engine.view.in_sync_replicas().clone(),
+            slot_map: engine.view.slot_map().clone(),
+            ends: engine.versions.ends().clone(),
+            quorum: engine.view.quorum().to_vec(),
+            unreplicated: engine.rejoining.unreplicated().clone(),
+            collected: engine.collector.record().all(),
+            reserved: engine.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
+            epochs: engine.identity.epochs().clone(),
+            record_groups: engine.journal.as_ref().map_or(0, |journal| journal.counted().0),
+            common_encodings: engine.peers.capabilities().common_encodings(),
+            unfetched: Unfetched {
+                since_ms: TrailingField(engine.staleness.old_since_ms),
+                is_partial: engine.has_unfinished_fetch(),
+                nodes: uncompared.map(|(node, _)| *node).collect(),
+            },
+            stale_since_ms: None,
+            replayed: ReplayedBatches::default(),
+        }
+    }
+
+    /// Encodes the current [`ReplicaState`] for a snapshot. Call this right after
+    /// [`take_record_group`](super::Persistence::take_record_group).
+    pub fn replica_state_record(&self) -> JournalRecord {
+        self.replica_state().record()
+    }
+}

@@ -1,0 +1,286 @@
+//! Decides which addresses are dialled, and which connections with peers are admitted.
+
+use crate::anti_entropy::SecondRound;
+use crate::caller::{Dial, LinkId, Now};
+use crate::engine::ReplicationEngine;
+use crate::journal::Journal;
+use crate::peers::PeerState;
+use crate::rejoin;
+use crate::wire::message::ControlMessage;
+use crate::wire::{Awaiting, Greeting, Packet, PeerRefusal, RemovalNotice, Resume, ViewEntry};
+use headcount_base::NodeId;
+use headcount_store::Keyspace;
+
+/// After a connection that has lasted this long, the next dial needs no pause.
+const STEADY_MS: u64 = 1_000;
+
+/// Begins and ends connections with peers. The peer thread uses it.
+pub struct Handshakes<'e> {
+    engine: &'e mut ReplicationEngine,
+}
+
+impl ReplicationEngine {
+    /// Borrows the engine to begin or end a connection.
+    #[inline]
+    pub fn handshakes(&mut self) -> Handshakes<'_> {
+        Handshakes { engine: self }
+    }
+}
+
+impl Handshakes<'_> {
+    /// Returns the addresses to dial now. Each is returned again, with backoff, until
+    /// [`Handshakes::opened`] reports a connection to it.
+    pub fn dials(&mut self, now: Now) -> Vec<Dial> {
+        let is_leaving = self.engine.departure.is_some();
+        if is_leaving || (self.engine.peers.has_addresses() && !self.engine.may_connect()) {
+            return Vec::new();
+        }
+        let (dials, postponed): (Vec<Dial>, Vec<Dial>) =
+            (self.engine.peers.take_dials(now).into_iter())
+                .partition(|dial| self.engine.identity.may_dial(&dial.address, now));
+        for dial in postponed {
+            self.not_reached(&dial.address, now);
+        }
+        dials
+    }
+
+    /// Records that something has answered a dial, so that a handshake begins.
+    pub fn note_contact(&mut self) {
+        self.engine.gate.note_contact();
+    }
+
+    /// This node's greeting, for the handshake of its next connection.
+    pub fn greeting(&mut self) -> Greeting {
+        let engine = &mut *self.engine;
+        let clients = engine.notices.latest().clients.clone();
+        engine.identity.greeting(clients, engine.view.met().collect())
+    }
+
+    /// Admits a connection that this node dialled, after its handshake.
+    ///
+    /// # Errors
+    /// The connection is not wanted, and has to be closed.
+    pub fn opened(
+        &mut self,
+        link: LinkId,
+        address: &str,
+        peer: Greeting,
+        resume: Resume,
+        now: Now,
+    ) -> Result<(), PeerRefusal> {
+        self.engine.ticks.wake_soon();
+        if let Err(refusal) = self.check(&peer, now).and_then(|()| self.check_ready()) {
+            match refusal {
+                PeerRefusal::Myself => self.engine.peers.remove_address(address),
+                _ => self.not_reached(address, now),
+            }
+            return Err(refusal);
+        }
+        // This connection's greeting did not yet ask for this node's removal. The next one will.
+        if self.engine.identity.is_outdated() {
+            self.not_reached(address, now);
+            return Err(PeerRefusal::NotReady);
+        }
+        if !self.engine.peers.answered(address, peer.node, link) {
+            return Err(PeerRefusal::Superseded);
+        }
+        self.meet_peer(&peer, now);
+        self.engine.note_visit(peer.node, now);
+        self.engine.journal.iter_mut().for_each(Journal::note_admitted);
+        let delivered = resume.delivered.min(self.engine.outbound.batch_log().last());
+        // The notice goes first (see `compat::WITHOUT_NOTICE`).
+        let slot_map = self
+            .engine
+            .moves
+            .division()
+            .map(|_| Packet::SlotMap(self.engine.view.slot_map().clone()).to_frame());
+        let first = [
+            self.engine.notices.to_frame(now),
+            ControlMessage::View(self.engine.view.entries().to_vec()).to_frame(),
+        ];
+        let first = first.into_iter().chain(slot_map);
+        self.engine.peers.opened(peer.node, link, address, delivered, first, now);
+        self.engine.detector.announce_to(&peer, now);
+        self.engine.follow_detector(now);
+        // An acknowledgement goes ahead of any batch, because it carries this node's clock. The
+        // peer refuses stamps that are far ahead of its own clock until it knows that this node's
+        // clock is right.
+        self.engine.send_acks(now);
+        Ok(())
+    }
+
+    /// Admits a peer that has proven the secret and wants to send on this connection.
+    ///
+    /// # Errors
+    /// The peer is refused. The caller has to send it the reason and close the connection.
+    pub fn accept(
+        &mut self,
+        link: LinkId,
+        peer: Greeting,
+        now: Now,
+    ) -> Result<Resume, PeerRefusal> {
+        self.engine.ticks.wake_soon();
+        let databases = self.engine.settings().databases;
+        if peer.databases != databases {
+            return Err(PeerRefusal::Databases { dialler: peer.databases, acceptor: databases });
+        }
+        if let Err(refusal) = self.check(&peer, now) {
+            if matches!(refusal, PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)) {
+                // All members have to know that this incarnation is removed.
+                let entry = ViewEntry::member(peer.node, peer.incarnation, &peer.address);
+                self.engine.admit(&entry.removed(), now);
+                self.engine.remove_if_set_back(&peer, now);
+            }
+            return Err(refusal);
+        }
+        let known = self.engine.peers.get(&peer.node);
+        if known.is_some_and(|known| known.has_later_connection_than(&peer)) {
+            return Err(PeerRefusal::Superseded);
+        }
+        self.check_ready()?;
+        self.meet_peer(&peer, now);
+        self.engine.peers.accepted(link, &peer, now);
+        Ok(Resume { delivered: self.engine.versions.delivered(peer.replica()) })
+    }
+
+    /// Records that a dialled peer has refused this node, or could not be reached (`None`).
+    pub fn refused(
+        &mut self,
+        keyspace: &Keyspace,
+        address: &str,
+        refusal: Option<PeerRefusal>,
+        now: Now,
+    ) {
+        self.not_reached(address, now);
+        match refusal {
+            Some(PeerRefusal::Myself) => self.engine.peers.remove_address(address),
+            // The peers run, so this node need not serve its old data.
+            Some(PeerRefusal::OnProbation) => self.engine.gate.note_progress(now.mono_ms),
+            Some(PeerRefusal::Outdated) => self.engine.mark_outdated(address, now),
+            Some(PeerRefusal::Removed(refusal)) => {
+                self.engine.rejoin_if_possible(keyspace, address, &refusal, &[], now);
+            }
+            Some(PeerRefusal::Awaiting(awaiting)) => {
+                let Awaiting { refusal, away } = &*awaiting;
+                self.engine.rejoin_if_possible(keyspace, address, refusal, away, now);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that no node has answered at an address.
+    pub fn not_reached(&mut self, address: &str, now: Now) {
+        let engine = &mut *self.engine;
+        engine.peers.not_reached(address, now, &mut engine.rng);
+        engine.ticks.wake_soon();
+    }
+
+    /// Records that a connection has closed.
+    pub fn closed(&mut self, link: LinkId, now: Now) {
+        let engine = &mut *self.engine;
+        // With the planted defect, batches that were acknowledged but not merged are lost here.
+        engine.merger.take_delayed();
+        let was_steady = |(_, peer): &(NodeId, &PeerState)| peer.has_used(link, STEADY_MS, now);
+        let steady = engine.peers.of_link(link).filter(was_steady).map(|(node, _)| node);
+        engine.peers.closed(link, now, &mut engine.rng);
+        // The dial shows whether a primary was killed.
+        if let Some(node) = steady.filter(|_| engine.roles.wants_primary()) {
+            engine.peers.dial_now(node, now);
+        }
+        engine.ticks.wake_soon();
+    }
+
+    /// Checks whether a node may be a peer.
+    fn check(&mut self, peer: &Greeting, now: Now) -> Result<(), PeerRefusal> {
+        let engine = &mut *self.engine;
+        if let Some(known) = engine.peers.get_mut(&peer.node) {
+            known.check_duplicate(peer.boot_id, now)?;
+        }
+        if engine.keeps_out(peer) {
+            return Err(PeerRefusal::OnProbation);
+        }
+        let Err(refusal) = rejoin::check(engine.reports(), peer) else { return Ok(()) };
+        let batch_logs = match &refusal {
+            PeerRefusal::Removed(notice) => &notice.batch_logs,
+            PeerRefusal::Awaiting(awaiting) => &awaiting.refusal.batch_logs,
+            _ => return Err(refusal),
+        };
+        engine.versions.note_refused(peer.node, batch_logs);
+        Err(match refusal {
+            // This node is still fetching its data, so it may just not have reached the members
+            // that seem to be away.
+            PeerRefusal::Awaiting(awaiting) if !engine.gate.is_open() || engine.is_archiving => {
+                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..awaiting.refusal }))
+            }
+            // The refused node needs its whole archive.
+            PeerRefusal::Removed(refusal) if engine.is_archiving => {
+                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..*refusal }))
+            }
+            refusal => refusal,
+        })
+    }
+
+    fn check_ready(&mut self) -> Result<(), PeerRefusal> {
+        if self.engine.may_connect() { Ok(()) } else { Err(PeerRefusal::NotReady) }
+    }
+
+    /// Records a peer's current identity and addresses.
+    fn meet_peer(&mut self, greeting: &Greeting, now: Now) {
+        let engine = &mut *self.engine;
+        let Greeting { node, incarnation, address, boot_id, .. } = greeting;
+        let entry =
+            ViewEntry { boot_id: *boot_id, ..ViewEntry::member(*node, *incarnation, address) };
+        engine.admit(&entry, now);
+        let known = engine.peers.get(node).map(|peer| (peer.replica(), peer.boot_id()));
+        if known != Some((Some(greeting.replica()), *boot_id)) {
+            engine.second_round = SecondRound::AfterFirstRounds;
+        }
+        engine.peers.greeted(greeting, now);
+        engine.gate.note_contact();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::caller::Now;
+    use crate::engine::ReplicationEngine;
+    use crate::identity::ReplicaIdentity;
+    use crate::settings::ReplicationSettings;
+    use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
+    use crate::wire::{ClientAddress, Resume, Service};
+    use headcount_base::{MonoMs, Replica, UnixMs};
+    use headcount_store::{ChangeHistory, Keyspace};
+
+    const OUT: u64 = 1;
+    const INCOMING: u64 = 2;
+
+    fn asks(engine: &mut ReplicationEngine) -> bool {
+        let frames = std::iter::from_fn(|| engine.traffic().next_frame(OUT));
+        let messages = frames.filter_map(|frame| ControlMessage::read(frame.payload()));
+        let is_ask = |message| matches!(message, ControlMessage::Ask(ask) if matches!(ask.what, SyncQuestion::Roots { .. }));
+        messages.map(is_ask).fold(false, |any, is_ask| any | is_ask)
+    }
+
+    /// The peer has accepted this node's connection, and its own connection was accepted, but the
+    /// peer may not know that yet.
+    #[test]
+    fn a_peer_is_asked_once_it_has_spoken() -> Result<(), Box<dyn std::error::Error>> {
+        let now = Now::new(UnixMs::new(1_700_000_000_000), MonoMs::new(1_000));
+        let mut engine = ReplicationEngine::new(ReplicationSettings::for_tests(1), 1, now);
+        let me = Replica { node: 1, epoch: 1 };
+        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms.get());
+        let peer = ReplicaIdentity::new(ReplicationSettings::for_tests(2), 1)
+            .greeting(ClientAddress::default(), Vec::new());
+        engine.handshakes().opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
+        engine.handshakes().accept(INCOMING, peer, now)?;
+        engine.traffic().heard(INCOMING, now)?;
+        engine.tick(&keyspace, now);
+        assert!(!asks(&mut engine));
+        assert_eq!(engine.inspection().status_without_keys(now).peers[0].service, Service::Loading);
+        let view = ControlMessage::View(engine.view.entries().to_vec()).to_frame();
+        engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
+        engine.tick(&keyspace, now);
+        assert!(asks(&mut engine));
+        Ok(())
+    }
+}

@@ -1,0 +1,123 @@
+//! Hands out the frames to send on open connections, and records the peers' signs of life.
+
+use crate::caller::{InputFault, LinkId, Now};
+use crate::engine::ReplicationEngine;
+use crate::engine::disk::{last_sendable, may_send_to};
+use crate::identity::ReplicaIdentity;
+use crate::journal::Journal;
+use crate::members::MembershipView;
+use crate::outbound::Outbound;
+use crate::peers::{HeldFrames, PeerState, PeerTable};
+use crate::wire::{EncodedFrame, HealthReport, Packet};
+use headcount_base::NodeId;
+use headcount_store::Keyspace;
+use std::collections::BTreeSet;
+
+/// The parts of the engine that serve open connections. They change neither keys nor members.
+pub struct Traffic<'e> {
+    peers: &'e mut PeerTable,
+    outbound: &'e mut Outbound,
+    view: &'e MembershipView,
+    identity: &'e ReplicaIdentity,
+    journal: Option<&'e Journal>,
+    holding: &'e BTreeSet<NodeId>,
+}
+
+impl ReplicationEngine {
+    /// Borrows the parts that serve open connections.
+    #[inline]
+    pub fn traffic(&mut self) -> Traffic<'_> {
+        let ReplicationEngine { peers, outbound, view, identity, journal, holding, .. } = self;
+        Traffic { peers, outbound, view, identity, journal: journal.as_ref(), holding }
+    }
+}
+
+impl Traffic<'_> {
+    /// Returns the next frame to write to a connection that this node dialled.
+    pub fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
+        let (node, peer) =
+            self.peers.of_link(link).filter(|(_, it)| it.link_out() == Some(link))?;
+        if !may_send_to(self.journal, node) {
+            return None;
+        }
+        let (reader, me) = (peer.audience(self.view.is_in_my_group(node)), self.identity.replica());
+        let last = last_sendable(self.journal, self.identity);
+        let peer = self.peers.get_mut(&node)?;
+        let frame = peer.next_frame((self.outbound.batch_log(), reader), me, last);
+        self.outbound.note_sent(peer.last_sent());
+        frame
+    }
+
+    /// Iterates over the connections for which [`Traffic::next_frame`] may have a frame.
+    pub fn links_with_frames(&self) -> impl Iterator<Item = LinkId> {
+        self.peers.iter().filter_map(|(node, peer)| self.link_with_frames(*node, peer))
+    }
+
+    /// Like [`Traffic::links_with_frames`], for the connection to one peer.
+    pub fn link_with_frames_to(&self, node: NodeId) -> Option<LinkId> {
+        self.link_with_frames(node, self.peers.get(&node)?)
+    }
+
+    /// The connections on which this node sends, each with the node id of its peer.
+    pub fn links_to(&self) -> Vec<(NodeId, LinkId)> {
+        self.peers.links_out().collect()
+    }
+
+    /// Returns the connections to close, each with the reason for the log.
+    pub fn take_closings(&mut self) -> Vec<(LinkId, String)> {
+        self.peers.take_closings()
+    }
+
+    /// Counts bytes that were sent or received on a connection. Received bytes are a sign of life,
+    /// even while a large frame is still incomplete.
+    pub fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
+        self.peers.transferred(link, bytes, now);
+    }
+
+    /// Counts a frame that bypasses the engine as a sign of life.
+    ///
+    /// # Errors
+    /// The connection was superseded.
+    pub fn heard(&mut self, link: LinkId, now: Now) -> Result<(), InputFault> {
+        self.peers.heard(link, false, now).map(drop).ok_or(InputFault::Superseded)
+    }
+
+    /// Whether so many frames of a connection are held that no more may be read from it. The caller
+    /// has to report the peer as [`heard`](Traffic::heard) meanwhile.
+    pub fn is_held_up(&self, link: LinkId) -> bool {
+        let peer = self.peers.of_link(link).filter(|_| !self.holding.is_empty());
+        peer.and_then(|(_, peer)| peer.held()).is_some_and(HeldFrames::is_full)
+    }
+
+    /// Records that a peer is alive, although it is too busy to send heartbeats.
+    pub fn receive_keepalive(&mut self, node: NodeId, now: Now) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.note_keepalive(now);
+        }
+    }
+
+    /// Sends this node's health report to all connected peers.
+    pub fn send_health_report(&mut self, health_report: &HealthReport) {
+        self.peers.send_to_all(&Packet::HealthReport(Box::new(health_report.clone())).to_frame());
+    }
+
+    /// Sends the fingerprints of this node's new claims to the connected nodes of its group, and
+    /// those of all its claims on each new connection.
+    pub fn send_claims(&mut self, keyspace: &Keyspace) {
+        let frame =
+            |claims: Vec<u64>| (!claims.is_empty()).then(|| Packet::Claims(claims).to_frame());
+        let unsent = frame(keyspace.claims.take_unsent());
+        for entry in self.view.others().filter(|entry| self.view.is_in_my_group(entry.node)) {
+            if let Some(peer) = self.peers.get_mut(&entry.node) {
+                peer.send_claims(unsent.as_ref(), || frame(keyspace.claims.fingerprints()));
+            }
+        }
+    }
+
+    fn link_with_frames(&self, node: NodeId, peer: &PeerState) -> Option<LinkId> {
+        peer.link_with_frames(
+            self.outbound.batch_log(),
+            peer.audience(self.view.is_in_my_group(node)),
+        )
+    }
+}

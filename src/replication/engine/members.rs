@@ -1,0 +1,131 @@
+//! Admits and removes members, and closes the connections of those that are silent.
+
+use super::{REPLACED_AFTER_MS, ReplicationEngine};
+use crate::caller::Now;
+use crate::peers::{PeerState, QueuedKind};
+use crate::wire::message::ControlMessage;
+use crate::wire::{Greeting, MemberState, Packet, ViewEntry};
+use headcount_base::NodeId;
+
+/// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
+/// of `cluster-node-timeout` is longer, that applies.
+const SILENT_MS_MIN: u64 = 1_500;
+
+/// Connections.
+impl ReplicationEngine {
+    /// Closes the connections of silent peers, because a connection across a network partition
+    /// reports no error. A new connection succeeds as soon as the network is back.
+    pub(super) fn close_silent_links(&mut self, now: Now) {
+        self.peers.close_silent(self.silent_ms(), self.ticks.woke_ms(), now);
+    }
+
+    /// The time of silence after which a connection is closed.
+    pub(super) fn silent_ms(&self) -> u64 {
+        SILENT_MS_MIN.max(self.settings().node_timeout_ms / 3)
+    }
+}
+
+/// Members.
+impl ReplicationEngine {
+    pub(super) fn other_members(&self) -> impl Iterator<Item = (NodeId, &PeerState)> {
+        let members = self.peers.iter().filter(|(node, _)| self.view.is_member(**node));
+        members.map(|(node, peer)| (*node, peer))
+    }
+
+    /// Sends the packets of the failure detector and admits the members that it has discovered.
+    pub(super) fn follow_detector(&mut self, now: Now) {
+        let (packets, came) = self.detector.take();
+        for (node, packet) in packets {
+            if let Some(peer) = self.peers.get_mut(&node) {
+                peer.send_if_room(Packet::Detector(&packet).to_frame());
+            }
+        }
+        for id in came {
+            self.admit(&ViewEntry::member(id.node, id.incarnation, &id.address), now);
+        }
+    }
+
+    /// Merges a node's entry into the membership view, and sends the view to all peers if that
+    /// changed it.
+    pub(super) fn admit(&mut self, entry: &ViewEntry, now: Now) {
+        self.admit_all(std::slice::from_ref(entry), now);
+    }
+
+    /// As [`ReplicationEngine::admit`], for several entries.
+    pub(super) fn admit_all(&mut self, entries: &[ViewEntry], now: Now) {
+        if entries.iter().filter(|entry| self.merge_entry(entry, now)).count() > 0 {
+            self.send_view();
+        }
+    }
+
+    /// Returns whether the view has changed.
+    fn merge_entry(&mut self, entry: &ViewEntry, now: Now) -> bool {
+        let node = entry.node;
+        if node == self.settings().node {
+            return self.view.raise_removed(node, entry.removed);
+        }
+        let before = self.view.get(node).cloned();
+        if !self.view.merge(entry) {
+            return false;
+        }
+        self.ticks.wake_soon();
+        self.check_side(now);
+        if before.as_ref().is_some_and(ViewEntry::is_member) {
+            self.note_removal(node);
+        }
+        let Some(after) = self.view.get(node) else { return false };
+        self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
+        if after.removed > before.map_or(0, |before| before.removed) {
+            self.identity.abandon_open_epochs();
+        }
+        match after.is_member() {
+            true => self.versions.discard_ends(node),
+            false => self.end_batch_logs(node),
+        }
+        true
+    }
+
+    /// Removes a member that is down if an earlier incarnation of it runs at its address, from an
+    /// old copy of its directory. That copy may be unable to rejoin while the cluster waits for the
+    /// member.
+    pub(super) fn remove_if_set_back(&mut self, copy: &Greeting, now: Now) {
+        let Greeting { node, incarnation, address, .. } = copy;
+        let is_later =
+            |known: &ViewEntry| known.incarnation > *incarnation && known.address == *address;
+        if self.view.get(*node).is_some_and(is_later)
+            && self.peers.get(node).is_some_and(|peer| peer.away_ms(now) > REPLACED_AFTER_MS)
+            && self.remove_member(*node, MemberState::Removed, "is removed")
+        {
+            tracing::warn!(
+                "Removed node {node:08x}, which is down: an old copy of it runs at its address {address}"
+            );
+        }
+    }
+
+    /// Ends the membership of a node that has left or is being removed. Returns false if it was not
+    /// a member.
+    pub(super) fn remove_member(&mut self, node: NodeId, state: MemberState, why: &str) -> bool {
+        let is_removed = self.view.set_state(node, state);
+        if is_removed {
+            self.note_removal(node);
+            self.end_batch_logs(node);
+            self.peers.remove(node, why);
+            self.ticks.wake_soon();
+            self.send_view();
+        }
+        is_removed
+    }
+
+    /// Ends the batch logs of a former member. Also abandons this node's open epochs, because the
+    /// former member may have more of them and will not be asked.
+    fn end_batch_logs(&mut self, node: NodeId) {
+        self.identity.abandon_open_epochs();
+        self.versions.note_ends_of(node);
+    }
+
+    fn send_view(&mut self) {
+        self.stalls.set_addresses(self.view.others().map(|entry| entry.address.clone()).collect());
+        let frame = ControlMessage::View(self.view.entries().to_vec()).to_frame();
+        self.peers.send_latest_to_all(QueuedKind::View, &frame);
+    }
+}
