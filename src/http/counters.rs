@@ -4,8 +4,8 @@ use super::count::Count;
 use super::error::Failure;
 use super::increments::{Direction, Increment};
 use super::inputs::Inputs;
+use super::internal_connection::{InternalConnection, unexpected};
 use super::json::{of_reply, ok};
-use super::link::{Link, unexpected};
 use super::parameters::Path;
 use super::routes::{App, Commands};
 use axum::extract::State;
@@ -24,12 +24,12 @@ pub(crate) async fn get(
     mut commands: Commands,
 ) -> Result<Response, Failure> {
     let key = name(key);
-    let value = match commands.link.call(&[b"GET", key.as_bytes()]).await? {
+    let value = match commands.connection.call(&[b"GET", key.as_bytes()]).await? {
         Reply::Null => return Ok(counted(&key, &0.into(), None)),
         Reply::Bulk(text) => Count::parse(&text)?,
         other => return Err(unexpected(&other)),
     };
-    let ttl_ms = match time_left_ms(&mut commands.link, &key).await {
+    let ttl_ms = match time_left_ms(&mut commands.connection, &key).await {
         // A user who may run only GET still gets the value.
         Err(failure) if failure.status == StatusCode::FORBIDDEN => None,
         ttl_ms => ttl_ms?,
@@ -38,8 +38,11 @@ pub(crate) async fn get(
 }
 
 /// Returns the milliseconds until a counter that has just been seen expires, if it has an expiry.
-async fn time_left_ms(link: &mut Link, key: &str) -> Result<Option<i64>, Failure> {
-    let ttl_ms = link.integer(&[b"PTTL", key.as_bytes()]).await?;
+async fn time_left_ms(
+    connection: &mut InternalConnection,
+    key: &str,
+) -> Result<Option<i64>, Failure> {
+    let ttl_ms = connection.integer(&[b"PTTL", key.as_bytes()]).await?;
     Ok((ttl_ms != -1).then_some(ttl_ms.max(0)))
 }
 
@@ -48,7 +51,7 @@ pub(crate) async fn nodes(
     Path(key): Path<String>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let info = commands.link.call(&[b"COUNTER.INFO", key.as_bytes()]).await?;
+    let info = commands.connection.call(&[b"COUNTER.INFO", key.as_bytes()]).await?;
     let exact = of_reply(&info);
     let mut value = exact.clone();
     if let Some(fields) = value.as_object_mut() {
@@ -84,7 +87,7 @@ pub(crate) async fn increment(
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    count(&app, Direction::Up, &name(key), &inputs, &mut commands.link).await
+    count(&app, Direction::Up, &name(key), &inputs, &mut commands.connection).await
 }
 
 pub(crate) async fn decrement(
@@ -93,7 +96,7 @@ pub(crate) async fn decrement(
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    count(&app, Direction::Down, &name(key), &inputs, &mut commands.link).await
+    count(&app, Direction::Down, &name(key), &inputs, &mut commands.connection).await
 }
 
 fn name(key: Option<Path<String>>) -> String {
@@ -105,15 +108,16 @@ async fn count(
     direction: Direction,
     key: &str,
     inputs: &Inputs,
-    link: &mut Link,
+    connection: &mut InternalConnection,
 ) -> Result<Response, Failure> {
     let consensus = app.node.consensus.as_ref();
     let is_linearizable = consensus.is_some_and(|it| it.prefix_of(key.as_bytes()).is_some());
     let ttl_s = inputs.ttl_s()?;
-    let value = Increment { key, direction, ttl_s, is_linearizable }.run(inputs, link).await?;
+    let value =
+        Increment { key, direction, ttl_s, is_linearizable }.run(inputs, connection).await?;
     // The counter has been incremented, so the request must not fail any more.
     let ttl_ms = match ttl_s {
-        Some(_) => time_left_ms(link, key).await.unwrap_or_default(),
+        Some(_) => time_left_ms(connection, key).await.unwrap_or_default(),
         None => None,
     };
     Ok(counted(key, &value, ttl_ms))

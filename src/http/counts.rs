@@ -8,8 +8,8 @@
 use super::access::Credentials;
 use super::count::Count;
 use super::error::Failure;
+use super::internal_connection::{InternalConnection, unexpected};
 use super::json::{of_reply, text};
-use super::link::{Link, unexpected};
 use super::routes::App;
 use headcount_base::key_slot;
 use headcount_base::number::parse_i64;
@@ -68,26 +68,26 @@ struct Answer {
     /// The results, each with the position of its key.
     counts: Vec<(usize, Result<Count, Failure>)>,
     /// The connection, unless it broke.
-    link: Option<Link>,
+    connection: Option<InternalConnection>,
 }
 
 /// Reads the counts of keys. Reads that are in progress end when it is dropped.
 pub(crate) struct CountReader {
     query: Arc<CountsQuery>,
     readings: Vec<Reading>,
-    idle_links: Vec<Link>,
+    idle_connections: Vec<InternalConnection>,
     /// The sources that have yet to answer. Each has a task in `tasks`.
     awaited: BTreeSet<Source>,
     tasks: JoinSet<Answer>,
 }
 
 impl CountReader {
-    /// Creates a reader. `link` has logged in with the credentials of the query.
-    pub(crate) fn new(query: CountsQuery, link: Link) -> CountReader {
+    /// Creates a reader. `connection` has logged in with the credentials of the query.
+    pub(crate) fn new(query: CountsQuery, connection: InternalConnection) -> CountReader {
         CountReader {
             readings: vec![None; query.keys.len()],
             query: Arc::new(query),
-            idle_links: vec![link],
+            idle_connections: vec![connection],
             awaited: BTreeSet::new(),
             tasks: JoinSet::new(),
         }
@@ -109,8 +109,8 @@ impl CountReader {
             if !self.awaited.insert(source.clone()) {
                 continue;
             }
-            let link = self.idle_links.pop();
-            self.tasks.spawn(ask(self.query.clone(), source.clone(), positions, link));
+            let connection = self.idle_connections.pop();
+            self.tasks.spawn(ask(self.query.clone(), source.clone(), positions, connection));
             // While this node does not answer, further connections would only wait as well.
             if is_only_source || source == Source::Here {
                 self.wait_for(&source).await?;
@@ -137,9 +137,9 @@ impl CountReader {
     }
 
     fn store(&mut self, answer: Result<Answer, JoinError>) -> Result<(), Failure> {
-        let Answer { source, counts, link } = answer?;
+        let Answer { source, counts, connection } = answer?;
         self.awaited.remove(&source);
-        self.idle_links.extend(link);
+        self.idle_connections.extend(connection);
         for (position, count) in counts {
             self.readings[position] = Some(count);
         }
@@ -152,27 +152,34 @@ async fn ask(
     query: Arc<CountsQuery>,
     source: Source,
     positions: Vec<usize>,
-    link: Option<Link>,
+    connection: Option<InternalConnection>,
 ) -> Answer {
-    let mut link = match link {
-        Some(link) => Ok(link),
-        None => Link::open(&query.app.connector, query.addr.clone(), &query.credentials).await,
+    let mut connection = match connection {
+        Some(connection) => Ok(connection),
+        None => {
+            InternalConnection::open(&query.app.connector, query.addr.clone(), &query.credentials)
+                .await
+        }
     };
     let mut counts = Vec::with_capacity(positions.len());
     for position in positions {
-        let count = match &mut link {
-            Ok(link) => count(link, query.keys[position].as_bytes()).await,
+        let count = match &mut connection {
+            Ok(connection) => count(connection, query.keys[position].as_bytes()).await,
             Err(failure) => Err(failure.clone()),
         };
         counts.push((position, count));
     }
-    Answer { source, counts, link: link.ok().filter(|link| !link.is_broken()) }
+    Answer {
+        source,
+        counts,
+        connection: connection.ok().filter(|connection| !connection.is_broken()),
+    }
 }
 
 /// Returns the value of a counter, the number of members, fields or elements, or what is in use of
 /// a limit.
-async fn count(link: &mut Link, key: &[u8]) -> Result<Count, Failure> {
-    let kind = match link.call(&[b"TYPE", key]).await? {
+async fn count(connection: &mut InternalConnection, key: &[u8]) -> Result<Count, Failure> {
+    let kind = match connection.call(&[b"TYPE", key]).await? {
         Reply::Simple(kind) => text(&kind),
         other => return Err(unexpected(&other)),
     };
@@ -182,24 +189,24 @@ async fn count(link: &mut Link, key: &[u8]) -> Result<Count, Failure> {
         "hash" => b"HLEN",
         "list" => b"LLEN",
         "stream" => b"XLEN",
-        "limit" => return in_use(link, key).await.map(Count::from),
+        "limit" => return in_use(connection, key).await.map(Count::from),
         _ => {
-            return match link.call(&[b"GET", key]).await? {
+            return match connection.call(&[b"GET", key]).await? {
                 Reply::Null => Ok(0.into()),
                 Reply::Bulk(value) if value.starts_with(b"HYLL") => {
-                    link.integer(&[b"PFCOUNT", key]).await.map(Count::from)
+                    connection.integer(&[b"PFCOUNT", key]).await.map(Count::from)
                 }
                 Reply::Bulk(value) => Count::parse(&value),
                 other => Err(unexpected(&other)),
             };
         }
     };
-    link.integer(&[command, key]).await.map(Count::from)
+    connection.integer(&[command, key]).await.map(Count::from)
 }
 
 /// Returns what is in use of a limit.
-async fn in_use(link: &mut Link, key: &[u8]) -> Result<i64, Failure> {
-    let info = link.call(&[b"COUNTER.INFO", key]).await?;
+async fn in_use(connection: &mut InternalConnection, key: &[u8]) -> Result<i64, Failure> {
+    let info = connection.call(&[b"COUNTER.INFO", key]).await?;
     let value = of_reply(&info)["value"].as_str().and_then(|value| parse_i64(value.as_bytes()));
     // The limit may have expired since its type was read.
     Ok(value.unwrap_or(0))

@@ -78,7 +78,7 @@ async fn start(
     pairs: Vec<(String, String)>,
     request: &mut Parts,
 ) -> Result<Response, Failure> {
-    let Commands { link, credentials, permit } =
+    let Commands { connection, credentials, permit } =
         Commands::from_request_parts(request, &app).await?;
     let wants_members = pairs.iter().any(|(name, _)| name == "members");
     let mut keys: Vec<String> = pairs.into_iter().map(|(_, key)| key).collect();
@@ -93,12 +93,14 @@ async fn start(
     let permit = app.permits.admit_viewer(permit);
     let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
     if wants_members {
-        return Ok(respond(members::view(app, link, (credentials, keys.remove(0)), permit).await?));
+        return Ok(respond(
+            members::view(app, connection, (credentials, keys.remove(0)), permit).await?,
+        ));
     }
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
     let query = counts::CountsQuery { app: app.clone(), addr, credentials, keys: keys.clone() };
-    let mut reader = CountReader::new(query, link);
+    let mut reader = CountReader::new(query, connection);
     // The first reading also finds out whether the user may read the keys.
     let readings = reader.read().await?;
     let readings = watch(&app, subject, reader, readings);

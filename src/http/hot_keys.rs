@@ -14,16 +14,16 @@ const DURATION: Duration = Duration::from_secs(3);
 
 /// Runs HOTKEYS for a few seconds. If somebody else runs it, returns what that has found so far.
 pub(crate) async fn find(mut commands: Commands) -> Result<Response, Failure> {
-    let link = &mut commands.link;
+    let connection = &mut commands.connection;
     let seconds = DURATION.as_secs().to_string();
     let start: [&[u8]; 7] =
         [b"HOTKEYS", b"START", b"METRICS", b"1", b"CPU", b"DURATION", seconds.as_bytes()];
-    match link.call(&start).await {
+    match connection.call(&start).await {
         Ok(_) => sleep(DURATION).await,
         Err(failure) if KnownError::HotKeysRunning.matches(&failure.reason) => {}
         Err(failure) => return Err(failure),
     }
-    let report = of_reply(&link.call(&[b"HOTKEYS", b"GET"]).await?);
+    let report = of_reply(&connection.call(&[b"HOTKEYS", b"GET"]).await?);
     let pairs = report[0]["by-cpu-time-us"].as_array().cloned().unwrap_or_default();
     let keys: Vec<_> = pairs
         .as_chunks::<2>()

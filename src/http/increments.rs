@@ -3,7 +3,7 @@
 use super::count::Count;
 use super::error::Failure;
 use super::inputs::{Given, Inputs};
-use super::link::{Link, unexpected};
+use super::internal_connection::{InternalConnection, unexpected};
 use axum::http::StatusCode;
 use headcount_client::Reply;
 use headcount_resp::KnownError;
@@ -31,12 +31,16 @@ pub(crate) struct Increment<'a> {
 
 impl Increment<'_> {
     /// Adds the parameter `by`, and returns the new value.
-    pub(crate) async fn run(&self, inputs: &Inputs, link: &mut Link) -> Result<Count, Failure> {
+    pub(crate) async fn run(
+        &self,
+        inputs: &Inputs,
+        connection: &mut InternalConnection,
+    ) -> Result<Count, Failure> {
         let Ok(by) = inputs.integer("by", i64::MIN..=i64::MAX) else {
-            return self.add_fraction(&fraction(inputs)?, inputs, link).await;
+            return self.add_fraction(&fraction(inputs)?, inputs, connection).await;
         };
         let by = by.unwrap_or(1);
-        let refusal = match self.add_integer(by, inputs, link).await {
+        let refusal = match self.add_integer(by, inputs, connection).await {
             Ok(value) => return Ok(value.into()),
             Err(refusal) => refusal,
         };
@@ -51,26 +55,31 @@ impl Increment<'_> {
             }
             _ => return Err(refusal),
         }
-        let added = self.add_fraction(&by.to_string(), &inputs, link).await;
+        let added = self.add_fraction(&by.to_string(), &inputs, connection).await;
         added.map_err(|failure| match failure.status {
             StatusCode::CONFLICT | StatusCode::FORBIDDEN => refusal,
             _ => failure,
         })
     }
 
-    async fn add_integer(&self, by: i64, inputs: &Inputs, link: &mut Link) -> Result<i64, Failure> {
+    async fn add_integer(
+        &self,
+        by: i64,
+        inputs: &Inputs,
+        connection: &mut InternalConnection,
+    ) -> Result<i64, Failure> {
         let (command, added) = match self.direction {
             Direction::Up => (b"INCRBY", Some(by)),
             Direction::Down => (b"DECRBY", by.checked_neg()),
         };
         if self.ttl_s.is_none() {
             let by = by.to_string();
-            return link
+            return connection
                 .integer(&inputs.once(&[command, self.key.as_bytes(), by.as_bytes()]))
                 .await;
         }
         let added = added.ok_or_else(|| Failure::of_reply(OVERFLOW))?;
-        match self.increx(b"BYINT", &added.to_string(), inputs, link).await? {
+        match self.increx(b"BYINT", &added.to_string(), inputs, connection).await? {
             [Reply::Integer(value), Reply::Integer(applied)] if applied == added => Ok(value),
             // INCREX adds nothing where INCRBY returns an error.
             [Reply::Integer(_), Reply::Integer(_)] => Err(Failure::of_reply(OVERFLOW)),
@@ -82,7 +91,7 @@ impl Increment<'_> {
         &self,
         by: &str,
         inputs: &Inputs,
-        link: &mut Link,
+        connection: &mut InternalConnection,
     ) -> Result<Count, Failure> {
         let added = match (self.direction, by.strip_prefix('-')) {
             (Direction::Up, _) => by.to_owned(),
@@ -91,11 +100,11 @@ impl Increment<'_> {
         };
         let value = if self.ttl_s.is_none() && !self.is_linearizable {
             let words = [b"INCRBYFLOAT", self.key.as_bytes(), added.as_bytes()];
-            link.call(&inputs.once(&words)).await?
+            connection.call(&inputs.once(&words)).await?
         } else {
             // In RESP3 the value would be a double, which has fewer digits.
-            link.call(&[b"HELLO", b"2"]).await?;
-            let [value, _] = self.increx(b"BYFLOAT", &added, inputs, link).await?;
+            connection.call(&[b"HELLO", b"2"]).await?;
+            let [value, _] = self.increx(b"BYFLOAT", &added, inputs, connection).await?;
             value
         };
         match &value {
@@ -110,12 +119,12 @@ impl Increment<'_> {
         kind: &[u8],
         added: &str,
         inputs: &Inputs,
-        link: &mut Link,
+        connection: &mut InternalConnection,
     ) -> Result<[Reply; 2], Failure> {
         let ttl = self.ttl_s.map(|ttl_s| ttl_s.to_string());
         let mut words = vec![b"INCREX", self.key.as_bytes(), kind, added.as_bytes()];
         words.extend(ttl.iter().flat_map(|ttl| [b"EX", ttl.as_bytes(), b"ENX"]));
-        match link.call(&inputs.once(&words)).await? {
+        match connection.call(&inputs.once(&words)).await? {
             Reply::Array(parts) => parts.try_into().map_err(|it| unexpected(&Reply::Array(it))),
             other => Err(unexpected(&other)),
         }

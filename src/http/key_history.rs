@@ -2,8 +2,8 @@
 
 use super::error::Failure;
 use super::inputs::Inputs;
+use super::internal_connection::{InternalConnection, unexpected};
 use super::json::{ok, text};
-use super::link::{Link, unexpected};
 use super::parameters::Path;
 use super::routes::{App, Commands};
 use axum::extract::State;
@@ -49,16 +49,16 @@ pub(crate) async fn range(
     let step_s = inputs.get("step", "whole minutes in seconds, such as 60 or 3600", is_minutes)?;
     let step_ms = i64::from(step_s.unwrap_or(MINUTE_S)) * 1000;
     let given = inputs.get("aggregation", "sum or max", |it: &String| it == SUM || it == MAX)?;
-    let link = &mut commands.link;
+    let connection = &mut commands.connection;
     // In RESP3 the values would be rounded to doubles.
-    link.call(&[b"HELLO", b"2"]).await?;
+    connection.call(&[b"HELLO", b"2"]).await?;
     let aggregation = match &given {
         Some(given) => given,
-        None => choose_aggregation(link, &key).await?,
+        None => choose_aggregation(connection, &key).await?,
     };
     let [from, to, step] = [from_ms, to_ms, step_ms].map(|ms| ms.to_string());
     let words = ["TS.RANGE", &key, &from, &to, "AGGREGATION", aggregation, &step];
-    let points: Vec<String> = points(link, words).await?.iter().map(Point::to_json).collect();
+    let points: Vec<String> = points(connection, words).await?.iter().map(Point::to_json).collect();
     let (key, points) = (Value::from(key), points.join(","));
     let zone = app.node.config().recording.history_zone.clone();
     let zone =
@@ -68,16 +68,19 @@ pub(crate) async fn range(
 
 /// Chooses sums for a counter, and peaks for other types. If the key does not exist, or the user
 /// may not run TYPE, it chooses what was recorded last.
-async fn choose_aggregation(link: &mut Link, key: &str) -> Result<&'static str, Failure> {
-    match link.call(&[b"TYPE", key.as_bytes()]).await {
+async fn choose_aggregation(
+    connection: &mut InternalConnection,
+    key: &str,
+) -> Result<&'static str, Failure> {
+    match connection.call(&[b"TYPE", key.as_bytes()]).await {
         Ok(Reply::Simple(kind)) if kind == b"string" => return Ok(SUM),
         Ok(Reply::Simple(kind)) if kind != b"none" => return Ok(MAX),
         Err(failure) if failure.status != StatusCode::FORBIDDEN => return Err(failure),
         _ => {}
     }
     for step in RESOLUTIONS_MS {
-        let sum_ms = latest_ms(link, key, SUM, step).await?;
-        let peak_ms = latest_ms(link, key, MAX, step).await?;
+        let sum_ms = latest_ms(connection, key, SUM, step).await?;
+        let peak_ms = latest_ms(connection, key, MAX, step).await?;
         if sum_ms != peak_ms {
             return Ok(if peak_ms > sum_ms { MAX } else { SUM });
         }
@@ -87,20 +90,23 @@ async fn choose_aggregation(link: &mut Link, key: &str) -> Result<&'static str, 
 
 /// The start of the latest bucket; `None` if the key has none, or has no such series.
 async fn latest_ms(
-    link: &mut Link,
+    connection: &mut InternalConnection,
     key: &str,
     of: &str,
     step: &str,
 ) -> Result<Option<i64>, Failure> {
-    match points(link, ["TS.RANGE", key, "-", "+", "AGGREGATION", of, step]).await {
+    match points(connection, ["TS.RANGE", key, "-", "+", "AGGREGATION", of, step]).await {
         Err(failure) if failure.status == StatusCode::BAD_REQUEST => Ok(None),
         points => Ok(points?.pop().map(|point| point.start_ms)),
     }
 }
 
 /// Runs TS.RANGE on a connection that speaks RESP2.
-async fn points(link: &mut Link, words: [&str; 7]) -> Result<Vec<Point>, Failure> {
-    let reply = link.call(&words.map(str::as_bytes)).await?;
+async fn points(
+    connection: &mut InternalConnection,
+    words: [&str; 7],
+) -> Result<Vec<Point>, Failure> {
+    let reply = connection.call(&words.map(str::as_bytes)).await?;
     let Reply::Array(points) = &reply else { return Err(unexpected(&reply)) };
     let parse = |point: &Reply| {
         let Reply::Array(parts) = point else { return Err(unexpected(point)) };

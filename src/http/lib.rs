@@ -1,7 +1,8 @@
 //! The HTTP server: counters and online users as JSON, health checks, metrics and the dashboard.
 //!
-//! It runs on a thread of its own, and executes commands as a client of this server. `link` is the
-//! connection to the server, `access` checks each request, and `routes` lists the paths.
+//! It runs on a thread of its own, and executes commands as a client of this server.
+//! `internal_connection` is the connection to the server, `access` checks each request, and
+//! `routes` lists the paths.
 #![warn(unreachable_pub)]
 
 mod accepted;
@@ -16,11 +17,11 @@ mod history;
 mod hot_keys;
 mod increments;
 mod inputs;
+mod internal_connection;
 mod json;
 mod key_history;
 mod keys;
 mod limits;
-mod link;
 mod listener;
 mod load;
 mod members;

@@ -2,8 +2,8 @@
 
 use super::error::Failure;
 use super::inputs::Inputs;
+use super::internal_connection::{InternalConnection, unexpected};
 use super::json::encode;
-use super::link::{Link, unexpected};
 use super::parameters::Path;
 use super::routes::Commands;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -44,8 +44,8 @@ pub(crate) async fn ask(
     mut commands: Commands,
 ) -> Result<Response, Failure> {
     let request = LimitRequest { by: 0, ..LimitRequest::of(&key, &inputs)? };
-    let answer = request.send(&mut commands.link, &inputs).await?;
-    Ok(request.respond(&mut commands.link, &answer).await)
+    let answer = request.send(&mut commands.connection, &inputs).await?;
+    Ok(request.respond(&mut commands.connection, &answer).await)
 }
 
 /// Takes an amount. The status is 429 if the limit does not allow it.
@@ -63,11 +63,11 @@ pub(crate) async fn take(
     if request.id.is_none() && request.by > 0 {
         request.id = inputs.token.as_ref().map(|token| [TOKEN_PREFIX, token].concat());
     }
-    let mut answer = request.send(&mut commands.link, &inputs).await?;
+    let mut answer = request.send(&mut commands.connection, &inputs).await?;
     if inputs.token.is_some() && request.is_refused(&answer) {
-        answer = request.send(&mut commands.link, &Inputs::default()).await?;
+        answer = request.send(&mut commands.connection, &Inputs::default()).await?;
     }
-    Ok(request.respond(&mut commands.link, &answer).await)
+    Ok(request.respond(&mut commands.connection, &answer).await)
 }
 
 /// Releases the reservation of an id.
@@ -80,8 +80,8 @@ pub(crate) async fn give_back(
     if request.id.is_none() {
         return Err(Failure::bad_request("`id` is missing: only what an id holds can be returned"));
     }
-    let answer = request.send(&mut commands.link, &inputs).await?;
-    Ok(request.respond(&mut commands.link, &answer).await)
+    let answer = request.send(&mut commands.connection, &inputs).await?;
+    Ok(request.respond(&mut commands.connection, &answer).await)
 }
 
 impl<'a> LimitRequest<'a> {
@@ -101,7 +101,11 @@ impl<'a> LimitRequest<'a> {
     }
 
     /// Runs LIMIT, once for the token that `inputs` may have.
-    async fn send(&self, link: &mut Link, inputs: &Inputs) -> Result<Answer, Failure> {
+    async fn send(
+        &self,
+        connection: &mut InternalConnection,
+        inputs: &Inputs,
+    ) -> Result<Answer, Failure> {
         let (max, seconds, by) =
             (self.max.to_string(), self.seconds.to_string(), self.by.to_string());
         let mut words = vec![b"LIMIT", self.key.as_bytes(), max.as_bytes(), seconds.as_bytes()];
@@ -112,7 +116,7 @@ impl<'a> LimitRequest<'a> {
         if self.is_forced {
             words.push(b"FORCE");
         }
-        let reply = link.call(&inputs.once(&words)).await?;
+        let reply = connection.call(&inputs.once(&words)).await?;
         let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
         let [
             Reply::Integer(taken),
@@ -132,7 +136,7 @@ impl<'a> LimitRequest<'a> {
 
     /// Returns the milliseconds until the remaining quota grows. This is at most the time until a
     /// refused request can pass.
-    async fn more_left_ms(&self, link: &mut Link, answer: &Answer) -> i64 {
+    async fn more_left_ms(&self, connection: &mut InternalConnection, answer: &Answer) -> i64 {
         let retry_ms = answer.retry_ms.filter(|_| self.is_refused(answer));
         let latest_ms = retry_ms.unwrap_or(answer.free_ms);
         let in_use = self.max.saturating_sub(answer.left);
@@ -144,12 +148,13 @@ impl<'a> LimitRequest<'a> {
         // A limit whose maximum is what is in use has room as soon as any reservation expires.
         let question = LimitRequest { max: in_use, by: 0, id: None, is_forced: false, ..*self };
         // The request may have taken its amount, so it must not fail any more.
-        let wait_ms = question.send(link, &Inputs::default()).await.ok().and_then(|it| it.retry_ms);
+        let wait_ms =
+            question.send(connection, &Inputs::default()).await.ok().and_then(|it| it.retry_ms);
         wait_ms.map_or(latest_ms, |wait_ms| wait_ms.min(latest_ms))
     }
 
-    async fn respond(&self, link: &mut Link, answer: &Answer) -> Response {
-        let more_left_s = whole_seconds(self.more_left_ms(link, answer).await);
+    async fn respond(&self, connection: &mut InternalConnection, answer: &Answer) -> Response {
+        let more_left_s = whole_seconds(self.more_left_ms(connection, answer).await);
         let Answer { taken, left, retry_ms, free_ms } = *answer;
         let is_refused = self.is_refused(answer);
         let status = if is_refused { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::OK };

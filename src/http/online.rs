@@ -2,8 +2,8 @@
 
 use super::error::Failure;
 use super::inputs::Inputs;
+use super::internal_connection::unexpected;
 use super::json::{ok, text};
-use super::link::unexpected;
 use super::parameters::Path;
 use super::recorded::last_event;
 use super::routes::{App, Commands};
@@ -30,9 +30,9 @@ pub(crate) async fn list(
     let limit = inputs.integer("limit", 1..=LARGEST_PAGE)?.unwrap_or(DEFAULT_PAGE);
     let cursor = inputs.integer("cursor", 0..=u64::MAX)?.unwrap_or(0);
     let (cursor, limit) = (cursor.to_string(), limit.to_string());
-    let count = commands.link.integer(&[b"SCARD", key.as_bytes()]).await?;
+    let count = commands.connection.integer(&[b"SCARD", key.as_bytes()]).await?;
     let scan = [b"SSCAN", key.as_bytes(), cursor.as_bytes(), b"COUNT", limit.as_bytes()];
-    let reply = commands.link.call(&scan).await?;
+    let reply = commands.connection.call(&scan).await?;
     let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
     let [Reply::Bulk(next), Reply::Array(members)] = &parts[..] else {
         return Err(unexpected(&reply));
@@ -52,11 +52,12 @@ pub(crate) async fn status(
     Path((key, member)): Path<(String, String)>,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let link = &mut commands.link;
-    let is_online = link.integer(&[b"SISMEMBER", key.as_bytes(), member.as_bytes()]).await? == 1;
+    let connection = &mut commands.connection;
+    let is_online =
+        connection.integer(&[b"SISMEMBER", key.as_bytes(), member.as_bytes()]).await? == 1;
     let mut event = None;
     if app.node.config().recording.has_events(key.as_bytes()) {
-        event = match last_event(link, &key, member.as_bytes()).await {
+        event = match last_event(connection, &key, member.as_bytes()).await {
             // A user who may read only the set still learns who is online.
             Err(failure) if failure.status == StatusCode::FORBIDDEN => None,
             event => event?,
@@ -76,7 +77,7 @@ pub(crate) async fn heartbeat(
     let ttl = inputs.ttl_s()?.unwrap_or(DEFAULT_TTL_S);
     let seconds = ttl.to_string();
     let words = [b"SADDEX", key.as_bytes(), seconds.as_bytes(), member.as_bytes()];
-    let is_new = commands.link.integer(&inputs.once(&words)).await? == 1;
+    let is_new = commands.connection.integer(&inputs.once(&words)).await? == 1;
     Ok(ok(&json!({ "key": key, "member": member, "ttl": ttl, "new": is_new })))
 }
 
@@ -88,13 +89,13 @@ pub(crate) async fn leave(
 ) -> Result<Response, Failure> {
     if let Some(after_s) = inputs.integer("after", 1..=u32::MAX)? {
         let words = ["SEXPIRE", &key, &after_s.to_string(), "LT", "MEMBERS", "1", &member];
-        let reply = commands.link.call(&inputs.once(&words.map(str::as_bytes))).await?;
+        let reply = commands.connection.call(&inputs.once(&words.map(str::as_bytes))).await?;
         let is_online = reply != Reply::Array(vec![Reply::Integer(NO_SUCH_MEMBER)]);
         return Ok(ok(&json!({
             "key": key, "member": member, "left": false, "online": is_online, "after": after_s,
         })));
     }
     let words = inputs.once(&[b"SREM", key.as_bytes(), member.as_bytes()]);
-    let was_there = commands.link.integer(&words).await? == 1;
+    let was_there = commands.connection.integer(&words).await? == 1;
     Ok(ok(&json!({ "key": key, "member": member, "left": was_there })))
 }

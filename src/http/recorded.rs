@@ -3,8 +3,8 @@
 //! Clients can write these keys too, so whatever is not an event is skipped.
 
 use super::error::Failure;
+use super::internal_connection::{InternalConnection, unexpected};
 use super::json::text;
-use super::link::{Link, unexpected};
 use axum::http::StatusCode;
 use headcount_base::EntryId;
 use headcount_base::derived_key::Derived;
@@ -52,17 +52,17 @@ impl Entry {
 
 /// Returns the last `count` entries for a key, the newest first.
 pub(crate) async fn latest(
-    link: &mut Link,
+    connection: &mut InternalConnection,
     key: &str,
     count: usize,
 ) -> Result<Vec<Entry>, Failure> {
     let (stream, count) = (Derived::Events.name(key.as_bytes()), count.to_string());
-    entries(link, &[b"XREVRANGE", &stream, b"+", b"-", b"COUNT", count.as_bytes()]).await
+    entries(connection, &[b"XREVRANGE", &stream, b"+", b"-", b"COUNT", count.as_bytes()]).await
 }
 
 /// Returns the first `count` entries for a key whose ids are higher than `id`.
 pub(crate) async fn after(
-    link: &mut Link,
+    connection: &mut InternalConnection,
     key: &str,
     id: EntryId,
     count: usize,
@@ -73,11 +73,15 @@ pub(crate) async fn after(
     }
     let (stream, count) = (Derived::Events.name(key.as_bytes()), count.to_string());
     let start = format!("({id}");
-    entries(link, &[b"XRANGE", &stream, start.as_bytes(), b"+", b"COUNT", count.as_bytes()]).await
+    entries(connection, &[b"XRANGE", &stream, start.as_bytes(), b"+", b"COUNT", count.as_bytes()])
+        .await
 }
 
-async fn entries(link: &mut Link, words: &[&[u8]]) -> Result<Vec<Entry>, Failure> {
-    match read(link, words).await? {
+async fn entries(
+    connection: &mut InternalConnection,
+    words: &[&[u8]],
+) -> Result<Vec<Entry>, Failure> {
+    match read(connection, words).await? {
         Reply::Array(entries) => Ok(entries.iter().filter_map(Entry::parse).collect()),
         Reply::Null => Ok(Vec::new()),
         other => Err(unexpected(&other)),
@@ -86,12 +90,14 @@ async fn entries(link: &mut Link, words: &[&[u8]]) -> Result<Vec<Entry>, Failure
 
 /// Returns the last event of a member, if one is stored.
 pub(crate) async fn last_event(
-    link: &mut Link,
+    connection: &mut InternalConnection,
     key: &str,
     member: &[u8],
 ) -> Result<Option<MemberEvent>, Failure> {
     let seen = Derived::Seen.name(key.as_bytes());
-    let Reply::Bulk(value) = read(link, &[b"HGET", &seen, member]).await? else { return Ok(None) };
+    let Reply::Bulk(value) = read(connection, &[b"HGET", &seen, member]).await? else {
+        return Ok(None);
+    };
     let value = text(&value);
     let parse = |(name, id)| {
         MemberEvent::new(member, str::as_bytes(name), EntryId::parse(str::as_bytes(id), 0)?)
@@ -101,8 +107,8 @@ pub(crate) async fn last_event(
 
 /// Runs a command on a derived key. The reply is null if a client has stored another type there,
 /// which the recorder replaces with the next event.
-async fn read(link: &mut Link, words: &[&[u8]]) -> Result<Reply, Failure> {
-    match link.call(words).await {
+async fn read(connection: &mut InternalConnection, words: &[&[u8]]) -> Result<Reply, Failure> {
+    match connection.call(words).await {
         Err(failure) if failure.status == StatusCode::CONFLICT => Ok(Reply::Null),
         reply => reply,
     }

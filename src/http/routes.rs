@@ -5,7 +5,7 @@ use super::access::{Credentials, Login, check};
 use super::error::Failure;
 use super::events::Watches;
 use super::history::LoadHistory;
-use super::link::Link;
+use super::internal_connection::InternalConnection;
 use super::listener::shown;
 use super::members::MemberLists;
 use super::metrics::LastScrape;
@@ -69,7 +69,7 @@ pub(crate) struct HttpClient {
 
 /// The commands of a request, which run as its user.
 pub(crate) struct Commands {
-    pub(crate) link: Link,
+    pub(crate) connection: InternalConnection,
     pub(crate) credentials: Credentials,
     pub(crate) permit: RequestPermit,
 }
@@ -78,7 +78,7 @@ impl Commands {
     /// Fails unless the user may run INFO now. Routes call this before they read the node's
     /// statistics directly.
     pub(crate) async fn permit_info(&mut self) -> Result<(), Failure> {
-        self.link.call(&[b"INFO", b"server"]).await.map(drop)
+        self.connection.call(&[b"INFO", b"server"]).await.map(drop)
     }
 }
 
@@ -92,9 +92,10 @@ impl FromRequestParts<Arc<App>> for Commands {
         let permit = app.permits.take(activity).await;
         let monitoring = pages::is_polling(parts).then(|| app.connector.for_monitoring());
         let connector = monitoring.as_ref().unwrap_or(&app.connector);
-        let mut link = Link::open(connector, client_address(parts), &credentials).await?;
-        link.synced_ms = parts.extensions.get().map(|SyncedMs(ms)| ms.to_string());
-        Ok(Commands { link, credentials, permit })
+        let mut connection =
+            InternalConnection::open(connector, client_address(parts), &credentials).await?;
+        connection.synced_ms = parts.extensions.get().map(|SyncedMs(ms)| ms.to_string());
+        Ok(Commands { connection, credentials, permit })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Carries envelopes of the consensus protocol between this node's consensus thread and its peers.
 
-use super::shared::{PeerContext, PeerLink};
-use super::wire::LinkError;
+use super::shared::{PeerConnection, PeerContext};
+use super::wire::ConnectionError;
 use headcount_base::NodeId;
 use headcount_node::Consensus;
 use headcount_paxos::router::PeerId;
@@ -22,21 +22,21 @@ pub(crate) async fn waiting(consensus: Option<&Consensus>) {
 pub(crate) fn send(shared: &PeerContext) {
     let Some(consensus) = &shared.node.consensus else { return };
     let waiting = consensus.take_outgoing();
-    let links = shared.engine(|engine, _| engine.traffic().links_to());
+    let connections = shared.engine(|engine, _| engine.traffic().outgoing_connections());
     for outgoing in waiting {
         let frame = EncodedFrame::new(KIND_ENVELOPES, outgoing.envelope);
         let is_meant = |peer: NodeId| outgoing.to.is_none_or(|to| to == PeerId(peer.get()));
-        for (_, link) in links.iter().filter(|(peer, _)| is_meant(*peer)) {
-            shared.post(*link, &frame);
+        for (_, connection) in connections.iter().filter(|(peer, _)| is_meant(*peer)) {
+            shared.post(*connection, &frame);
         }
     }
 }
 
 /// Handles a frame of envelopes from a peer.
-pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
-    link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
-    if let Some(consensus) = &link.shared.node.consensus {
-        consensus.receive(PeerId(link.peer.get()), payload.to_vec());
+pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
+    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    if let Some(consensus) = &connection.shared.node.consensus {
+        consensus.receive(PeerId(connection.peer.get()), payload.to_vec());
     }
     Ok(())
 }

@@ -3,8 +3,8 @@
 //! Most of them concern keys, and wait in their order until the script ends. Heartbeats are handled
 //! at once, or the peers would take this node for dead.
 
-use super::shared::PeerLink;
-use super::wire::LinkError;
+use super::shared::PeerConnection;
+use super::wire::ConnectionError;
 use headcount_replication::PeerFrame;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -31,17 +31,26 @@ impl DeferredFrames {
     }
 
     /// Handles a frame now, or keeps it until no script runs.
-    pub(crate) fn take_in(&mut self, link: &PeerLink, frame: PeerFrame) -> Result<(), LinkError> {
+    pub(crate) fn take_in(
+        &mut self,
+        connection: &PeerConnection,
+        frame: PeerFrame,
+    ) -> Result<(), ConnectionError> {
         if self.is_empty()
-            && let Some(beside) = link.shared.block_scripts()
+            && let Some(beside) = connection.shared.block_scripts()
         {
-            return link.receive(&beside, &frame);
+            return connection.receive(&beside, &frame);
         }
-        let goes_ahead = link.shared.engine(|engine, now| {
-            engine.receive_beside_script(&link.shared.node.keyspace, link.id, &frame, now)
+        let goes_ahead = connection.shared.engine(|engine, now| {
+            engine.receive_beside_script(
+                &connection.shared.node.keyspace,
+                connection.id,
+                &frame,
+                now,
+            )
         })?;
         if goes_ahead {
-            link.shared.follow_up();
+            connection.shared.follow_up();
         } else {
             self.bytes += frame.payload.len();
             self.frames.push_back(frame);
@@ -50,12 +59,14 @@ impl DeferredFrames {
     }
 
     /// Handles the waiting frames, if no script runs any more.
-    pub(crate) fn retry(&mut self, link: &PeerLink) -> Result<(), LinkError> {
-        let Some(beside) = link.shared.block_scripts() else {
+    pub(crate) fn retry(&mut self, connection: &PeerConnection) -> Result<(), ConnectionError> {
+        let Some(beside) = connection.shared.block_scripts() else {
             // This node is stalled, not the peer, so the peer does not count as silent.
-            return Ok(link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?);
+            return Ok(connection
+                .shared
+                .engine(|engine, now| engine.traffic().heard(connection.id, now))?);
         };
         self.bytes = 0;
-        self.frames.drain(..).try_for_each(|frame| link.receive(&beside, &frame))
+        self.frames.drain(..).try_for_each(|frame| connection.receive(&beside, &frame))
     }
 }

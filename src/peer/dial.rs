@@ -1,7 +1,7 @@
 //! Dials peers: resolves their names, connects by TCP and runs the handshake.
 
-use super::shared::{PeerContext, PeerLink};
-use super::wire::{FramedSocket, LinkError};
+use super::shared::{PeerConnection, PeerContext};
+use super::wire::{ConnectionError, FramedSocket};
 use super::{outgoing, secure, sources};
 use headcount_base::NodeId;
 use headcount_config::{Config, TlsCluster};
@@ -57,14 +57,14 @@ pub(crate) async fn dial(shared: Rc<PeerContext>, address: String) {
     let reached = reach(&shared, &address).await;
     drop(dialling);
     match reached {
-        Ok((link, wire)) => {
+        Ok((connection, wire)) => {
             shared.repeated_errors.borrow_mut().clear(&address);
             shared.cluster.set_refusal(&address, None);
             shared.cluster.meetings.end(&address, &Ok(()));
-            link.log_connected(&format!(" (dialled {address})"));
-            let reason = outgoing::send_until_closed(&link, wire).await;
-            shared.node.peer_addresses.lock().note_closed(link.id);
-            link.log_disconnected(&reason);
+            connection.log_connected(&format!(" (dialled {address})"));
+            let reason = outgoing::send_until_closed(&connection, wire).await;
+            shared.node.peer_addresses.lock().note_closed(connection.id);
+            connection.log_disconnected(&reason);
         }
         Err(errors) => give_up(&shared, &address, &errors),
     }
@@ -84,7 +84,7 @@ struct Attempt<'a> {
 async fn reach(
     shared: &Rc<PeerContext>,
     address: &str,
-) -> Result<(PeerLink, FramedSocket), Vec<LinkError>> {
+) -> Result<(PeerConnection, FramedSocket), Vec<ConnectionError>> {
     let (sockets, mut errors) = match resolve(address).await {
         Ok(sockets) => (sockets, Vec::new()),
         Err(error) => (Vec::new(), vec![error]),
@@ -125,19 +125,20 @@ async fn reach(
 }
 
 /// Whether another node of this cluster has answered.
-fn is_from_peer(error: &LinkError) -> bool {
+fn is_from_peer(error: &ConnectionError) -> bool {
     error.refusal().is_some() && !is_from_other_node(error)
 }
 
 /// Whether the node that has answered cannot be the peer that was dialled.
-fn is_from_other_node(error: &LinkError) -> bool {
-    matches!(error, LinkError::OtherNode)
+fn is_from_other_node(error: &ConnectionError) -> bool {
+    matches!(error, ConnectionError::OtherNode)
         || matches!(refusal_of(error), Some(PeerRefusal::Myself | PeerRefusal::Secret))
 }
 
-async fn resolve(address: &str) -> Result<Vec<SocketAddr>, LinkError> {
-    let found =
-        timeout(RESOLVE_TIMEOUT, lookup_host(address)).await.map_err(|_| LinkError::Slow)??;
+async fn resolve(address: &str) -> Result<Vec<SocketAddr>, ConnectionError> {
+    let found = timeout(RESOLVE_TIMEOUT, lookup_host(address))
+        .await
+        .map_err(|_| ConnectionError::Slow)??;
     let sockets: Vec<_> = found.take(ADDRESSES_MAX).collect();
     if sockets.is_empty() {
         return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address").into());
@@ -182,10 +183,10 @@ fn keep_latest(latest: &mut Vec<SocketAddr>, present: &[SocketAddr]) -> Vec<Sock
 async fn try_with_tls(
     shared: &Rc<PeerContext>,
     attempt: Attempt<'_>,
-) -> Result<(PeerLink, FramedSocket), LinkError> {
+) -> Result<(PeerConnection, FramedSocket), ConnectionError> {
     let mode = shared.node.config().tls.cluster;
     match try_one(shared, attempt, mode).await {
-        Err(LinkError::Tls(_) | LinkError::Silent) if mode == TlsCluster::Optional => {
+        Err(ConnectionError::Tls(_) | ConnectionError::Silent) if mode == TlsCluster::Optional => {
             try_one(shared, attempt, TlsCluster::No).await
         }
         reached => reached,
@@ -197,37 +198,37 @@ async fn try_one(
     shared: &Rc<PeerContext>,
     attempt: Attempt<'_>,
     mode: TlsCluster,
-) -> Result<(PeerLink, FramedSocket), LinkError> {
+) -> Result<(PeerConnection, FramedSocket), ConnectionError> {
     let Attempt { address, socket, .. } = attempt;
     // A handshake would replace the connection that this node has to the other one.
     if shared.node.peer_addresses.lock().belongs_to_other(address, socket) {
-        return Err(LinkError::OtherNode);
+        return Err(ConnectionError::OtherNode);
     }
     let config = shared.node.config();
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
-    let stream = stream.map_err(|_| LinkError::Slow)??;
+    let stream = stream.map_err(|_| ConnectionError::Slow)??;
     set_options(&stream, &config)?;
     shared.engine(|engine, _| engine.handshakes().note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
-    let mut wire = FramedSocket::new(secured.map_err(|_| LinkError::Silent)??);
-    // Links are numbered in the order of their greetings.
-    let id = shared.next_link();
+    let mut wire = FramedSocket::new(secured.map_err(|_| ConnectionError::Silent)??);
+    // Connections are numbered in the order of their greetings.
+    let id = shared.next_connection();
     let greeting = shared.engine(|engine, now| match engine.identity().may_dial(address, now) {
         true => Ok(engine.handshakes().greeting()),
         false => Err(PeerRefusal::NotReady),
     })?;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
-    let (peer, resume) = answer.map_err(|_| LinkError::Silent)??;
+    let (peer, resume) = answer.map_err(|_| ConnectionError::Silent)??;
     let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
     let node = peer.node;
     if attempt.node.is_some_and(|expected| expected != node) {
-        return Err(LinkError::OtherNode);
+        return Err(ConnectionError::OtherNode);
     }
     shared
         .engine(|engine, now| engine.handshakes().opened(id, address, peer.clone(), resume, now))?;
     sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
-    Ok((PeerLink::new(shared.clone(), (id, node), true, title, &config), wire))
+    Ok((PeerConnection::new(shared.clone(), (id, node), true, title, &config), wire))
 }
 
 /// Connects to a peer, from the address `source` if it is of the peer's IP version.
@@ -270,17 +271,17 @@ pub(crate) fn set_sending_options(stream: &Stream, node_timeout_ms: u64) {
 
 /// Logs why no address of a name has led to a connection, and reports it to the engine and to
 /// clients that wait for CLUSTER MEET.
-fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
-    let reasons: Vec<_> = errors.iter().map(LinkError::to_string).collect();
+fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
+    let reasons: Vec<_> = errors.iter().map(ConnectionError::to_string).collect();
     let reasons = reasons.join("; ");
     let refusal = joint_refusal(errors);
-    let needs_change = errors.iter().any(LinkError::needs_change);
+    let needs_change = errors.iter().any(ConnectionError::needs_change);
     shared.cluster.set_refusal(address, needs_change.then(|| reasons.clone()));
-    if errors.iter().all(LinkError::is_harmless)
+    if errors.iter().all(ConnectionError::is_harmless)
         || !shared.repeated_errors.borrow_mut().is_new(address, &reasons)
     {
         tracing::debug!("Not connected to {address}: {reasons}");
-    } else if errors.iter().any(LinkError::is_duplicate_id) {
+    } else if errors.iter().any(ConnectionError::is_duplicate_id) {
         tracing::error!("Cannot connect to the peer at {address}: {reasons}");
     } else {
         tracing::warn!("Cannot connect to the peer at {address}: {reasons}");
@@ -293,10 +294,10 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
         };
         shared.cluster.meetings.end(address, &result);
     }
-    if errors.iter().all(LinkError::is_vacant) {
+    if errors.iter().all(ConnectionError::is_vacant) {
         shared.engine(|engine, now| engine.failover().note_vacant(address, now));
     }
-    if errors.iter().all(|error| matches!(error, LinkError::RefusedPeer(_))) {
+    if errors.iter().all(|error| matches!(error, ConnectionError::RefusedPeer(_))) {
         // The engine of this node has refused the peer, so it knows already.
         return;
     }
@@ -312,16 +313,16 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[LinkError]) {
 
 /// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is
 /// returned only if all addresses have answered it, and any other refusal if one address has.
-fn joint_refusal(errors: &[LinkError]) -> Option<PeerRefusal> {
+fn joint_refusal(errors: &[ConnectionError]) -> Option<PeerRefusal> {
     let refusals = || errors.iter().filter_map(refusal_of);
     let of_others = refusals().find(|refusal| *refusal != PeerRefusal::Myself);
     of_others.or_else(|| refusals().next().filter(|_| refusals().count() == errors.len()))
 }
 
-fn refusal_of(error: &LinkError) -> Option<PeerRefusal> {
+fn refusal_of(error: &ConnectionError) -> Option<PeerRefusal> {
     match error {
-        LinkError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal.clone()),
-        LinkError::Handshake(HandshakeError::Secret) => Some(PeerRefusal::Secret),
+        ConnectionError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal.clone()),
+        ConnectionError::Handshake(HandshakeError::Secret) => Some(PeerRefusal::Secret),
         _ => None,
     }
 }
@@ -374,18 +375,21 @@ mod tests {
 
     #[test]
     fn a_name_belongs_to_this_node_only_if_all_its_addresses_do() {
-        let refused = |refusal| LinkError::Handshake(HandshakeError::Refused(refusal));
-        assert_eq!(joint_refusal(&[LinkError::Slow]), None);
+        let refused = |refusal| ConnectionError::Handshake(HandshakeError::Refused(refusal));
+        assert_eq!(joint_refusal(&[ConnectionError::Slow]), None);
         assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself)]), Some(PeerRefusal::Myself));
-        assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself), LinkError::Slow]), None);
-        let secret = LinkError::Handshake(HandshakeError::Secret);
+        assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself), ConnectionError::Slow]), None);
+        let secret = ConnectionError::Handshake(HandshakeError::Secret);
         assert_eq!(
             joint_refusal(&[refused(PeerRefusal::Myself), secret]),
             Some(PeerRefusal::Secret)
         );
         // A refusal by this node is no refusal by the peer.
-        assert_eq!(joint_refusal(&[LinkError::RefusedPeer(PeerRefusal::SameId)]), None);
+        assert_eq!(joint_refusal(&[ConnectionError::RefusedPeer(PeerRefusal::SameId)]), None);
         let forgotten = PeerRefusal::Removed(Box::default());
-        assert_eq!(joint_refusal(&[LinkError::Slow, refused(forgotten.clone())]), Some(forgotten));
+        assert_eq!(
+            joint_refusal(&[ConnectionError::Slow, refused(forgotten.clone())]),
+            Some(forgotten)
+        );
     }
 }

@@ -5,7 +5,7 @@ use super::compat::open_session;
 use super::dial::{connect, set_options, set_sending_options};
 use super::secure;
 use super::shared::PeerContext;
-use super::wire::{FramedSocket, LinkError};
+use super::wire::{ConnectionError, FramedSocket};
 use headcount_net::Stream;
 use headcount_node::Node;
 use headcount_replication::handshake::{DialPurpose, Forwarder, HandshakeClient};
@@ -33,7 +33,7 @@ pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>>
             set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
             Ok(Some(stream))
         }
-        Err(LinkError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
+        Err(ConnectionError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
         Err(error) => Err(io::Error::other(error)),
     }
 }
@@ -42,11 +42,15 @@ pub(crate) async fn open(
     node: &Node,
     address: &str,
     purpose: impl DialPurpose,
-) -> Result<Stream, LinkError> {
-    timeout(OPENING, dial(node, address, purpose)).await.unwrap_or(Err(LinkError::Slow))
+) -> Result<Stream, ConnectionError> {
+    timeout(OPENING, dial(node, address, purpose)).await.unwrap_or(Err(ConnectionError::Slow))
 }
 
-async fn dial(node: &Node, address: &str, purpose: impl DialPurpose) -> Result<Stream, LinkError> {
+async fn dial(
+    node: &Node,
+    address: &str,
+    purpose: impl DialPurpose,
+) -> Result<Stream, ConnectionError> {
     let config = node.config();
     let stream = connect_to_peer(node, address).await?;
     set_options(&stream, &config)?;

@@ -3,8 +3,8 @@
 use super::deferred_frames::{DeferredFrames, LOOK};
 use super::dial::set_options;
 use super::listener::PendingPeer;
-use super::shared::{PeerContext, PeerLink};
-use super::wire::{DialledBy, FramedSocket, LinkError};
+use super::shared::{PeerConnection, PeerContext};
+use super::wire::{ConnectionError, DialledBy, FramedSocket};
 use super::{consensus, forwarding, keepalives, posts, secure, sources};
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
@@ -44,8 +44,8 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
     let admitted = tokio::select! {
         biased;
         admitted = admit(&shared, stream, from) => admitted,
-        () = permit.lost() => Err(LinkError::Crowded),
-        () = sleep(HANDSHAKE) => Err(LinkError::Slow),
+        () = permit.lost() => Err(ConnectionError::Crowded),
+        () = sleep(HANDSHAKE) => Err(ConnectionError::Slow),
     };
     drop(permit);
     match admitted {
@@ -56,11 +56,11 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
         Ok(Admitted::BusyNode(node, wire)) => {
             keepalives::receive(&shared, node, wire.into_parts().0).await
         }
-        Ok(Admitted::Peer(link, mut wire)) => {
+        Ok(Admitted::Peer(connection, mut wire)) => {
             shared.clear_unauthenticated(from);
-            link.log_connected(&format!(" (from {from})"));
-            let reason = receive_until_closed(&link, &mut wire).await;
-            link.log_disconnected(&reason);
+            connection.log_connected(&format!(" (from {from})"));
+            let reason = receive_until_closed(&connection, &mut wire).await;
+            connection.log_disconnected(&reason);
         }
         Err(error) => tell_refused(&shared, from, &error),
     }
@@ -69,15 +69,15 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
 /// Logs that a connection was refused. Many connections are not from peers and appear at debug
 /// level only. A node that is nearly a peer, for example one with another secret, is worth a
 /// warning.
-fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &LinkError) {
+fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &ConnectionError) {
     let near = match error {
-        LinkError::RefusedPeer(PeerRefusal::Databases { .. }) => Some("databases"),
-        LinkError::RefusedPeer(PeerRefusal::SameId) => Some("id"),
-        LinkError::RefusedPeer(_) => Some("refusal"),
-        LinkError::Tls(_) => Some("TLS"),
-        LinkError::Plain => Some("no TLS"),
-        LinkError::Handshake(HandshakeError::Secret) => Some("secret"),
-        LinkError::Handshake(HandshakeError::Version { .. }) => Some("version"),
+        ConnectionError::RefusedPeer(PeerRefusal::Databases { .. }) => Some("databases"),
+        ConnectionError::RefusedPeer(PeerRefusal::SameId) => Some("id"),
+        ConnectionError::RefusedPeer(_) => Some("refusal"),
+        ConnectionError::Tls(_) => Some("TLS"),
+        ConnectionError::Plain => Some("no TLS"),
+        ConnectionError::Handshake(HandshakeError::Secret) => Some("secret"),
+        ConnectionError::Handshake(HandshakeError::Version { .. }) => Some("version"),
         _ => None,
     };
     let is_told = !error.is_harmless()
@@ -94,7 +94,7 @@ fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &LinkError) {
 
 /// A connection whose handshake has succeeded.
 enum Admitted {
-    Peer(PeerLink, FramedSocket),
+    Peer(PeerConnection, FramedSocket),
     Forwarder(Forwarder, FramedSocket),
     BusyNode(BusyNode, FramedSocket),
 }
@@ -104,7 +104,7 @@ async fn admit(
     shared: &Rc<PeerContext>,
     stream: TcpStream,
     from: SocketAddr,
-) -> Result<Admitted, LinkError> {
+) -> Result<Admitted, ConnectionError> {
     let config = shared.node.config();
     let mut wire = FramedSocket::new(secure::accept(&shared.node, stream).await?);
     let acceptor = HandshakeServer::new(config.cluster_secret.as_bytes(), rand::random());
@@ -113,7 +113,7 @@ async fn admit(
         DialledBy::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
         DialledBy::BusyNode(node) => return Ok(Admitted::BusyNode(node, wire)),
     };
-    let (id, peer) = (shared.next_link(), proven.peer());
+    let (id, peer) = (shared.next_connection(), proven.peer());
     let title = format!("From peer {:08x} ({})", peer.node, peer.address.escape_debug());
     let answer = shared.engine(|engine, now| {
         // The greeting is made before the peer is admitted, so it names the members that this node
@@ -123,13 +123,14 @@ async fn admit(
     });
     match answer {
         Ok((greeting, resume)) => {
-            let link = PeerLink::new(shared.clone(), (id, peer.node), false, title, &config);
+            let connection =
+                PeerConnection::new(shared.clone(), (id, peer.node), false, title, &config);
             if !config.cluster_secret.is_empty() {
                 sources::update(shared, |book| book.note_source(peer, from));
             }
             wire.send(&proven.welcome(greeting, resume)).await?;
             wire.set_limit(FRAME_BYTES_MAX);
-            Ok(Admitted::Peer(link, wire))
+            Ok(Admitted::Peer(connection, wire))
         }
         Err(refusal) => {
             wire.send(&proven.refusal(&refusal)).await?;
@@ -138,18 +139,23 @@ async fn admit(
     }
 }
 
-async fn receive_until_closed(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
+async fn receive_until_closed(
+    connection: &PeerConnection,
+    wire: &mut FramedSocket,
+) -> ConnectionError {
     tokio::select! {
-        reason = link.signals.closing() => LinkError::ClosedHere(reason),
-        error = receive(link, wire) => error,
+        reason = connection.signals.closing() => ConnectionError::ClosedHere(reason),
+        error = receive(connection, wire) => error,
     }
 }
 
-async fn receive(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
+async fn receive(connection: &PeerConnection, wire: &mut FramedSocket) -> ConnectionError {
     let (mut deferred_frames, mut turn_bytes) = (DeferredFrames::default(), 0);
     loop {
-        if let Err(error) = receive_some(link, wire, &mut deferred_frames, &mut turn_bytes).await {
-            if matches!(error, LinkError::Fault(InputFault::StampAhead)) {
+        if let Err(error) =
+            receive_some(connection, wire, &mut deferred_frames, &mut turn_bytes).await
+        {
+            if matches!(error, ConnectionError::Fault(InputFault::StampAhead)) {
                 // The peer dials again at once, and it takes longer to set a clock right.
                 sleep(STAMP_PAUSE).await;
             }
@@ -161,13 +167,13 @@ async fn receive(link: &PeerLink, wire: &mut FramedSocket) -> LinkError {
 /// Handles the frames that have arrived completely, then waits for more. `turn_bytes` counts what
 /// was handled since the task last yielded. A yield costs a system call, so one heartbeat has none.
 async fn receive_some(
-    link: &PeerLink,
+    connection: &PeerConnection,
     wire: &mut FramedSocket,
     deferred_frames: &mut DeferredFrames,
     turn_bytes: &mut usize,
-) -> Result<(), LinkError> {
+) -> Result<(), ConnectionError> {
     while let Some(frame) = wire.read_frame()? {
-        link.shared.room().await;
+        connection.shared.room().await;
         // Consensus messages are only queued, which takes no time.
         if frame.kind != KIND_ENVELOPES {
             *turn_bytes += frame.payload.len().max(TURN_BYTES / TURN_FRAMES);
@@ -177,15 +183,15 @@ async fn receive_some(
             if is_of_round(&frame) { ROUND_TURNS } else { usize::from(*turn_bytes >= TURN_BYTES) };
         let is_page = frame.kind == KIND_STATES;
         match frame.kind {
-            KIND_ENVELOPES => consensus::receive(link, &frame.payload)?,
-            KIND_POSTS => posts::receive(link, &frame.payload)?,
+            KIND_ENVELOPES => consensus::receive(connection, &frame.payload)?,
+            KIND_POSTS => posts::receive(connection, &frame.payload)?,
             _ => match Packet::view_in(&frame) {
-                Some(packet) => posts::receive_packet(link, &packet)?,
-                None => deferred_frames.take_in(link, frame)?,
+                Some(packet) => posts::receive_packet(connection, &packet)?,
+                None => deferred_frames.take_in(connection, frame)?,
             },
         }
         // A client that waits for a key on the same core would find it locked for the next page.
-        if is_page && !link.shared.node.is_loading() {
+        if is_page && !connection.shared.node.is_loading() {
             std::thread::yield_now();
         }
         for _ in 0..turns {
@@ -194,32 +200,35 @@ async fn receive_some(
         }
     }
     if !deferred_frames.is_empty() {
-        deferred_frames.retry(link)?;
+        deferred_frames.retry(connection)?;
     }
     let count = tokio::select! {
         count = wire.fill(), if !deferred_frames.is_full() => count?,
         () = sleep(LOOK), if !deferred_frames.is_empty() => return Ok(()),
     };
-    let mut is_held_up = link.shared.engine(|engine, now| {
-        engine.traffic().transferred(link.id, count as u64, now);
-        engine.traffic().is_held_up(link.id)
+    let mut is_held_up = connection.shared.engine(|engine, now| {
+        engine.traffic().transferred(connection.id, count as u64, now);
+        engine.traffic().is_held_up(connection.id)
     });
     while is_held_up {
         sleep(LOOK).await;
-        is_held_up = link.shared.engine(|engine, now| {
-            engine.traffic().heard(link.id, now).map(|()| engine.traffic().is_held_up(link.id))
+        is_held_up = connection.shared.engine(|engine, now| {
+            engine
+                .traffic()
+                .heard(connection.id, now)
+                .map(|()| engine.traffic().is_held_up(connection.id))
         })?;
     }
     Ok(())
 }
 
-impl PeerLink {
+impl PeerConnection {
     /// Handles a frame that concerns keys.
     pub(crate) fn receive(
         &self,
         beside: &ScriptsBlocked<'_>,
         frame: &PeerFrame,
-    ) -> Result<(), LinkError> {
+    ) -> Result<(), ConnectionError> {
         let shared = &self.shared;
         let affected = shared.engine_with_keys(beside, |engine, keyspace, now| {
             engine.receive(keyspace, self.id, frame.kind, &frame.payload, now)
@@ -261,8 +270,13 @@ mod tests {
         let node = Arc::new(Node::new(Config::default(), keyspace, 1));
         let cluster = Arc::new(Cluster::new(mine));
         let shared = PeerContext::new(node, cluster.clone(), InternalConnector::new().0);
-        let link =
-            PeerLink::new(shared, (1, NodeId::new(2)), false, String::new(), &Config::default());
+        let connection = PeerConnection::new(
+            shared,
+            (1, NodeId::new(2)),
+            false,
+            String::new(),
+            &Config::default(),
+        );
 
         let (near, far) = tokio::net::UnixStream::pair().expect("two sockets");
         let [mut near, mut far] =
@@ -274,7 +288,7 @@ mod tests {
         }
         near.fill().await.expect("the frames");
 
-        let mut receiving = std::pin::pin!(receive(&link, &mut near));
+        let mut receiving = std::pin::pin!(receive(&connection, &mut near));
         for turn in 1..=3 {
             assert!(receiving.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
             assert_eq!(cluster.posts.received.load(Relaxed), turn * TURN_FRAMES as u64);

@@ -3,8 +3,8 @@
 use super::dial::set_sending_options;
 use super::halves::Half;
 use super::outbox::WriteBuffer;
-use super::shared::PeerLink;
-use super::wire::{FramedSocket, LinkError};
+use super::shared::PeerConnection;
+use super::wire::{ConnectionError, FramedSocket};
 use bytes::Buf;
 use headcount_net::Stream;
 use headcount_node::CachedConfig;
@@ -24,32 +24,35 @@ const COUNTED_BYTES: usize = 256 << 10;
 const BATCH_FRAMES: usize = 32;
 
 /// Sends until the connection ends, and returns the reason for its end.
-pub(crate) async fn send_until_closed(link: &PeerLink, wire: FramedSocket) -> LinkError {
+pub(crate) async fn send_until_closed(
+    connection: &PeerConnection,
+    wire: FramedSocket,
+) -> ConnectionError {
     let (stream, outbox) = wire.into_parts();
     let stream = RefCell::new(stream);
     let (reader, writer) = (Half(&stream), Half(&stream));
     tokio::select! {
-        reason = link.signals.closing() => LinkError::ClosedHere(reason),
+        reason = connection.signals.closing() => ConnectionError::ClosedHere(reason),
         error = watch(reader) => error,
-        sent = send(link, writer, outbox) => match sent {
-            Ok(()) => LinkError::ClosedHere("this node leaves".to_owned()),
+        sent = send(connection, writer, outbox) => match sent {
+            Ok(()) => ConnectionError::ClosedHere("this node leaves".to_owned()),
             Err(error) => error.into(),
         },
     }
 }
 
 /// Waits for the end of the connection. The peer sends nothing on it after the handshake.
-async fn watch(mut reader: Half<'_>) -> LinkError {
+async fn watch(mut reader: Half<'_>) -> ConnectionError {
     match reader.read(&mut [0]).await {
-        Ok(0) => LinkError::ClosedByPeer,
-        Ok(_) => LinkError::OutOfTurn,
+        Ok(0) => ConnectionError::ClosedByPeer,
+        Ok(_) => ConnectionError::OutOfTurn,
         Err(error) => error.into(),
     }
 }
 
 /// Writes what the engine has, as fast as the socket takes it, until the node leaves.
 async fn send(
-    link: &PeerLink,
+    connection: &PeerConnection,
     mut writer: Half<'_>,
     mut outbox: WriteBuffer,
 ) -> std::io::Result<()> {
@@ -57,41 +60,43 @@ async fn send(
     // The lengths of short frames would show how much of a secret another write has guessed.
     let may_shorten = !matches!(*writer.0.borrow(), Stream::Tls(_));
     loop {
-        let timeout_ms = config.get(&link.shared.node.config).cluster_node_timeout_ms;
+        let timeout_ms = config.get(&connection.shared.node.config).cluster_node_timeout_ms;
         if applied_ms.replace(timeout_ms) != Some(timeout_ms) {
             set_sending_options(&writer.0.borrow(), timeout_ms.into());
         }
         // What the socket does not take stays with the engine, which bounds it.
         writer.writable().await?;
-        pull(link, &mut outbox, may_shorten);
+        pull(connection, &mut outbox, may_shorten);
         let written = outbox.remaining();
         if written > 0 {
             while outbox.remaining() > COUNTED_BYTES {
                 writer.write_all_buf(&mut (&mut outbox).take(COUNTED_BYTES)).await?;
                 let next = outbox.remaining().min(COUNTED_BYTES) as u64;
-                link.shared.engine(|engine, now| engine.traffic().transferred(link.id, next, now));
+                connection
+                    .shared
+                    .engine(|engine, now| engine.traffic().transferred(connection.id, next, now));
             }
             writer.write_all_buf(&mut outbox).await?;
             // A socket that takes everything at once must not keep other tasks waiting.
             if written >= TURN_BYTES {
                 yield_now().await;
             }
-        } else if link.shared.leaving.get() {
+        } else if connection.shared.leaving.get() {
             return writer.shutdown().await;
         } else {
             writer.flush().await?;
-            link.signals.wake.notified().await;
+            connection.signals.wake.notified().await;
         }
     }
 }
 
-fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
-    let of_view = link.shared.node.view.take_frames(link.peer, link.id);
-    link.shared.engine(|engine, now| {
+fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool) {
+    let of_view = connection.shared.node.view.take_frames(connection.peer, connection.id);
+    connection.shared.engine(|engine, now| {
         outbox.writer.shortens =
-            may_shorten && engine.inspection().peer_knows(link.peer, Capability::ShortFrames);
+            may_shorten && engine.inspection().peer_knows(connection.peer, Capability::ShortFrames);
         for _ in 0..BATCH_FRAMES {
-            match engine.traffic().next_frame(link.id) {
+            match engine.traffic().next_frame(connection.id) {
                 Some(frame) => outbox.push(&frame),
                 None => break,
             }
@@ -103,11 +108,15 @@ fn pull(link: &PeerLink, outbox: &mut WriteBuffer, may_shorten: bool) {
         // holds up the other.
         let engine_bytes = outbox.remaining();
         while outbox.remaining() < engine_bytes + BATCH_BYTES
-            && let Some(frame) = link.signals.next_post()
+            && let Some(frame) = connection.signals.next_post()
         {
             outbox.push(&frame);
         }
         of_view.iter().for_each(|frame| outbox.push(frame));
-        engine.traffic().transferred(link.id, outbox.remaining().min(COUNTED_BYTES) as u64, now);
+        engine.traffic().transferred(
+            connection.id,
+            outbox.remaining().min(COUNTED_BYTES) as u64,
+            now,
+        );
     });
 }

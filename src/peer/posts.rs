@@ -2,8 +2,8 @@
 //! to this node's subscribers. A message from a peer is not forwarded, because every node sends to
 //! all others itself.
 
-use super::shared::{PeerContext, PeerLink};
-use super::wire::LinkError;
+use super::shared::{PeerConnection, PeerContext};
+use super::wire::ConnectionError;
 use headcount_node::Space;
 use headcount_replication::message::KIND_POSTS;
 use headcount_replication::{EncodedFrame, InputFault, Post, ViewPacket};
@@ -13,13 +13,16 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(crate) fn send(shared: &PeerContext) {
     let posts = &shared.cluster.posts;
     let waiting = posts.take();
-    let (links, peers) =
-        shared.engine(|engine, _| (engine.traffic().links_to(), engine.inspection().peer_count()));
+    let (connections, peers) = shared.engine(|engine, _| {
+        (engine.traffic().outgoing_connections(), engine.inspection().peer_count())
+    });
     if waiting.messages == 0 || peers == 0 {
         return;
     }
     let frame = EncodedFrame::new(KIND_POSTS, waiting.frame);
-    let taken = links.into_iter().filter(|(_, link)| shared.post(*link, &frame)).count() as u64;
+    let taken =
+        connections.into_iter().filter(|(_, connection)| shared.post(*connection, &frame)).count()
+            as u64;
     let missed = (peers as u64).saturating_sub(taken);
     posts.sent.fetch_add(taken * waiting.messages, Relaxed);
     posts.dropped.fetch_add(missed * waiting.messages, Relaxed);
@@ -27,21 +30,24 @@ pub(crate) fn send(shared: &PeerContext) {
 
 /// Handles a packet of `single-server-view`. Its invalidations precede its published messages, so
 /// a subscriber that hears of a write finds no old value in its cache.
-pub(crate) fn receive_packet(link: &PeerLink, packet: &ViewPacket<'_>) -> Result<(), LinkError> {
-    link.shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
-    if packet.acknowledged == 0 && link.shared.node.view.is_on() {
+pub(crate) fn receive_packet(
+    connection: &PeerConnection,
+    packet: &ViewPacket<'_>,
+) -> Result<(), ConnectionError> {
+    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    if packet.acknowledged == 0 && connection.shared.node.view.is_on() {
         // The snapshot of a new pairing must be current even if the view was off at the last tick.
-        link.shared.node.tick_view();
+        connection.shared.node.tick_view();
     }
-    link.shared.node.receive_view_packet(link.peer, packet);
-    if packet.posts.is_empty() { Ok(()) } else { receive(link, packet.posts) }
+    connection.shared.node.receive_view_packet(connection.peer, packet);
+    if packet.posts.is_empty() { Ok(()) } else { receive(connection, packet.posts) }
 }
 
 /// Delivers the messages in a peer's frame to this node's subscribers.
-pub(crate) fn receive(link: &PeerLink, payload: &[u8]) -> Result<(), LinkError> {
-    let shared = &link.shared;
+pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
+    let shared = &connection.shared;
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
-    shared.engine(|engine, now| engine.traffic().heard(link.id, now))?;
+    shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
     for post in posts {
         let space = if post.is_sharded { Space::ShardChannels } else { Space::Channels };

@@ -1,6 +1,6 @@
 //! TLS on connections between peers, as `tls-cluster` configures it.
 
-use super::wire::LinkError;
+use super::wire::ConnectionError;
 use headcount_config::TlsCluster;
 use headcount_net::{Contexts, PeerContexts, Stream};
 use headcount_node::Node;
@@ -20,30 +20,30 @@ pub(crate) async fn dial(
     node: &Node,
     mode: TlsCluster,
     stream: TcpStream,
-) -> Result<Stream, LinkError> {
+) -> Result<Stream, ConnectionError> {
     match contexts(node, mode).as_deref() {
         Some(Contexts { peers: Some(PeerContexts { dial, .. }), .. }) => {
-            Stream::start_tls(stream, dial.clone()).await.map_err(LinkError::Tls)
+            Stream::start_tls(stream, dial.clone()).await.map_err(ConnectionError::Tls)
         }
         _ => Ok(Stream::Tcp(stream)),
     }
 }
 
 /// Runs the acceptor's side of the TLS handshake if the peer begins one.
-pub(crate) async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, LinkError> {
+pub(crate) async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, ConnectionError> {
     let mode = node.config().tls.cluster;
     if mode == TlsCluster::No {
         return Ok(Stream::Tcp(stream));
     }
     let mut first = [0];
     if stream.peek(&mut first).await? == 0 {
-        return Err(LinkError::ClosedByPeer);
+        return Err(ConnectionError::ClosedByPeer);
     }
     match (first, contexts(node, mode).as_deref()) {
         ([TLS_HANDSHAKE], Some(Contexts { peers: Some(PeerContexts { accept, .. }), .. })) => {
-            Stream::Tcp(stream).accept_tls(accept.clone()).await.map_err(LinkError::Tls)
+            Stream::Tcp(stream).accept_tls(accept.clone()).await.map_err(ConnectionError::Tls)
         }
-        _ if mode == TlsCluster::Yes => Err(LinkError::Plain),
+        _ if mode == TlsCluster::Yes => Err(ConnectionError::Plain),
         _ => Ok(Stream::Tcp(stream)),
     }
 }

@@ -2,12 +2,12 @@
 //! a lock across an `await`.
 
 use super::repeated_errors::RepeatedErrors;
-use super::wire::LinkError;
+use super::wire::ConnectionError;
 use headcount_base::{MonoMs, NodeId};
 use headcount_config::Config;
 use headcount_node::clock::follow_clocks;
 use headcount_node::{Cluster, InternalConnector, Node};
-use headcount_replication::{EncodedFrame, InputFault, LinkId, Now, ReplicationEngine};
+use headcount_replication::{ConnectionId, EncodedFrame, InputFault, Now, ReplicationEngine};
 use headcount_store::{Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -35,8 +35,8 @@ pub(crate) struct PeerContext {
     pub(crate) connector: InternalConnector,
     pub(crate) cluster: Arc<Cluster>,
     /// The connections that the engine knows.
-    links: RefCell<BTreeMap<LinkId, Rc<LinkSignals>>>,
-    last_link: Cell<LinkId>,
+    connections: RefCell<BTreeMap<ConnectionId, Rc<ConnectionSignals>>>,
+    last_connection: Cell<ConnectionId>,
     /// Addresses that are being dialled at this moment.
     pub(crate) dialling: RefCell<BTreeSet<String>>,
     /// The latest addresses of each name that has several. The engine dials each of them.
@@ -58,7 +58,7 @@ pub(crate) struct PeerContext {
 
 /// What the task of a connection waits for.
 #[derive(Default)]
-pub(crate) struct LinkSignals {
+pub(crate) struct ConnectionSignals {
     /// Whether this node has dialled the connection, and so sends on it.
     sends: bool,
     /// Notified when the engine may have something to send.
@@ -71,7 +71,7 @@ pub(crate) struct LinkSignals {
     reason: RefCell<Option<String>>,
 }
 
-impl LinkSignals {
+impl ConnectionSignals {
     /// The next frame to send of those that bypass the engine.
     pub(crate) fn next_post(&self) -> Option<EncodedFrame> {
         let frame = self.posts.borrow_mut().pop_front()?;
@@ -108,8 +108,8 @@ impl PeerContext {
             node,
             connector,
             cluster,
-            links: RefCell::default(),
-            last_link: Cell::default(),
+            connections: RefCell::default(),
+            last_connection: Cell::default(),
             dialling: RefCell::default(),
             latest_addresses: RefCell::default(),
             leaving: Cell::default(),
@@ -216,10 +216,12 @@ impl PeerContext {
     /// Wakes those that a tick or a frame may have given something to do: connections that have
     /// frames to send, clients that wait for confirmations, and the disk thread.
     pub(crate) fn follow_up(&self) {
-        let links = self.links.borrow();
+        let connections = self.connections.borrow();
         self.engine(|engine, _| {
             let traffic = engine.traffic();
-            let waiting = traffic.links_with_frames().filter_map(|link| links.get(&link));
+            let waiting = traffic
+                .connections_with_frames()
+                .filter_map(|connection| connections.get(&connection));
             waiting.for_each(|signals| signals.wake.notify_one());
         });
         self.cluster.notify_confirmed();
@@ -228,13 +230,15 @@ impl PeerContext {
 
     /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
     pub(crate) fn follow_up_with(&self, peer: NodeId) {
-        let (link, is_full) = self.engine(|engine, _| {
+        let (connection, is_full) = self.engine(|engine, _| {
             (
-                engine.traffic().link_with_frames_to(peer),
+                engine.traffic().connection_with_frames_to(peer),
                 engine.durability().journal_bytes() >= JOURNAL_BYTES,
             )
         });
-        if let Some(signals) = link.and_then(|link| self.links.borrow().get(&link).cloned()) {
+        if let Some(signals) =
+            connection.and_then(|connection| self.connections.borrow().get(&connection).cloned())
+        {
             signals.wake.notify_one();
         }
         self.cluster.notify_confirmed();
@@ -266,30 +270,30 @@ impl PeerContext {
     }
 
     /// A number for a new connection, which is later than all before.
-    pub(crate) fn next_link(&self) -> LinkId {
-        self.last_link.set(self.last_link.get() + 1);
-        self.last_link.get()
+    pub(crate) fn next_connection(&self) -> ConnectionId {
+        self.last_connection.set(self.last_connection.get() + 1);
+        self.last_connection.get()
     }
 
     /// Whether this node still sends to any peer.
     pub(crate) fn sends(&self) -> bool {
-        self.links.borrow().values().any(|signals| signals.sends)
+        self.connections.borrow().values().any(|signals| signals.sends)
     }
 
     /// Has every connection check whether there is something to send.
     pub(crate) fn wake_all(&self) {
-        self.links.borrow().values().for_each(|signals| signals.wake.notify_one());
+        self.connections.borrow().values().for_each(|signals| signals.wake.notify_one());
     }
 
     /// Queues a frame that bypasses the engine on a connection. Returns false if too many are
     /// waiting, or the connection is gone.
-    pub(crate) fn post(&self, link: LinkId, frame: &EncodedFrame) -> bool {
-        self.links.borrow().get(&link).is_some_and(|signals| signals.post(frame))
+    pub(crate) fn post(&self, connection: ConnectionId, frame: &EncodedFrame) -> bool {
+        self.connections.borrow().get(&connection).is_some_and(|signals| signals.post(frame))
     }
 
     /// Has the task of a connection close it.
-    pub(crate) fn close(&self, link: LinkId, reason: String) {
-        if let Some(signals) = self.links.borrow().get(&link) {
+    pub(crate) fn close(&self, connection: ConnectionId, reason: String) {
+        if let Some(signals) = self.connections.borrow().get(&connection) {
             signals.reason.replace(Some(reason));
             signals.close.notify_one();
         }
@@ -297,8 +301,8 @@ impl PeerContext {
 
     /// Has the tasks of all connections close them.
     pub(crate) fn close_all(&self, reason: &str) {
-        let links: Vec<LinkId> = self.links.borrow().keys().copied().collect();
-        links.into_iter().for_each(|link| self.close(link, reason.to_owned()));
+        let connections: Vec<ConnectionId> = self.connections.borrow().keys().copied().collect();
+        connections.into_iter().for_each(|connection| self.close(connection, reason.to_owned()));
     }
 }
 
@@ -311,37 +315,37 @@ const STEADY: Duration = Duration::from_secs(10);
 const REPEATS: u32 = 3;
 
 /// A connection that the engine knows, for as long as this value lives.
-pub(crate) struct PeerLink {
+pub(crate) struct PeerConnection {
     /// What the log messages about the connection begin with.
     pub(crate) title: String,
     begun: Instant,
     pub(crate) shared: Rc<PeerContext>,
-    pub(crate) id: LinkId,
+    pub(crate) id: ConnectionId,
     /// The peer's node id.
     pub(crate) peer: NodeId,
-    pub(crate) signals: Rc<LinkSignals>,
+    pub(crate) signals: Rc<ConnectionSignals>,
 }
 
-impl PeerLink {
+impl PeerConnection {
     /// Registers a connection that the engine has just admitted. `sends` means that this node has
     /// dialled it. `config` is the configuration whose secret the peer has proven.
     pub(crate) fn new(
         shared: Rc<PeerContext>,
-        (id, peer): (LinkId, NodeId),
+        (id, peer): (ConnectionId, NodeId),
         sends: bool,
         title: String,
         config: &Config,
-    ) -> PeerLink {
-        let signals = Rc::new(LinkSignals { sends, ..LinkSignals::default() });
-        shared.links.borrow_mut().insert(id, signals.clone());
+    ) -> PeerConnection {
+        let signals = Rc::new(ConnectionSignals { sends, ..ConnectionSignals::default() });
+        shared.connections.borrow_mut().insert(id, signals.clone());
         match sends {
-            true => shared.node.open_view_link(peer, id, signals.wake.clone()),
+            true => shared.node.open_view_connection(peer, id, signals.wake.clone()),
             false => shared.node.interrupt_view(peer),
         }
         if shared.node.config().cluster_secret != config.cluster_secret {
             shared.close(id, SECRET_CHANGED.to_owned());
         }
-        PeerLink { title, begun: Instant::now(), shared, id, peer, signals }
+        PeerConnection { title, begun: Instant::now(), shared, id, peer, signals }
     }
 
     /// Logs that the connection is open.
@@ -355,12 +359,12 @@ impl PeerLink {
 
     /// Logs why the connection has ended. If it ends again and again for the same reason, only the
     /// first few times are logged.
-    pub(crate) fn log_disconnected(&self, reason: &LinkError) {
+    pub(crate) fn log_disconnected(&self, reason: &ConnectionError) {
         let mut repeated_errors = self.shared.repeated_errors.borrow_mut();
         if self.begun.elapsed() >= STEADY {
             repeated_errors.clear(&self.title);
         }
-        if matches!(reason, LinkError::Fault(InputFault::StampAhead)) {
+        if matches!(reason, ConnectionError::Fault(InputFault::StampAhead)) {
             // The engine has logged this with the clocks, and logs when it is over.
             repeated_errors.note_told(&self.title, &reason.to_string());
         }
@@ -372,11 +376,11 @@ impl PeerLink {
     }
 }
 
-impl Drop for PeerLink {
+impl Drop for PeerConnection {
     fn drop(&mut self) {
-        self.shared.links.borrow_mut().remove(&self.id);
+        self.shared.connections.borrow_mut().remove(&self.id);
         match self.signals.sends {
-            true => self.shared.node.close_view_link(self.peer, self.id),
+            true => self.shared.node.close_view_connection(self.peer, self.id),
             false => self.shared.node.interrupt_view(self.peer),
         }
         self.shared.engine(|engine, now| engine.handshakes().closed(self.id, now));

@@ -93,7 +93,7 @@ impl Ticker {
                 StoredIdentity::of(engine.settings()),
             )
         });
-        closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
+        closings.into_iter().for_each(|(connection, reason)| shared.close(connection, reason));
         if shared.node.view.is_on() {
             shared.node.tick_view();
         }

@@ -17,7 +17,7 @@ const READ_BYTES: usize = 64 << 10;
 
 /// Why a connection has ended.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LinkError {
+pub(crate) enum ConnectionError {
     #[error("{}", failure_text(.0))]
     Io(#[from] io::Error),
     #[error("the TLS handshake failed: {}", failure_text(.0))]
@@ -54,7 +54,7 @@ pub(crate) enum LinkError {
     ClosedHere(String),
 }
 
-impl LinkError {
+impl ConnectionError {
     /// Whether the error is harmless: an operator may list this node itself, or another node by two
     /// addresses.
     pub(crate) fn is_harmless(&self) -> bool {
@@ -65,13 +65,13 @@ impl LinkError {
     pub(crate) fn is_vacant(&self) -> bool {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
         match self {
-            LinkError::Io(error) | LinkError::Tls(error) => {
+            ConnectionError::Io(error) | ConnectionError::Tls(error) => {
                 matches!(
                     error.kind(),
                     BrokenPipe | ConnectionRefused | ConnectionReset | UnexpectedEof
                 )
             }
-            other => matches!(other, LinkError::ClosedByPeer),
+            other => matches!(other, ConnectionError::ClosedByPeer),
         }
     }
 
@@ -83,16 +83,19 @@ impl LinkError {
     /// Whether something has to be changed before the next attempt can succeed.
     pub(crate) fn needs_change(&self) -> bool {
         !self.is_harmless()
-            && !matches!(self, LinkError::Io(_) | LinkError::Slow | LinkError::ClosedByPeer)
-            && !matches!(self, LinkError::OtherNode)
+            && !matches!(
+                self,
+                ConnectionError::Io(_) | ConnectionError::Slow | ConnectionError::ClosedByPeer
+            )
+            && !matches!(self, ConnectionError::OtherNode)
             && !matches!(self.refusal(), Some(PeerRefusal::NotReady))
     }
 
     /// Why one of the two nodes refuses the connection.
     pub(crate) fn refusal(&self) -> Option<&PeerRefusal> {
         match self {
-            LinkError::RefusedPeer(refusal) => Some(refusal),
-            LinkError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal),
+            ConnectionError::RefusedPeer(refusal) => Some(refusal),
+            ConnectionError::Handshake(HandshakeError::Refused(refusal)) => Some(refusal),
             _ => None,
         }
     }
@@ -132,13 +135,13 @@ impl FramedSocket {
         (self.stream, self.outbox)
     }
 
-    pub(crate) async fn send(&mut self, frame: &EncodedFrame) -> Result<(), LinkError> {
+    pub(crate) async fn send(&mut self, frame: &EncodedFrame) -> Result<(), ConnectionError> {
         self.outbox.push(frame);
         self.stream.write_all_buf(&mut self.outbox).await?;
         Ok(self.stream.flush().await?)
     }
 
-    pub(crate) async fn receive(&mut self) -> Result<PeerFrame, LinkError> {
+    pub(crate) async fn receive(&mut self) -> Result<PeerFrame, ConnectionError> {
         loop {
             if let Some(frame) = self.read_frame()? {
                 return Ok(frame);
@@ -153,11 +156,11 @@ impl FramedSocket {
     }
 
     /// Waits for more data, and returns the number of bytes that have arrived.
-    pub(crate) async fn fill(&mut self) -> Result<usize, LinkError> {
+    pub(crate) async fn fill(&mut self) -> Result<usize, ConnectionError> {
         let buffer = self.reader.buffer();
         buffer.reserve(READ_BYTES);
         match self.stream.read_buf(buffer).await? {
-            0 => Err(LinkError::ClosedByPeer),
+            0 => Err(ConnectionError::ClosedByPeer),
             count => Ok(count),
         }
     }
@@ -167,7 +170,7 @@ impl FramedSocket {
     pub(crate) async fn handshake(
         &mut self,
         dialler: HandshakeClient,
-    ) -> Result<(Greeting, Resume), LinkError> {
+    ) -> Result<(Greeting, Resume), ConnectionError> {
         let challenged = self.prove(dialler).await?;
         Ok(challenged.answered(&self.receive().await?)?)
     }
@@ -176,7 +179,7 @@ impl FramedSocket {
     pub(crate) async fn await_admission(
         &mut self,
         dialler: HandshakeClient<impl DialPurpose>,
-    ) -> Result<(), LinkError> {
+    ) -> Result<(), ConnectionError> {
         let challenged = self.prove(dialler).await?;
         Ok(challenged.admitted(&self.receive().await?)?)
     }
@@ -184,7 +187,7 @@ impl FramedSocket {
     async fn prove<P: DialPurpose>(
         &mut self,
         dialler: HandshakeClient<P>,
-    ) -> Result<Challenged, LinkError> {
+    ) -> Result<Challenged, ConnectionError> {
         self.send(&dialler.hello()).await?;
         let (challenged, proof) = dialler.challenged(&self.receive().await?)?;
         self.send(&proof).await?;
@@ -196,7 +199,7 @@ impl FramedSocket {
     pub(crate) async fn examine(
         &mut self,
         acceptor: HandshakeServer,
-    ) -> Result<DialledBy, LinkError> {
+    ) -> Result<DialledBy, ConnectionError> {
         let greeted = acceptor.greeted(&self.receive().await?);
         let (greeted, challenge) = self.unless_rejected(greeted).await?;
         self.send(&challenge).await?;
@@ -215,7 +218,10 @@ impl FramedSocket {
         self.unless_rejected(proven).await.map(|proven| DialledBy::Peer(Box::new(proven)))
     }
 
-    async fn unless_rejected<T>(&mut self, step: Result<T, Rejected>) -> Result<T, LinkError> {
+    async fn unless_rejected<T>(
+        &mut self,
+        step: Result<T, Rejected>,
+    ) -> Result<T, ConnectionError> {
         match step {
             Ok(next) => Ok(next),
             Err(Rejected { error, reply }) => {

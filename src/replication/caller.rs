@@ -23,7 +23,7 @@ impl Now {
 }
 
 /// Identifies a connection. The owner of the sockets assigns the numbers, and uses none twice.
-pub type LinkId = u64;
+pub type ConnectionId = u64;
 
 /// An address to dial: `host:port` of a peer's `cluster-announce` or of a `cluster-peer` line.
 #[derive(Clone, Debug, PartialEq, Eq)]

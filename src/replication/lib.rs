@@ -38,7 +38,7 @@ mod timeline;
 mod versions;
 mod wire;
 
-pub use caller::{Affected, Dial, InputFault, LinkId, Now};
+pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
 pub use capabilities::{Capabilities, Capability};
 pub use engine::{
     Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence,

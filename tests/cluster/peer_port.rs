@@ -98,7 +98,7 @@ fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
         incarnation: 1,
         address,
         clients: headcount_replication::ClientAddress::default(),
-        connection: 1,
+        connection_number: 1,
         databases: 16,
         met: Vec::new(),
         boot_id: headcount_replication::BootId::default(),

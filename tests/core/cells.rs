@@ -125,8 +125,8 @@ fn two_sides_of_a_cut_come_together() {
     set_bit(&a, b"k", 5, true, 1_000);
     run(&mut a, &mut b, [1, 2], 1_000..10_000);
     assert_eq!(a.tombstones(10_000), 0);
-    for (node, link) in [(&mut a, [1, 2]), (&mut b, [1, 2])] {
-        node.closed(&link, 10_000);
+    for (node, connection) in [(&mut a, [1, 2]), (&mut b, [1, 2])] {
+        node.closed(&connection, 10_000);
     }
     for second in 10..40 {
         let ms = second * 1_000;

@@ -4,7 +4,7 @@
 use crate::engines::{self, Node, at};
 use headcount_crdt::Deadline;
 use headcount_replication::message::{ControlMessage, KIND_CONTROL};
-use headcount_replication::{EncodedFrame, FrameReader, InputFault, LinkId, Now};
+use headcount_replication::{ConnectionId, EncodedFrame, FrameReader, InputFault, Now};
 use headcount_store::{KeyRef, Mode};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -48,20 +48,25 @@ impl Clocked {
         [&b"n"[..], b"text"].map(|name| self.node.value(name, ms + self.ahead_ms))
     }
 
-    fn receive(&mut self, link: LinkId, frame: &EncodedFrame, ms: u64) -> Result<(), InputFault> {
+    fn receive(
+        &mut self,
+        connection: ConnectionId,
+        frame: &EncodedFrame,
+        ms: u64,
+    ) -> Result<(), InputFault> {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
         let now = self.now(ms);
         self.node
             .engine
-            .receive(&self.node.keyspace, link, frame.kind, &frame.payload, now)
+            .receive(&self.node.keyspace, connection, frame.kind, &frame.payload, now)
             .map(drop)
     }
 
     /// Returns the next frame for a connection, as the node's release would send it.
-    fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
-        std::iter::from_fn(|| self.node.engine.traffic().next_frame(link))
+    fn next_frame(&mut self, connection: ConnectionId) -> Option<EncodedFrame> {
+        std::iter::from_fn(|| self.node.engine.traffic().next_frame(connection))
             .find(|frame| !self.is_old || !is_notice(frame))
     }
 }
@@ -76,23 +81,23 @@ fn is_notice(frame: &EncodedFrame) -> bool {
 struct Mesh {
     nodes: Vec<Clocked>,
     /// Connections by the indexes of the dialling and the accepting node.
-    links: BTreeMap<(usize, usize), LinkId>,
-    last_link: LinkId,
+    connections: BTreeMap<(usize, usize), ConnectionId>,
+    last_connection: ConnectionId,
     /// Number of connections that were closed because of stamps from the future.
     refused: usize,
 }
 
 impl Mesh {
     fn new(nodes: Vec<Clocked>) -> Mesh {
-        Mesh { nodes, links: BTreeMap::new(), last_link: 0, refused: 0 }
+        Mesh { nodes, connections: BTreeMap::new(), last_connection: 0, refused: 0 }
     }
 
     fn run(&mut self, times_ms: Range<u64>) {
         for ms in times_ms.step_by(50) {
             for at in 0..self.nodes.len() {
                 self.nodes[at].tick(ms);
-                for (link, _) in self.nodes[at].node.engine.traffic().take_closings() {
-                    self.close(link, ms);
+                for (connection, _) in self.nodes[at].node.engine.traffic().take_closings() {
+                    self.close(connection, ms);
                 }
             }
             let pairs = (0..self.nodes.len())
@@ -104,11 +109,11 @@ impl Mesh {
     }
 
     fn connect(&mut self, pair: (usize, usize), ms: u64) {
-        if self.links.contains_key(&pair) {
+        if self.connections.contains_key(&pair) {
             return;
         }
-        self.last_link += 1;
-        let (link, [from, to]) = (self.last_link, [pair.0, pair.1]);
+        self.last_connection += 1;
+        let (connection, [from, to]) = (self.last_connection, [pair.0, pair.1]);
         let nodes = &mut self.nodes;
         let (greeting, answer) = (
             nodes[from].node.engine.handshakes().greeting(),
@@ -119,26 +124,29 @@ impl Mesh {
             .node
             .engine
             .handshakes()
-            .accept(link, greeting, to_now)
+            .accept(connection, greeting, to_now)
             .expect("it is let in");
         let address = answer.address.clone();
-        let opened =
-            nodes[from].node.engine.handshakes().opened(link, &address, answer, resume, from_now);
+        let opened = nodes[from]
+            .node
+            .engine
+            .handshakes()
+            .opened(connection, &address, answer, resume, from_now);
         opened.expect("it is wanted");
-        self.links.insert(pair, link);
+        self.connections.insert(pair, connection);
     }
 
     /// Delivers all waiting frames of a connection and returns how many the receiver accepted.
     fn hand_over(&mut self, pair: (usize, usize), ms: u64) -> usize {
-        let Some(link) = self.links.get(&pair).copied() else { return 0 };
+        let Some(connection) = self.connections.get(&pair).copied() else { return 0 };
         let mut taken = 0;
-        while let Some(frame) = self.nodes[pair.0].next_frame(link) {
-            match self.nodes[pair.1].receive(link, &frame, ms) {
+        while let Some(frame) = self.nodes[pair.0].next_frame(connection) {
+            match self.nodes[pair.1].receive(connection, &frame, ms) {
                 Ok(()) => taken += 1,
                 Err(fault) => {
                     assert_eq!(fault, InputFault::StampAhead);
                     self.refused += 1;
-                    self.close(link, ms);
+                    self.close(connection, ms);
                     break;
                 }
             }
@@ -146,11 +154,11 @@ impl Mesh {
         taken
     }
 
-    fn close(&mut self, link: LinkId, ms: u64) {
-        self.links.retain(|_, known| *known != link);
+    fn close(&mut self, connection: ConnectionId, ms: u64) {
+        self.connections.retain(|_, known| *known != connection);
         for node in &mut self.nodes {
             let now = node.now(ms);
-            node.node.engine.handshakes().closed(link, now);
+            node.node.engine.handshakes().closed(connection, now);
         }
     }
 

@@ -6,7 +6,7 @@ use crate::seeds::effort;
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
 use headcount_replication::{
-    FrameReader, KnownBatchLog, LinkId, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
+    ConnectionId, FrameReader, KnownBatchLog, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
     ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -64,25 +64,30 @@ fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
     text.map_or(0, |text| String::from_utf8_lossy(&text).parse().expect("a number"))
 }
 
-fn dial(from: &mut ReplicationEngine, to: &mut ReplicationEngine, link: LinkId, ms: u64) {
+fn dial(
+    from: &mut ReplicationEngine,
+    to: &mut ReplicationEngine,
+    connection: ConnectionId,
+    ms: u64,
+) {
     let greeting = from.handshakes().greeting();
-    let resume = to.handshakes().accept(link, greeting, at(ms)).expect("it may come");
+    let resume = to.handshakes().accept(connection, greeting, at(ms)).expect("it may come");
     let (address, greeting) = (to.settings().address.clone(), to.handshakes().greeting());
-    from.handshakes().opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
+    from.handshakes().opened(connection, &address, greeting, resume, at(ms)).expect("it is wanted");
 }
 
 fn hand_over(
     from: &mut ReplicationEngine,
     to: &mut ReplicationEngine,
     keyspace: &Keyspace,
-    link: LinkId,
+    connection: ConnectionId,
     ms: u64,
 ) {
-    while let Some(frame) = from.traffic().next_frame(link) {
+    while let Some(frame) = from.traffic().next_frame(connection) {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-        let received = to.receive(keyspace, link, frame.kind, &frame.payload, at(ms));
+        let received = to.receive(keyspace, connection, frame.kind, &frame.payload, at(ms));
         received.expect("it is understood");
     }
 }

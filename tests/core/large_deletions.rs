@@ -18,7 +18,7 @@ const COUNTED: usize = 3;
 /// Nodes that add distinct powers of two, so that a sum shows which increments it has.
 struct Counting<V: Value> {
     nodes: [Collection<V>; NODES],
-    links: [[VecDeque<Collection<V>>; NODES]; NODES],
+    connections: [[VecDeque<Collection<V>>; NODES]; NODES],
     now_ms: u64,
     add: fn(&mut V, Tag, u64),
     sum: fn(&V) -> u64,
@@ -45,18 +45,19 @@ impl<V: Value> Counting<V> {
         let delta = self.nodes[node].take_delta(replica(node));
         (0..NODES)
             .filter(|to| *to != node)
-            .for_each(|to| self.links[node][to].push_back(delta.clone()));
+            .for_each(|to| self.connections[node][to].push_back(delta.clone()));
     }
 
     fn deliver(&mut self, from: usize, to: usize) {
-        for delta in self.links[from][to].drain(..) {
+        for delta in self.connections[from][to].drain(..) {
             assert!(self.nodes[to].merge(&delta, Tombstones::KEEP));
         }
     }
 
     fn spread(&mut self) {
         (0..NODES).for_each(|node| self.drain(node));
-        (0..NODES * NODES).for_each(|link| self.deliver(link / NODES, link % NODES));
+        (0..NODES * NODES)
+            .for_each(|connection| self.deliver(connection / NODES, connection % NODES));
         if self.nodes.iter().any(Collection::needs_forwarding) {
             self.spread();
         }
@@ -105,7 +106,7 @@ fn check_counts<V: Value>(add: fn(&mut V, Tag, u64), sum: fn(&V) -> u64) {
     for seed in 0..500 {
         Counting {
             nodes: Default::default(),
-            links: Default::default(),
+            connections: Default::default(),
             now_ms: START_MS,
             add,
             sum,

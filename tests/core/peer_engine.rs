@@ -8,8 +8,8 @@ use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, SyncQuestion, SyncRequest,
 };
 use headcount_replication::{
-    EncodedFrame, FrameReader, Greeting, LinkId, Now, PeerFrame, PeerRefusal, ReplicationEngine,
-    ReplicationSettings, Resume,
+    ConnectionId, EncodedFrame, FrameReader, Greeting, Now, PeerFrame, PeerRefusal,
+    ReplicationEngine, ReplicationSettings, Resume,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, MemberDeadline, Missing, Mode};
 
@@ -79,49 +79,62 @@ impl Node {
             .any(|peer| peer.syncing)
     }
 
-    fn closings(&mut self) -> Vec<LinkId> {
-        self.engine.traffic().take_closings().into_iter().map(|(link, _)| link).collect()
+    fn closings(&mut self) -> Vec<ConnectionId> {
+        self.engine
+            .traffic()
+            .take_closings()
+            .into_iter()
+            .map(|(connection, _)| connection)
+            .collect()
     }
 }
 
 /// The acceptor's answer to a dialler. The acceptor treats the connection as open at once, the
 /// dialler only after [`Welcome::arrive`].
 struct Welcome {
-    link: LinkId,
+    connection: ConnectionId,
     peer: Greeting,
     resume: Resume,
 }
 
 impl Welcome {
-    fn send(link: LinkId, dialler: &mut Node, acceptor: &mut Node, ms: u64) -> Welcome {
+    fn send(connection: ConnectionId, dialler: &mut Node, acceptor: &mut Node, ms: u64) -> Welcome {
         let greeting = dialler.engine.handshakes().greeting();
-        let resume =
-            acceptor.engine.handshakes().accept(link, greeting, at(ms)).expect("it is let in");
-        Welcome { link, peer: acceptor.engine.handshakes().greeting(), resume }
+        let resume = acceptor
+            .engine
+            .handshakes()
+            .accept(connection, greeting, at(ms))
+            .expect("it is let in");
+        Welcome { connection, peer: acceptor.engine.handshakes().greeting(), resume }
     }
 
     fn arrive(self, dialler: &mut Node, ms: u64) {
         let address = self.peer.address.clone();
-        let opened =
-            dialler.engine.handshakes().opened(self.link, &address, self.peer, self.resume, at(ms));
+        let opened = dialler.engine.handshakes().opened(
+            self.connection,
+            &address,
+            self.peer,
+            self.resume,
+            at(ms),
+        );
         opened.expect("it is wanted");
     }
 }
 
-fn dial(link: LinkId, dialler: &mut Node, acceptor: &mut Node, ms: u64) {
-    Welcome::send(link, dialler, acceptor, ms).arrive(dialler, ms);
+fn dial(connection: ConnectionId, dialler: &mut Node, acceptor: &mut Node, ms: u64) {
+    Welcome::send(connection, dialler, acceptor, ms).arrive(dialler, ms);
 }
 
 /// Delivers all frames that `from` has to send.
-fn pump(link: LinkId, from: &mut Node, to: &mut Node, ms: u64) {
-    while let Some(frame) = from.engine.traffic().next_frame(link) {
-        hand(link, &frame, to, ms);
+fn pump(connection: ConnectionId, from: &mut Node, to: &mut Node, ms: u64) {
+    while let Some(frame) = from.engine.traffic().next_frame(connection) {
+        hand(connection, &frame, to, ms);
     }
 }
 
-fn hand(link: LinkId, frame: &EncodedFrame, to: &mut Node, ms: u64) {
+fn hand(connection: ConnectionId, frame: &EncodedFrame, to: &mut Node, ms: u64) {
     let frame = open(frame);
-    let received = to.engine.receive(&to.keyspace, link, frame.kind, &frame.payload, at(ms));
+    let received = to.engine.receive(&to.keyspace, connection, frame.kind, &frame.payload, at(ms));
     received.expect("it is taken");
 }
 
@@ -132,7 +145,7 @@ fn open(frame: &EncodedFrame) -> PeerFrame {
 }
 
 /// Exchanges frames in both directions until nothing is left to send.
-fn talk(a: &mut Node, b: &mut Node, [ab, ba]: [LinkId; 2], ms: u64) {
+fn talk(a: &mut Node, b: &mut Node, [ab, ba]: [ConnectionId; 2], ms: u64) {
     a.tick(ms);
     b.tick(ms);
     for _ in 0..20 {

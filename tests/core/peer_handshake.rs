@@ -26,7 +26,7 @@ fn greeting(node: u32) -> Greeting {
         incarnation: 1 << 40,
         address,
         clients: headcount_replication::ClientAddress::default(),
-        connection: 3,
+        connection_number: 3,
         databases: 16,
         met: Vec::new(),
         boot_id: headcount_replication::BootId::default(),

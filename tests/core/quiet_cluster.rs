@@ -152,12 +152,14 @@ fn a_node_of_an_earlier_release_gets_every_acknowledgement_at_once() {
 fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
     let mut mesh = three_nodes();
     let [dying, witness, _] = &mut mesh.nodes[..] else { panic!("three nodes") };
-    let (_, link) = dying.engine.traffic().links_to()[0];
+    let (_, connection) = dying.engine.traffic().outgoing_connections()[0];
     for is_lost in [true, false] {
         dying.count(b"views", BEGUN_MS);
         dying.tick(BEGUN_MS);
-        let frames = std::iter::from_fn(|| dying.engine.traffic().next_frame(link));
-        frames.filter(|_| !is_lost).for_each(|frame| deliver(&frame, witness, link, BEGUN_MS));
+        let frames = std::iter::from_fn(|| dying.engine.traffic().next_frame(connection));
+        frames
+            .filter(|_| !is_lost)
+            .for_each(|frame| deliver(&frame, witness, connection, BEGUN_MS));
     }
     mesh.cut_off(0, BEGUN_MS);
     assert!(mesh.nodes[1].engine.administration().forget(NodeId::new(1)));

@@ -157,15 +157,17 @@ fn other_groups_get_reports_in_turn_and_tombstones_wait_for_all() {
 #[test]
 fn batches_are_dropped_without_reports_of_other_groups() {
     let mut mesh = two_groups(1, WINDOW_BYTES);
-    let (first, remote) =
-        (mesh.nodes[0].engine.traffic().links_to(), mesh.nodes[2].engine.traffic().links_to());
+    let (first, remote) = (
+        mesh.nodes[0].engine.traffic().outgoing_connections(),
+        mesh.nodes[2].engine.traffic().outgoing_connections(),
+    );
     mesh.nodes[0].count(KEY, BEGUN_MS);
     for ms in (BEGUN_MS..BEGUN_MS + 3_000).step_by(50) {
         mesh.nodes.iter_mut().for_each(|node| node.tick(ms));
         let [a, b, c] = &mut mesh.nodes[..] else { panic!("three nodes") };
         hand_over(a, b, first[0].1, ms);
         hand_over(a, c, first[1].1, ms);
-        let back = b.engine.traffic().links_to()[0].1;
+        let back = b.engine.traffic().outgoing_connections()[0].1;
         hand_over(b, a, back, ms);
         let frames = std::iter::from_fn(|| c.engine.traffic().next_frame(remote[0].1));
         let sent: Vec<Sent> = frames.map(|frame| Sent { from: 2, to: 0, frame }).collect();
@@ -181,9 +183,9 @@ fn a_node_of_an_earlier_release_gets_every_batch_and_report() {
     let mut mesh = two_groups(1, WINDOW_BYTES);
     let notice = (Service::Since(1), ClientAddress::default(), 0u16, 7u8, true);
     let notice = [&[0xff; 5][..], &postcard::to_stdvec(&notice).expect("bytes")].concat();
-    let (_, link) = mesh.nodes[2].engine.traffic().links_to()[0];
+    let (_, connection) = mesh.nodes[2].engine.traffic().outgoing_connections()[0];
     let notice = ControlMessage::Gossip(notice).to_frame();
-    deliver(&notice, &mut mesh.nodes[0], link, BEGUN_MS);
+    deliver(&notice, &mut mesh.nodes[0], connection, BEGUN_MS);
     let sent = count_during(&mut mesh, BEGUN_MS..BEGUN_MS + 2_000);
     assert_eq!(between(&sent, 0, 2).filter(is_batch).count(), 400);
     assert!(between(&sent, 0, 2).all(|sent| sent.frame.kind() <= 3));

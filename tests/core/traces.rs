@@ -6,7 +6,7 @@ mod describe;
 use crate::engines::{Node, at, deliver, dial, settings};
 use describe::Describer;
 use headcount_base::{NodeId, key_slot};
-use headcount_replication::{LinkId, PeerRefusal, ReplicationSettings, Sender};
+use headcount_replication::{ConnectionId, PeerRefusal, ReplicationSettings, Sender};
 use std::error::Error;
 
 const TICK_MS: u64 = 50;
@@ -38,8 +38,8 @@ struct Cluster {
     describer: Describer,
 }
 
-fn link(from: usize, to: usize) -> LinkId {
-    (10 * from + to) as LinkId
+fn connection(from: usize, to: usize) -> ConnectionId {
+    (10 * from + to) as ConnectionId
 }
 
 impl Cluster {
@@ -52,7 +52,7 @@ impl Cluster {
     fn dial(&mut self, from: usize, to: usize) -> String {
         let [one, other] = self.nodes.get_disjoint_mut([from - 1, to - 1]).expect("two nodes");
         let incarnation = one.engine.settings().incarnation;
-        let answer = match dial(one, other, link(from, to), self.now_ms) {
+        let answer = match dial(one, other, connection(from, to), self.now_ms) {
             Ok(()) => "accepted".to_owned(),
             Err(PeerRefusal::Removed(refusal)) => {
                 let held: Vec<u64> = refusal.batch_logs.iter().map(|stream| stream.held).collect();
@@ -79,12 +79,13 @@ impl Cluster {
     fn exchange(&mut self, trace: &mut String) -> bool {
         let mut has_sent = false;
         for (from, to) in self.ways() {
-            while let Some(frame) = self.nodes[from - 1].engine.traffic().next_frame(link(from, to))
+            while let Some(frame) =
+                self.nodes[from - 1].engine.traffic().next_frame(connection(from, to))
             {
-                if let Some(text) = self.describer.describe(&frame, link(from, to)) {
+                if let Some(text) = self.describer.describe(&frame, connection(from, to)) {
                     *trace += &format!("n{from} → n{to} {text}\n");
                 }
-                deliver(&frame, &mut self.nodes[to - 1], link(from, to), self.now_ms);
+                deliver(&frame, &mut self.nodes[to - 1], connection(from, to), self.now_ms);
                 has_sent = true;
             }
         }
@@ -134,8 +135,10 @@ impl goldenscript::Runner for Cluster {
             Command::Get(key) => return Ok(self.show(key)),
             Command::Isolate(node) => {
                 for (from, to) in self.ways().into_iter().filter(|way| way.0 == *node) {
-                    let links = [link(from, to), link(to, from)];
-                    [from, to].iter().for_each(|end| self.nodes[end - 1].closed(&links, now_ms));
+                    let connections = [connection(from, to), connection(to, from)];
+                    [from, to]
+                        .iter()
+                        .for_each(|end| self.nodes[end - 1].closed(&connections, now_ms));
                 }
             }
             Command::Dial(from, to) => return Ok(self.dial(*from, *to)),

@@ -150,7 +150,7 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
         let received = b.engine.receive(&b.keyspace, 1, frame.kind, &frame.payload, at(1_004));
         assert_eq!(received, Err(InputFault::Superseded));
     }
-    assert!(b.engine.traffic().take_closings().iter().any(|(link, _)| *link == 1));
+    assert!(b.engine.traffic().take_closings().iter().any(|(connection, _)| *connection == 1));
     dial(&mut next, &mut b, 8, 1_005).expect("it is a member");
 }
 

@@ -9,7 +9,7 @@ use headcount_crdt::MemberDeadline;
 use headcount_replication::batch::{Deltas, EncodedStates};
 use headcount_replication::replay::merge;
 use headcount_replication::{
-    JournalRecord, JournalReplay, LinkId, ReplicationEngine, ReplicationSettings, Saving,
+    ConnectionId, JournalRecord, JournalReplay, ReplicationEngine, ReplicationSettings, Saving,
     StateBlock,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, Missing, Mode};
@@ -143,26 +143,28 @@ struct Disk {
 
 struct Three {
     machines: [Machine; 3],
-    links: Vec<(usize, usize, LinkId)>,
-    last_link: LinkId,
+    connections: Vec<(usize, usize, ConnectionId)>,
+    last_connection_id: ConnectionId,
 }
 
 impl Three {
     fn connect(&mut self, a: usize, b: usize, ms: u64) {
         for (from, to) in [(a, b), (b, a)] {
-            self.last_link += 1;
+            self.last_connection_id += 1;
             let [dialler, acceptor] = self.machines.get_disjoint_mut([from, to]).expect("two");
-            let link = self.last_link;
-            dial(&mut dialler.node, &mut acceptor.node, link, ms).expect("it may come");
-            self.links.push((from, to, link));
+            let connection_id = self.last_connection_id;
+            dial(&mut dialler.node, &mut acceptor.node, connection_id, ms).expect("it may come");
+            self.connections.push((from, to, connection_id));
         }
     }
 
-    /// Closes all links of a node.
+    /// Closes all connections of a node.
     fn cut(&mut self, node: usize, ms: u64) {
-        for (from, to, link) in self.links.extract_if(.., |(a, b, _)| *a == node || *b == node) {
-            self.machines[from].node.closed(&[link], ms);
-            self.machines[to].node.closed(&[link], ms);
+        for (from, to, connection_id) in
+            self.connections.extract_if(.., |(a, b, _)| *a == node || *b == node)
+        {
+            self.machines[from].node.closed(&[connection_id], ms);
+            self.machines[to].node.closed(&[connection_id], ms);
         }
     }
 
@@ -170,9 +172,11 @@ impl Three {
         let mut handed = 1;
         while handed > 0 {
             handed = 0;
-            for (from, to, link) in self.links.iter().filter(|(a, b, _)| is_on(*a, *b)) {
+            for (from, to, connection_id) in
+                self.connections.iter().filter(|(a, b, _)| is_on(*a, *b))
+            {
                 let [a, b] = self.machines.get_disjoint_mut([*from, *to]).expect("two");
-                handed += hand_over(&mut a.node, &mut b.node, *link, ms);
+                handed += hand_over(&mut a.node, &mut b.node, *connection_id, ms);
             }
         }
     }
@@ -201,8 +205,11 @@ fn start_alone(disk: Disk, start: u64, ms: u64) -> (Disk, u64) {
 
 #[test]
 fn trap_2_a_node_that_starts_a_thousand_times_keeps_no_more_than_one_that_started_a_few_times() {
-    let mut three =
-        Three { machines: [1, 2, 3].map(Machine::new), links: Vec::new(), last_link: 0 };
+    let mut three = Three {
+        machines: [1, 2, 3].map(Machine::new),
+        connections: Vec::new(),
+        last_connection_id: 0,
+    };
     let (mut counted, mut start) = (0, 0);
     let mut early = None;
     [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(a, b)| three.connect(a, b, 0));

@@ -18,7 +18,7 @@ mod reader;
 
 use super::access::Credentials;
 use super::error::Failure;
-use super::link::Link;
+use super::internal_connection::InternalConnection;
 use super::permits::ViewerPermit;
 use super::routes::App;
 use axum::http::StatusCode;
@@ -51,13 +51,13 @@ pub(crate) struct MemberLists {
 /// Returns the events for one viewer. They end when the key cannot be read any more.
 pub(crate) async fn view(
     app: Arc<App>,
-    mut link: Link,
+    mut connection: InternalConnection,
     (credentials, key): Subject,
     permit: ViewerPermit,
 ) -> Result<impl Stream<Item = Event>, Failure> {
     require_events(&app, &key)?;
-    reader::check_access(&mut link, &key).await?;
-    let mut list = subscribe(&app, (credentials, key.clone()), link);
+    reader::check_access(&mut connection, &key).await?;
+    let mut list = subscribe(&app, (credentials, key.clone()), connection);
     let status = list.wait_for(|list| list.status.is_some()).await;
     status.ok().and_then(|list| list.status.clone()).ok_or_else(too_slow)??;
     let viewer = ListViewer { key, list, position: Position::default(), _permit: permit };
@@ -77,7 +77,11 @@ fn too_slow() -> Failure {
 
 /// Returns the list of a subject. A new one is shared before it is read, so that viewers who
 /// reconnect together cause one scan.
-fn subscribe(app: &Arc<App>, subject: Subject, link: Link) -> watch::Receiver<MemberList> {
+fn subscribe(
+    app: &Arc<App>,
+    subject: Subject,
+    connection: InternalConnection,
+) -> watch::Receiver<MemberList> {
     let MemberLists { lists, budget } = &app.member_lists;
     let mut lists = lists.lock();
     if let Some(known) = lists.get(&subject) {
@@ -87,7 +91,7 @@ fn subscribe(app: &Arc<App>, subject: Subject, link: Link) -> watch::Receiver<Me
     lists.insert(subject.clone(), list.clone());
     let app = app.clone();
     tokio::task::spawn_local(async move {
-        let status = keep_reading(&app, link, &subject.1, &list).await;
+        let status = keep_reading(&app, connection, &subject.1, &list).await;
         app.member_lists.lists.lock().remove(&subject);
         list.send_modify(|list| list.status = Some(status));
     });
@@ -97,11 +101,11 @@ fn subscribe(app: &Arc<App>, subject: Subject, link: Link) -> watch::Receiver<Me
 /// Keeps a list up to date while it has viewers.
 async fn keep_reading(
     app: &App,
-    link: Link,
+    connection: InternalConnection,
     key: &str,
     list: &watch::Sender<MemberList>,
 ) -> Result<(), Failure> {
-    let start = ListReader::start(link, key, list, &app.member_lists.budget);
+    let start = ListReader::start(connection, key, list, &app.member_lists.budget);
     let mut reader = timeout(STEP_MAX, start).await.map_err(|_| too_slow())??;
     while !list.is_closed() {
         require_events(app, key)?;

@@ -3,7 +3,7 @@
 use super::list::MemberList;
 use super::names::{Budget, Names};
 use crate::error::Failure;
-use crate::link::{Link, unexpected};
+use crate::internal_connection::{InternalConnection, unexpected};
 use crate::recorded;
 use axum::http::StatusCode;
 use headcount_base::EntryId;
@@ -25,7 +25,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Reads one key for all viewers of its list.
 pub(super) struct ListReader<'a> {
-    link: Link,
+    connection: InternalConnection,
     key: &'a str,
     list: &'a watch::Sender<MemberList>,
     budget: &'a Budget,
@@ -39,15 +39,16 @@ pub(super) struct ListReader<'a> {
 impl<'a> ListReader<'a> {
     /// Fills the list with the present members.
     pub(super) async fn start(
-        mut link: Link,
+        mut connection: InternalConnection,
         key: &'a str,
         list: &'a watch::Sender<MemberList>,
         budget: &'a Budget,
     ) -> Result<ListReader<'a>, Failure> {
         // The id is read first, so that the events of changes during the scan are applied.
-        let last_id = highest_id(&mut link, key).await?;
+        let last_id = highest_id(&mut connection, key).await?;
         let (differing, next_scan) = (Names::new(budget), Instant::now());
-        let mut reader = ListReader { link, key, list, budget, last_id, differing, next_scan };
+        let mut reader =
+            ListReader { connection, key, list, budget, last_id, differing, next_scan };
         let members = reader.scan().await?;
         list.send_modify(|list| (list.members, list.status) = (members, Some(Ok(()))));
         Ok(reader)
@@ -55,7 +56,8 @@ impl<'a> ListReader<'a> {
 
     /// Applies new events, compares the list with the key if it is time, and waits for more events.
     pub(super) async fn step(&mut self) -> Result<(), Failure> {
-        let entries = recorded::after(&mut self.link, self.key, self.last_id, EVENTS_MAX).await?;
+        let entries =
+            recorded::after(&mut self.connection, self.key, self.last_id, EVENTS_MAX).await?;
         let has_more = entries.len() == EVENTS_MAX;
         for entry in entries {
             self.last_id = entry.id;
@@ -89,7 +91,7 @@ impl<'a> ListReader<'a> {
         if !wrong.is_empty() {
             self.change(|list| wrong.into_iter().try_for_each(|member| list.correct(&member)))?;
             // A stream that was deleted may have begun again with lower ids.
-            self.last_id = self.last_id.min(highest_id(&mut self.link, self.key).await?);
+            self.last_id = self.last_id.min(highest_id(&mut self.connection, self.key).await?);
         }
         Ok(())
     }
@@ -108,8 +110,8 @@ impl<'a> ListReader<'a> {
     async fn scan(&mut self) -> Result<Names, Failure> {
         let (started, mut members) = (Instant::now(), Names::new(self.budget));
         // A key that has become another type has no members.
-        if let Some(mut scan) = Scan::of(&mut self.link, self.key).await? {
-            while let Some(page) = scan.next_page(&mut self.link, SCAN_COUNT).await? {
+        if let Some(mut scan) = Scan::of(&mut self.connection, self.key).await? {
+            while let Some(page) = scan.next_page(&mut self.connection, SCAN_COUNT).await? {
                 page.iter().try_for_each(|member| members.insert(member).map(drop))?;
             }
         }
@@ -123,17 +125,20 @@ impl<'a> ListReader<'a> {
 ///
 /// Public pages show counts through users who may read the key. They must not reveal its members,
 /// so not even the list is sent without the permission for the key's events.
-pub(super) async fn check_access(link: &mut Link, key: &str) -> Result<(), Failure> {
-    let id = highest_id(link, key).await?;
-    recorded::after(link, key, id, 1).await?;
+pub(super) async fn check_access(
+    connection: &mut InternalConnection,
+    key: &str,
+) -> Result<(), Failure> {
+    let id = highest_id(connection, key).await?;
+    recorded::after(connection, key, id, 1).await?;
     let reason = "WRONGTYPE only sets, hashes and sorted sets have members";
-    let scan = Scan::of(link, key).await?;
+    let scan = Scan::of(connection, key).await?;
     let mut scan = scan.ok_or_else(|| Failure::new(StatusCode::CONFLICT, reason))?;
-    scan.next_page(link, b"1").await.map(drop)
+    scan.next_page(connection, b"1").await.map(drop)
 }
 
-async fn highest_id(link: &mut Link, key: &str) -> Result<EntryId, Failure> {
-    Ok(recorded::latest(link, key, 1).await?.pop().map(|entry| entry.id).unwrap_or_default())
+async fn highest_id(connection: &mut InternalConnection, key: &str) -> Result<EntryId, Failure> {
+    Ok(recorded::latest(connection, key, 1).await?.pop().map(|entry| entry.id).unwrap_or_default())
 }
 
 /// A scan of the members of a set, hash or sorted set.
@@ -146,8 +151,11 @@ struct Scan<'a> {
 
 impl<'a> Scan<'a> {
     /// Begins a scan; returns `None` if the key has a type without members.
-    async fn of(link: &mut Link, key: &'a str) -> Result<Option<Scan<'a>>, Failure> {
-        let reply = link.call(&[b"TYPE", key.as_bytes()]).await?;
+    async fn of(
+        connection: &mut InternalConnection,
+        key: &'a str,
+    ) -> Result<Option<Scan<'a>>, Failure> {
+        let reply = connection.call(&[b"TYPE", key.as_bytes()]).await?;
         let Reply::Simple(kind) = &reply else { return Err(unexpected(&reply)) };
         let command = match &kind[..] {
             b"set" | b"none" => b"SSCAN",
@@ -161,7 +169,7 @@ impl<'a> Scan<'a> {
 
     async fn next_page(
         &mut self,
-        link: &mut Link,
+        connection: &mut InternalConnection,
         count: &[u8],
     ) -> Result<Option<Vec<Vec<u8>>>, Failure> {
         let Some(cursor) = self.cursor.take() else { return Ok(None) };
@@ -169,7 +177,7 @@ impl<'a> Scan<'a> {
         if self.command == b"HSCAN" {
             words.push(b"NOVALUES");
         }
-        let reply = link.call(&words).await?;
+        let reply = connection.call(&words).await?;
         let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
         let [Reply::Bulk(next), Reply::Array(items)] = &parts[..] else {
             return Err(unexpected(&reply));

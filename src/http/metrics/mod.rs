@@ -7,8 +7,8 @@ mod text;
 
 use super::access::{Credentials, Login};
 use super::error::Failure;
+use super::internal_connection::unexpected;
 use super::json;
-use super::link::unexpected;
 use super::listener::shown;
 use super::monitor::call;
 use super::routes::{App, HttpClient};

@@ -9,7 +9,7 @@
 //! node answers, and use only a source that a replication connection has *confirmed*.
 
 use headcount_base::NodeId;
-use headcount_replication::{BootId, Greeting, LinkId};
+use headcount_replication::{BootId, ConnectionId, Greeting};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -42,7 +42,7 @@ struct NamedPeer {
     /// Whether `reached` was dialled for the peer's own name, rather than for a `cluster-peer`.
     is_reached_by_name: bool,
     /// The connection to `reached`, while it is open.
-    link: Option<LinkId>,
+    connection: Option<ConnectionId>,
 }
 
 impl NamedPeer {
@@ -53,7 +53,7 @@ impl NamedPeer {
     }
 
     fn connected_source(&self) -> Option<SocketAddr> {
-        self.source.filter(|_| self.link.is_some() && self.source == self.reached)
+        self.source.filter(|_| self.connection.is_some() && self.source == self.reached)
     }
 }
 
@@ -77,20 +77,22 @@ impl AddressBook {
         greeting: &Greeting,
         dialled: &str,
         socket: SocketAddr,
-        link: LinkId,
+        connection: ConnectionId,
     ) {
         let was_source = self.source(&greeting.address).is_some_and(|it| it.socket == socket);
         if let Some(peer) = self.entry(greeting) {
             peer.source = peer.source.or(was_source.then_some(socket));
-            (peer.reached, peer.link) = (Some(socket), Some(link));
+            (peer.reached, peer.connection) = (Some(socket), Some(connection));
             peer.is_reached_by_name = dialled == greeting.address;
         }
     }
 
     /// Records that a connection which this node has dialled is closed.
-    pub fn note_closed(&mut self, link: LinkId) {
+    pub fn note_closed(&mut self, connection: ConnectionId) {
         let peers = self.peers.values_mut();
-        peers.filter(|peer| peer.link == Some(link)).for_each(|peer| peer.link = None);
+        peers
+            .filter(|peer| peer.connection == Some(connection))
+            .for_each(|peer| peer.connection = None);
     }
 
     /// Discards a source at which another node has answered.
@@ -136,7 +138,7 @@ impl AddressBook {
         let is_full = self.peers.len() >= PEERS_MAX;
         self.peers.retain(|known, peer| match known == address {
             true => (peer.node, peer.boot_id) == (node, boot_id),
-            false => peer.node != node && (!is_full || peer.link.is_some()),
+            false => peer.node != node && (!is_full || peer.connection.is_some()),
         });
         if address.parse::<SocketAddr>().is_ok() || self.peers.len() >= PEERS_MAX {
             return self.peers.get_mut(address);

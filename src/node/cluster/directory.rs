@@ -116,8 +116,8 @@ impl PeerDirectory {
         self.read(|listings| listings.members.iter().map(down_ms).fold(MonoMs::NEVER, MonoMs::min))
     }
 
-    /// Whether the listings have to be kept up to date. Links outlive the reason for which they
-    /// were opened.
+    /// Whether the listings have to be kept up to date. Forwarding links outlive the reason for
+    /// which they were opened.
     fn is_needed(&self, engine: &ReplicationEngine) -> bool {
         engine.inspection().slot_map().is_divided()
             || engine.roles().wants_primary()

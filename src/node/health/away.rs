@@ -27,7 +27,7 @@ enum Absence {
     Replaced,
     /// The node has announced its shutdown.
     Stopped,
-    /// The other nodes still reach the member, so only this node's link to it is broken.
+    /// The other nodes still reach the member, so only this node's network link to it is broken.
     Link,
     /// No node has received anything from the member.
     Silent,

@@ -5,7 +5,7 @@ use super::primaries::Placement;
 use super::receipts::Receipts;
 use super::subscribers::SubscriberCounts;
 use headcount_base::NodeId;
-use headcount_replication::{LinkId, Post, ViewMessage};
+use headcount_replication::{ConnectionId, Post, ViewMessage};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -15,7 +15,7 @@ const QUEUE_BYTES: usize = 16 << 20;
 pub(super) struct Member {
     pub(super) node: NodeId,
     /// The connection on which this node sends to the peer.
-    pub(super) link: LinkId,
+    pub(super) connection: ConnectionId,
     /// Wakes the task of that connection.
     wake: Arc<Notify>,
     /// Whether a packet has to be sent, even an empty one.
@@ -68,12 +68,12 @@ impl Tokens {
 impl Member {
     pub(super) fn new(
         node: NodeId,
-        link: LinkId,
+        connection: ConnectionId,
         wake: Arc<Notify>,
         undelivered: Undelivered,
     ) -> Member {
         let (posts, pairing) = Default::default();
-        Member { node, link, wake, is_due: false, posts, pairing, undelivered }
+        Member { node, connection, wake, is_due: false, posts, pairing, undelivered }
     }
 
     /// Whether messages are sent to the peer.

@@ -7,17 +7,18 @@ use super::{Receipts, View};
 use crate::Node;
 use headcount_base::NodeId;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{EncodedFrame, LinkId, Packet, ViewMessage, ViewPacket};
+use headcount_replication::{ConnectionId, EncodedFrame, Packet, ViewMessage, ViewPacket};
 use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::Notify;
 
 impl View {
-    /// Takes the frames that wait for the connection `link` to a peer.
-    pub fn take_frames(&self, peer: NodeId, link: LinkId) -> Vec<EncodedFrame> {
+    /// Takes the frames that wait for this connection to a peer.
+    pub fn take_frames(&self, peer: NodeId, connection: ConnectionId) -> Vec<EncodedFrame> {
         let mut state = self.state.lock();
-        let member = state.members.get_mut(&peer).filter(|it| it.is_due && it.link == link);
+        let member =
+            state.members.get_mut(&peer).filter(|it| it.is_due && it.connection == connection);
         let Some(Member { is_due, posts, pairing, .. }) = member else { return Vec::new() };
         *is_due = false;
         let (messages, mut posts) = (take(&mut pairing.messages), take(posts));
@@ -73,21 +74,21 @@ impl Node {
 
     /// Notes a new connection on which this node sends to a peer. `wake` is notified whenever
     /// [`View::take_frames`] has something for it.
-    pub fn open_view_link(&self, peer: NodeId, link: LinkId, wake: Arc<Notify>) {
+    pub fn open_view_connection(&self, peer: NodeId, connection: ConnectionId, wake: Arc<Notify>) {
         let _changing = self.view.changing.lock();
         self.replace_pairing(peer, Tokens::default());
         let mut state = self.view.state.lock();
         state.remove_member(peer);
-        let member = Member::new(peer, link, wake, state.gaps.take(peer));
+        let member = Member::new(peer, connection, wake, state.gaps.take(peer));
         state.members.insert(peer, member);
         drop(state);
         self.restart_pairing(peer);
     }
 
     /// Notes the end of a connection on which this node has sent to a peer.
-    pub fn close_view_link(&self, peer: NodeId, link: LinkId) {
+    pub fn close_view_connection(&self, peer: NodeId, connection: ConnectionId) {
         let _changing = self.view.changing.lock();
-        if self.view.with_member(peer, |member| member.link) == Some(link) {
+        if self.view.with_member(peer, |member| member.connection) == Some(connection) {
             self.replace_pairing(peer, Tokens::default());
             let mut state = self.view.state.lock();
             state.remove_member(peer);

@@ -3,7 +3,7 @@
 //! The store computes fingerprints on demand, and millions may have become stale since the last
 //! round. They are computed in steps, so that the node goes on sending batches and heartbeats.
 
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
@@ -21,7 +21,7 @@ const STEPS_PER_GROWTH: usize = if cfg!(debug_assertions) { 8 } else { 1_024 };
 pub(crate) struct DeferredRoots {
     /// For each peer its latest question (true) and its latest answer (false), with the connection
     /// on which they came.
-    messages: BTreeMap<(NodeId, bool), (LinkId, ControlMessage)>,
+    messages: BTreeMap<(NodeId, bool), (ConnectionId, ControlMessage)>,
     steps: usize,
 }
 
@@ -30,7 +30,7 @@ impl DeferredRoots {
     pub(crate) fn defer(
         &mut self,
         node: NodeId,
-        link: LinkId,
+        connection: ConnectionId,
         message: ControlMessage,
     ) -> Option<ControlMessage> {
         let is_question = match message {
@@ -38,7 +38,7 @@ impl DeferredRoots {
             ControlMessage::Answer(SyncResponse { what: SyncReply::Roots { .. }, .. }) => false,
             other => return Some(other),
         };
-        self.messages.insert((node, is_question), (link, message));
+        self.messages.insert((node, is_question), (connection, message));
         None
     }
 
@@ -48,13 +48,16 @@ impl DeferredRoots {
 
     /// Computes some stale fingerprints if messages wait. Once none is left, returns the messages,
     /// each with its sender and its connection.
-    pub(crate) fn step(&mut self, keyspace: &Keyspace) -> Vec<(NodeId, LinkId, ControlMessage)> {
+    pub(crate) fn step(
+        &mut self,
+        keyspace: &Keyspace,
+    ) -> Vec<(NodeId, ConnectionId, ControlMessage)> {
         let budget = STEP * (1 + self.steps / STEPS_PER_GROWTH);
         if self.is_waiting() && !keyspace.refresh_fingerprints(budget) {
             self.steps += 1;
             return Vec::new();
         }
         let messages = std::mem::take(self).messages.into_iter();
-        messages.map(|((node, _), (link, message))| (node, link, message)).collect()
+        messages.map(|((node, _), (connection, message))| (node, connection, message)).collect()
     }
 }

@@ -90,7 +90,7 @@ impl ReplicationEngine {
     }
 
     fn sides_of_peers(&self) -> impl Iterator<Item = &SideReport> {
-        let connected = self.peers.values().filter(|peer| peer.has_reported_on_link());
+        let connected = self.peers.values().filter(|peer| peer.has_reported_on_connection());
         connected.filter_map(|peer| peer.version_report()?.report.side.0.as_deref())
     }
 
@@ -230,7 +230,7 @@ impl ReplicationEngine {
                         && self.lags(node, stalled_ms, now)
                         && self.journal.as_ref().is_none_or(Journal::is_whole)
                 }
-                // The two ends of a broken link must not remove each other.
+                // The two ends of a broken network link must not remove each other.
                 None if self.peers.values().any(|it| it.is_up() && it.reaches(node)) => {
                     me < node && peer.away_ms(now) >= stalled_ms
                 }

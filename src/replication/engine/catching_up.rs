@@ -173,7 +173,7 @@ impl ReplicationEngine {
 
     /// Whether a node that serves clients has named all members.
     fn knows_members(&self) -> bool {
-        self.peers.values().any(|peer| has_data(peer) && peer.has_reported_on_link())
+        self.peers.values().any(|peer| has_data(peer) && peer.has_reported_on_connection())
     }
 
     /// Whether this node is loading, and may have yet to find the nodes that have the data.
@@ -231,7 +231,7 @@ impl ReplicationEngine {
 
     fn heard_members(&self, now: Now) -> impl Iterator<Item = &PeerState> {
         let members = self.other_members().map(|(_, peer)| peer);
-        members.filter(move |it| it.link_in().is_some() && it.away_ms(now) <= self.silent_ms())
+        members.filter(move |it| it.incoming_id().is_some() && it.away_ms(now) <= self.silent_ms())
     }
 
     /// Whether this node is cut off from most members, or by its own disk.
@@ -280,7 +280,7 @@ impl ReplicationEngine {
         let counts = |(node, peer): &(NodeId, &PeerState)| {
             is_cut_off
                 || self.staleness.partial_sources.contains(node)
-                || peer.link_in().is_some()
+                || peer.incoming_id().is_some()
                 || self.heard_members(now).any(|other| other.reaches(*node))
                 || self.lacked_logs().any(|log| peer.replica() == Some(log))
         };

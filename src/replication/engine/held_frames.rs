@@ -89,8 +89,8 @@ impl ReplicationEngine {
         }
         let is_stuck = held.is_full() && now.mono_ms >= held.changed_ms + STUCK_MS;
         // The answer would come after the peer's backlog, and repeat that of the writer.
-        let is_late =
-            held.waited_ms(now) >= IN_FLIGHT_MS && (held.has_report || peer.has_reported_on_link());
+        let is_late = held.waited_ms(now) >= IN_FLIGHT_MS
+            && (held.has_report || peer.has_reported_on_connection());
         let is_absent = |batch_log: &Replica| {
             !self.peers.arrives(*batch_log) && !self.peers.may_arrive_soon(*batch_log, peer, now)
         };
@@ -99,7 +99,7 @@ impl ReplicationEngine {
             |it: &Replica| self.peers.get(&it.node_id()).is_some_and(|it| it.sync.has_gap());
         let blocks_round = peer.sync.is_pulling() && lacked.iter().any(has_gap);
         let is_due = is_stuck
-            || is_late && (blocks_round || !peer.is_new_link(now))
+            || is_late && (blocks_round || !peer.is_new_connection(now))
             || lacked.iter().any(is_absent)
             || self.waits_for_itself(node);
         let asks = is_due && !held.is_asked && peer.is_up();
@@ -165,8 +165,9 @@ impl ReplicationEngine {
         frame: &HeldFrame,
         now: Now,
     ) -> Result<(), InputFault> {
-        let peer = self.peers.get(&node).and_then(|peer| peer.link_in().zip(peer.replica()));
-        let (link, sender) = peer.ok_or(InputFault::Superseded)?;
-        self.receive_in_order(keyspace, (link, sender), frame.kind, &frame.payload, now).map(drop)
+        let peer = self.peers.get(&node).and_then(|peer| peer.incoming_id().zip(peer.replica()));
+        let (connection, sender) = peer.ok_or(InputFault::Superseded)?;
+        self.receive_in_order(keyspace, (connection, sender), frame.kind, &frame.payload, now)
+            .map(drop)
     }
 }

@@ -44,7 +44,7 @@ impl ReplicationEngine {
         let is_admitted = self.view.others().all(|entry| self.peers.is_dialled(entry.node));
         let is_agreed = is_admitted && reports.agreed() && reports.has_all_of(self.me());
         // The members' reports follow the batches that they have kept for this node.
-        let is_replaying = self.peers.values().any(|peer| !peer.has_reported_on_link());
+        let is_replaying = self.peers.values().any(|peer| !peer.has_reported_on_connection());
         if is_admitted && is_replaying && !is_agreed && self.gate.is_waiting() {
             return;
         }

@@ -4,7 +4,7 @@
 use super::ReplicationEngine;
 use super::held_frames::follows_batches;
 use crate::anti_entropy::SecondRound;
-use crate::caller::{Affected, InputFault, LinkId, Now};
+use crate::caller::{Affected, ConnectionId, InputFault, Now};
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
@@ -31,19 +31,20 @@ impl ReplicationEngine {
     pub fn receive(
         &mut self,
         keyspace: &Keyspace,
-        link: LinkId,
+        connection: ConnectionId,
         kind: u8,
         payload: &[u8],
         now: Now,
     ) -> Result<Affected, InputFault> {
-        let (node, sender) = self.note_heard(link, now)?;
+        let (node, sender) = self.note_heard(connection, now)?;
         if self.holding.contains(&node)
             && follows_batches(kind, payload)
             && let Some(held) = self.held_mut(node).filter(|held| held.is_holding())
         {
             held.push(kind, payload, now);
         } else {
-            let affected = self.receive_in_order(keyspace, (link, sender), kind, payload, now)?;
+            let affected =
+                self.receive_in_order(keyspace, (connection, sender), kind, payload, now)?;
             if self.holding.is_empty() {
                 return Ok(affected);
             }
@@ -56,7 +57,7 @@ impl ReplicationEngine {
     pub(super) fn receive_in_order(
         &mut self,
         keyspace: &Keyspace,
-        (link, sender): (LinkId, Replica),
+        (connection, sender): (ConnectionId, Replica),
         kind: u8,
         payload: &[u8],
         now: Now,
@@ -78,7 +79,7 @@ impl ReplicationEngine {
             KIND_CONTROL => {
                 let message = ControlMessage::read(payload)
                     .ok_or(InputFault::Malformed("a control message"))?;
-                match self.deferred_roots.defer(node, link, message) {
+                match self.deferred_roots.defer(node, connection, message) {
                     Some(message) => self.receive_message(keyspace, node, message, now),
                     None => {
                         self.receive_deferred_roots(keyspace, now);
@@ -100,7 +101,7 @@ impl ReplicationEngine {
     pub fn receive_beside_script(
         &mut self,
         keyspace: &Keyspace,
-        link: LinkId,
+        connection: ConnectionId,
         frame: &PeerFrame,
         now: Now,
     ) -> Result<bool, InputFault> {
@@ -108,7 +109,7 @@ impl ReplicationEngine {
             (frame.kind == KIND_CONTROL).then(|| ControlMessage::read(&frame.payload)).flatten();
         match message {
             Some(ack @ ControlMessage::Ack(_)) => {
-                let (node, _) = self.note_heard(link, now)?;
+                let (node, _) = self.note_heard(connection, now)?;
                 self.receive_message(keyspace, node, ack, now);
             }
             Some(ControlMessage::Gossip(bytes)) => {
@@ -116,7 +117,7 @@ impl ReplicationEngine {
                 if packet.needs_keys() || packet.follows_batches() && !self.holding.is_empty() {
                     return Ok(false);
                 }
-                let (node, _) = self.note_heard(link, now)?;
+                let (node, _) = self.note_heard(connection, now)?;
                 self.receive_packet(keyspace, node, packet, now);
             }
             _ => return Ok(false),
@@ -131,8 +132,8 @@ impl ReplicationEngine {
             // The round would have to finish that in one step.
             return;
         }
-        for (node, link, message) in self.deferred_roots.step(keyspace) {
-            if self.peers.get(&node).is_some_and(|peer| peer.link_in() == Some(link)) {
+        for (node, connection, message) in self.deferred_roots.step(keyspace) {
+            if self.peers.get(&node).is_some_and(|peer| peer.incoming_id() == Some(connection)) {
                 self.receive_message(keyspace, node, message, now);
             }
         }
@@ -141,8 +142,13 @@ impl ReplicationEngine {
         }
     }
 
-    fn note_heard(&mut self, link: LinkId, now: Now) -> Result<(NodeId, Replica), InputFault> {
-        let (node, sender) = self.peers.heard(link, true, now).ok_or(InputFault::Superseded)?;
+    fn note_heard(
+        &mut self,
+        connection: ConnectionId,
+        now: Now,
+    ) -> Result<(NodeId, Replica), InputFault> {
+        let (node, sender) =
+            self.peers.heard(connection, true, now).ok_or(InputFault::Superseded)?;
         self.end_side_without(node);
         Ok((node, sender))
     }

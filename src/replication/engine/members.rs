@@ -15,7 +15,7 @@ const SILENT_MS_MIN: u64 = 1_500;
 impl ReplicationEngine {
     /// Closes the connections of silent peers, because a connection across a network partition
     /// reports no error. A new connection succeeds as soon as the network is back.
-    pub(super) fn close_silent_links(&mut self, now: Now) {
+    pub(super) fn close_silent_connections(&mut self, now: Now) {
         self.peers.close_silent(self.silent_ms(), self.ticks.woke_ms(), now);
     }
 

@@ -245,7 +245,7 @@ impl ReplicationEngine {
             self.detector.run_ahead(heartbeat_ms, now);
         }
         self.follow_detector(now);
-        self.close_silent_links(now);
+        self.close_silent_connections(now);
         self.go_on_deleting(keyspace, now);
         self.flush_and_request_acks(keyspace, now);
         if self.outbound.batch_log().is_freeing() {
@@ -303,7 +303,7 @@ impl ReplicationEngine {
         self.begin_tick(keyspace, now);
         self.detector.tick(now);
         self.follow_detector(now);
-        self.close_silent_links(now);
+        self.close_silent_connections(now);
         self.flush_beside_script(keyspace, now);
         self.review_service(now);
         self.send_notice(now);

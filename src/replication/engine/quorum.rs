@@ -318,7 +318,7 @@ impl ReplicationEngine {
             voters: &self.roles.quorum.voters,
             now_ms: now.mono_ms,
         };
-        for (node, probe) in tenure.probe(&facts, |node| self.peers.get(&node)?.link_out()) {
+        for (node, probe) in tenure.probe(&facts, |node| self.peers.get(&node)?.outgoing_id()) {
             if let Some(peer) = self.peers.get_mut(&node) {
                 let packet = Packet::Quorum(QuorumMessage::Probe(Box::new(probe)));
                 peer.send_after(facts.seq, packet.to_frame());

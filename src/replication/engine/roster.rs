@@ -65,9 +65,10 @@ impl ReplicationEngine {
         if self.settings().is_alone() {
             return self.roles.review.is_due = false;
         }
-        let links = self.peers.values().filter(|peer| peer.is_up()).filter_map(PeerState::link_out);
+        let connections =
+            self.peers.values().filter(|peer| peer.is_up()).filter_map(PeerState::outgoing_id);
         let digests =
-            [links.fold(0, u64::wrapping_add), self.view.hash(), self.view.slot_map().hash()];
+            [connections.fold(0, u64::wrapping_add), self.view.hash(), self.view.slot_map().hash()];
         let inputs = (digests, self.notices.latest().service);
         let due_ms = self.roles.review.deadline_ms().min(self.roles.review.last_ms + REVIEW_MS);
         if inputs != self.roles.review.inputs

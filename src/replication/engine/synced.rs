@@ -7,7 +7,7 @@ use crate::capabilities::Capability;
 use crate::groups::MoveFacts;
 use crate::peers::PeerState;
 use crate::slot_map::SlotPhase;
-use crate::synced::{Lack, Links, MissingNode, Sources};
+use crate::synced::{ConnectionPair, Lack, MissingNode, Sources};
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, Service, SyncedAnswer, SyncedMessage, vector};
 use headcount_base::{NodeId, Replica, Stamp, is_planted};
@@ -17,8 +17,10 @@ impl ReplicationEngine {
     pub(super) fn receive_for_synced(&mut self, node: NodeId, message: SyncedMessage, now: Now) {
         match message {
             SyncedMessage::Question(call) => {
-                let link = self.peers.get(&node).and_then(PeerState::link_in);
-                self.synced.questions.extend(link.map(|link| (node, (call, link))));
+                let connection = self.peers.get(&node).and_then(PeerState::incoming_id);
+                self.synced
+                    .questions
+                    .extend(connection.map(|connection| (node, (call, connection))));
             }
             SyncedMessage::Answer(answer) => {
                 if answer.are_moves_over && answer.view == self.view.hash() {
@@ -72,12 +74,14 @@ impl ReplicationEngine {
         }
         self.drain(keyspace, now);
         let (view, are_moves_over) = (self.view.hash(), self.are_moves_over());
-        for (node, (call, link)) in std::mem::take(&mut self.synced.questions) {
+        for (node, (call, connection)) in std::mem::take(&mut self.synced.questions) {
             let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
             let may = vector::beyond(self.versions.may(), &held.take_history());
             let answer = SyncedMessage::Answer(SyncedAnswer { call, view, are_moves_over, may });
             // Another boot of the peer would take the answer for that to a call of its own.
-            if let Some(peer) = self.peers.get_mut(&node).filter(|it| it.link_in() == Some(link)) {
+            if let Some(peer) =
+                self.peers.get_mut(&node).filter(|it| it.incoming_id() == Some(connection))
+            {
                 peer.send_after(
                     self.outbound.batch_log().last(),
                     Packet::Synced(answer).to_frame(),
@@ -116,8 +120,8 @@ impl ReplicationEngine {
         inquiry.pass(last, |barrier| has_fetched(peers, versions, node, barrier, now));
         let can_answer = |peer: &&mut PeerState| peer.is_up() && peer.knows(Capability::Synced);
         let Some(peer) = peers.get_mut(&node).filter(can_answer) else { return };
-        let links: Links = [peer.link_out(), peer.link_in()];
-        if inquiry.take_question(last, links, now.mono_ms) {
+        let connections: ConnectionPair = [peer.outgoing_id(), peer.incoming_id()];
+        if inquiry.take_question(last, connections, now.mono_ms) {
             peer.send(Packet::Synced(SyncedMessage::Question(last)).to_frame());
         }
     }

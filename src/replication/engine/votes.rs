@@ -27,8 +27,8 @@ impl ReplicationEngine {
     pub(super) fn review_vote(&mut self, keyspace: &Keyspace, followed: Option<NodeId>, now: Now) {
         let peer = followed.filter(|_| self.gate.is_open()).and_then(|it| self.peers.get(&it));
         let wanted = followed.zip(peer.and_then(|peer| peer.candidacy()?.tenure));
-        let link = peer.and_then(|peer| peer.link_out());
-        let up = link.filter(|_| peer.is_some_and(PeerState::is_up));
+        let connection = peer.and_then(|peer| peer.outgoing_id());
+        let up = connection.filter(|_| peer.is_some_and(PeerState::is_up));
         let is_unheard = |it: &Follower| up.is_none() || up != it.sent_on;
         let is_over = |it: &Follower| {
             Some((it.primary, it.tenure)) != wanted
@@ -42,7 +42,9 @@ impl ReplicationEngine {
         };
         let new = || Follower::new(primary, tenure, self.rng.random());
         let follower = self.roles.quorum.follower.get_or_insert_with(new);
-        if std::mem::replace(&mut follower.sent_on, link) == link || link.is_none() {
+        if std::mem::replace(&mut follower.sent_on, connection) == connection
+            || connection.is_none()
+        {
             return;
         }
         let id = follower.vote;

@@ -12,7 +12,8 @@ pub struct RoutingFacts {
     pub owner: Option<Owner>,
     /// This node's role; `None` unless the request needs the primary.
     pub role: Option<PrimaryRoute>,
-    /// Whether the client's round has requests that a link takes to this node, and to its primary.
+    /// Whether the client's round has requests that a forwarding link takes to this node, and to
+    /// its primary.
     pub has_own_part: bool,
     pub has_primary_part: bool,
 }

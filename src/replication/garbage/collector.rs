@@ -3,8 +3,8 @@
 //! The store records which keys have tombstones. Once a second the recorded keys are closed as a
 //! *GC epoch*, together with the upper bound `may` of this node's state. When every member has
 //! confirmed that vector under the same membership view, the tombstones are dropped. Each member
-//! confirms on its own link, after everything that it had sent before, so nothing in flight can
-//! still bring back what was deleted.
+//! confirms on its own connection, after everything that it had sent before, so nothing in flight
+//! can still bring back what was deleted.
 //!
 //! Expired incarnations of keys take two more steps. A node that has dropped one may create it
 //! again under the same id, and on a node that still had it, the old deadline would hide the new

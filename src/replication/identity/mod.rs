@@ -44,7 +44,7 @@ pub struct ReplicaIdentity {
     /// until which no other is dialled.
     witness: Option<(String, MonoMs)>,
     /// Number of greetings, one for each connection that was dialled.
-    connections: u64,
+    connection_count: u64,
 }
 
 /// A closed epoch that this node is about to write in again, unless a member has met a later boot.
@@ -78,7 +78,7 @@ impl ReplicaIdentity {
             record_groups_at_start: 0,
             is_outdated: false,
             witness: None,
-            connections: 0,
+            connection_count: 0,
             settings,
         }
     }
@@ -128,7 +128,7 @@ impl ReplicaIdentity {
     /// The greeting for the handshake of the next connection. `met` has the incarnations of other
     /// nodes that this one has met.
     pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(NodeId, u64)>) -> Greeting {
-        self.connections += 1;
+        self.connection_count += 1;
         let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
             node,
@@ -140,7 +140,7 @@ impl ReplicaIdentity {
             is_outdated: self.is_outdated,
             address: self.settings.address.clone(),
             clients,
-            connection: self.connections,
+            connection_number: self.connection_count,
             databases,
             met,
         }
@@ -148,12 +148,12 @@ impl ReplicaIdentity {
 
     /// Whether this node has greeted any other.
     pub(crate) fn has_greeted(&self) -> bool {
-        self.connections > 0
+        self.connection_count > 0
     }
 
     /// Takes over the number of connections from the identity that this one replaces.
     pub(crate) fn continue_count(&mut self, before: &ReplicaIdentity) {
-        self.connections = before.connections;
+        self.connection_count = before.connection_count;
     }
 }
 

@@ -104,7 +104,7 @@ pub(crate) fn is_round_cheaper(
         }
     }
     let scale = batch_log.sent_bytes_from(first) as f64 / sample.sent_bytes.max(1) as f64;
-    // Scanning a key on both nodes takes about as long as sending a byte on a slow link.
+    // Scanning a key on both nodes takes about as long as sending a byte on a slow network link.
     let keys: u64 = keyspace.databases_in_use().iter().map(|db| keyspace.visible_keys(*db)).sum();
     let round_bytes = keys as f64 + sample.distinct(scale) * sample.item_bytes(keyspace);
     2.0 * round_bytes < sample.bytes as f64 * scale

@@ -46,7 +46,7 @@ impl PeerTable {
     /// Limits this node's stamps to the latest clock of any connected peer, plus `slack_ms`. If
     /// this node's wall clock jumps ahead, its stamps then do not follow.
     pub(crate) fn limit_stamps(&self, keyspace: &Keyspace, slack_ms: u64, now: Now) {
-        let connected = self.values().filter(|peer| peer.link_in().is_some());
+        let connected = self.values().filter(|peer| peer.incoming_id().is_some());
         let latest_ms = connected.filter_map(|peer| peer.clock.offset.peer_ms(now)).max();
         let until_ms = latest_ms.map_or(UnixMs::NEVER, |ms| ms.saturating_add(slack_ms));
         keyspace.limit_stamps(until_ms.get(), now.mono_ms.get());
@@ -108,7 +108,7 @@ impl PeerTable {
     /// merged ones.
     fn trusts_clock_of(&self, node: NodeId, max_ahead_ms: u64) -> bool {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
-        let mut connected = self.values().filter(|peer| peer.link_in().is_some());
+        let mut connected = self.values().filter(|peer| peer.incoming_id().is_some());
         offset_ms.is_some_and(|ms| ms.unsigned_abs() <= max_ahead_ms)
             && connected.all(|peer| peer.knows(Capability::StampsAhead))
     }

@@ -3,7 +3,7 @@
 
 use super::HeldFrames;
 use super::backlog::Backlog;
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
 use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
@@ -21,8 +21,8 @@ const DUPLICATE_MS: u64 = 2_000;
 
 /// A connection that this node dialled. The node sends on it.
 #[derive(Debug)]
-pub(crate) struct OutgoingLink {
-    link: LinkId,
+pub(crate) struct OutgoingConnection {
+    connection: ConnectionId,
     /// The address that was dialled.
     address: String,
     /// Number of the next batch to send.
@@ -52,8 +52,8 @@ pub(crate) struct OutgoingLink {
 
 /// A connection that the peer dialled. The peer sends on it.
 #[derive(Clone, Debug)]
-pub(crate) struct IncomingLink {
-    link: LinkId,
+pub(crate) struct IncomingConnection {
+    connection: ConnectionId,
     replica: Replica,
     /// When the connection was accepted (monotonic ms).
     since_ms: MonoMs,
@@ -95,11 +95,11 @@ pub(crate) enum QueuedKind {
     Other,
 }
 
-impl IncomingLink {
-    pub(crate) fn new(link: LinkId, replica: Replica, now: Now) -> IncomingLink {
+impl IncomingConnection {
+    pub(crate) fn new(connection: ConnectionId, replica: Replica, now: Now) -> IncomingConnection {
         let since_ms = now.mono_ms;
-        IncomingLink {
-            link,
+        IncomingConnection {
+            connection,
             replica,
             since_ms,
             is_used: false,
@@ -113,8 +113,8 @@ impl IncomingLink {
         }
     }
 
-    pub(crate) fn link(&self) -> LinkId {
-        self.link
+    pub(crate) fn connection(&self) -> ConnectionId {
+        self.connection
     }
 
     /// The replica that the peer writes as on this connection.
@@ -163,10 +163,15 @@ impl IncomingLink {
     }
 }
 
-impl OutgoingLink {
-    pub(crate) fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> OutgoingLink {
-        OutgoingLink {
-            link,
+impl OutgoingConnection {
+    pub(crate) fn new(
+        connection: ConnectionId,
+        address: &str,
+        next_seq: u64,
+        now: Now,
+    ) -> OutgoingConnection {
+        OutgoingConnection {
+            connection,
             address: address.to_owned(),
             next_seq,
             flushed_seq: 0,
@@ -183,8 +188,8 @@ impl OutgoingLink {
         }
     }
 
-    pub(crate) fn link(&self) -> LinkId {
-        self.link
+    pub(crate) fn connection(&self) -> ConnectionId {
+        self.connection
     }
 
     pub(crate) fn since_ms(&self) -> MonoMs {
@@ -307,7 +312,7 @@ impl OutgoingLink {
         (self.requested + 1..self.next_seq).contains(&batch_log.awaited(reader))
     }
 
-    /// Whether [`OutgoingLink::next_frame`] may have a frame.
+    /// Whether [`OutgoingConnection::next_frame`] may have a frame.
     pub(crate) fn has_frames(&self, batch_log: &BatchLog, reader: BatchAudience) -> bool {
         !self.queue.is_empty()
             || self.next_seq <= self.last_due(batch_log, reader)

@@ -2,7 +2,7 @@
 
 use super::PeerTable;
 use super::peer::PeerState;
-use crate::caller::{Dial, LinkId, Now};
+use crate::caller::{ConnectionId, Dial, Now};
 use crate::wire::{EncodedFrame, Greeting, ViewEntry};
 use headcount_base::NodeId;
 use rand::rngs::SmallRng;
@@ -79,29 +79,35 @@ impl PeerTable {
 
     /// Records that a connection has closed. An address that this node had dialled is dialled
     /// again.
-    pub(crate) fn closed(&mut self, link: LinkId, now: Now, rng: &mut SmallRng) {
-        let dialled = self.of_link_mut(link).and_then(|(_, peer)| peer.closed(link));
-        self.nodes_of_links.remove(&link);
+    pub(crate) fn closed(&mut self, connection: ConnectionId, now: Now, rng: &mut SmallRng) {
+        let dialled =
+            self.of_connection_mut(connection).and_then(|(_, peer)| peer.closed(connection));
+        self.nodes_of_connections.remove(&connection);
         dialled.into_iter().for_each(|address| self.not_reached(&address, now, rng));
     }
 
     /// Applies the greeting of a node that has just connected, and closes the connections of its
     /// earlier boot.
     pub(crate) fn greeted(&mut self, greeting: &Greeting, now: Now) {
-        let links = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
-        self.close(links, "the peer has restarted");
+        let connections = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
+        self.close(connections, "the peer has restarted");
         self.dials.add_member(&greeting.address, greeting.node);
         self.publish_capabilities();
     }
 
-    /// Records that a node has answered at an address that was dialled. Returns false if `link` is
-    /// not wanted, because a later connection to the same node is open.
+    /// Records that a node has answered at an address that was dialled. Returns false if
+    /// `connection` is not wanted, because a later connection to the same node is open.
     ///
     /// The peer keeps the same connection: it compares the connection numbers in the greetings,
-    /// which rise together with the link ids.
-    pub(crate) fn answered(&mut self, address: &str, node: NodeId, link: LinkId) -> bool {
+    /// which rise together with the connection ids.
+    pub(crate) fn answered(
+        &mut self,
+        address: &str,
+        node: NodeId,
+        connection: ConnectionId,
+    ) -> bool {
         self.dials.opened(address, node);
-        self.get(&node).and_then(PeerState::link_out).is_none_or(|known| known <= link)
+        self.get(&node).and_then(PeerState::outgoing_id).is_none_or(|known| known <= connection)
     }
 
     /// Registers a connection that this node has dialled, and sends `first` on it. The peer has
@@ -109,24 +115,24 @@ impl PeerTable {
     pub(crate) fn opened(
         &mut self,
         node: NodeId,
-        link: LinkId,
+        connection: ConnectionId,
         address: &str,
         delivered: u64,
         first: impl IntoIterator<Item = EncodedFrame>,
         now: Now,
     ) {
         let Some(peer) = self.get_mut(&node) else { return };
-        let old = peer.opened(link, address, delivered, now);
+        let old = peer.opened(connection, address, delivered, now);
         first.into_iter().for_each(|frame| peer.send(frame));
-        self.nodes_of_links.insert(link, node);
+        self.nodes_of_connections.insert(connection, node);
         self.close(old, "a newer connection to the same peer");
     }
 
     /// Registers a connection that a peer has dialled.
-    pub(crate) fn accepted(&mut self, link: LinkId, greeting: &Greeting, now: Now) {
+    pub(crate) fn accepted(&mut self, connection: ConnectionId, greeting: &Greeting, now: Now) {
         let Some(peer) = self.get_mut(&greeting.node) else { return };
-        let old = peer.accepted(link, greeting, now);
-        self.nodes_of_links.insert(link, greeting.node);
+        let old = peer.accepted(connection, greeting, now);
+        self.nodes_of_connections.insert(connection, greeting.node);
         self.close(old, "a newer connection of the same peer");
         // The peer can be reached, so an address that is waiting for its next attempt is dialled
         // now.
@@ -174,5 +180,5 @@ impl PeerTable {
 }
 
 fn is_dialled(of_nodes: &BTreeMap<NodeId, PeerState>, node: NodeId) -> bool {
-    of_nodes.get(&node).is_some_and(|peer| peer.link_out().is_some())
+    of_nodes.get(&node).is_some_and(|peer| peer.outgoing_id().is_some())
 }

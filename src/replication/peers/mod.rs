@@ -24,7 +24,7 @@ pub(crate) use held_frames::{HeldFrame, HeldFrames};
 pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 
-use super::caller::{LinkId, Now};
+use super::caller::{ConnectionId, Now};
 use super::wire::message::Parted;
 use super::wire::{EncodedFrame, HealthReport, Notice, ViewEntry};
 use dial_scheduler::DialScheduler;
@@ -40,11 +40,11 @@ pub(crate) struct PeerTable {
     of_nodes: BTreeMap<NodeId, PeerState>,
     /// The node id for each connection, from its admission until its owner reports it as closed.
     /// The peer may have detached the connection before that.
-    nodes_of_links: BTreeMap<LinkId, NodeId>,
+    nodes_of_connections: BTreeMap<ConnectionId, NodeId>,
     /// The addresses to dial.
     dials: DialScheduler,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
-    closings: Vec<(LinkId, String)>,
+    closings: Vec<(ConnectionId, String)>,
     /// No round begins before this time (monotonic ms).
     rounds_from_ms: MonoMs,
     counts: PeerCounts,
@@ -74,13 +74,13 @@ impl PeerTable {
     }
 
     /// The peer for which a connection was admitted, with its node id.
-    pub(crate) fn of_link(&self, link: LinkId) -> Option<(NodeId, &PeerState)> {
-        let node = *self.nodes_of_links.get(&link)?;
+    pub(crate) fn of_connection(&self, connection: ConnectionId) -> Option<(NodeId, &PeerState)> {
+        let node = *self.nodes_of_connections.get(&connection)?;
         Some((node, self.get(&node)?))
     }
 
-    fn of_link_mut(&mut self, link: LinkId) -> Option<(NodeId, &mut PeerState)> {
-        let node = *self.nodes_of_links.get(&link)?;
+    fn of_connection_mut(&mut self, connection: ConnectionId) -> Option<(NodeId, &mut PeerState)> {
+        let node = *self.nodes_of_connections.get(&connection)?;
         Some((node, self.get_mut(&node)?))
     }
 
@@ -111,13 +111,13 @@ impl PeerTable {
     }
 
     /// Iterates over the connections on which this node sends, each with the node id of its peer.
-    pub(crate) fn links_out(&self) -> impl Iterator<Item = (NodeId, LinkId)> {
-        self.iter().filter_map(|(node, peer)| Some((*node, peer.link_out()?)))
+    pub(crate) fn outgoing_ids(&self) -> impl Iterator<Item = (NodeId, ConnectionId)> {
+        self.iter().filter_map(|(node, peer)| Some((*node, peer.outgoing_id()?)))
     }
 
     /// The peers that have a connection to this node, each with the random mark of its boot.
     pub(crate) fn met(&self) -> Vec<(NodeId, u64)> {
-        let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
+        let connected = self.iter().filter(|(_, peer)| peer.incoming_id().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
     }
 
@@ -125,16 +125,16 @@ impl PeerTable {
     pub(crate) fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
         let parted = members.filter_map(|entry| {
             let peer = self.get(&entry.node)?;
-            let connection = peer.connection_of(entry.boot_id);
-            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection };
-            peer.link_in().is_none().then_some(parted)
+            let connection_number = peer.connection_number_of(entry.boot_id);
+            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection_number };
+            peer.incoming_id().is_none().then_some(parted)
         });
         parted.collect()
     }
 
     /// Whether a connection that this node has dialled to the peer is open.
     pub(crate) fn is_dialled(&self, node: NodeId) -> bool {
-        self.get(&node).is_some_and(|peer| peer.link_out().is_some())
+        self.get(&node).is_some_and(|peer| peer.outgoing_id().is_some())
     }
 
     /// A handle by which commands learn what all members know.
@@ -227,19 +227,20 @@ impl PeerTable {
     }
 
     /// Asks the owner of the sockets to close these connections.
-    pub(crate) fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
-        self.closings.extend(links.into_iter().map(|link| (link, why.to_owned())));
+    pub(crate) fn close(&mut self, connections: impl IntoIterator<Item = ConnectionId>, why: &str) {
+        self.closings
+            .extend(connections.into_iter().map(|connection| (connection, why.to_owned())));
     }
 
     /// Closes the connection on which a node sends.
     pub(crate) fn close_incoming(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.get_mut(&node) else { return };
-        let link = peer.link_in().inspect(|link| _ = peer.closed(*link));
-        self.close(link, why);
+        let connection = peer.incoming_id().inspect(|connection| _ = peer.closed(*connection));
+        self.close(connection, why);
     }
 
     /// Returns the connections to close, each with the reason for the log.
-    pub(crate) fn take_closings(&mut self) -> Vec<(LinkId, String)> {
+    pub(crate) fn take_closings(&mut self) -> Vec<(ConnectionId, String)> {
         std::mem::take(&mut self.closings)
     }
 
@@ -247,8 +248,8 @@ impl PeerTable {
     pub(crate) fn hang_up(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         peer.discard_report();
-        let links = peer.hang_up();
-        self.close(links, why);
+        let connections = peer.hang_up();
+        self.close(connections, why);
     }
 
     /// Closes the connections with a node that is no longer a member, and discards its state.
@@ -294,27 +295,27 @@ impl PeerTable {
     /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
     /// `woke_ms`, when this node itself was stalled, does not count.
     pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) {
-        let links: Vec<LinkId> =
+        let connections: Vec<ConnectionId> =
             self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();
-        self.close(links, SILENT);
+        self.close(connections, SILENT);
     }
 
     /// Records that a whole frame has arrived on a connection that a peer has dialled. Returns the
     /// peer's node id and the replica that it writes as; `None` if the connection was replaced.
     pub(crate) fn heard(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         is_for_engine: bool,
         now: Now,
     ) -> Option<(NodeId, Replica)> {
-        let (node, peer) = self.of_link_mut(link)?;
-        Some((node, peer.heard(link, is_for_engine, now)?))
+        let (node, peer) = self.of_connection_mut(connection)?;
+        Some((node, peer.heard(connection, is_for_engine, now)?))
     }
 
     /// Counts bytes that were sent or received on a connection.
-    pub(crate) fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
-        if let Some((_, peer)) = self.of_link_mut(link) {
-            peer.transferred(link, bytes, now);
+    pub(crate) fn transferred(&mut self, connection: ConnectionId, bytes: u64, now: Now) {
+        if let Some((_, peer)) = self.of_connection_mut(connection) {
+            peer.transferred(connection, bytes, now);
         }
     }
 }

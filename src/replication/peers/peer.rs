@@ -7,12 +7,12 @@ mod standings;
 mod status;
 
 use super::clocks::PeerClock;
-use super::connection::{IncomingLink, OutgoingLink};
+use super::connection::{IncomingConnection, OutgoingConnection};
 use super::freshness::Freshness;
 use super::position::PeerPosition;
 use super::remote::OwedReports;
 use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capabilities;
 use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
@@ -45,17 +45,17 @@ pub(crate) struct PeerState {
     /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(HealthReport, MonoMs)>,
     /// The connection on which this node has last sent its claims.
-    claims_link: Option<LinkId>,
+    claims_connection: Option<ConnectionId>,
     /// The replica that the peer writes as; `None` until the peer was met.
     replica: Option<Replica>,
     /// The peer's boot id at the last handshake.
     boot_id: BootId,
     /// How many record groups the peer has reported as durable.
     kept: u64,
-    out: Option<OutgoingLink>,
-    incoming: Option<IncomingLink>,
+    out: Option<OutgoingConnection>,
+    incoming: Option<IncomingConnection>,
     /// Number of the latest connection that the peer has dialled in its current boot.
-    connection: u64,
+    connection_number: u64,
     /// The incarnations that the peer has met, according to its greeting. They are kept until its
     /// view arrives.
     pub(crate) met: Vec<(NodeId, u64)>,
@@ -135,13 +135,13 @@ impl PeerState {
     }
 
     /// The connection that this node has dialled, and on which it sends.
-    pub(crate) fn link_out(&self) -> Option<LinkId> {
-        self.out.as_ref().map(OutgoingLink::link)
+    pub(crate) fn outgoing_id(&self) -> Option<ConnectionId> {
+        self.out.as_ref().map(OutgoingConnection::connection)
     }
 
     /// The connection that the peer has dialled, and on which it sends.
-    pub(crate) fn link_in(&self) -> Option<LinkId> {
-        self.incoming.as_ref().map(IncomingLink::link)
+    pub(crate) fn incoming_id(&self) -> Option<ConnectionId> {
+        self.incoming.as_ref().map(IncomingConnection::connection)
     }
 
     /// Whether any connection with the peer is open.
@@ -156,7 +156,7 @@ impl PeerState {
     }
 
     fn has_sent_frame(&self) -> bool {
-        self.incoming.as_ref().is_some_and(IncomingLink::is_used)
+        self.incoming.as_ref().is_some_and(IncomingConnection::is_used)
     }
 
     /// Updates the peer from its entry in the membership view. The peer's own greeting takes
@@ -193,15 +193,15 @@ impl PeerState {
     }
 
     /// Number of the latest connection that a boot of the peer has dialled, 0 for none.
-    pub(crate) fn connection_of(&self, boot_id: BootId) -> u64 {
-        if self.boot_id == boot_id { self.connection } else { 0 }
+    pub(crate) fn connection_number_of(&self, boot_id: BootId) -> u64 {
+        if self.boot_id == boot_id { self.connection_number } else { 0 }
     }
 
     /// Whether the peer has dialled a later connection than the one of this greeting.
     pub(crate) fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
         self.replica == Some(greeting.replica())
             && self.boot_id == greeting.boot_id
-            && self.connection >= greeting.connection
+            && self.connection_number >= greeting.connection_number
     }
 
     /// Refuses a process if another process of the same node is connected. The new one may have
@@ -214,7 +214,7 @@ impl PeerState {
 
     /// Applies the peer's greeting. If the peer has restarted, the reports of its previous boot are
     /// discarded, and that boot's connections are returned for closing.
-    pub(crate) fn greeted(&mut self, greeting: &Greeting) -> Vec<LinkId> {
+    pub(crate) fn greeted(&mut self, greeting: &Greeting) -> Vec<ConnectionId> {
         self.address.clone_from(&greeting.address);
         // The notice that follows has the port for TLS. Until then, it is assumed to be the same.
         let tls_port = self.clients.tls_port;
@@ -223,67 +223,68 @@ impl PeerState {
             return Vec::new();
         }
         (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
-        self.connection = 0;
+        self.connection_number = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
         self.capabilities = self.capabilities.intersection(Capabilities::LASTING);
         (self.standings, self.candidacy) = (Standings::default(), None);
         self.position.note_restart();
-        let links = self.hang_up();
+        let connections = self.hang_up();
         self.sync.note_restart();
         self.freshness.note_restart();
         self.first_bound = None;
-        links
+        connections
     }
 
     /// Registers a connection that this node has dialled, and returns the one that it replaces. The
     /// peer has merged this node's batch log up to batch `delivered`.
     pub(crate) fn opened(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         address: &str,
         delivered: u64,
         now: Now,
-    ) -> Option<LinkId> {
+    ) -> Option<ConnectionId> {
         let next_seq = self.position.resume(delivered);
-        let old = self.out.replace(OutgoingLink::new(link, address, next_seq, now));
+        let old = self.out.replace(OutgoingConnection::new(connection, address, next_seq, now));
         // Questions on the old connection may not have arrived.
         self.sync.interrupt();
         self.held_mut().into_iter().for_each(|held| held.is_asked = false);
-        old.map(|old| old.link())
+        old.map(|old| old.connection())
     }
 
     /// Registers a connection that the peer has dialled, and returns the one that it replaces.
     pub(crate) fn accepted(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         greeting: &Greeting,
         now: Now,
-    ) -> Option<LinkId> {
-        let old = self.incoming.replace(IncomingLink::new(link, greeting.replica(), now));
-        self.connection = greeting.connection;
+    ) -> Option<ConnectionId> {
+        let old =
+            self.incoming.replace(IncomingConnection::new(connection, greeting.replica(), now));
+        self.connection_number = greeting.connection_number;
         self.met.clone_from(&greeting.met);
         self.heard_ms = Some(now.mono_ms);
         self.sync.interrupt();
-        old.map(|old| old.link())
+        old.map(|old| old.connection())
     }
 
     /// Records that a connection has closed, if it is one with this peer. Returns the address if
     /// this node had dialled the connection.
-    pub(crate) fn closed(&mut self, link: LinkId) -> Option<String> {
-        let out = self.out.take_if(|out| out.link() == link);
-        let incoming = self.incoming.take_if(|incoming| incoming.link() == link);
+    pub(crate) fn closed(&mut self, connection: ConnectionId) -> Option<String> {
+        let out = self.out.take_if(|out| out.connection() == connection);
+        let incoming = self.incoming.take_if(|incoming| incoming.connection() == connection);
         if out.is_some() || incoming.is_some() {
             self.sync.interrupt();
         }
-        out.map(OutgoingLink::into_address)
+        out.map(OutgoingConnection::into_address)
     }
 
     /// Detaches both connections with the peer, and returns them for closing.
-    pub(crate) fn hang_up(&mut self) -> Vec<LinkId> {
+    pub(crate) fn hang_up(&mut self) -> Vec<ConnectionId> {
         self.sync.interrupt();
         self.sync.abandon_round();
-        let out = self.out.take().map(|out| out.link());
-        out.into_iter().chain(self.incoming.take().map(|incoming| incoming.link())).collect()
+        let out = self.out.take().map(|out| out.connection());
+        out.into_iter().chain(self.incoming.take().map(|incoming| incoming.connection())).collect()
     }
 
     /// Records that this node begins another batch log, of which no peer has anything.
@@ -299,25 +300,33 @@ impl PeerState {
 
     /// The earliest time at which [`PeerState::take_silent`] can return a connection.
     pub(crate) fn silent_at_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
-        let out = self.out.iter().map(OutgoingLink::since_ms);
-        let since_ms = out.chain(self.incoming.iter().map(IncomingLink::since_ms)).min();
+        let out = self.out.iter().map(OutgoingConnection::since_ms);
+        let since_ms = out.chain(self.incoming.iter().map(IncomingConnection::since_ms)).min();
         since_ms
             .map_or(MonoMs::NEVER, |it| it.max(self.last_sign_ms()).max(woke_ms) + silent_ms + 1)
     }
 
     /// Detaches and returns the connections on which the peer was silent for longer than
     /// `silent_ms`. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn take_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) -> Vec<LinkId> {
+    pub(crate) fn take_silent(
+        &mut self,
+        silent_ms: u64,
+        woke_ms: MonoMs,
+        now: Now,
+    ) -> Vec<ConnectionId> {
         let heard_ms = self.last_sign_ms().max(woke_ms);
         let is_silent = |since_ms: MonoMs| now.mono_ms.since(heard_ms.max(since_ms)) > silent_ms;
         let out = self.out.take_if(|out| is_silent(out.since_ms()));
         let incoming = self.incoming.take_if(|incoming| is_silent(incoming.since_ms()));
-        let links: Vec<LinkId> =
-            out.map(|out| out.link()).into_iter().chain(incoming.map(|old| old.link())).collect();
-        if !links.is_empty() {
+        let connections: Vec<ConnectionId> = out
+            .map(|out| out.connection())
+            .into_iter()
+            .chain(incoming.map(|old| old.connection()))
+            .collect();
+        if !connections.is_empty() {
             self.sync.interrupt();
         }
-        links
+        connections
     }
 }
 
@@ -325,8 +334,14 @@ impl PeerState {
 impl PeerState {
     /// Records that a whole frame has arrived on a connection, and returns the replica that has
     /// sent it; `None` if the connection is not the peer's current one.
-    pub(crate) fn heard(&mut self, link: LinkId, is_for_engine: bool, now: Now) -> Option<Replica> {
-        let incoming = self.incoming.as_mut().filter(|incoming| incoming.link() == link)?;
+    pub(crate) fn heard(
+        &mut self,
+        connection: ConnectionId,
+        is_for_engine: bool,
+        now: Now,
+    ) -> Option<Replica> {
+        let incoming =
+            self.incoming.as_mut().filter(|incoming| incoming.connection() == connection)?;
         incoming.note_frame(is_for_engine);
         self.heard_ms = Some(now.mono_ms);
         Some(incoming.replica())
@@ -334,11 +349,13 @@ impl PeerState {
 
     /// Counts bytes that were sent or received on a connection. Received bytes are a sign of life,
     /// even while a large frame is still incomplete.
-    pub(crate) fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
-        if self.link_out() == Some(link) {
+    pub(crate) fn transferred(&mut self, connection: ConnectionId, bytes: u64, now: Now) {
+        if self.outgoing_id() == Some(connection) {
             self.bytes_out += bytes;
         }
-        if let Some(incoming) = self.incoming.as_mut().filter(|known| known.link() == link) {
+        if let Some(incoming) =
+            self.incoming.as_mut().filter(|known| known.connection() == connection)
+        {
             self.bytes_in += bytes;
             self.heard_ms = Some(now.mono_ms);
             if incoming.note_bytes() {
@@ -439,7 +456,9 @@ impl PeerState {
 
     /// Adds the histories that a version report omits ([`VersionReport::complete`]).
     pub(crate) fn complete(&mut self, report: &mut VersionReport, own: [&VersionVector; 2]) {
-        self.incoming.iter_mut().for_each(|link| report.complete(&mut link.histories, own));
+        self.incoming
+            .iter_mut()
+            .for_each(|connection| report.complete(&mut connection.histories, own));
     }
 
     /// Whether the peer's current boot has sent a notice.
@@ -470,24 +489,5 @@ impl PeerState {
     ) -> Option<PreparedAnswer> {
         let client_holds = self.version_report.as_ref().map(|arrived| &arrived.report.holds);
         self.sync.server().answer(ask, AnswerContext { client_holds, ..known })
-    }
-
-    /// How long the peer has been silent.
-    pub(crate) fn away_ms(&self, now: Now) -> u64 {
-        now.mono_ms.since(self.last_sign_ms())
-    }
-
-    pub(crate) fn note_keepalive(&mut self, now: Now) {
-        self.keepalive_ms = Some(now.mono_ms);
-    }
-
-    /// When the peer gave its last sign of life or, if it never did, when it became known.
-    fn last_sign_ms(&self) -> MonoMs {
-        self.heard_ms.max(self.keepalive_ms).unwrap_or(self.known_ms)
-    }
-
-    /// When the peer was last heard (monotonic ms).
-    pub(crate) fn heard_ms(&self) -> Option<MonoMs> {
-        self.heard_ms
     }
 }

@@ -61,7 +61,8 @@ impl PeerTable {
             let is_at_rest = peer.version_report().is_some_and(|it| it.report.is_at_rest.0);
             let is_wanted = has_changed || !is_at_rest;
             // A new connection begins with a report.
-            let is_owed = peer.link_out().is_some() && (is_wanted || peer.owed.since_ms.is_some());
+            let is_owed =
+                peer.outgoing_id().is_some() && (is_wanted || peer.owed.since_ms.is_some());
             if is_owed && peer.is_remote(is_in_my_group(*node)) {
                 waiting.push((*peer.owed.since_ms.get_or_insert(now.mono_ms), peer));
             } else if is_owed {

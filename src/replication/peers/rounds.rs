@@ -39,7 +39,7 @@ impl PeerTable {
         let (suspension, furthest) = suspended.max().unzip();
         let may_begin = |node: NodeId, peer: &PeerState| {
             let awaits_other = suspension.is_some_and(|(_, stepped_ms)| {
-                peer.is_new_link(now) || now.mono_ms < stepped_ms + RESUMED_WITHIN_MS
+                peer.is_new_connection(now) || now.mono_ms < stepped_ms + RESUMED_WITHIN_MS
             });
             Some(node) == furthest || peer.sync.is_requested() || !(is_replaying || awaits_other)
         };
@@ -121,7 +121,7 @@ impl PeerTable {
         };
         let scrubs = self.values().all(|peer| has_rested(peer, settings.scrub_interval_ms));
         let is_wanted = |peer: &PeerState| {
-            let is_first = Some(peer.sync.last_round_ms()) <= peer.link_since_ms();
+            let is_first = Some(peer.sync.last_round_ms()) <= peer.connected_since_ms();
             (is_first || has_rested(peer, settings.sync_interval_ms))
                 && self.has_missed_writes(peer, holds, now)
         };
@@ -154,11 +154,12 @@ impl PeerTable {
     /// Whether the writer of a batch log is likely to connect soon, because a `peer` that reaches
     /// it has just done so. One whose connection has broken since is not.
     pub(crate) fn may_arrive_soon(&self, batch_log: Replica, peer: &PeerState, now: Now) -> bool {
-        let has_broken =
-            |it: &PeerState| it.link_in().is_none() && it.heard_ms() > peer.link_since_ms();
+        let has_broken = |it: &PeerState| {
+            it.incoming_id().is_none() && it.heard_ms() > peer.connected_since_ms()
+        };
         self.get(&batch_log.node_id()).is_some_and(|writer| !writer.is_up() && !has_broken(writer))
-            && peer.is_new_link(now)
-            && (peer.reaches(batch_log.node_id()) || !peer.has_reported_on_link())
+            && peer.is_new_connection(now)
+            && (peer.reaches(batch_log.node_id()) || !peer.has_reported_on_connection())
     }
 
     /// Records that the states of a peer's answer are merged, and asks the next questions.
@@ -189,7 +190,7 @@ impl PeerTable {
             return;
         };
         let cut_off =
-            self.iter().filter(|(node, it)| it.link_in().is_none() && peer.reaches(**node));
+            self.iter().filter(|(node, it)| it.incoming_id().is_none() && peer.reaches(**node));
         for node in cut_off.map(|(node, _)| *node).collect::<Vec<_>>() {
             self.get_mut(&node).into_iter().for_each(|it| it.freshness.note_complete(began_ms));
         }

@@ -1,7 +1,7 @@
 //! A node's vote for a primary, and the probes that it has yet to confirm (Q1, Q3).
 
 use super::Barrier;
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::wire::Probe;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ pub(crate) struct Follower {
     pub(crate) tenure: u64,
     pub(crate) vote: u64,
     /// The connection on which the vote was sent.
-    pub(crate) sent_on: Option<LinkId>,
+    pub(crate) sent_on: Option<ConnectionId>,
     /// The ceiling and the batch of the latest probe.
     pub(super) ceiling_ms: UnixMs,
     seq: u64,

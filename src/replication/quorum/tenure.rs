@@ -1,7 +1,7 @@
 //! A *tenure*: a period in which a majority follows this node without interruption.
 
 use super::{Barrier, Majorities};
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
 use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
@@ -68,7 +68,7 @@ struct Supporter {
     is_fast: bool,
     is_probed: bool,
     /// The connection of the last probe, and what the next one on it has to name.
-    link: Option<LinkId>,
+    connection: Option<ConnectionId>,
     needs: VersionVector,
     lacks_voters: bool,
 }
@@ -183,7 +183,7 @@ impl Tenure {
                 is_stopping: false,
                 is_fast: false,
                 is_probed: false,
-                link: None,
+                connection: None,
                 needs: VersionVector::new(),
                 lacks_voters: true,
             };
@@ -322,11 +322,11 @@ impl Tenure {
         now_ms >= self.regular_ms || waiting >= self.clients_for_probe(pause_ms, now_ms)
     }
 
-    /// Returns the probes to send, by node. `link_to` returns the connection to a node.
+    /// Returns the probes to send, by node. `connection_to` returns the connection to a node.
     pub(crate) fn probe(
         &mut self,
         facts: &ProbeFacts<'_>,
-        link_to: impl Fn(NodeId) -> Option<LinkId>,
+        connection_to: impl Fn(NodeId) -> Option<ConnectionId>,
     ) -> Vec<(NodeId, Probe)> {
         let ProbeFacts { drain, seq, clients, now_ms, .. } = *facts;
         let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
@@ -349,11 +349,11 @@ impl Tenure {
         }
         let probe = |(node, it): (&NodeId, &mut Supporter)| {
             let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
-            let link = link_to(*node)
+            let connection = connection_to(*node)
                 .filter(|_| if is_narrow { it.is_fast } else { is_regular || keeps_up });
-            it.is_probed = link.is_some();
-            let link = link?;
-            if it.link.replace(link) != Some(link) {
+            it.is_probed = connection.is_some();
+            let connection = connection?;
+            if it.connection.replace(connection) != Some(connection) {
                 (it.needs, it.lacks_voters) = (self.base.clone()?, true);
             }
             let voters = std::mem::take(&mut it.lacks_voters).then(|| facts.voters.clone());

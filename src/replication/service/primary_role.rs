@@ -44,8 +44,8 @@ impl PrimaryRole {
         self.serves(MonoMs::ZERO)
     }
 
-    /// The primary if that is another node or, while the link to it is broken, a peer that forwards
-    /// to it.
+    /// The primary if that is another node or, while the network link to it is broken, a peer that
+    /// forwards to it.
     pub fn followed(&self) -> Option<NodeId> {
         Some(self.followed.load(SeqCst)).filter(|node| *node != 0).map(NodeId::new)
     }

@@ -2,7 +2,7 @@
 //! the next.
 
 use super::Lack;
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::quorum::Barrier;
 use crate::wire::{SyncedAnswer, VersionVector, vector};
 use headcount_base::{MonoMs, is_planted};
@@ -11,7 +11,7 @@ use headcount_base::{MonoMs, is_planted};
 const OTHER_VIEW_MS: u64 = 20;
 
 /// Both connections with a peer. If one is replaced, the question or its answer may be lost.
-pub(crate) type Links = [Option<LinkId>; 2];
+pub(crate) type ConnectionPair = [Option<ConnectionId>; 2];
 
 /// What this node has found out about the writes of one peer.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ enum Stage {
     Idle,
     Asked {
         call: u64,
-        links: Links,
+        connections: ConnectionPair,
     },
     /// The next tick examines the answer, after it has reviewed the sources.
     Answered(SyncedAnswer),
@@ -51,15 +51,20 @@ impl Inquiry {
     }
 
     /// Whether to ask the peer now, on behalf of the calls up to `call`.
-    pub(crate) fn take_question(&mut self, call: u64, links: Links, now_ms: MonoMs) -> bool {
+    pub(crate) fn take_question(
+        &mut self,
+        call: u64,
+        connections: ConnectionPair,
+        now_ms: MonoMs,
+    ) -> bool {
         let is_due = match &self.stage {
             Stage::Idle => self.passed < call,
-            Stage::Asked { links: used, .. } => *used != links,
+            Stage::Asked { connections: used, .. } => *used != connections,
             Stage::Paused(until_ms) => now_ms >= *until_ms,
             Stage::Answered(_) | Stage::Fetching { .. } => false,
         };
         if is_due {
-            self.stage = Stage::Asked { call, links };
+            self.stage = Stage::Asked { call, connections };
         }
         is_due
     }

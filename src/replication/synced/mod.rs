@@ -9,9 +9,9 @@ mod calls;
 mod inquiry;
 
 pub use calls::{Lack, MissingNode, SyncedCall, SyncedCalls};
-pub(crate) use inquiry::{Inquiry, Links};
+pub(crate) use inquiry::{ConnectionPair, Inquiry};
 
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use headcount_base::{NodeId, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) struct Synced {
     sources: Sources,
     pub(crate) inquiries: BTreeMap<NodeId, Inquiry>,
     /// The latest unanswered question of each peer, and the connection on which it has arrived.
-    pub(crate) questions: BTreeMap<NodeId, (u64, LinkId)>,
+    pub(crate) questions: BTreeMap<NodeId, (u64, ConnectionId)>,
     /// The value of `Owners::hand_overs` when all members were last known to have exchanged their
     /// keys.
     pub(crate) exchanged_hand_overs: Option<u64>,

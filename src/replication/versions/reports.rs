@@ -86,7 +86,7 @@ impl<'a> VersionReports<'a> {
             true => None,
             false => self.boot_mark_of(other),
         };
-        let is_over = self.peers.get(&node).is_none_or(|peer| peer.link_in().is_none());
+        let is_over = self.peers.get(&node).is_none_or(|peer| peer.incoming_id().is_none());
         let agrees = |other| self.of(other).is_some_and(|report| report.view == view);
         let is_settled = is_over
             && here.iter().all(|other| agrees(*other) && self.has_met(*other, boot_mark_of));
@@ -98,7 +98,7 @@ impl<'a> VersionReports<'a> {
     pub(crate) fn last_connection(&self, node: NodeId, boot_id: BootId, to: NodeId) -> Option<u64> {
         let parted = &self.of(to)?.parted.0;
         let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
-        known.map(|parted| parted.connection)
+        known.map(|parted| parted.connection_number)
     }
 
     fn others(&self) -> impl Iterator<Item = NodeId> {

@@ -84,8 +84,8 @@ impl Deltas {
     }
 
     /// Appends the state of a key. A state that is too large for peers is left out and logged:
-    /// otherwise the link would break at it again and again, and no other write would be replicated
-    /// either.
+    /// otherwise the connection would break at it again and again, and no other write would be
+    /// replicated either.
     pub fn push(&mut self, db: u16, name: &[u8], state: &Key) {
         self.write(db, name, |encoder| encoder.key(state));
     }

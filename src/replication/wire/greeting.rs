@@ -25,7 +25,7 @@ pub struct Greeting {
     /// Where clients reach the node.
     pub clients: ClientAddress,
     /// Number of connections that the node has dialled since its start.
-    pub connection: u64,
+    pub connection_number: u64,
     /// Number of databases, which has to be the same on all nodes.
     pub databases: u16,
     /// The incarnations of other nodes that this node has met, as pairs of node id and incarnation.

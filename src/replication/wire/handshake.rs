@@ -8,9 +8,9 @@
 //! | acceptor | Welcome | the acceptor's greeting and the batch to resume after, authenticated |
 //! | or acceptor | Refusal | the reason, authenticated unless the secrets differ |
 //!
-//! A node that forwards the commands of its clients opens a *link* instead. A *session* serves the
-//! same purpose for one client (see `compat` in the crate `peer`). A node that is too busy for
-//! heartbeats opens a connection for keepalives.
+//! A node that forwards the commands of its clients opens a forwarding *link* instead. A *session*
+//! serves the same purpose for one client (see `compat` in the crate `peer`). A node that is too
+//! busy for heartbeats opens a connection for keepalives.
 //!
 //! | sender | frame | content |
 //! |---|---|---|

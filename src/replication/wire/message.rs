@@ -210,7 +210,7 @@ pub struct Parted {
     /// The random mark of the member's latest known boot.
     pub(crate) mark: u64,
     /// Number of the last connection that this boot has dialled to the sender, 0 for none.
-    pub(crate) connection: u64,
+    pub(crate) connection_number: u64,
 }
 
 /// A field at the end of a message, which has its default if the sender does not know it. Readers

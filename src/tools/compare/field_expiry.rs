@@ -1,6 +1,8 @@
 //! Compares the expiry times of hash fields between two servers.
 
-use crate::remote::{self, CommandBatch, Link, RemoteError, ask_each, is_lasting, unexpected};
+use crate::remote::{
+    self, CommandBatch, CommandRunner, RemoteError, ask_each, is_lasting, unexpected,
+};
 use crate::transfer::{ExpiryCommands, KeyCommand, MEMBERS_MAX, expire_together};
 use headcount_client::Reply;
 use headcount_resp::{ErrorCode, KnownError};
@@ -21,8 +23,8 @@ pub(crate) struct HashPair<'n> {
 /// Returns the source's names of the hashes in which a field expires at different times. There are
 /// none if fields cannot expire in the source, as before Redis 7.4 and Valkey 9.
 pub(crate) fn differing<'n>(
-    source: &mut dyn Link,
-    target: &mut dyn Link,
+    source: &mut dyn CommandRunner,
+    target: &mut dyn CommandRunner,
     hashes: &[HashPair<'n>],
 ) -> Result<BTreeSet<&'n [u8]>, RemoteError> {
     let mut found = BTreeSet::new();

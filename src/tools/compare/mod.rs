@@ -131,8 +131,8 @@ impl ServerComparison<'_> {
             names.iter().map(|name| self.map.name(name).into_owned()).collect();
         let (source, target) = (&mut self.source, &mut self.target);
         // A database that does not exist is like an empty one.
-        let read = |link: &mut Client, exists: bool, names: &[Vec<u8>]| match exists {
-            true => digests(link, names),
+        let read = |runner: &mut Client, exists: bool, names: &[Vec<u8>]| match exists {
+            true => digests(runner, names),
             false => Ok(vec![None; names.len()]),
         };
         let (here, there) = thread::scope(|scope| {

@@ -12,7 +12,9 @@ use std::time::Instant;
 use crate::backup::BackupError;
 use crate::backup::{BackupKey, BackupScope, BackupWriter};
 use crate::cli::Login;
-use crate::remote::{self, AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, grouped, receive};
+use crate::remote::{
+    self, AllKeys, CommandBatch, CommandRunner, KeyPage, ProgressMeter, grouped, receive,
+};
 use headcount_client::Reply;
 use headcount_log::{FileHeader, LogIdentity};
 use headcount_node::clock::unix_ms;
@@ -33,7 +35,7 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
         return Err(BackupError::OutputIsTerminal);
     }
     let mut all = AllKeys::connect(login)?;
-    let node = node_id(all.link())?;
+    let node = node_id(all.runner())?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
     let show = |bytes, keys| progress.show(bytes, keys);
@@ -66,13 +68,13 @@ fn write_backup<W: Write>(
         salt: rand::random(),
     };
     let mut output = BackupOutput::new(BackupWriter::begin(out, &header)?);
-    output.add_tokens(all.link())?;
-    output.add_linearizable(all.link())?;
-    while let Some((KeyPage { db, names }, link)) = all.next_page()? {
+    output.add_tokens(all.runner())?;
+    output.add_linearizable(all.runner())?;
+    while let Some((KeyPage { db, names }, runner)) = all.next_page()? {
         for names in names.chunks(AT_ONCE) {
-            CommandBatch::from_iter(names.iter().map(|name| [b"DUMP", &name[..]])).send(link)?;
+            CommandBatch::from_iter(names.iter().map(|name| [b"DUMP", &name[..]])).send(runner)?;
             for name in names {
-                match receive(link)? {
+                match receive(runner)? {
                     Reply::Bulk(payload) => {
                         // The state may be the whole payload, as for types that Redis lacks.
                         let payload = state_in(&payload).unwrap_or(payload);
@@ -88,7 +90,7 @@ fn write_backup<W: Write>(
     }
     // The keys may show commands that have run during the dump. The nodes from which they were read
     // have the tokens of these commands.
-    output.add_tokens(all.link())?;
+    output.add_tokens(all.runner())?;
     for login in all.visited() {
         output.add_tokens(&mut remote::connect(login)?)?;
     }
@@ -97,8 +99,8 @@ fn write_backup<W: Write>(
 
 /// Returns the node id of the server, which a backup contains for information only, or 0 if the
 /// server does not report one.
-fn node_id(link: &mut dyn Link) -> Result<u32, BackupError> {
-    let asked = remote::ask(link, &[b"CLUSTER", b"MYID"])?;
+fn node_id(runner: &mut dyn CommandRunner) -> Result<u32, BackupError> {
+    let asked = remote::ask(runner, &[b"CLUSTER", b"MYID"])?;
     let Reply::Bulk(id) = asked else { return Ok(0) };
     let digits = String::from_utf8_lossy(&id).into_owned();
     let last = digits.get(digits.len().saturating_sub(8)..).unwrap_or_default();

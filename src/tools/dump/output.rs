@@ -1,7 +1,7 @@
 //! Writes the sections of a backup, and counts what it has and lacks.
 
 use crate::backup::{BackupError, BackupKey, BackupWriter, Contents, Gap, Section};
-use crate::remote::{self, Link, ask, bulk_strings};
+use crate::remote::{self, CommandRunner, ask, bulk_strings};
 use headcount_client::Reply;
 use headcount_resp::{ErrorCode, KnownError};
 use std::collections::HashSet;
@@ -48,8 +48,8 @@ impl<W: Write> BackupOutput<W> {
     }
 
     /// Adds the tokens of a node, except for those that the backup already has.
-    pub(super) fn add_tokens(&mut self, link: &mut dyn Link) -> Result<(), BackupError> {
-        let refusal = read_pages(link, b"TOKENS.DUMP", |name, payload| {
+    pub(super) fn add_tokens(&mut self, runner: &mut dyn CommandRunner) -> Result<(), BackupError> {
+        let refusal = read_pages(runner, b"TOKENS.DUMP", |name, payload| {
             match self.token_records.insert(xxh3_128_with_seed(payload, xxh3_64(name))) {
                 true => self.add(BackupKey { db: Section::Tokens as u64, name, payload }),
                 false => Ok(()),
@@ -58,10 +58,13 @@ impl<W: Write> BackupOutput<W> {
         refusal.map_or(Ok(()), |refusal| self.add_gap(TOKENS, refusal))
     }
 
-    pub(super) fn add_linearizable(&mut self, link: &mut dyn Link) -> Result<(), BackupError> {
+    pub(super) fn add_linearizable(
+        &mut self,
+        runner: &mut dyn CommandRunner,
+    ) -> Result<(), BackupError> {
         let db = Section::Linearizable as u64;
         let add = |name: &[u8], payload: &[u8]| self.add(BackupKey { db, name, payload });
-        match read_pages(link, b"LINEARIZABLE.DUMP", add)? {
+        match read_pages(runner, b"LINEARIZABLE.DUMP", add)? {
             Some(refusal) if !KnownError::NoLinearizableKeys.matches(&refusal) => {
                 self.add_gap(LINEARIZABLE, refusal)
             }
@@ -95,21 +98,21 @@ impl<W: Write> BackupOutput<W> {
 }
 
 /// Whether linearizable keys cannot be listed now, because too few voters answer.
-pub(super) fn are_voters_away(link: &mut dyn Link) -> Result<bool, BackupError> {
-    let reply = ask(link, &[b"LINEARIZABLE.DUMP", NO_CURSOR])?;
+pub(super) fn are_voters_away(runner: &mut dyn CommandRunner) -> Result<bool, BackupError> {
+    let reply = ask(runner, &[b"LINEARIZABLE.DUMP", NO_CURSOR])?;
     Ok(matches!(reply, Reply::Error(text) if ErrorCode::NoQuorum.matches(&text)))
 }
 
 /// Passes the names and payloads of all pages to `take`. Returns the error reply that has ended
 /// the listing, if any.
 fn read_pages(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     command: &[u8],
     mut take: impl FnMut(&[u8], &[u8]) -> Result<(), BackupError>,
 ) -> Result<Option<Vec<u8>>, BackupError> {
     let mut cursor = NO_CURSOR.to_vec();
     loop {
-        let mut reply = ask(link, &[command, &cursor])?;
+        let mut reply = ask(runner, &[command, &cursor])?;
         let page = match &mut reply {
             Reply::Error(text) => return Ok(Some(std::mem::take(text))),
             Reply::Array(parts) => &mut parts[..],

@@ -5,8 +5,8 @@ mod rdb_writer;
 use crate::cli::ExportOptions;
 use crate::compat;
 use crate::remote::{
-    AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, RemoteError, grouped, keys, libraries,
-    receive, unexpected,
+    AllKeys, CommandBatch, CommandRunner, KeyPage, ProgressMeter, RemoteError, grouped, keys,
+    libraries, receive, unexpected,
 };
 use crate::transfer::{is_abandoned, is_checkpoint, remove_files, write_atomically};
 use headcount_client::Reply;
@@ -91,7 +91,7 @@ fn write_rdb<W: Write>(
     field_deadlines: bool,
     progress: impl FnMut(u64, u64),
 ) -> Result<String, ExportError> {
-    let libraries = libraries(all.link())?;
+    let libraries = libraries(all.runner())?;
     let version = match (field_deadlines, libraries.is_empty()) {
         (true, _) => RdbVersion::WithFieldDeadlines,
         (false, false) => RdbVersion::WithFunctionsOrStreams,
@@ -168,7 +168,11 @@ impl<W: Write> Export<W> {
         Ok(())
     }
 
-    fn page(&mut self, client: &mut dyn Link, names: &[Vec<u8>]) -> Result<(), ExportError> {
+    fn page(
+        &mut self,
+        client: &mut dyn CommandRunner,
+        names: &[Vec<u8>],
+    ) -> Result<(), ExportError> {
         let commands = names.iter().flat_map(|name| [[b"PEXPIRETIME", &name[..]], [b"DUMP", name]]);
         CommandBatch::from_iter(commands).send(client)?;
         for name in names {

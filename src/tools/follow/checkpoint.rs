@@ -5,7 +5,7 @@
 
 use super::spool::SpoolOffset;
 use crate::cli::{KeyMap, ServerAddress};
-use crate::remote::{Link, RemoteError, call};
+use crate::remote::{CommandRunner, RemoteError, call};
 use crate::transfer::CHECKPOINT_PREFIX;
 use headcount_client::Reply;
 
@@ -62,9 +62,12 @@ pub(crate) fn key_of(source: &ServerAddress, map: &KeyMap) -> Vec<u8> {
 }
 
 /// Reads the checkpoint that an earlier process or connection has stored.
-pub(crate) fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
-    call(link, &[b"SELECT", b"0"])?;
-    Ok(match call(link, &[b"GET", key])? {
+pub(crate) fn read(
+    runner: &mut dyn CommandRunner,
+    key: &[u8],
+) -> Result<StoredCheckpoint, RemoteError> {
+    call(runner, &[b"SELECT", b"0"])?;
+    Ok(match call(runner, &[b"GET", key])? {
         Reply::Bulk(text) => Checkpoint::decode(&String::from_utf8_lossy(&text))
             .map_or(StoredCheckpoint::WithoutSpool, StoredCheckpoint::Current),
         _ => StoredCheckpoint::Nothing,
@@ -72,10 +75,13 @@ pub(crate) fn read(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, 
 }
 
 /// Reads the checkpoint, and watches its key until the next transaction.
-pub(crate) fn watch(link: &mut dyn Link, key: &[u8]) -> Result<StoredCheckpoint, RemoteError> {
-    call(link, &[b"SELECT", b"0"])?;
-    call(link, &[b"WATCH", key])?;
-    read(link, key)
+pub(crate) fn watch(
+    runner: &mut dyn CommandRunner,
+    key: &[u8],
+) -> Result<StoredCheckpoint, RemoteError> {
+    call(runner, &[b"SELECT", b"0"])?;
+    call(runner, &[b"WATCH", key])?;
+    read(runner, key)
 }
 
 impl Checkpoint {

@@ -8,7 +8,7 @@ use super::key_writer::KeyWriter;
 use super::rdb_import::{RdbDestination, import_rdb};
 use super::scratch_copy::copy_all;
 use super::summary::ImportSummary;
-use crate::remote::{Link, ProgressMeter, shown};
+use crate::remote::{CommandRunner, ProgressMeter, shown};
 use crate::transfer::{concerns, run_on, run_replicated};
 use headcount_command::LocalClient;
 use headcount_command::table::Flags;
@@ -41,19 +41,19 @@ impl<'a> AofReplay<'a> {
         AofReplay { settings, scratch, summary, progress, transaction: None }
     }
 
-    /// Replays all files and writes the resulting keys to `link`. `first` is the first file,
+    /// Replays all files and writes the resulting keys to `runner`. `first` is the first file,
     /// already opened. If a file is damaged, everything before the damage is imported.
     pub(crate) fn run(
         mut self,
         paths: &[PathBuf],
         first: DataFile<FileSource>,
-        link: &mut dyn Link,
+        runner: &mut dyn CommandRunner,
     ) -> (ImportSummary, Result<(), ImportError>) {
         let read = self.read(paths, first);
         if read.as_ref().is_err_and(|error| !error.is_of_file()) {
             return (self.summary, read);
         }
-        let mut writer = KeyWriter::new(link, self.settings);
+        let mut writer = KeyWriter::new(runner, self.settings);
         *writer.summary() = self.summary;
         let written = copy_all(&mut self.scratch, &mut writer);
         (writer.sender.summary, written.and(read))
@@ -66,9 +66,10 @@ impl<'a> AofReplay<'a> {
             let mut log = match file {
                 DataFile::Log(log) => log,
                 DataFile::Rdb(mut reader) => {
-                    let (link, to) =
+                    let (runner, to) =
                         (&mut self.scratch, RdbDestination::Scratch(&self.settings.map));
-                    let (summary, result) = import_rdb(path, &mut reader, link, to, self.progress);
+                    let (summary, result) =
+                        import_rdb(path, &mut reader, runner, to, self.progress);
                     self.summary.add_problems(summary);
                     result?;
                     CommandReader::after(*reader)

@@ -158,8 +158,8 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     tracing::info!("Importing {}: this server has no data of its own yet", source.display());
     let data = RedisData::open(source)?;
     let (begun, mut progress) = (Instant::now(), ProgressMeter::in_log(data.files.bytes()));
-    let mut link = LocalClient::running(node.clone());
-    let (summary, result) = data.import(&ImportSettings::default(), &mut link, &mut progress);
+    let mut runner = LocalClient::running(node.clone());
+    let (summary, result) = data.import(&ImportSettings::default(), &mut runner, &mut progress);
     result?;
     let has_problems = summary.problems().is_some() || !summary.missing().is_empty();
     for line in summary.report(progress.total(0), begun.elapsed()).lines() {

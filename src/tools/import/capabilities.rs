@@ -1,6 +1,6 @@
 //! Capabilities of the target server.
 
-use crate::remote::{Link, RemoteError, ask};
+use crate::remote::{CommandRunner, RemoteError, ask};
 use headcount_client::Reply;
 use headcount_rdb::Kind;
 
@@ -16,9 +16,9 @@ const NEEDED: [(Kind, &[u8]); 6] = [
 ];
 
 /// Returns the types that a server supports.
-pub(crate) fn supported_kinds(link: &mut dyn Link) -> Result<Vec<Kind>, RemoteError> {
+pub(crate) fn supported_kinds(runner: &mut dyn CommandRunner) -> Result<Vec<Kind>, RemoteError> {
     let names = NEEDED.map(|(_, name)| name);
-    let reply = ask(link, &[&[&b"COMMAND"[..], b"INFO"], &names[..]].concat())?;
+    let reply = ask(runner, &[&[&b"COMMAND"[..], b"INFO"], &names[..]].concat())?;
     let is_known = |at: &usize| match &reply {
         Reply::Array(rows) => matches!(rows.get(*at), Some(Reply::Array(_))),
         // The server does not describe its commands, perhaps because COMMAND was renamed. All types

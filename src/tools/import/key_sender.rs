@@ -2,7 +2,9 @@
 
 use super::error::ImportError;
 use super::summary::ImportSummary;
-use crate::remote::{CommandBatch, Link, Pipeline, ask, ask_each, is_lasting, receive, unexpected};
+use crate::remote::{
+    CommandBatch, CommandRunner, Pipeline, ask, ask_each, is_lasting, receive, unexpected,
+};
 use crate::transfer::KeyCommand;
 use headcount_client::Reply;
 use headcount_rdb::Kind;
@@ -55,7 +57,7 @@ struct KeyOutcome {
 }
 
 pub(crate) struct KeySender<'l> {
-    pub(crate) link: &'l mut dyn Link,
+    pub(crate) runner: &'l mut dyn CommandRunner,
     pub(crate) summary: ImportSummary,
     keep_existing: bool,
     pipeline: Pipeline<CommandRole>,
@@ -68,9 +70,9 @@ pub(crate) struct KeySender<'l> {
 }
 
 impl KeySender<'_> {
-    pub(crate) fn new(link: &mut dyn Link, keep_existing: bool) -> KeySender<'_> {
+    pub(crate) fn new(runner: &mut dyn CommandRunner, keep_existing: bool) -> KeySender<'_> {
         KeySender {
-            link,
+            runner,
             summary: ImportSummary::default(),
             keep_existing,
             pipeline: Pipeline::default(),
@@ -149,7 +151,7 @@ impl KeySender<'_> {
     /// Runs a single command after all others have completed.
     pub(crate) fn call(&mut self, command: &[&[u8]]) -> Result<Reply, ImportError> {
         self.finish()?;
-        Ok(ask(self.link, command)?)
+        Ok(ask(self.runner, command)?)
     }
 
     fn end_mset(&mut self) {
@@ -170,7 +172,7 @@ impl KeySender<'_> {
         if self.keep_existing {
             self.skip_existing()?;
         }
-        let previous = self.pipeline.advance(self.link)?;
+        let previous = self.pipeline.advance(self.runner)?;
         self.read_replies(&previous)?;
         if self.retries.is_empty() { Ok(()) } else { self.settle() }
     }
@@ -182,7 +184,7 @@ impl KeySender<'_> {
         // The retries may come between the commands of a large collection.
         let (retries, outcome) = (mem::take(&mut self.retries), mem::take(&mut self.outcome));
         let mut refused = None;
-        for ((retry, words), reply) in retries.iter().zip(retries.run(self.link)?) {
+        for ((retry, words), reply) in retries.iter().zip(retries.run(self.runner)?) {
             let key = words[1];
             match (retry, reply) {
                 (Retry::String, reply) => self.record(&STRING, key, &reply)?,
@@ -202,7 +204,7 @@ impl KeySender<'_> {
 
     fn read_replies(&mut self, batch: &CommandBatch<CommandRole>) -> Result<(), ImportError> {
         for (role, words) in batch.iter() {
-            let (key, reply) = (words[role.key_at], receive(self.link)?);
+            let (key, reply) = (words[role.key_at], receive(self.runner)?);
             if words[0] == b"MSET" {
                 let is_refused = matches!(&reply, Reply::Error(text) if !is_lasting(text));
                 for [key, string] in words[1..].as_chunks().0 {
@@ -266,7 +268,7 @@ impl KeySender<'_> {
         if !keys.is_empty() {
             self.settle()?;
         }
-        let mut replies = ask_each(self.link, b"EXISTS", &keys)?.into_iter();
+        let mut replies = ask_each(self.runner, b"EXISTS", &keys)?.into_iter();
         for (role, words) in batch.iter() {
             if role.is_first {
                 self.is_skipping = match is_checked(role).then(|| replies.next()).flatten() {
@@ -305,7 +307,7 @@ mod tests {
     /// A server with prepared replies.
     struct PreparedReplies(VecDeque<Reply>);
 
-    impl Link for PreparedReplies {
+    impl CommandRunner for PreparedReplies {
         fn send(&mut self, _: &[u8]) -> io::Result<()> {
             Ok(())
         }
@@ -320,8 +322,8 @@ mod tests {
     fn strings_of_a_refused_mset_are_written_one_by_one() {
         let refusal = Reply::Error(b"NOPERM No permissions to access a key".to_vec());
         let done = Reply::Simple(b"OK".to_vec());
-        let mut link = PreparedReplies([refusal.clone(), done, refusal].into());
-        let mut sender = KeySender::new(&mut link, false);
+        let mut runner = PreparedReplies([refusal.clone(), done, refusal].into());
+        let mut sender = KeySender::new(&mut runner, false);
         for key in [b"one", b"two"] {
             sender.add_string(key, b"text", None).expect("room");
         }
@@ -334,8 +336,8 @@ mod tests {
     fn a_key_that_may_exist_in_an_unreachable_group_is_not_overwritten() {
         for code in ["CLUSTERDOWN", "UNAVAILABLE", "UNKNOWN"] {
             let failure = Reply::Error(format!("{code} no answer").into_bytes());
-            let mut link = PreparedReplies([failure, Reply::Integer(1)].into());
-            let mut sender = KeySender::new(&mut link, true);
+            let mut runner = PreparedReplies([failure, Reply::Integer(1)].into());
+            let mut sender = KeySender::new(&mut runner, true);
             sender.add(Kind::Set, b"key", &[KeyCommand::new("SADD", ["a"])], true).expect("room");
             sender.mark_last();
             let error = sender.finish().expect_err("the import stops");
@@ -348,8 +350,8 @@ mod tests {
     fn a_key_with_a_refused_deadline_is_not_imported() {
         let refusal = Reply::Error(b"ERR invalid expire time".to_vec());
         let replies = [Reply::Integer(0), Reply::Integer(1), refusal.clone(), refusal];
-        let mut link = PreparedReplies(replies.into());
-        let mut sender = KeySender::new(&mut link, false);
+        let mut runner = PreparedReplies(replies.into());
+        let mut sender = KeySender::new(&mut runner, false);
         for (names, begins) in [(["UNLINK", "SADD"], true), (["PEXPIREMEMBERAT"; 2], false)] {
             let commands = names.map(|name| KeyCommand::new(name, ["a"]));
             sender.add(Kind::Set, b"key", &commands, begins).expect("room");

@@ -5,7 +5,7 @@ use super::error::ImportError;
 use super::key_sender::KeySender;
 use super::summary::ImportSummary;
 use crate::cli::KeyMap;
-use crate::remote::Link;
+use crate::remote::CommandRunner;
 use crate::transfer::{
     ExpiryCommands, KeyCommand, ValueChunk, ValueEncoder, reference_command, return_command,
 };
@@ -29,9 +29,12 @@ pub(crate) struct KeyWriter<'l> {
 }
 
 impl KeyWriter<'_> {
-    pub(crate) fn new<'l>(link: &'l mut dyn Link, settings: &ImportSettings) -> KeyWriter<'l> {
+    pub(crate) fn new<'l>(
+        runner: &'l mut dyn CommandRunner,
+        settings: &ImportSettings,
+    ) -> KeyWriter<'l> {
         KeyWriter {
-            sender: KeySender::new(link, settings.keep_existing),
+            sender: KeySender::new(runner, settings.keep_existing),
             map: settings.map.clone(),
             keep_existing: settings.keep_existing,
             encoder: ValueEncoder::new(Kind::String),

@@ -23,7 +23,7 @@ pub use at_start::{Importing, StartImport};
 pub(crate) use error::ImportError;
 
 use crate::cli::{ImportOptions, KeyMap};
-use crate::remote::{self, Link, ProgressMeter};
+use crate::remote::{self, CommandRunner, ProgressMeter};
 use aof_replay::AofReplay;
 use files::{FileSource, ImportFiles, open};
 use headcount_command::LocalClient;
@@ -112,23 +112,24 @@ impl RedisData {
         Ok(RedisData { files, first })
     }
 
-    /// Writes all data to the server of `link`.
+    /// Writes all data to the server of `runner`.
     fn import(
         self,
         settings: &ImportSettings,
-        link: &mut dyn Link,
+        runner: &mut dyn CommandRunner,
         progress: &mut ProgressMeter,
     ) -> (ImportSummary, Result<(), ImportError>) {
         let ImportFiles { paths, is_log } = self.files;
         match (self.first, paths.as_slice()) {
             (DataFile::Rdb(mut reader), [file]) if !is_log && !reader.begins_log() => {
                 let destination = RdbDestination::Server(settings);
-                let (summary, result) = import_rdb(file, &mut reader, link, destination, progress);
+                let (summary, result) =
+                    import_rdb(file, &mut reader, runner, destination, progress);
                 let result = result.and_then(|()| check_end(file, &mut reader));
                 progress.next_file(reader.offset());
                 (summary, result)
             }
-            (first, paths) => AofReplay::new(settings, progress).run(paths, first, link),
+            (first, paths) => AofReplay::new(settings, progress).run(paths, first, runner),
         }
     }
 }

@@ -7,7 +7,7 @@ use super::files::FileSource;
 use super::key_writer::KeyWriter;
 use super::summary::ImportSummary;
 use crate::cli::KeyMap;
-use crate::remote::{Link, ProgressMeter, config_value, longest_argument};
+use crate::remote::{CommandRunner, ProgressMeter, config_value, longest_argument};
 use crate::transfer::stream_commands;
 use headcount_base::derived_key::{Derived, FEED};
 use headcount_node::clock::unix_ms;
@@ -32,21 +32,23 @@ pub(crate) enum RdbDestination<'a> {
 pub(crate) fn import_rdb(
     file: &Path,
     reader: &mut Reader<FileSource>,
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     destination: RdbDestination<'_>,
     progress: &mut ProgressMeter,
 ) -> (ImportSummary, Result<(), ImportError>) {
-    let capabilities = supported_kinds(link).and_then(|kinds| {
-        Ok((kinds, longest_argument(link)?, config_value(link, "events-prefix")?))
+    let capabilities = supported_kinds(runner).and_then(|kinds| {
+        Ok((kinds, longest_argument(runner)?, config_value(runner, "events-prefix")?))
     });
     let (kinds, argument_bytes_max, events_prefix) = match capabilities {
         Ok(capabilities) => capabilities,
         Err(error) => return (ImportSummary::default(), Err(error.into())),
     };
     let (writer, selection, keeps_expired) = match destination {
-        RdbDestination::Server(settings) => (KeyWriter::new(link, settings), &settings.map, false),
+        RdbDestination::Server(settings) => {
+            (KeyWriter::new(runner, settings), &settings.map, false)
+        }
         RdbDestination::Scratch(map) => {
-            (KeyWriter::new(link, &ImportSettings::default()), map, true)
+            (KeyWriter::new(runner, &ImportSettings::default()), map, true)
         }
     };
     let mut import = RdbImport {

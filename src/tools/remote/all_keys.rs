@@ -1,6 +1,6 @@
 //! Lists all keys of a server or, if its cluster has several groups of nodes, of the whole cluster.
 
-use super::{KeyPage, Link, Pages, RemoteError, ask, connect, info};
+use super::{CommandRunner, KeyPage, Pages, RemoteError, ask, connect, info};
 use crate::cli::{Login, ServerAddress};
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_client::Reply;
@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 /// The keys of a cluster, page by page.
 pub(crate) struct AllKeys {
     /// The connection to the server that the user has named.
-    first: Box<dyn Link>,
+    first: Box<dyn CommandRunner>,
     extent: ListingScope,
     /// The groups whose keys have yet to be listed, each with the address of a node.
     groups: Vec<(Login, SlotSet)>,
     /// The nodes of groups whose keys have been listed, or are being listed.
     visited: Vec<Login>,
     /// The group whose keys are being listed.
-    group: Option<(Box<dyn Link>, SlotSet)>,
+    group: Option<(Box<dyn CommandRunner>, SlotSet)>,
     pages: Option<Pages>,
 }
 
@@ -34,10 +34,10 @@ enum ListingScope {
 
 impl AllKeys {
     /// Lists the keys of one server, whether or not other node groups have more.
-    pub(crate) fn of(link: impl Link + 'static) -> AllKeys {
+    pub(crate) fn of(runner: impl CommandRunner + 'static) -> AllKeys {
         let (extent, groups) = (ListingScope::Server, Vec::new());
         AllKeys {
-            first: Box::new(link),
+            first: Box::new(runner),
             extent,
             groups,
             visited: Vec::new(),
@@ -65,7 +65,7 @@ impl AllKeys {
     }
 
     /// The connection to the server that the user has named.
-    pub(crate) fn link(&mut self) -> &mut dyn Link {
+    pub(crate) fn runner(&mut self) -> &mut dyn CommandRunner {
         &mut *self.first
     }
 
@@ -77,14 +77,16 @@ impl AllKeys {
     /// Returns the next page, and a connection on which its keys can be read and its database is
     /// selected. Returns `None` after the last page. Fails if a server cannot be used, or if slots
     /// have moved since the start: their keys may have been missed.
-    pub(crate) fn next_page(&mut self) -> Result<Option<(KeyPage, &mut dyn Link)>, RemoteError> {
+    pub(crate) fn next_page(
+        &mut self,
+    ) -> Result<Option<(KeyPage, &mut dyn CommandRunner)>, RemoteError> {
         let Some(mut page) = self.scan()? else { return self.check_unmoved().map(|()| None) };
-        let Some((link, slots)) = &mut self.group else {
+        let Some((runner, slots)) = &mut self.group else {
             return Ok(Some((page, &mut *self.first)));
         };
         // A node may have copies of keys that are moving.
         page.names.retain(|name| slots.contains(key_slot(name)));
-        Ok(Some((page, &mut **link)))
+        Ok(Some((page, &mut **runner)))
     }
 
     fn scan(&mut self) -> Result<Option<KeyPage>, RemoteError> {
@@ -96,17 +98,17 @@ impl AllKeys {
                 self.group = Some((Box::new(client), slots));
                 self.visited.push(login);
             }
-            let link = self.group.as_mut().map_or(&mut self.first, |(link, _)| link);
+            let runner = self.group.as_mut().map_or(&mut self.first, |(runner, _)| runner);
             let pages = match &mut self.pages {
                 Some(pages) => pages,
                 none => {
                     // A scan of the primaries would repeat keys after a failover. A server that is
                     // in no cluster refuses the command, and does not need it.
-                    ask(&mut **link, &[b"READONLY"])?;
-                    none.insert(Pages::of(&mut **link)?)
+                    ask(&mut **runner, &[b"READONLY"])?;
+                    none.insert(Pages::of(&mut **runner)?)
                 }
             };
-            match pages.next(&mut **link)? {
+            match pages.next(&mut **runner)? {
                 None if !self.groups.is_empty() => self.pages = None,
                 page => return Ok(page),
             }
@@ -126,24 +128,26 @@ impl AllKeys {
 }
 
 /// Whether a server has all keys, because it is in no cluster or its group has all slots.
-pub(crate) fn has_all_keys(link: &mut dyn Link) -> Result<bool, RemoteError> {
-    Ok(match info(link, "replication")? {
+pub(crate) fn has_all_keys(runner: &mut dyn CommandRunner) -> Result<bool, RemoteError> {
+    Ok(match info(runner, "replication")? {
         Some(info) => !field(&info, "slots").parse().is_ok_and(|slots: usize| slots < KEY_SLOTS),
-        None => ranges(link)?.len() <= 1,
+        None => ranges(runner)?.len() <= 1,
     })
 }
 
-fn ranges(link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
-    match ask(link, &[b"CLUSTER", b"SLOTS"])? {
+fn ranges(runner: &mut dyn CommandRunner) -> Result<Vec<Reply>, RemoteError> {
+    match ask(runner, &[b"CLUSTER", b"SLOTS"])? {
         Reply::Array(ranges) => Ok(ranges),
         _ => Ok(Vec::new()),
     }
 }
 
 /// Returns the slots of each node group, by the host and the port of its primary.
-fn primaries(link: &mut dyn Link) -> Result<BTreeMap<(String, u16), SlotSet>, RemoteError> {
+fn primaries(
+    runner: &mut dyn CommandRunner,
+) -> Result<BTreeMap<(String, u16), SlotSet>, RemoteError> {
     let mut slots: BTreeMap<(String, u16), Vec<u16>> = BTreeMap::new();
-    for (address, range) in ranges(link)?.iter().filter_map(primary_of) {
+    for (address, range) in ranges(runner)?.iter().filter_map(primary_of) {
         slots.entry(address).or_default().extend(range);
     }
     if slots.values().map(Vec::len).sum::<usize>() != KEY_SLOTS {

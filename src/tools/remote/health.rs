@@ -1,14 +1,14 @@
 //! Asks a server for the health of its cluster.
 
-use super::{Link, RemoteError, call, unexpected};
+use super::{CommandRunner, RemoteError, call, unexpected};
 use headcount_client::Reply;
 use headcount_node::health::Overview;
 use headcount_resp::info_text::field;
 
 /// Returns the overview of the cluster; `None` if the server has no `INFO health`. Fails if
 /// the connection broke, INFO is refused, or its reply cannot be read.
-pub(crate) fn overview(link: &mut dyn Link) -> Result<Option<Overview>, RemoteError> {
-    let reply = call(link, &[b"INFO", b"health"])?;
+pub(crate) fn overview(runner: &mut dyn CommandRunner) -> Result<Option<Overview>, RemoteError> {
+    let reply = call(runner, &[b"INFO", b"health"])?;
     let (Reply::Bulk(info) | Reply::Verbatim(info)) = &reply else {
         return Err(unexpected(&reply));
     };

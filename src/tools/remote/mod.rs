@@ -2,21 +2,21 @@
 //! to the node of this one, pipelining, SCAN, and progress output.
 
 mod all_keys;
+mod command_runner;
 mod connect;
 mod error;
 mod health;
-mod link;
 mod pipeline;
 mod progress;
 mod scan;
 
 pub(crate) use all_keys::{AllKeys, has_all_keys};
+pub(crate) use command_runner::{CommandRunner, ask, call, config_value, info};
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
 pub(crate) use headcount_node::health::text::grouped;
 pub(crate) use health::overview;
-pub(crate) use link::{Link, ask, call, config_value, info};
 pub(crate) use pipeline::{CommandBatch, Pipeline, ask_each, receive};
 pub(crate) use progress::{ProgressMeter, bar};
 pub(crate) use scan::{
@@ -33,8 +33,8 @@ const NAME_BYTES: usize = 128;
 
 /// Returns the maximum length of an argument in bytes. The server closes the connection if one is
 /// longer.
-pub(crate) fn longest_argument(link: &mut dyn Link) -> Result<usize, RemoteError> {
-    let bytes = config_value(link, "proto-max-bulk-len")?.and_then(|digits| parse_u64(&digits));
+pub(crate) fn longest_argument(runner: &mut dyn CommandRunner) -> Result<usize, RemoteError> {
+    let bytes = config_value(runner, "proto-max-bulk-len")?.and_then(|digits| parse_u64(&digits));
     Ok(bytes.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(ARGUMENT_BYTES_MAX))
 }
 

@@ -1,6 +1,6 @@
 //! Pipelining: commands are sent in batches, and their replies are read afterwards.
 
-use super::{Link, RemoteError};
+use super::{CommandRunner, RemoteError};
 use headcount_client::Reply;
 use headcount_resp::{Protocol, ReplyWriter};
 use std::mem;
@@ -64,14 +64,14 @@ impl<T> CommandBatch<T> {
     }
 
     /// Sends all commands in one write. The caller then has to [`receive`] a reply for each.
-    pub(crate) fn send(&self, link: &mut dyn Link) -> Result<(), RemoteError> {
-        link.send(&self.bytes).map_err(RemoteError::Broken)
+    pub(crate) fn send(&self, runner: &mut dyn CommandRunner) -> Result<(), RemoteError> {
+        runner.send(&self.bytes).map_err(RemoteError::Broken)
     }
 
     /// Sends all commands and returns their replies.
-    pub(crate) fn run(&self, link: &mut dyn Link) -> Result<Vec<Reply>, RemoteError> {
-        self.send(link)?;
-        self.commands.iter().map(|_| receive(link)).collect()
+    pub(crate) fn run(&self, runner: &mut dyn CommandRunner) -> Result<Vec<Reply>, RemoteError> {
+        self.send(runner)?;
+        self.commands.iter().map(|_| receive(runner)).collect()
     }
 }
 
@@ -98,8 +98,11 @@ impl<T> Default for Pipeline<T> {
 impl<T> Pipeline<T> {
     /// Sends the batch that was being filled. Returns the batch before it, whose replies the caller
     /// has to [`receive`] next.
-    pub(crate) fn advance(&mut self, link: &mut dyn Link) -> Result<CommandBatch<T>, RemoteError> {
-        self.filling.send(link)?;
+    pub(crate) fn advance(
+        &mut self,
+        runner: &mut dyn CommandRunner,
+    ) -> Result<CommandBatch<T>, RemoteError> {
+        self.filling.send(runner)?;
         Ok(mem::replace(&mut self.in_flight, mem::take(&mut self.filling)))
     }
 
@@ -111,15 +114,15 @@ impl<T> Pipeline<T> {
 }
 
 /// Returns the next reply, which may be an error reply.
-pub(crate) fn receive(link: &mut dyn Link) -> Result<Reply, RemoteError> {
-    link.receive().map_err(RemoteError::Broken)
+pub(crate) fn receive(runner: &mut dyn CommandRunner) -> Result<Reply, RemoteError> {
+    runner.receive().map_err(RemoteError::Broken)
 }
 
 /// Runs a command that has a key as its only argument for each of the keys.
 pub(crate) fn ask_each(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     command: &[u8],
     keys: &[impl AsRef<[u8]>],
 ) -> Result<Vec<Reply>, RemoteError> {
-    CommandBatch::from_iter(keys.iter().map(|key| [command, key.as_ref()])).run(link)
+    CommandBatch::from_iter(keys.iter().map(|key| [command, key.as_ref()])).run(runner)
 }

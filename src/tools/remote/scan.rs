@@ -1,6 +1,6 @@
 //! Lists the databases, keys and function libraries of a server.
 
-use super::{Link, RemoteError, ask, call, info};
+use super::{CommandRunner, RemoteError, ask, call, info};
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_rdb::read_functions;
@@ -12,20 +12,20 @@ const TRIED: u64 = 16_384;
 
 /// Returns the databases that contain keys. Another one may be selected afterwards. Fails if the
 /// connection broke, or if the user may run neither INFO nor DBSIZE.
-pub(crate) fn databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
-    let Some(text) = info(link, "keyspace")? else { return try_databases(link) };
+pub(crate) fn databases(runner: &mut dyn CommandRunner) -> Result<Vec<u64>, RemoteError> {
+    let Some(text) = info(runner, "keyspace")? else { return try_databases(runner) };
     let lines = text.lines().filter_map(|line| line.strip_prefix("db")?.split(':').next());
     Ok(lines.filter_map(|number| number.parse().ok()).collect())
 }
 
 /// Does the work of [`databases`] for a user who may not run INFO.
-fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
+fn try_databases(runner: &mut dyn CommandRunner) -> Result<Vec<u64>, RemoteError> {
     let mut found = Vec::new();
     for db in 0..TRIED {
-        if !select(link, db)? {
+        if !select(runner, db)? {
             break;
         }
-        if call(link, &[b"DBSIZE"])? != Reply::Integer(0) {
+        if call(runner, &[b"DBSIZE"])? != Reply::Integer(0) {
             found.push(db);
         }
     }
@@ -34,8 +34,8 @@ fn try_databases(link: &mut dyn Link) -> Result<Vec<u64>, RemoteError> {
 
 /// Selects a database. Returns `false` if the server has no such database. Fails if the connection
 /// broke or the server refuses SELECT for another reason.
-pub(crate) fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> {
-    match ask(link, &[b"SELECT", db.to_string().as_bytes()])? {
+pub(crate) fn select(runner: &mut dyn CommandRunner, db: u64) -> Result<bool, RemoteError> {
+    match ask(runner, &[b"SELECT", db.to_string().as_bytes()])? {
         Reply::Error(text) if KnownError::NoSuchDatabase.matches(&text) => Ok(false),
         // A node of a cluster has only the first database, and refuses to select another one.
         Reply::Error(text) if KnownError::SelectInCluster.matches(&text) => Ok(false),
@@ -46,11 +46,11 @@ pub(crate) fn select(link: &mut dyn Link, db: u64) -> Result<bool, RemoteError> 
 
 /// Runs SCAN with options, advances the cursor, and returns the names that were found.
 fn scan(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     cursor: &mut Vec<u8>,
     options: &[&[u8]],
 ) -> Result<Vec<Vec<u8>>, RemoteError> {
-    let mut reply = call(link, &[&[b"SCAN", &cursor[..]], options].concat())?;
+    let mut reply = call(runner, &[&[b"SCAN", &cursor[..]], options].concat())?;
     if let Reply::Array(parts) = &mut reply
         && let [Reply::Bulk(next), Reply::Array(found)] = &mut parts[..]
         && parse_u64(next).is_some()
@@ -62,10 +62,13 @@ fn scan(
 }
 
 /// Returns the names of all keys of the selected database that match a pattern.
-pub(crate) fn scan_all(link: &mut dyn Link, pattern: &[u8]) -> Result<Vec<Vec<u8>>, RemoteError> {
+pub(crate) fn scan_all(
+    runner: &mut dyn CommandRunner,
+    pattern: &[u8],
+) -> Result<Vec<Vec<u8>>, RemoteError> {
     let (mut names, mut cursor) = (Vec::new(), END.to_vec());
     loop {
-        names.extend(scan(link, &mut cursor, &[b"MATCH", pattern, b"COUNT", b"10000"])?);
+        names.extend(scan(runner, &mut cursor, &[b"MATCH", pattern, b"COUNT", b"10000"])?);
         if cursor == END {
             return Ok(names);
         }
@@ -105,17 +108,20 @@ pub(crate) struct KeyPage {
 
 impl Pages {
     /// Begins with the first database that contains keys.
-    pub(crate) fn of(link: &mut dyn Link) -> Result<Pages, RemoteError> {
-        Ok(Pages { databases: databases(link)?.into(), cursor: END.to_vec() })
+    pub(crate) fn of(runner: &mut dyn CommandRunner) -> Result<Pages, RemoteError> {
+        Ok(Pages { databases: databases(runner)?.into(), cursor: END.to_vec() })
     }
 
     /// Selects the database of the next page, and returns the page. The caller may select others in
     /// between. Returns `None` after the last page. Fails if the connection broke or the server
     /// returns an error.
-    pub(crate) fn next(&mut self, link: &mut dyn Link) -> Result<Option<KeyPage>, RemoteError> {
+    pub(crate) fn next(
+        &mut self,
+        runner: &mut dyn CommandRunner,
+    ) -> Result<Option<KeyPage>, RemoteError> {
         let Some(&db) = self.databases.front() else { return Ok(None) };
-        call(link, &[b"SELECT", db.to_string().as_bytes()])?;
-        let names = scan(link, &mut self.cursor, &[b"COUNT", PAGE])?;
+        call(runner, &[b"SELECT", db.to_string().as_bytes()])?;
+        let names = scan(runner, &mut self.cursor, &[b"COUNT", PAGE])?;
         if self.cursor == END {
             self.databases.pop_front();
         }
@@ -125,8 +131,8 @@ impl Pages {
 
 /// Returns the source code of all function libraries. Fails if the connection broke or the server
 /// has no functions.
-pub(crate) fn libraries(link: &mut dyn Link) -> Result<Vec<Vec<u8>>, RemoteError> {
-    match call(link, &[b"FUNCTION", b"DUMP"])? {
+pub(crate) fn libraries(runner: &mut dyn CommandRunner) -> Result<Vec<Vec<u8>>, RemoteError> {
+    match call(runner, &[b"FUNCTION", b"DUMP"])? {
         Reply::Bulk(payload) => {
             read_functions(&payload).map_err(|error| RemoteError::Refused(error.to_owned()))
         }

@@ -1,7 +1,7 @@
 //! Asks the server about the groups for which a backup is restored.
 
 use crate::backup::BackupError;
-use crate::remote::{self, Link};
+use crate::remote::{self, CommandRunner};
 use headcount_base::{FIRST_GROUP, key_slot};
 use headcount_client::Reply;
 use headcount_resp::info_text::{field, numbered, part};
@@ -32,11 +32,11 @@ struct TargetGroup {
 impl TargetGroups {
     /// Fails if the server cannot be asked, or if a named group is unknown or has no slots.
     pub(crate) fn look_up(
-        link: &mut dyn Link,
+        runner: &mut dyn CommandRunner,
         named: &[String],
     ) -> Result<TargetGroups, BackupError> {
         let are_named = !named.is_empty();
-        let info = match remote::ask(link, &[b"INFO", b"replication"])? {
+        let info = match remote::ask(runner, &[b"INFO", b"replication"])? {
             Reply::Bulk(info) => String::from_utf8_lossy(&info).into_owned(),
             other if are_named => return Err(remote::unexpected(&other).into()),
             // Without `--group` the user need not be allowed to run INFO.
@@ -71,10 +71,13 @@ impl TargetGroups {
     }
 
     /// Returns a group that had lost its data, unless the restore has ended the loss of any.
-    pub(crate) fn still_lost(&self, link: &mut dyn Link) -> Result<Option<String>, BackupError> {
+    pub(crate) fn still_lost(
+        &self,
+        runner: &mut dyn CommandRunner,
+    ) -> Result<Option<String>, BackupError> {
         let (lost, begun) = (|| self.groups.iter().filter(|group| group.is_lost), Instant::now());
         while lost().any(|group| group.has_keys) && begun.elapsed() < REPORT_TIMEOUT {
-            let reported = lost_in(&remote::info(link, "replication")?.unwrap_or_default());
+            let reported = lost_in(&remote::info(runner, "replication")?.unwrap_or_default());
             if lost().any(|group| !reported.contains(&group.name)) {
                 return Ok(None);
             }

@@ -6,7 +6,7 @@
 use super::summary::RestoreSummary;
 use super::{Entry, RETRY_PAUSE, RETRY_TIMEOUT, explain};
 use crate::backup::BackupError;
-use crate::remote::{CommandBatch, Link, RemoteError};
+use crate::remote::{CommandBatch, CommandRunner, RemoteError};
 use headcount_base::number::parse_u64;
 use headcount_client::Reply;
 use headcount_node::clock::unix_ms;
@@ -41,7 +41,7 @@ impl LinearizableRestore {
 
     pub(super) fn restore(
         &mut self,
-        link: &mut dyn Link,
+        runner: &mut dyn CommandRunner,
         entries: &[Entry],
         summary: &mut RestoreSummary,
     ) -> Result<(), BackupError> {
@@ -52,14 +52,14 @@ impl LinearizableRestore {
                 summary.refuse(name, INVALID);
                 continue;
             };
-            commands.push(match self.has_had(link, saved.origin)? && !self.is_new {
+            commands.push(match self.has_had(runner, saved.origin)? && !self.is_new {
                 true => vec![&b"EXISTS"[..], name],
                 false => vec![&b"LINEARIZABLE.RESTORE"[..], name, payload],
             });
             keys.push((name, saved.value_at(now_ms).is_some()));
         }
         let has_had = self.origin.is_some_and(|(_, has_had)| has_had);
-        for ((name, has_value), reply) in keys.into_iter().zip(self.run(link, &commands)?) {
+        for ((name, has_value), reply) in keys.into_iter().zip(self.run(runner, &commands)?) {
             let is = |restored: Restored| reply == Reply::Integer(restored as i64);
             match &reply {
                 Reply::Error(error) => self.refuse(name, error, summary),
@@ -76,13 +76,13 @@ impl LinearizableRestore {
 
     /// Tells the voters that they have had the keys of this backup, so that restoring it again
     /// brings back none that clients delete from now on.
-    pub(super) fn finish(&mut self, link: &mut dyn Link) -> Result<(), BackupError> {
+    pub(super) fn finish(&mut self, runner: &mut dyn CommandRunner) -> Result<(), BackupError> {
         let Some((origin, false)) = self.origin.filter(|_| !self.is_unfinished) else {
             return Ok(());
         };
         let [origin, at_ms] = [origin, self.backup_ms].map(|number| number.to_string());
         let command = vec![&b"LINEARIZABLE.RESTORED"[..], origin.as_bytes(), at_ms.as_bytes()];
-        match self.run(link, &[command])?.pop() {
+        match self.run(runner, &[command])?.pop() {
             Some(Reply::Error(error)) if !KnownError::NoLinearizableKeys.matches(&error) => {
                 Err(RemoteError::Refused(explain(&error)).into())
             }
@@ -90,20 +90,24 @@ impl LinearizableRestore {
         }
     }
 
-    fn has_had(&mut self, link: &mut dyn Link, origin: u64) -> Result<bool, BackupError> {
+    fn has_had(
+        &mut self,
+        runner: &mut dyn CommandRunner,
+        origin: u64,
+    ) -> Result<bool, BackupError> {
         if let Some((_, has_had)) = self.origin {
             return Ok(has_had);
         }
         let id = origin.to_string();
-        let has_had = match self.run(link, &[vec![b"LINEARIZABLE.RESTORED", id.as_bytes()]])?.pop()
-        {
-            Some(Reply::Bulk(at_ms)) => parse_u64(&at_ms) >= Some(self.backup_ms),
-            Some(Reply::Error(error)) => {
-                self.refusal = Some(error);
-                false
-            }
-            _ => false,
-        };
+        let has_had =
+            match self.run(runner, &[vec![b"LINEARIZABLE.RESTORED", id.as_bytes()]])?.pop() {
+                Some(Reply::Bulk(at_ms)) => parse_u64(&at_ms) >= Some(self.backup_ms),
+                Some(Reply::Error(error)) => {
+                    self.refusal = Some(error);
+                    false
+                }
+                _ => false,
+            };
         self.origin = Some((origin, has_had));
         Ok(has_had)
     }
@@ -118,13 +122,13 @@ impl LinearizableRestore {
     /// the time for that is up, no further command is sent.
     fn run(
         &mut self,
-        link: &mut dyn Link,
+        runner: &mut dyn CommandRunner,
         commands: &[Vec<&[u8]>],
     ) -> Result<Vec<Reply>, BackupError> {
         if let Some(refusal) = &self.refusal {
             return Ok(vec![Reply::Error(refusal.clone()); commands.len()]);
         }
-        let (mut replies, begun) = (CommandBatch::from_iter(commands).run(link)?, Instant::now());
+        let (mut replies, begun) = (CommandBatch::from_iter(commands).run(runner)?, Instant::now());
         while let Some(error) = replies.iter().find_map(temporary_error) {
             if begun.elapsed() >= RETRY_TIMEOUT {
                 self.refusal = Some(error.to_vec());
@@ -134,7 +138,7 @@ impl LinearizableRestore {
             let failed = |at: &usize| temporary_error(&replies[*at]).is_some();
             let failed: Vec<usize> = (0..replies.len()).filter(failed).collect();
             let again =
-                CommandBatch::from_iter(failed.iter().map(|at| &commands[*at])).run(link)?;
+                CommandBatch::from_iter(failed.iter().map(|at| &commands[*at])).run(runner)?;
             failed.into_iter().zip(again).for_each(|(at, reply)| replies[at] = reply);
         }
         Ok(replies)

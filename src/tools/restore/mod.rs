@@ -211,11 +211,11 @@ impl Restore {
 
     fn send_waiting(&mut self) -> Result<(), BackupError> {
         let entries = std::mem::take(&mut self.waiting);
-        let (link, summary) = (&mut self.client, &mut self.summary);
+        let (runner, summary) = (&mut self.client, &mut self.summary);
         match self.section {
             _ if entries.is_empty() => Ok(()),
-            Section::Tokens => tokens::restore(link, &entries, summary),
-            _ => self.linearizable.restore(link, &entries, summary),
+            Section::Tokens => tokens::restore(runner, &entries, summary),
+            _ => self.linearizable.restore(runner, &entries, summary),
         }
     }
 
@@ -310,8 +310,8 @@ impl Restore {
 
     fn read_replies(&mut self, batch: &RestoreBatch) -> Result<(), BackupError> {
         for (_, restore) in batch.iter().skip(1).step_by(3) {
-            let (name, payload, link) = (restore[1], restore[3], &mut self.client);
-            let (before, restored, after) = (receive(link)?, receive(link)?, receive(link)?);
+            let (name, payload, runner) = (restore[1], restore[3], &mut self.client);
+            let (before, restored, after) = (receive(runner)?, receive(runner)?, receive(runner)?);
             match (restored, after) {
                 (Reply::Error(text), _) if self.is_temporary(&text) => {
                     push_key(&mut self.retries, &restore, text)

@@ -1,7 +1,7 @@
 //! Digests of keys, by which two servers are compared.
 
 use super::value_reader::{read_command, value_of_reply};
-use crate::remote::{CommandBatch, Link, RemoteError, receive, unexpected};
+use crate::remote::{CommandBatch, CommandRunner, RemoteError, receive, unexpected};
 use headcount_client::Reply;
 use headcount_crdt::hll;
 use headcount_rdb::{Element, StreamElement};
@@ -44,7 +44,7 @@ pub(crate) fn expire_together(ttl_ms: i64, other_ms: i64) -> bool {
 /// Returns the digest of each key, or `None` for a key that does not exist. Only one value is in
 /// memory at a time.
 pub(crate) fn digests(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     names: &[Vec<u8>],
 ) -> Result<Vec<Option<KeyDigest>>, RemoteError> {
     let questions = names.iter().flat_map(|name| [[b"TYPE", &name[..]], [b"PTTL", name]]);
@@ -54,12 +54,12 @@ pub(crate) fn digests(
         }
         [kind, _] => Err(unexpected(kind)),
     };
-    let heads = CommandBatch::from_iter(questions).run(link)?;
+    let heads = CommandBatch::from_iter(questions).run(runner)?;
     let heads = heads.as_chunks().0.iter().map(head).collect::<Result<Vec<_>, _>>()?;
     let reads = heads.iter().zip(names).map(|((kind, _), name)| read_command(kind, name));
-    CommandBatch::from_iter(reads).send(link)?;
+    CommandBatch::from_iter(reads).send(runner)?;
     let digests = heads.into_iter().map(|(kind, ttl_ms)| {
-        Ok(match value_of_reply(&kind, receive(link)?) {
+        Ok(match value_of_reply(&kind, receive(runner)?) {
             Ok(value) => Some(KeyDigest::of(&kind, &value, ttl_ms)),
             Err(reply) if kind == "none" || reply == Reply::Null => None,
             // Keys of types that Headcount lacks are compared only by their types.

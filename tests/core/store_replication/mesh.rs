@@ -17,7 +17,7 @@ type Delta = (u16, Name, Key);
 
 pub struct Mesh {
     pub nodes: [Keyspace; NODES],
-    links: [[VecDeque<Delta>; NODES]; NODES],
+    connections: [[VecDeque<Delta>; NODES]; NODES],
     pub now_ms: u64,
     collected: bool,
 }
@@ -31,23 +31,23 @@ impl Mesh {
             keyspace
         };
         let nodes = std::array::from_fn(node);
-        Mesh { nodes, links: Default::default(), now_ms: START_MS, collected: false }
+        Mesh { nodes, connections: Default::default(), now_ms: START_MS, collected: false }
     }
 
     pub fn drain(&mut self, node: usize) {
-        let links = &mut self.links[node];
+        let connections = &mut self.connections[node];
         self.nodes[node].drain_states(self.now_ms, &mut |drained| {
-            for link in &mut *links {
+            for connection in &mut *connections {
                 let name = Name::from_slice(drained.name);
-                link.push_back((drained.db, name, drained.state.clone()));
+                connection.push_back((drained.db, name, drained.state.clone()));
             }
         });
         assert!(!self.nodes[node].has_dirty());
     }
 
     pub fn deliver(&mut self, from: usize, to: usize, deltas: usize) {
-        let link = &mut self.links[from][to];
-        for (db, name, state) in link.drain(..deltas.min(link.len())) {
+        let connection = &mut self.connections[from][to];
+        for (db, name, state) in connection.drain(..deltas.min(connection.len())) {
             if from != to && !merge(&self.nodes[to], KeyRef::new(db, &name), &state, self.now_ms) {
                 // A node that has collected a set no longer knows what it had seen of it, and
                 // reports a gap. So does one that has dropped a limit, because all of it had ended.

@@ -8,17 +8,17 @@ use headcount_replication::message::{
     SyncQuestion, SyncReply, VersionReport,
 };
 use headcount_replication::transfer::{Subject, TransferQuestion};
-use headcount_replication::{EncodedFrame, FrameReader, LinkId, Packet, SlotMap};
+use headcount_replication::{ConnectionId, EncodedFrame, FrameReader, Packet, SlotMap};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub struct Describer {
     /// The last version report on each connection.
-    reports: BTreeMap<LinkId, String>,
+    reports: BTreeMap<ConnectionId, String>,
 }
 
 impl Describer {
-    pub fn describe(&mut self, frame: &EncodedFrame, link: LinkId) -> Option<String> {
+    pub fn describe(&mut self, frame: &EncodedFrame, connection: ConnectionId) -> Option<String> {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
@@ -43,7 +43,8 @@ impl Describer {
             ControlMessage::Ack(_) => None,
             ControlMessage::VersionReport(holds) => {
                 let text = report(&holds);
-                (self.reports.insert(link, text.clone()).as_ref() != Some(&text)).then_some(text)
+                (self.reports.insert(connection, text.clone()).as_ref() != Some(&text))
+                    .then_some(text)
             }
             ControlMessage::View(entries) => {
                 let each = entries.iter().map(|it| format!("n{} {:?}", it.node, it.state));

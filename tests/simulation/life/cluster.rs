@@ -6,7 +6,7 @@ use super::network::{BYTES_PER_MS, Connection};
 use super::process::{Process, address_of, default_settings};
 use headcount_base::clock::CheckedClock;
 use headcount_base::{NodeId, Replica, UnixMs};
-use headcount_replication::{InputFault, JournalRecord, LinkId, Now, Status};
+use headcount_replication::{ConnectionId, InputFault, JournalRecord, Now, Status};
 use headcount_store::{KeyRef, Keys, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
@@ -67,7 +67,7 @@ struct Machine {
     /// When the latest merge ends, in microseconds.
     busy_until_us: u64,
     /// The connections that have closed since the process last ran.
-    closed: Vec<LinkId>,
+    closed: Vec<ConnectionId>,
 }
 
 impl Machine {
@@ -86,8 +86,8 @@ pub struct SimulatedCluster {
     pub conditions: Conditions,
     now_ms: u64,
     machines: [Machine; NODES],
-    connections: BTreeMap<LinkId, Connection>,
-    last_link: LinkId,
+    connections: BTreeMap<ConnectionId, Connection>,
+    last_connection_id: ConnectionId,
     cut_off: Option<usize>,
     /// Draws ids and epochs, which thus take as many bytes as real ones.
     random: Random,
@@ -105,7 +105,7 @@ impl SimulatedCluster {
             now_ms: 0,
             machines: std::array::from_fn(machine),
             connections: BTreeMap::new(),
-            last_link: 0,
+            last_connection_id: 0,
             cut_off: None,
             random,
             totals: Usage::default(),
@@ -181,15 +181,17 @@ impl SimulatedCluster {
     }
 
     fn disconnect(&mut self, node: usize) {
-        let links = self.connections.iter().filter(|(_, it)| it.from == node || it.to == node);
-        let links: Vec<LinkId> = links.map(|(link, _)| *link).collect();
-        links.into_iter().for_each(|link| self.close(link));
+        let connection_ids =
+            self.connections.iter().filter(|(_, it)| it.from == node || it.to == node);
+        let connection_ids: Vec<ConnectionId> =
+            connection_ids.map(|(connection_id, _)| *connection_id).collect();
+        connection_ids.into_iter().for_each(|connection_id| self.close(connection_id));
     }
 
-    fn close(&mut self, link: LinkId) {
-        if let Some(Connection { from, to, .. }) = self.connections.remove(&link) {
-            self.machines[from].closed.push(link);
-            self.machines[to].closed.push(link);
+    fn close(&mut self, connection_id: ConnectionId) {
+        if let Some(Connection { from, to, .. }) = self.connections.remove(&connection_id) {
+            self.machines[from].closed.push(connection_id);
+            self.machines[to].closed.push(connection_id);
         }
     }
 
@@ -252,18 +254,21 @@ impl SimulatedCluster {
         let (now, closed) = (self.now(node), take(&mut self.machines[node].closed));
         let mut busy_until_us = self.machines[node].busy_until_us.max(1_000 * self.now_ms);
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
-        process
-            .run(|engine, _| closed.iter().for_each(|link| engine.handshakes().closed(*link, now)));
+        process.run(|engine, _| {
+            closed.iter().for_each(|connection_id| engine.handshakes().closed(*connection_id, now))
+        });
         let mut blocked_senders = Vec::new();
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.to == node) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.to == node)
+        {
             blocked_senders.extend((!connection.has_room()).then_some(connection.from));
             if !take(&mut connection.has_unread) {
                 let bytes @ 1.. = connection.arrive(self.now_ms) as u64 else { continue };
-                process.run(|engine, _| engine.traffic().transferred(*link, bytes, now));
+                process.run(|engine, _| engine.traffic().transferred(*connection_id, bytes, now));
             }
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
                 let received = process.run(|engine, keyspace| {
-                    engine.receive(keyspace, *link, frame.kind, &frame.payload, now)
+                    engine.receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
                 });
                 // The engine has asked to close a connection that it calls superseded.
                 if received != Err(InputFault::Superseded) {
@@ -306,14 +311,14 @@ impl SimulatedCluster {
             });
             self.machines[node].checked.follow(median, slack_ms, now.mono_ms.get());
         }
-        closings.into_iter().for_each(|(link, _)| self.close(link));
+        closings.into_iter().for_each(|(connection_id, _)| self.close(connection_id));
         dials.iter().flatten().for_each(|dial| self.dial(node, &dial.address));
     }
 
     /// Connects to an address. The handshake takes no time.
     fn dial(&mut self, from: usize, address: &str) {
-        self.last_link += 1;
-        let (now, link) = (self.now(from), self.last_link);
+        self.last_connection_id += 1;
+        let (now, connection_id) = (self.now(from), self.last_connection_id);
         let Some(dialler) = self.machines[from].awake() else { return };
         let greeting = dialler.run(|engine, _| engine.handshakes().greeting());
         let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
@@ -323,19 +328,20 @@ impl SimulatedCluster {
             acceptor.run(|engine, _| {
                 (
                     engine.handshakes().greeting(),
-                    engine.handshakes().accept(link, greeting.clone(), then),
+                    engine.handshakes().accept(connection_id, greeting.clone(), then),
                 )
             })
         });
         if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
             let Conditions { delays_ms, bytes_per_ms, .. } = self.conditions;
             let rate = bytes_per_ms.unwrap_or(BYTES_PER_MS);
-            self.connections.insert(link, Connection::new(from, to, 1 + delays_ms[from][to], rate));
+            self.connections
+                .insert(connection_id, Connection::new(from, to, 1 + delays_ms[from][to], rate));
         }
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, keyspace| match answer.clone() {
             Some((peer, Ok(resume))) => {
-                engine.handshakes().opened(link, address, peer, resume, now).is_ok()
+                engine.handshakes().opened(connection_id, address, peer, resume, now).is_ok()
             }
             other => {
                 engine.handshakes().refused(
@@ -348,17 +354,19 @@ impl SimulatedCluster {
             }
         });
         if !is_open {
-            self.close(link);
+            self.close(connection_id);
         }
     }
 
     fn send(&mut self, node: usize) {
         let Some(process) = self.machines[node].awake() else { return };
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == node) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.from == node)
+        {
             while connection.has_room() {
                 // The first copy of a frame allocates its reference count.
                 let frame = process.run(|engine, _| {
-                    engine.traffic().next_frame(*link).inspect(|it| drop(it.clone()))
+                    engine.traffic().next_frame(*connection_id).inspect(|it| drop(it.clone()))
                 });
                 let Some(frame) = frame else { break };
                 connection.writer.shortens = true;

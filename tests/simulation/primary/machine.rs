@@ -5,7 +5,9 @@ use headcount_base::clock::CheckedClock;
 use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_config::Config;
 use headcount_replication::forwarding::PopLedger;
-use headcount_replication::{JournalRecord, LinkId, Now, PrimarySettings, ReplicationSettings};
+use headcount_replication::{
+    ConnectionId, JournalRecord, Now, PrimarySettings, ReplicationSettings,
+};
 use headcount_testkit::engines::Node;
 
 /// Unix time at which a run begins.
@@ -42,7 +44,7 @@ pub struct Machine {
     /// Whether the process gets no tick once it has the role of the primary.
     pub lags_as_primary: bool,
     /// The connections that have closed since the process last ran.
-    pub closed: Vec<LinkId>,
+    pub closed: Vec<ConnectionId>,
     /// Whether another thread has asked for a tick.
     pub is_woken: bool,
     pub pops: PopLedger,

@@ -9,7 +9,7 @@ use headcount_config::Config;
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, is_of_round,
 };
-use headcount_replication::{LinkId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
+use headcount_replication::{ConnectionId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
 use headcount_testkit::engines::Node;
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -42,18 +42,18 @@ pub struct World {
     /// Whether the messages of anti-entropy are lost.
     pub drops_rounds: bool,
     ways: BTreeMap<(usize, usize), Way>,
-    connections: BTreeMap<LinkId, Connection>,
+    connections: BTreeMap<ConnectionId, Connection>,
     /// Connections that one machine has closed, and another has not heard of that.
-    half_closed: Vec<(LinkId, usize, usize)>,
+    half_closed: Vec<(ConnectionId, usize, usize)>,
     /// Dials without an answer: when they end, who dials, and the address.
     dials: Vec<(u64, usize, String)>,
-    last_link: LinkId,
+    last_connection_id: ConnectionId,
 }
 
 impl World {
     pub fn new(seed: u64, config: Config) -> World {
         let (machines, ways, connections, half_closed, dials) = Default::default();
-        let (random, now_ms, delay_max_ms, last_link) = (Random::new(seed, 1), 0, 1, 0);
+        let (random, now_ms, delay_max_ms, last_connection_id) = (Random::new(seed, 1), 0, 1, 0);
         World {
             now_ms,
             executions: 0,
@@ -67,7 +67,7 @@ impl World {
             connections,
             half_closed,
             dials,
-            last_link,
+            last_connection_id,
         }
     }
 
@@ -139,14 +139,21 @@ impl World {
     fn close_all(&mut self, at: usize, is_meant: impl Fn(usize) -> bool) {
         let is_closed =
             |it: &Connection| it.from == at && is_meant(it.to) || it.to == at && is_meant(it.from);
-        let links = self.connections.iter().filter(|(_, it)| is_closed(it)).map(|(link, _)| *link);
-        links.collect::<Vec<_>>().into_iter().for_each(|link| self.close(at, link));
+        let connection_ids = self
+            .connections
+            .iter()
+            .filter(|(_, it)| is_closed(it))
+            .map(|(connection_id, _)| *connection_id);
+        connection_ids
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|connection_id| self.close(at, connection_id));
     }
 
-    fn close(&mut self, by: usize, link: LinkId) {
-        self.machines[by].closed.push(link);
-        if let Some(Connection { from, to, .. }) = self.connections.remove(&link) {
-            self.half_closed.push((link, by, from + to - by));
+    fn close(&mut self, by: usize, connection_id: ConnectionId) {
+        self.machines[by].closed.push(connection_id);
+        if let Some(Connection { from, to, .. }) = self.connections.remove(&connection_id) {
+            self.half_closed.push((connection_id, by, from + to - by));
         }
     }
 
@@ -167,10 +174,10 @@ impl World {
 
     /// Advances to the next event, but not beyond `until_ms`.
     pub fn step(&mut self, until_ms: u64) {
-        for (link, by, other) in std::mem::take(&mut self.half_closed) {
+        for (connection_id, by, other) in std::mem::take(&mut self.half_closed) {
             match self.way(by, other) {
-                Way::Silent => self.half_closed.push((link, by, other)),
-                Way::Open | Way::Reset => self.machines[other].closed.push(link),
+                Way::Silent => self.half_closed.push((connection_id, by, other)),
+                Way::Open | Way::Reset => self.machines[other].closed.push(connection_id),
             }
         }
         let due_ms: Vec<u64> = (0..self.machines.len()).map(|at| self.due_ms(at)).collect();
@@ -200,13 +207,19 @@ impl World {
         for (.., address) in self.dials.extract_if(.., |it| it.1 == at && it.0 <= now_ms) {
             engine.handshakes().not_reached(&address, now);
         }
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == at) {
-            while let Some(frame) = engine.traffic().next_frame(*link) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.from == at)
+        {
+            while let Some(frame) = engine.traffic().next_frame(*connection_id) {
                 let bytes = connection.writer.write(&frame).concat();
                 connection.send(&bytes, now_ms);
             }
         }
-        engine.traffic().take_closings().into_iter().for_each(|(link, _)| self.close(at, link));
+        engine
+            .traffic()
+            .take_closings()
+            .into_iter()
+            .for_each(|(connection_id, _)| self.close(at, connection_id));
     }
 
     fn send_keepalives(&mut self, from: usize) {
@@ -229,8 +242,8 @@ impl World {
         let (now, mut faulty) = (self.machines[at].now(self.now_ms), Vec::new());
         let closed = std::mem::take(&mut self.machines[at].closed);
         let Some(Node { engine, keyspace }) = self.machines[at].awake() else { return };
-        closed.into_iter().for_each(|link| engine.handshakes().closed(link, now));
-        for (link, it) in self.connections.iter_mut() {
+        closed.into_iter().for_each(|connection_id| engine.handshakes().closed(connection_id, now));
+        for (connection_id, it) in self.connections.iter_mut() {
             if it.to != at || ways[it.from] != Way::Open || it.arrive(self.now_ms) == 0 {
                 continue;
             }
@@ -244,20 +257,23 @@ impl World {
                 if self.drops_rounds && is_of_round(&frame) {
                     continue;
                 }
-                if engine.receive(keyspace, *link, frame.kind, &frame.payload, now).is_err() {
-                    faulty.push(*link);
+                if engine
+                    .receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
+                    .is_err()
+                {
+                    faulty.push(*connection_id);
                     break;
                 }
             }
         }
-        faulty.into_iter().for_each(|link| self.close(at, link));
+        faulty.into_iter().for_each(|connection_id| self.close(at, connection_id));
     }
 
     /// Connects to an address. The handshake takes no time.
     fn dial(&mut self, from: usize, address: String) {
-        self.last_link += 1;
+        self.last_connection_id += 1;
         let to = self.machines.iter().position(|it| address_of(it.id) == address).expect("a node");
-        let link = self.last_link;
+        let connection_id = self.last_connection_id;
         let way = if self.machines[from].cannot_dial { Way::Silent } else { self.way(from, to) };
         let [now, then] = [from, to].map(|at| self.machines[at].now(self.now_ms));
         let is_vacant = way == Way::Reset || way == Way::Open && self.machines[to].node.is_none();
@@ -271,15 +287,19 @@ impl World {
         };
         let acceptor = self.machines[to].awake().filter(|_| !is_vacant);
         let answer = acceptor.map(|it| {
-            (it.engine.handshakes().greeting(), it.engine.handshakes().accept(link, greeting, then))
+            (
+                it.engine.handshakes().greeting(),
+                it.engine.handshakes().accept(connection_id, greeting, then),
+            )
         });
         let Some(Node { engine, keyspace }) = self.machines[from].awake() else { return };
         match answer {
             Some((peer, Ok(resume))) => {
                 let delay_ms = self.random.between(1, self.delay_max_ms);
-                self.connections.insert(link, Connection::new(from, to, delay_ms, 100_000));
-                if engine.handshakes().opened(link, &address, peer, resume, now).is_err() {
-                    self.close(from, link);
+                self.connections
+                    .insert(connection_id, Connection::new(from, to, delay_ms, 100_000));
+                if engine.handshakes().opened(connection_id, &address, peer, resume, now).is_err() {
+                    self.close(from, connection_id);
                 }
             }
             Some((_, Err(refusal))) => {

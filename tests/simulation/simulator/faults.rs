@@ -32,8 +32,8 @@ impl World<'_> {
             Fault::Split { side } => self.split(side),
             Fault::Heal => self.network.heal(),
             Fault::Reset { a, b } => {
-                for link in self.network.links_between(a, b) {
-                    self.reset(link);
+                for connection_id in self.network.connections_between(a, b) {
+                    self.reset(connection_id);
                 }
             }
             Fault::Slow { from, to, bytes_per_ms } => self.network.slow(from, to, bytes_per_ms),
@@ -144,10 +144,12 @@ impl World<'_> {
             self.memories[node.memory - 1].is_lost = true;
             self.survival.lost(index, self.now_ms);
         }
-        for link in self.network.links_of(number) {
-            let Some(connection) = self.network.connections.get_mut(&link) else { continue };
+        for connection_id in self.network.connections_of(number) {
+            let Some(connection) = self.network.connections.get_mut(&connection_id) else {
+                continue;
+            };
             let is_dialler = connection.dialler_process == number;
-            self.close(link, if is_dialler { Side::Dialler } else { Side::Acceptor });
+            self.close(connection_id, if is_dialler { Side::Dialler } else { Side::Acceptor });
         }
         Ok(())
     }

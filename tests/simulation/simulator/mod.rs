@@ -3,6 +3,7 @@
 
 pub mod allowances;
 pub mod clients;
+mod connections;
 mod delivery;
 mod disk;
 mod excuses;
@@ -10,7 +11,6 @@ mod faults;
 pub mod generate;
 mod groups;
 pub mod keys;
-mod links;
 mod network;
 mod node;
 pub mod oracle;

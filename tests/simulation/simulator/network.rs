@@ -3,7 +3,9 @@
 
 use super::plan::{NodeIndex, Setting};
 use crate::random::Random;
-use headcount_replication::{EncodedFrame, FrameReader, Greeting, LinkId, PeerRefusal, Resume};
+use headcount_replication::{
+    ConnectionId, EncodedFrame, FrameReader, Greeting, PeerRefusal, Resume,
+};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Time after which TCP retransmits a lost segment.
@@ -71,7 +73,7 @@ pub enum Sent {
 
 /// The state of all paths between nodes, and all connections.
 pub struct Network {
-    pub connections: BTreeMap<LinkId, Connection>,
+    pub connections: BTreeMap<ConnectionId, Connection>,
     cuts: BTreeSet<(NodeIndex, NodeIndex)>,
     bytes_per_ms: BTreeMap<(NodeIndex, NodeIndex), u64>,
     pub loss_permille: u32,
@@ -80,7 +82,7 @@ pub struct Network {
     buffer_bytes: usize,
     random: Random,
     seed: u64,
-    last_link: LinkId,
+    last_connection_id: ConnectionId,
 }
 
 impl Network {
@@ -95,7 +97,7 @@ impl Network {
             buffer_bytes: setting.buffer_bytes,
             random: Random::new(seed, 2),
             seed,
-            last_link: 0,
+            last_connection_id: 0,
         }
     }
 
@@ -138,9 +140,9 @@ impl Network {
         address: &str,
         greeting: Greeting,
         now_ms: u64,
-    ) -> LinkId {
-        self.last_link += 1;
-        let link = self.last_link;
+    ) -> ConnectionId {
+        self.last_connection_id += 1;
+        let connection_id = self.last_connection_id;
         let connection = Connection {
             dialler,
             acceptor,
@@ -159,15 +161,15 @@ impl Network {
             buffered_bytes: 0,
             last_arrival_ms: now_ms,
             stuck_since_ms: None,
-            random: Random::new(self.seed, 1_000 + link),
+            random: Random::new(self.seed, 1_000 + connection_id),
         };
-        self.connections.insert(link, connection);
-        link
+        self.connections.insert(connection_id, connection);
+        connection_id
     }
 
     /// Whether the dialler's socket has room for another frame.
-    pub fn has_room(&mut self, link: LinkId) -> bool {
-        let Some(connection) = self.connections.get_mut(&link) else { return false };
+    pub fn has_room(&mut self, connection_id: ConnectionId) -> bool {
+        let Some(connection) = self.connections.get_mut(&connection_id) else { return false };
         // Without an acknowledgement the sender has to keep a frame in its buffer, even if it has
         // arrived.
         if !self.cuts.contains(&(connection.acceptor, connection.dialler)) {
@@ -177,8 +179,8 @@ impl Network {
     }
 
     /// Sends a frame.
-    pub fn send(&mut self, link: LinkId, frame: &EncodedFrame, now_ms: u64) -> Sent {
-        let Some(connection) = self.connections.get_mut(&link) else { return Sent::Reset };
+    pub fn send(&mut self, connection_id: ConnectionId, frame: &EncodedFrame, now_ms: u64) -> Sent {
+        let Some(connection) = self.connections.get_mut(&connection_id) else { return Sent::Reset };
         let way = (connection.dialler, connection.acceptor);
         let bytes = frame.encode(connection.frames);
         connection.frames += 1;
@@ -202,8 +204,8 @@ impl Network {
     }
 
     /// Takes the next frame out of the acceptor's socket, unless the path is cut.
-    pub fn arrive(&mut self, link: LinkId, now_ms: u64) -> Option<Vec<u8>> {
-        let connection = self.connections.get_mut(&link)?;
+    pub fn arrive(&mut self, connection_id: ConnectionId, now_ms: u64) -> Option<Vec<u8>> {
+        let connection = self.connections.get_mut(&connection_id)?;
         let (from, to) = (connection.dialler, connection.acceptor);
         if self.cuts.contains(&(from, to)) {
             connection.stuck_since_ms.get_or_insert(now_ms);
@@ -223,30 +225,42 @@ impl Network {
     }
 
     /// Connections that have an end in this boot.
-    pub fn links_of(&self, process: usize) -> Vec<LinkId> {
+    pub fn connections_of(&self, process: usize) -> Vec<ConnectionId> {
         let is_its = |connection: &Connection| {
             connection.dialler_process == process || connection.acceptor_process == Some(process)
         };
-        self.connections.iter().filter(|(_, c)| is_its(c)).map(|(link, _)| *link).collect()
+        self.connections
+            .iter()
+            .filter(|(_, c)| is_its(c))
+            .map(|(connection_id, _)| *connection_id)
+            .collect()
     }
 
     /// Connections on which this boot can send.
-    pub fn open_from(&self, process: usize) -> Vec<LinkId> {
+    pub fn open_from(&self, process: usize) -> Vec<ConnectionId> {
         let is_open = |c: &Connection| c.dialler_process == process && c.dialler_end == End::Open;
-        self.connections.iter().filter(|(_, c)| is_open(c)).map(|(link, _)| *link).collect()
+        self.connections
+            .iter()
+            .filter(|(_, c)| is_open(c))
+            .map(|(connection_id, _)| *connection_id)
+            .collect()
     }
 
     /// Connections between two nodes in either direction.
-    pub fn links_between(&self, a: NodeIndex, b: NodeIndex) -> Vec<LinkId> {
+    pub fn connections_between(&self, a: NodeIndex, b: NodeIndex) -> Vec<ConnectionId> {
         let is_one =
             |c: &Connection| (c.dialler, c.acceptor) == (a, b) || (c.dialler, c.acceptor) == (b, a);
-        self.connections.iter().filter(|(_, c)| is_one(c)).map(|(link, _)| *link).collect()
+        self.connections
+            .iter()
+            .filter(|(_, c)| is_one(c))
+            .map(|(connection_id, _)| *connection_id)
+            .collect()
     }
 
     /// Removes a connection that both ends have closed.
-    pub fn tidy(&mut self, link: LinkId) {
-        if self.connections.get(&link).is_some_and(Connection::is_over) {
-            self.connections.remove(&link);
+    pub fn tidy(&mut self, connection_id: ConnectionId) {
+        if self.connections.get(&connection_id).is_some_and(Connection::is_over) {
+            self.connections.remove(&connection_id);
         }
     }
 }

@@ -17,7 +17,7 @@ use super::survival::Survival;
 use super::types::visible_value;
 use headcount_base::{NodeId, Tag};
 use headcount_crdt::Key;
-use headcount_replication::{DrainProgress, LinkId, Now};
+use headcount_replication::{ConnectionId, DrainProgress, Now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -37,11 +37,11 @@ pub enum Event {
     Wake(NodeIndex),
     /// A connection attempt reaches the acceptor. `Answer` is the moment at which the reply reaches
     /// the dialler.
-    Knock(LinkId),
-    Answer(LinkId),
-    Arrive(LinkId),
+    Knock(ConnectionId),
+    Answer(ConnectionId),
+    Arrive(ConnectionId),
     /// One side of a connection learns that the other side has closed it.
-    HangUp(LinkId, Side),
+    HangUp(ConnectionId, Side),
     /// A process finishes a write to its disk.
     Written(usize),
     /// A process continues its snapshot.
@@ -225,7 +225,7 @@ impl<'p> World<'p> {
 
     /// Returns the node that an event concerns, if its process is paused.
     fn paused_node_of(&self, event: &Event) -> Option<NodeIndex> {
-        let connection = |link: &LinkId| self.network.connections.get(link);
+        let connection = |connection_id: &ConnectionId| self.network.connections.get(connection_id);
         let node = match event {
             Event::Step(index) => match self.plan.steps[*index].action {
                 Action::Command(node, _)
@@ -234,9 +234,11 @@ impl<'p> World<'p> {
             },
             Event::Wake(node) | Event::Left(node) | Event::Stopped(node) => *node,
             Event::Start(_) => return None,
-            Event::Knock(link) | Event::Arrive(link) => connection(link)?.acceptor,
-            Event::Answer(link) => connection(link)?.dialler,
-            Event::HangUp(link, side) => connection(link)?.node(*side),
+            Event::Knock(connection_id) | Event::Arrive(connection_id) => {
+                connection(connection_id)?.acceptor
+            }
+            Event::Answer(connection_id) => connection(connection_id)?.dialler,
+            Event::HangUp(connection_id, side) => connection(connection_id)?.node(*side),
             Event::Written(process) | Event::Save(process) => self.boots[*process].node,
         };
         self.is_paused(node).then_some(node)
@@ -267,10 +269,10 @@ impl<'p> World<'p> {
                 }
             }
             Event::Wake(node) => self.wake(node),
-            Event::Knock(link) => self.knock(link),
-            Event::Answer(link) => self.answer(link),
-            Event::Arrive(link) => return self.arrive(link),
-            Event::HangUp(link, side) => self.hang_up(link, side),
+            Event::Knock(connection_id) => self.knock(connection_id),
+            Event::Answer(connection_id) => self.answer(connection_id),
+            Event::Arrive(connection_id) => return self.arrive(connection_id),
+            Event::HangUp(connection_id, side) => self.hang_up(connection_id, side),
             Event::Written(process) => self.written(process),
             Event::Save(process) => self.go_on_saving(process),
             Event::Left(node) => return self.left(node),

@@ -1,8 +1,8 @@
-//! A full mesh of engines, with one link that can be slow.
+//! A full mesh of engines, with one connection that can be slow.
 
 use super::{Node, at, deliver, dial};
 use headcount_replication::message::{ControlMessage, KIND_CONTROL};
-use headcount_replication::{EncodedFrame, LinkId, PeerRefusal};
+use headcount_replication::{ConnectionId, EncodedFrame, PeerRefusal};
 use std::collections::{BTreeSet, VecDeque};
 
 const NODES_MAX: usize = 1_000;
@@ -14,9 +14,9 @@ pub struct Mesh {
     slow: Option<Slow>,
 }
 
-/// A link on which frames are held back, from the first frame of a kind on.
+/// A connection on which frames are held back, from the first frame of a kind on.
 struct Slow {
-    link: LinkId,
+    connection: ConnectionId,
     kind: u8,
     on_its_way: VecDeque<EncodedFrame>,
 }
@@ -40,50 +40,50 @@ impl Sent {
 }
 
 impl Mesh {
-    /// Adds a node and links it with all others.
+    /// Adds a node and connects it with all others.
     pub fn join(&mut self, node: Node, ms: u64) {
         let newcomer = self.nodes.len();
         self.nodes.push(node);
         (0..newcomer).for_each(|other| self.connect(newcomer, other, ms));
     }
 
-    /// Replaces a node by its next process, which has no links yet.
+    /// Replaces a node by its next process, which has no connections yet.
     pub fn restart(&mut self, node: usize, process: Node, ms: u64) {
         self.nodes[node] = process;
         for other in (0..self.nodes.len()).filter(|other| *other != node) {
-            self.nodes[other].closed(&[link(node, other), link(other, node)], ms);
+            self.nodes[other].closed(&[connection(node, other), connection(other, node)], ms);
         }
     }
 
     /// Cuts a node off from all others. What it has just sent is lost.
     pub fn cut_off(&mut self, node: usize, ms: u64) {
         for other in (0..self.nodes.len()).filter(|other| *other != node) {
-            let links = [link(node, other), link(other, node)];
-            self.slow.take_if(|slow| links.contains(&slow.link));
-            while self.nodes[node].engine.traffic().next_frame(links[0]).is_some() {}
-            self.nodes[node].closed(&links, ms);
-            self.nodes[other].closed(&links, ms);
+            let connections = [connection(node, other), connection(other, node)];
+            self.slow.take_if(|slow| connections.contains(&slow.connection));
+            while self.nodes[node].engine.traffic().next_frame(connections[0]).is_some() {}
+            self.nodes[node].closed(&connections, ms);
+            self.nodes[other].closed(&connections, ms);
         }
     }
 
-    /// Closes both links between two nodes.
+    /// Closes both connections between two nodes.
     pub fn cut(&mut self, one: usize, other: usize, ms: u64) {
         for node in [one, other] {
-            self.nodes[node].closed(&[link(one, other), link(other, one)], ms);
+            self.nodes[node].closed(&[connection(one, other), connection(other, one)], ms);
         }
     }
 
     /// Has `from` dial `to`, which may refuse it.
     pub fn dial(&mut self, from: usize, to: usize, ms: u64) -> Result<(), PeerRefusal> {
         let (dialler, acceptor) = pair(&mut self.nodes, from, to);
-        dial(dialler, acceptor, link(from, to), ms)
+        dial(dialler, acceptor, connection(from, to), ms)
     }
 
-    /// Links two nodes in both directions.
+    /// Connects two nodes in both directions.
     pub fn connect(&mut self, one: usize, other: usize, ms: u64) {
         for [from, to] in [[other, one], [one, other]] {
             let (dialler, acceptor) = pair(&mut self.nodes, from, to);
-            dial(dialler, acceptor, link(from, to), ms).expect("it may come");
+            dial(dialler, acceptor, connection(from, to), ms).expect("it may come");
         }
     }
 
@@ -91,7 +91,7 @@ impl Mesh {
     /// Meanwhile the receiver sees a few bytes arrive now and then.
     pub fn slow_down(&mut self, from: usize, to: usize, kind: u8) {
         let on_its_way = VecDeque::new();
-        self.slow = Some(Slow { link: link(from, to), kind, on_its_way });
+        self.slow = Some(Slow { connection: connection(from, to), kind, on_its_way });
     }
 
     /// Delivers the frames that were held back, and returns their number.
@@ -99,8 +99,8 @@ impl Mesh {
         let Some(slow) = self.slow.take() else {
             return 0;
         };
-        let to = &mut self.nodes[slow.link as usize % NODES_MAX];
-        slow.on_its_way.iter().for_each(|frame| deliver(frame, to, slow.link, ms));
+        let to = &mut self.nodes[slow.connection as usize % NODES_MAX];
+        slow.on_its_way.iter().for_each(|frame| deliver(frame, to, slow.connection, ms));
         slow.on_its_way.len()
     }
 
@@ -110,8 +110,8 @@ impl Mesh {
             self.nodes.iter_mut().for_each(|node| node.tick(ms));
             self.exchange_all(ms);
             if let Some(slow) = self.slow.as_ref().filter(|slow| !slow.on_its_way.is_empty()) {
-                self.nodes[slow.link as usize % NODES_MAX].engine.traffic().transferred(
-                    slow.link,
+                self.nodes[slow.connection as usize % NODES_MAX].engine.traffic().transferred(
+                    slow.connection,
                     1,
                     at(ms),
                 );
@@ -178,10 +178,10 @@ impl Mesh {
         let mut sent = Vec::new();
         for from in senders {
             let engine = &mut self.nodes[from].engine;
-            for link in engine.traffic().links_with_frames().collect::<Vec<_>>() {
+            for connection in engine.traffic().connections_with_frames().collect::<Vec<_>>() {
                 let (frames, to) = (
-                    std::iter::from_fn(|| engine.traffic().next_frame(link)),
-                    link as usize % NODES_MAX,
+                    std::iter::from_fn(|| engine.traffic().next_frame(connection)),
+                    connection as usize % NODES_MAX,
                 );
                 sent.extend(frames.map(|frame| Sent { from, to, frame }));
             }
@@ -191,7 +191,7 @@ impl Mesh {
 
     fn deliver_all(&mut self, sent: &[Sent], ms: u64) {
         for Sent { from, to, frame } in sent {
-            deliver(frame, &mut self.nodes[*to], link(*from, *to), ms);
+            deliver(frame, &mut self.nodes[*to], connection(*from, *to), ms);
         }
     }
 
@@ -201,13 +201,13 @@ impl Mesh {
         let count = self.nodes.len();
         let ways = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
         for (from, to) in ways.filter(|(from, to)| from != to) {
-            let link = link(from, to);
-            while let Some(frame) = self.nodes[from].engine.traffic().next_frame(link) {
-                let slow = self.slow.as_mut().filter(|slow| slow.link == link);
+            let connection = connection(from, to);
+            while let Some(frame) = self.nodes[from].engine.traffic().next_frame(connection) {
+                let slow = self.slow.as_mut().filter(|slow| slow.connection == connection);
                 match slow.filter(|slow| slow.kind == frame.kind() || !slow.on_its_way.is_empty()) {
                     Some(slow) => slow.on_its_way.push_back(frame),
                     None => {
-                        deliver(&frame, &mut self.nodes[to], link, ms);
+                        deliver(&frame, &mut self.nodes[to], connection, ms);
                         arrived += 1;
                     }
                 }
@@ -217,9 +217,9 @@ impl Mesh {
     }
 }
 
-/// The number of the link on which `from` dials `to`.
-fn link(from: usize, to: usize) -> LinkId {
-    (NODES_MAX * (from + 1) + to) as LinkId
+/// The number of the connection on which `from` dials `to`.
+fn connection(from: usize, to: usize) -> ConnectionId {
+    (NODES_MAX * (from + 1) + to) as ConnectionId
 }
 
 fn pair(nodes: &mut [Node], one: usize, other: usize) -> (&mut Node, &mut Node) {

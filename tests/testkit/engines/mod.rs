@@ -5,7 +5,7 @@ pub mod mesh;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
-    EncodedFrame, FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine,
+    ConnectionId, EncodedFrame, FrameReader, Now, PeerRefusal, ReplicaState, ReplicationEngine,
     ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -90,8 +90,10 @@ impl Node {
         self.engine.inspection().status(&self.keyspace, at(ms)).tombstones_waiting
     }
 
-    pub fn closed(&mut self, links: &[LinkId], ms: u64) {
-        links.iter().for_each(|link| self.engine.handshakes().closed(*link, at(ms)));
+    pub fn closed(&mut self, connections: &[ConnectionId], ms: u64) {
+        connections
+            .iter()
+            .for_each(|connection| self.engine.handshakes().closed(*connection, at(ms)));
     }
 }
 
@@ -133,11 +135,16 @@ pub fn at(ms: u64) -> Now {
     Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
-pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {
+pub fn dial(
+    from: &mut Node,
+    to: &mut Node,
+    connection: ConnectionId,
+    ms: u64,
+) -> Result<(), PeerRefusal> {
     let address = to.engine.settings().address.clone();
     let (mine, theirs) = (from.engine.handshakes().greeting(), to.engine.handshakes().greeting());
-    match to.engine.handshakes().accept(link, mine, at(ms)) {
-        Ok(resume) => from.engine.handshakes().opened(link, &address, theirs, resume, at(ms)),
+    match to.engine.handshakes().accept(connection, mine, at(ms)) {
+        Ok(resume) => from.engine.handshakes().opened(connection, &address, theirs, resume, at(ms)),
         Err(refusal) => {
             from.engine.handshakes().refused(
                 &from.keyspace,
@@ -151,31 +158,36 @@ pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(),
 }
 
 /// Delivers everything that `from` has to send, and returns the number of frames.
-pub fn hand_over(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> usize {
-    std::iter::from_fn(|| hand_over_one(from, to, link, ms).then_some(())).count()
+pub fn hand_over(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u64) -> usize {
+    std::iter::from_fn(|| hand_over_one(from, to, connection, ms).then_some(())).count()
 }
 
 /// Delivers the next frame that `from` has to send. Returns whether there was one.
-pub fn hand_over_one(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> bool {
-    let frame = from.engine.traffic().next_frame(link);
-    frame.iter().for_each(|frame| deliver(frame, to, link, ms));
+pub fn hand_over_one(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u64) -> bool {
+    let frame = from.engine.traffic().next_frame(connection);
+    frame.iter().for_each(|frame| deliver(frame, to, connection, ms));
     frame.is_some()
 }
 
-/// Delivers a frame that was sent on `link`.
-pub fn deliver(frame: &EncodedFrame, to: &mut Node, link: LinkId, ms: u64) {
+/// Delivers a frame that was sent on `connection`.
+pub fn deliver(frame: &EncodedFrame, to: &mut Node, connection: ConnectionId, ms: u64) {
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-    let received = to.engine.receive(&to.keyspace, link, frame.kind, &frame.payload, at(ms));
+    let received = to.engine.receive(&to.keyspace, connection, frame.kind, &frame.payload, at(ms));
     received.expect("it is understood");
 }
 
-/// Runs two nodes that are connected by `links` over a range of time.
-pub fn run(a: &mut Node, b: &mut Node, links: [LinkId; 2], times_ms: std::ops::Range<u64>) {
+/// Runs two nodes that are connected by `connections` over a range of time.
+pub fn run(
+    a: &mut Node,
+    b: &mut Node,
+    connections: [ConnectionId; 2],
+    times_ms: std::ops::Range<u64>,
+) {
     for ms in times_ms.step_by(50) {
         a.tick(ms);
         b.tick(ms);
-        while hand_over(a, b, links[0], ms) + hand_over(b, a, links[1], ms) > 0 {}
+        while hand_over(a, b, connections[0], ms) + hand_over(b, a, connections[1], ms) > 0 {}
     }
 }

@@ -49,7 +49,7 @@ impl Pacer {
         // One more page is allowed for, because the fastest answer may have been an empty one.
         let fitting = ((open * target_ms + took_ms / 2) / took_ms.max(1)) as usize + 1;
         self.is_full |= took_ms > target_ms;
-        // Until the link is full, the number doubles in each round trip.
+        // Until the network link is full, the number doubles in each round trip.
         let fitting = if self.is_full { fitting } else { usize::MAX };
         // Two open questions let both nodes work at the same time.
         self.open_max = fitting.min(self.open_max + 1).clamp(2, OPEN_MAX);

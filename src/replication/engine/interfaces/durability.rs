@@ -37,7 +37,7 @@ impl Durability<'_> {
         let engine = self.engine;
         engine.outbound.batch_log().last()
             > last_sendable(engine.journal.as_ref(), &engine.identity)
-            && engine.peers.links_out().next().is_some()
+            && engine.peers.outgoing_ids().next().is_some()
     }
 
     /// Whether peers are waiting for records of this node to become durable.
@@ -45,7 +45,10 @@ impl Durability<'_> {
         let engine = self.engine;
         engine.identity.is_open() && !engine.is_announced()
             || engine.awaits_disk()
-            || engine.peers.links_out().any(|(node, _)| !may_send_to(engine.journal.as_ref(), node))
+            || engine
+                .peers
+                .outgoing_ids()
+                .any(|(node, _)| !may_send_to(engine.journal.as_ref(), node))
     }
 
     /// Whether the journal is complete, so that a restart would recover every logged write.

@@ -1,7 +1,7 @@
 //! Decides which addresses are dialled, and which connections with peers are admitted.
 
 use crate::anti_entropy::SecondRound;
-use crate::caller::{Dial, LinkId, Now};
+use crate::caller::{ConnectionId, Dial, Now};
 use crate::engine::ReplicationEngine;
 use crate::journal::Journal;
 use crate::peers::PeerState;
@@ -62,7 +62,7 @@ impl Handshakes<'_> {
     /// The connection is not wanted, and has to be closed.
     pub fn opened(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         address: &str,
         peer: Greeting,
         resume: Resume,
@@ -81,7 +81,7 @@ impl Handshakes<'_> {
             self.not_reached(address, now);
             return Err(PeerRefusal::NotReady);
         }
-        if !self.engine.peers.answered(address, peer.node, link) {
+        if !self.engine.peers.answered(address, peer.node, connection) {
             return Err(PeerRefusal::Superseded);
         }
         self.meet_peer(&peer, now);
@@ -99,7 +99,7 @@ impl Handshakes<'_> {
             ControlMessage::View(self.engine.view.entries().to_vec()).to_frame(),
         ];
         let first = first.into_iter().chain(slot_map);
-        self.engine.peers.opened(peer.node, link, address, delivered, first, now);
+        self.engine.peers.opened(peer.node, connection, address, delivered, first, now);
         self.engine.detector.announce_to(&peer, now);
         self.engine.follow_detector(now);
         // An acknowledgement goes ahead of any batch, because it carries this node's clock. The
@@ -115,7 +115,7 @@ impl Handshakes<'_> {
     /// The peer is refused. The caller has to send it the reason and close the connection.
     pub fn accept(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         peer: Greeting,
         now: Now,
     ) -> Result<Resume, PeerRefusal> {
@@ -139,7 +139,7 @@ impl Handshakes<'_> {
         }
         self.check_ready()?;
         self.meet_peer(&peer, now);
-        self.engine.peers.accepted(link, &peer, now);
+        self.engine.peers.accepted(connection, &peer, now);
         Ok(Resume { delivered: self.engine.versions.delivered(peer.replica()) })
     }
 
@@ -176,13 +176,15 @@ impl Handshakes<'_> {
     }
 
     /// Records that a connection has closed.
-    pub fn closed(&mut self, link: LinkId, now: Now) {
+    pub fn closed(&mut self, connection: ConnectionId, now: Now) {
         let engine = &mut *self.engine;
         // With the planted defect, batches that were acknowledged but not merged are lost here.
         engine.merger.take_delayed();
-        let was_steady = |(_, peer): &(NodeId, &PeerState)| peer.has_used(link, STEADY_MS, now);
-        let steady = engine.peers.of_link(link).filter(was_steady).map(|(node, _)| node);
-        engine.peers.closed(link, now, &mut engine.rng);
+        let was_steady =
+            |(_, peer): &(NodeId, &PeerState)| peer.has_used(connection, STEADY_MS, now);
+        let steady =
+            engine.peers.of_connection(connection).filter(was_steady).map(|(node, _)| node);
+        engine.peers.closed(connection, now, &mut engine.rng);
         // The dial shows whether a primary was killed.
         if let Some(node) = steady.filter(|_| engine.roles.wants_primary()) {
             engine.peers.dial_now(node, now);

@@ -1,6 +1,6 @@
 //! Hands out the frames to send on open connections, and records the peers' signs of life.
 
-use crate::caller::{InputFault, LinkId, Now};
+use crate::caller::{ConnectionId, InputFault, Now};
 use crate::engine::ReplicationEngine;
 use crate::engine::disk::{last_sendable, may_send_to};
 use crate::identity::ReplicaIdentity;
@@ -34,9 +34,11 @@ impl ReplicationEngine {
 
 impl Traffic<'_> {
     /// Returns the next frame to write to a connection that this node dialled.
-    pub fn next_frame(&mut self, link: LinkId) -> Option<EncodedFrame> {
-        let (node, peer) =
-            self.peers.of_link(link).filter(|(_, it)| it.link_out() == Some(link))?;
+    pub fn next_frame(&mut self, connection: ConnectionId) -> Option<EncodedFrame> {
+        let (node, peer) = self
+            .peers
+            .of_connection(connection)
+            .filter(|(_, it)| it.outgoing_id() == Some(connection))?;
         if !may_send_to(self.journal, node) {
             return None;
         }
@@ -49,43 +51,43 @@ impl Traffic<'_> {
     }
 
     /// Iterates over the connections for which [`Traffic::next_frame`] may have a frame.
-    pub fn links_with_frames(&self) -> impl Iterator<Item = LinkId> {
-        self.peers.iter().filter_map(|(node, peer)| self.link_with_frames(*node, peer))
+    pub fn connections_with_frames(&self) -> impl Iterator<Item = ConnectionId> {
+        self.peers.iter().filter_map(|(node, peer)| self.connection_with_frames(*node, peer))
     }
 
-    /// Like [`Traffic::links_with_frames`], for the connection to one peer.
-    pub fn link_with_frames_to(&self, node: NodeId) -> Option<LinkId> {
-        self.link_with_frames(node, self.peers.get(&node)?)
+    /// Like [`Traffic::connections_with_frames`], for the connection to one peer.
+    pub fn connection_with_frames_to(&self, node: NodeId) -> Option<ConnectionId> {
+        self.connection_with_frames(node, self.peers.get(&node)?)
     }
 
     /// The connections on which this node sends, each with the node id of its peer.
-    pub fn links_to(&self) -> Vec<(NodeId, LinkId)> {
-        self.peers.links_out().collect()
+    pub fn outgoing_connections(&self) -> Vec<(NodeId, ConnectionId)> {
+        self.peers.outgoing_ids().collect()
     }
 
     /// Returns the connections to close, each with the reason for the log.
-    pub fn take_closings(&mut self) -> Vec<(LinkId, String)> {
+    pub fn take_closings(&mut self) -> Vec<(ConnectionId, String)> {
         self.peers.take_closings()
     }
 
     /// Counts bytes that were sent or received on a connection. Received bytes are a sign of life,
     /// even while a large frame is still incomplete.
-    pub fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
-        self.peers.transferred(link, bytes, now);
+    pub fn transferred(&mut self, connection: ConnectionId, bytes: u64, now: Now) {
+        self.peers.transferred(connection, bytes, now);
     }
 
     /// Counts a frame that bypasses the engine as a sign of life.
     ///
     /// # Errors
     /// The connection was superseded.
-    pub fn heard(&mut self, link: LinkId, now: Now) -> Result<(), InputFault> {
-        self.peers.heard(link, false, now).map(drop).ok_or(InputFault::Superseded)
+    pub fn heard(&mut self, connection: ConnectionId, now: Now) -> Result<(), InputFault> {
+        self.peers.heard(connection, false, now).map(drop).ok_or(InputFault::Superseded)
     }
 
     /// Whether so many frames of a connection are held that no more may be read from it. The caller
     /// has to report the peer as [`heard`](Traffic::heard) meanwhile.
-    pub fn is_held_up(&self, link: LinkId) -> bool {
-        let peer = self.peers.of_link(link).filter(|_| !self.holding.is_empty());
+    pub fn is_held_up(&self, connection: ConnectionId) -> bool {
+        let peer = self.peers.of_connection(connection).filter(|_| !self.holding.is_empty());
         peer.and_then(|(_, peer)| peer.held()).is_some_and(HeldFrames::is_full)
     }
 
@@ -114,8 +116,8 @@ impl Traffic<'_> {
         }
     }
 
-    fn link_with_frames(&self, node: NodeId, peer: &PeerState) -> Option<LinkId> {
-        peer.link_with_frames(
+    fn connection_with_frames(&self, node: NodeId, peer: &PeerState) -> Option<ConnectionId> {
+        peer.connection_with_frames(
             self.outbound.batch_log(),
             peer.audience(self.view.is_in_my_group(node)),
         )

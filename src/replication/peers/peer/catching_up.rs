@@ -20,18 +20,18 @@ impl PeerState {
     }
 
     /// When the peer's current connection was accepted (monotonic ms).
-    pub(crate) fn link_since_ms(&self) -> Option<MonoMs> {
+    pub(crate) fn connected_since_ms(&self) -> Option<MonoMs> {
         self.incoming.as_ref().map(|incoming| incoming.since_ms())
     }
 
     /// Whether the peer has connected just now.
-    pub(crate) fn is_new_link(&self, now: Now) -> bool {
-        self.link_since_ms().is_some_and(|since_ms| now.mono_ms < since_ms + RECONNECTING_MS)
+    pub(crate) fn is_new_connection(&self, now: Now) -> bool {
+        self.connected_since_ms().is_some_and(|since_ms| now.mono_ms < since_ms + RECONNECTING_MS)
     }
 
     /// Whether a version report has arrived on the current connection. It follows the batches that
     /// the peer had kept for this node.
-    pub(crate) fn has_reported_on_link(&self) -> bool {
+    pub(crate) fn has_reported_on_connection(&self) -> bool {
         self.incoming.as_ref().is_some_and(|incoming| incoming.has_reported)
     }
 

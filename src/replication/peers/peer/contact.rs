@@ -1,11 +1,30 @@
-//! Whether a peer counts as alive in the roster.
+//! When a peer was last heard, and whether it counts as alive in the roster.
 
 use super::PeerState;
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::wire::{Candidacy, Claim, Contact, Service};
 use headcount_base::MonoMs;
 
 impl PeerState {
+    /// How long the peer has been silent.
+    pub(crate) fn away_ms(&self, now: Now) -> u64 {
+        now.mono_ms.since(self.last_sign_ms())
+    }
+
+    pub(crate) fn note_keepalive(&mut self, now: Now) {
+        self.keepalive_ms = Some(now.mono_ms);
+    }
+
+    /// When the peer gave its last sign of life or, if it never did, when it became known.
+    pub(super) fn last_sign_ms(&self) -> MonoMs {
+        self.heard_ms.max(self.keepalive_ms).unwrap_or(self.known_ms)
+    }
+
+    /// When the peer was last heard (monotonic ms).
+    pub(crate) fn heard_ms(&self) -> Option<MonoMs> {
+        self.heard_ms
+    }
+
     /// The peer's candidacy, without the time that changes in each notice.
     pub(crate) fn candidacy(&self) -> Option<Candidacy> {
         self.candidacy.map(|it| Candidacy { served_ms: 0, ..it })
@@ -42,10 +61,10 @@ impl PeerState {
         self.out.is_none() && self.reached_ms.take().is_some()
     }
 
-    /// Whether this node's connection to the peer is `link`, and has been open for some time.
-    pub(crate) fn has_used(&self, link: LinkId, for_ms: u64, now: Now) -> bool {
-        self.out
-            .as_ref()
-            .is_some_and(|it| it.link() == link && it.since_ms() + for_ms <= now.mono_ms)
+    /// Whether this node's connection to the peer has this id, and has been open for some time.
+    pub(crate) fn has_used(&self, connection: ConnectionId, for_ms: u64, now: Now) -> bool {
+        self.out.as_ref().is_some_and(|it| {
+            it.connection() == connection && it.since_ms() + for_ms <= now.mono_ms
+        })
     }
 }

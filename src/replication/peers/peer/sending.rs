@@ -1,10 +1,10 @@
 //! What this node sends to a peer, and how much of its batch log the peer has.
 
 use super::PeerState;
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
-use crate::peers::connection::{OutgoingLink, QueuedKind};
+use crate::peers::connection::{OutgoingConnection, QueuedKind};
 use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
 use crate::wire::{EncodedFrame, ReportFrames};
 use headcount_base::{MonoMs, Replica, assert_rule};
@@ -49,8 +49,8 @@ impl PeerState {
         unsent: Option<&EncodedFrame>,
         all: impl FnOnce() -> Option<EncodedFrame>,
     ) {
-        let Some(link) = self.link_out() else { return };
-        let is_new = self.claims_link.replace(link) != Some(link);
+        let Some(connection) = self.outgoing_id() else { return };
+        let is_new = self.claims_connection.replace(connection) != Some(connection);
         let frame = if is_new { all() } else { unsent.cloned() };
         if let Some(frame) = frame {
             self.send_latest(QueuedKind::Claims, frame);
@@ -120,16 +120,19 @@ impl PeerState {
 
     /// Number of the last batch that was sent on the current connection, 0 for none.
     pub(crate) fn last_sent(&self) -> u64 {
-        self.out.as_ref().map_or(0, OutgoingLink::sent)
+        self.out.as_ref().map_or(0, OutgoingConnection::sent)
     }
 
     /// The connection on which frames may wait to be sent, if there is one.
-    pub(crate) fn link_with_frames(
+    pub(crate) fn connection_with_frames(
         &self,
         batch_log: &BatchLog,
         reader: BatchAudience,
-    ) -> Option<LinkId> {
-        self.out.as_ref().filter(|out| out.has_frames(batch_log, reader)).map(OutgoingLink::link)
+    ) -> Option<ConnectionId> {
+        self.out
+            .as_ref()
+            .filter(|out| out.has_frames(batch_log, reader))
+            .map(OutgoingConnection::connection)
     }
 
     /// Schedules an acknowledgement and a version report for the next tick.
@@ -158,7 +161,7 @@ impl PeerState {
 
     /// When an acknowledgement or a version report is due (monotonic ms).
     pub(crate) fn ack_due_ms(&self) -> MonoMs {
-        self.out.as_ref().map_or(MonoMs::NEVER, OutgoingLink::due_ms)
+        self.out.as_ref().map_or(MonoMs::NEVER, OutgoingConnection::due_ms)
     }
 
     /// Whether a version report is due.

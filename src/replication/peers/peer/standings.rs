@@ -1,7 +1,7 @@
 //! What this node and a peer have told each other about the role of the primary.
 
 use super::PeerState;
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capability;
 use crate::quorum::Barrier;
 use crate::wire::{Packet, Standing, VersionVector};
@@ -10,9 +10,9 @@ use crate::wire::{Packet, Standing, VersionVector};
 #[derive(Debug, Default)]
 pub(super) struct Standings {
     sent: Standing,
-    sent_on: Option<LinkId>,
+    sent_on: Option<ConnectionId>,
     received: Standing,
-    received_on: Option<LinkId>,
+    received_on: Option<ConnectionId>,
     /// What the peer had when it sent its standing.
     data: Barrier,
 }
@@ -20,7 +20,7 @@ pub(super) struct Standings {
 impl PeerState {
     /// What the peer has said on its current connection.
     pub(crate) fn standing(&self) -> Option<&Standing> {
-        (self.standings.received_on == self.link_in()).then_some(&self.standings.received)
+        (self.standings.received_on == self.incoming_id()).then_some(&self.standings.received)
     }
 
     /// Whether the peer waits to become the primary.
@@ -41,9 +41,9 @@ impl PeerState {
 
     /// Records the peer's standing. Returns true if it has become the primary since its last one.
     pub(crate) fn note_standing(&mut self, new: Standing, may: VersionVector, now: Now) -> bool {
-        let (link, known) = (self.link_in(), &mut self.standings);
+        let (connection, known) = (self.incoming_id(), &mut self.standings);
         let has_served = new.last_served > known.received.last_served;
-        (known.received, known.received_on) = (new, link);
+        (known.received, known.received_on) = (new, connection);
         known.data = Barrier::new(may, now.mono_ms);
         has_served
     }
@@ -53,12 +53,12 @@ impl PeerState {
         let Standings { sent, sent_on, .. } = &self.standings;
         self.knows(Capability::Consent)
             && self.out.is_some()
-            && (*sent_on != self.link_out() || sent != standing)
+            && (*sent_on != self.outgoing_id() || sent != standing)
     }
 
     /// Sends a standing after the batches up to `seq`.
     pub(crate) fn send_standing(&mut self, seq: u64, standing: Standing, may: &VersionVector) {
         self.send_after(seq, Packet::Standing((standing.clone(), may.clone())).to_frame());
-        (self.standings.sent, self.standings.sent_on) = (standing, self.link_out());
+        (self.standings.sent, self.standings.sent_on) = (standing, self.outgoing_id());
     }
 }

@@ -4,7 +4,7 @@ use super::PeerState;
 use crate::caller::Now;
 use crate::compat;
 use crate::outbound::Unconfirmed;
-use crate::peers::connection::{IncomingLink, OutgoingLink};
+use crate::peers::connection::{IncomingConnection, OutgoingConnection};
 use crate::status::{Health, PeerStatus};
 use crate::wire::Service;
 use headcount_base::{MonoMs, NodeId};
@@ -55,8 +55,8 @@ impl PeerState {
             health,
             clients: self.clients.clone(),
             service: self.service(),
-            out_age_ms: age_ms(self.out.as_ref().map(OutgoingLink::since_ms), now),
-            in_age_ms: age_ms(self.incoming.as_ref().map(IncomingLink::since_ms), now),
+            out_age_ms: age_ms(self.out.as_ref().map(OutgoingConnection::since_ms), now),
+            in_age_ms: age_ms(self.incoming.as_ref().map(IncomingConnection::since_ms), now),
             last_contact_ms: self.silence_ms(now),
             unconfirmed_batches: unconfirmed.batches,
             unconfirmed_deltas: unconfirmed.deltas,

@@ -43,8 +43,8 @@ impl<'o> ServerPair<'o> {
         // Reading all keys must not change which ones are evicted.
         ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
         let mut redis = RedisWriter::connect(&options.source, left_out)?;
-        let slots = own_slots(&mut redis.link, &options.source.target)?;
-        let redis_databases = databases(&mut redis.link)?.into_iter().collect();
+        let slots = own_slots(&mut redis.client, &options.source.target)?;
+        let redis_databases = databases(&mut redis.client)?.into_iter().collect();
         Ok(ServerPair { headcount, redis, map: &options.map, redis_databases, slots })
     }
 
@@ -73,7 +73,7 @@ impl<'o> ServerPair<'o> {
         if self.slots.is_none() {
             return Ok(false);
         }
-        let slots = own_slots(&mut self.redis.link, &self.redis.target)?;
+        let slots = own_slots(&mut self.redis.client, &self.redis.target)?;
         let has_changed = slots != self.slots;
         self.slots = slots;
         Ok(has_changed)
@@ -109,7 +109,7 @@ impl<'o> ServerPair<'o> {
         read_keys(&mut self.headcount, &own, redis.expiry, |first, found| {
             redis.flush()?;
             let names = theirs.get(first..first + found.len()).unwrap_or_default();
-            let there = digests(&mut redis.link, names)?;
+            let there = digests(&mut redis.client, names)?;
             for ((name, found), there) in names.iter().zip(found).zip(there) {
                 let KeyRead::Found(header, value) = found else { continue };
                 let here = KeyDigest::of(&header.kind, &value, header.ttl_ms);
@@ -145,9 +145,9 @@ impl<'o> ServerPair<'o> {
     /// copy in Redis must not be lost, too.
     pub(crate) fn refuse_lost_data(&mut self) -> Result<(), FollowError> {
         let (mut looked, mut missing) = (0, 0);
-        let mut pages = Pages::of(&mut self.redis.link)?;
+        let mut pages = Pages::of(&mut self.redis.client)?;
         while looked < SAMPLE
-            && let Some(page) = pages.next(&mut self.redis.link)?
+            && let Some(page) = pages.next(&mut self.redis.client)?
         {
             looked += page.names.iter().filter(|name| self.map.takes(name)).count() as u64;
             missing += self.extra(&page)?.len() as u64;
@@ -186,14 +186,14 @@ impl FullPass {
         servers: &mut ServerPair<'_>,
     ) -> Result<Option<FullPass>, FollowError> {
         if self.finds_extra {
-            let Some(page) = self.pages.next(&mut servers.redis.link)? else { return Ok(None) };
+            let Some(page) = self.pages.next(&mut servers.redis.client)? else { return Ok(None) };
             let extra = servers.extra(&page)?;
             servers.redis.unlink(&extra)?;
         } else if let Some(page) = self.pages.next(&mut servers.headcount)? {
             self.compared += page.names.len() as u64;
             servers.write_differences(&page)?;
         } else {
-            self.pages = Pages::of(&mut servers.redis.link)?;
+            self.pages = Pages::of(&mut servers.redis.client)?;
             self.finds_extra = true;
         }
         Ok(Some(self))

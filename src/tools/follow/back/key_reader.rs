@@ -1,7 +1,7 @@
 //! Reads whole keys of Headcount, with their deadlines, to write them to Redis.
 
 use super::redis_writer::MemberExpiry;
-use crate::remote::{CommandBatch, Link, RemoteError, is_lasting, unexpected};
+use crate::remote::{CommandBatch, CommandRunner, RemoteError, is_lasting, unexpected};
 use crate::transfer::{MEMBERS_MAX, read_command, value_of_reply};
 use headcount_client::Reply;
 use headcount_node::clock::unix_ms;
@@ -32,18 +32,18 @@ pub(crate) enum KeyRead {
 /// Reads keys of the selected database, and calls `take` with pieces that fit into memory, each
 /// with the index of its first name.
 pub(crate) fn read_keys<E: From<RemoteError>>(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     names: &[Vec<u8>],
     expiry: MemberExpiry,
     mut take: impl FnMut(usize, Vec<KeyRead>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let headers = read_headers(link, names)?;
+    let headers = read_headers(runner, names)?;
     let (mut first, mut bytes) = (0, 0);
     for (at, header) in headers.iter().enumerate() {
         bytes += header.bytes;
         if bytes >= PIECE_BYTES || at + 1 == headers.len() {
-            let mut keys = read_values(link, &names[first..=at], &headers[first..=at])?;
-            read_member_deadlines(link, &names[first..=at], &mut keys, expiry)?;
+            let mut keys = read_values(runner, &names[first..=at], &headers[first..=at])?;
+            read_member_deadlines(runner, &names[first..=at], &mut keys, expiry)?;
             take(first, keys)?;
             (first, bytes) = (at + 1, 0);
         }
@@ -51,7 +51,10 @@ pub(crate) fn read_keys<E: From<RemoteError>>(
     Ok(())
 }
 
-fn read_headers(link: &mut dyn Link, names: &[Vec<u8>]) -> Result<Vec<KeyHeader>, RemoteError> {
+fn read_headers(
+    runner: &mut dyn CommandRunner,
+    names: &[Vec<u8>],
+) -> Result<Vec<KeyHeader>, RemoteError> {
     const QUESTIONS: [&[&[u8]]; 4] =
         [&[b"TYPE"], &[b"PEXPIRETIME"], &[b"PTTL"], &[b"MEMORY", b"USAGE"]];
     let commands = names.iter().flat_map(|name| QUESTIONS.map(|it| [it, &[name]].concat()));
@@ -69,11 +72,11 @@ fn read_headers(link: &mut dyn Link, names: &[Vec<u8>]) -> Result<Vec<KeyHeader>
         }),
         [kind, ..] => Err(unexpected(kind)),
     };
-    CommandBatch::from_iter(commands).run(link)?.as_chunks().0.iter().map(header).collect()
+    CommandBatch::from_iter(commands).run(runner)?.as_chunks().0.iter().map(header).collect()
 }
 
 fn read_values(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     names: &[Vec<u8>],
     headers: &[KeyHeader],
 ) -> Result<Vec<KeyRead>, RemoteError> {
@@ -87,11 +90,11 @@ fn read_values(
         }
         _ => Ok(KeyRead::Changing),
     };
-    headers.iter().zip(CommandBatch::from_iter(commands).run(link)?).map(key).collect()
+    headers.iter().zip(CommandBatch::from_iter(commands).run(runner)?).map(key).collect()
 }
 
 fn read_member_deadlines(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     names: &[Vec<u8>],
     keys: &mut [KeyRead],
     expiry: MemberExpiry,
@@ -111,7 +114,7 @@ fn read_member_deadlines(
         members_of_keys.push(members);
     }
     let chunks = members_of_keys.iter_mut().flat_map(|members| members.chunks_mut(MEMBERS_MAX));
-    for (chunk, reply) in chunks.zip(questions.run(link)?) {
+    for (chunk, reply) in chunks.zip(questions.run(runner)?) {
         let Reply::Array(times) = reply else { continue };
         for ((_, deadline), time) in chunk.iter_mut().zip(times) {
             if let Reply::Integer(at_ms) = time {

@@ -238,7 +238,7 @@ impl<'o> BackSession<'o> {
             libraries => libraries?,
         };
         // This also keeps the connection from being closed for idleness.
-        let payload = ask(&mut redis.link, &[b"FUNCTION", b"DUMP"])?;
+        let payload = ask(&mut redis.client, &[b"FUNCTION", b"DUMP"])?;
         if libraries == self.libraries {
             return Ok(());
         }
@@ -265,7 +265,7 @@ impl<'o> BackSession<'o> {
         }
         let ServerPair { headcount, redis, .. } = &mut self.servers;
         let before = call(headcount, &[b"GET", &key])?;
-        ask(&mut redis.link, &[b"PUBLISH", CHECKPOINT_PREFIX.as_bytes(), b"Is anybody there?"])?;
+        ask(&mut redis.client, &[b"PUBLISH", CHECKPOINT_PREFIX.as_bytes(), b"Is anybody there?"])?;
         let begun = Instant::now();
         while begun.elapsed() < CIRCLE {
             thread::sleep(PACE);
@@ -284,7 +284,7 @@ impl<'o> BackSession<'o> {
         let position = String::from_utf8_lossy(&position);
         let named = format!("{CHECKPOINT_PREFIX}{}", self.options.source.target);
         // Redis gets a new id when its first replica connects, so it is not kept here.
-        let info = remote::info(&mut self.servers.redis.link, "replication")?.unwrap_or_default();
+        let info = remote::info(&mut self.servers.redis.client, "replication")?.unwrap_or_default();
         Ok(match field(&info, "master_replid") {
             "" => key.starts_with(named.as_bytes()),
             id => position.contains(id),

@@ -36,7 +36,7 @@ impl MemberExpiry {
 }
 
 pub(crate) struct RedisWriter {
-    pub(crate) link: Client,
+    pub(crate) client: Client,
     pub(crate) expiry: MemberExpiry,
     pub(crate) target: ServerAddress,
     /// Whether the server accepts RESTORE.
@@ -54,10 +54,10 @@ pub(crate) struct RedisWriter {
 
 impl RedisWriter {
     pub(crate) fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, FollowError> {
-        let mut link = remote::connect_redis(login)?;
+        let mut client = remote::connect_redis(login)?;
         let mut knows = |commands: ExpiryCommands| {
             let probe = commands.get([b"a".to_vec()].into_iter());
-            let reply = remote::ask(&mut link, &probe.words(b"headcount:"));
+            let reply = remote::ask(&mut client, &probe.words(b"headcount:"));
             reply.map(|reply| !matches!(reply, Reply::Error(_)))
         };
         Ok(RedisWriter {
@@ -67,8 +67,8 @@ impl RedisWriter {
             },
             target: login.target.clone(),
             restores: true,
-            argument_bytes_max: longest_argument(&mut link)?,
-            link,
+            argument_bytes_max: longest_argument(&mut client)?,
+            client,
             batch: CommandBatch::default(),
             written: 0,
             again: Vec::new(),
@@ -142,7 +142,7 @@ impl RedisWriter {
     /// Returns those keys of the selected database that exist and are of a type that Headcount has.
     pub(crate) fn deletable(&mut self, names: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, FollowError> {
         self.flush()?;
-        let kinds = ask_each(&mut self.link, b"TYPE", names)?;
+        let kinds = ask_each(&mut self.client, b"TYPE", names)?;
         let is_known = |kind: &Reply| match kind {
             Reply::Simple(kind) => {
                 matches!(&kind[..], b"string" | b"list" | b"set" | b"hash" | b"zset" | b"stream")
@@ -156,7 +156,7 @@ impl RedisWriter {
     /// Selects a database. Returns `false` if the server has no such database.
     pub(crate) fn select(&mut self, db: u64) -> Result<bool, FollowError> {
         self.flush()?;
-        let is_there = remote::select(&mut self.link, db)?;
+        let is_there = remote::select(&mut self.client, db)?;
         if !is_there {
             self.refuse(&format!("it has no database {db}"));
         }
@@ -166,7 +166,7 @@ impl RedisWriter {
     pub(crate) fn load_library(&mut self, code: &[u8]) -> Result<(), FollowError> {
         self.flush()?;
         if let Reply::Error(text) =
-            remote::ask(&mut self.link, &[b"FUNCTION", b"LOAD", b"REPLACE", code])?
+            remote::ask(&mut self.client, &[b"FUNCTION", b"LOAD", b"REPLACE", code])?
         {
             self.refuse(&format!("function library: {}", String::from_utf8_lossy(&text)));
         }
@@ -176,7 +176,7 @@ impl RedisWriter {
     /// Sends the collected commands, and waits for the replies.
     pub(crate) fn flush(&mut self) -> Result<(), FollowError> {
         let batch = std::mem::take(&mut self.batch);
-        for ((name, words), reply) in batch.iter().zip(batch.run(&mut self.link)?) {
+        for ((name, words), reply) in batch.iter().zip(batch.run(&mut self.client)?) {
             // The reply of EXEC contains those of the commands before.
             let replies = if let Reply::Array(replies) = reply { replies } else { vec![reply] };
             for reply in replies {

@@ -6,7 +6,7 @@ use headcount_command::LocalClient;
 use std::io;
 
 /// Runs commands and returns their replies in the same order.
-pub(crate) trait Link {
+pub(crate) trait CommandRunner {
     /// Sends commands, encoded in RESP.
     fn send(&mut self, commands: &[u8]) -> io::Result<()>;
 
@@ -14,7 +14,7 @@ pub(crate) trait Link {
     fn receive(&mut self) -> io::Result<Reply>;
 }
 
-impl Link for Client {
+impl CommandRunner for Client {
     fn send(&mut self, commands: &[u8]) -> io::Result<()> {
         self.send_raw(commands)
     }
@@ -24,7 +24,7 @@ impl Link for Client {
     }
 }
 
-impl Link for LocalClient {
+impl CommandRunner for LocalClient {
     fn send(&mut self, commands: &[u8]) -> io::Result<()> {
         self.execute_all(commands)
     }
@@ -35,31 +35,37 @@ impl Link for LocalClient {
 }
 
 /// Runs a command and returns its reply, which may be an error reply.
-pub(crate) fn ask(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
-    CommandBatch::from_iter([command]).send(link)?;
-    receive(link)
+pub(crate) fn ask(runner: &mut dyn CommandRunner, command: &[&[u8]]) -> Result<Reply, RemoteError> {
+    CommandBatch::from_iter([command]).send(runner)?;
+    receive(runner)
 }
 
 /// Runs a command and returns its reply. Fails if the reply is an error or the connection broke.
-pub(crate) fn call(link: &mut dyn Link, command: &[&[u8]]) -> Result<Reply, RemoteError> {
-    match ask(link, command)? {
+pub(crate) fn call(
+    runner: &mut dyn CommandRunner,
+    command: &[&[u8]],
+) -> Result<Reply, RemoteError> {
+    match ask(runner, command)? {
         error @ Reply::Error(_) => Err(unexpected(&error)),
         reply => Ok(reply),
     }
 }
 
 /// Returns a section of INFO, or `None` if the user may not run INFO.
-pub(crate) fn info(link: &mut dyn Link, section: &str) -> Result<Option<String>, RemoteError> {
-    let Reply::Bulk(info) = ask(link, &[b"INFO", section.as_bytes()])? else { return Ok(None) };
+pub(crate) fn info(
+    runner: &mut dyn CommandRunner,
+    section: &str,
+) -> Result<Option<String>, RemoteError> {
+    let Reply::Bulk(info) = ask(runner, &[b"INFO", section.as_bytes()])? else { return Ok(None) };
     Ok(Some(String::from_utf8_lossy(&info).into_owned()))
 }
 
 /// Returns the value of a directive, or `None` if the server does not report it.
 pub(crate) fn config_value(
-    link: &mut dyn Link,
+    runner: &mut dyn CommandRunner,
     name: &str,
 ) -> Result<Option<Vec<u8>>, RemoteError> {
-    let Reply::Array(pair) = ask(link, &[b"CONFIG", b"GET", name.as_bytes()])? else {
+    let Reply::Array(pair) = ask(runner, &[b"CONFIG", b"GET", name.as_bytes()])? else {
         return Ok(None);
     };
     Ok(bulk_strings(pair).into_iter().nth(1))

@@ -7,7 +7,7 @@ use super::plan::NodeIndex;
 use super::world::{Event, World};
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::{EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES};
-use headcount_replication::{LinkId, PeerFrame, PeerRefusal};
+use headcount_replication::{ConnectionId, PeerFrame, PeerRefusal};
 
 /// Time after which an unanswered connection attempt fails.
 const DIAL_MS: u64 = 2_000;
@@ -31,20 +31,20 @@ impl World<'_> {
         };
         let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
         let dialler = (index, number);
-        let link = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
+        let connection_id = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
         let delay_ms = self.network.delay_ms();
-        self.at(self.now_ms + delay_ms, Event::Knock(link));
+        self.at(self.now_ms + delay_ms, Event::Knock(connection_id));
     }
 
     /// A connection attempt arrives at the other node.
-    pub fn knock(&mut self, link: LinkId) {
-        let Some(connection) = self.network.connections.get(&link) else { return };
+    pub fn knock(&mut self, connection_id: ConnectionId) {
+        let Some(connection) = self.network.connections.get(&connection_id) else { return };
         let (from, to) = (connection.dialler, connection.acceptor);
         if connection.dialler_end == End::Closed {
-            return self.drop_link(link);
+            return self.drop_connection(connection_id);
         }
         if self.network.is_cut(from, to) || self.network.is_cut(to, from) {
-            return self.wait(link, connection.dialled_ms, Event::Knock(link));
+            return self.wait(connection_id, connection.dialled_ms, Event::Knock(connection_id));
         }
         let greeting = connection.greeting.clone();
         let (now, now_ms) = (self.now(to), self.now_ms);
@@ -52,14 +52,17 @@ impl World<'_> {
         // A node that is leaving accepts no connections.
         let is_leaving = self.nodes[to].is_gone;
         let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_leaving) else {
-            return self.fail_dial(link);
+            return self.fail_dial(connection_id);
         };
         let mine = process.engine.handshakes().greeting();
-        let answer =
-            process.engine.handshakes().accept(link, greeting, now).map(|resume| (mine, resume));
+        let answer = process
+            .engine
+            .handshakes()
+            .accept(connection_id, greeting, now)
+            .map(|resume| (mine, resume));
         let number = process.number;
-        self.note(|| format!("node {to} answers {from} on link {link}: {answer:?}"));
-        if let Some(connection) = self.network.connections.get_mut(&link) {
+        self.note(|| format!("node {to} answers {from} on connection {connection_id}: {answer:?}"));
+        if let Some(connection) = self.network.connections.get_mut(&connection_id) {
             if answer.is_ok() {
                 let met = self.boots[number].met.entry(connection.dialler_process);
                 met.or_insert(self.history.len());
@@ -68,19 +71,19 @@ impl World<'_> {
             connection.acceptor_end = if answer.is_ok() { End::Open } else { End::Closed };
             connection.answer = Some(answer);
         }
-        self.at(now_ms + delay_ms, Event::Answer(link));
+        self.at(now_ms + delay_ms, Event::Answer(connection_id));
         self.follow_up(to);
     }
 
     /// The acceptor's reply arrives at the dialler.
-    pub fn answer(&mut self, link: LinkId) {
-        let Some(connection) = self.network.connections.get(&link) else { return };
+    pub fn answer(&mut self, connection_id: ConnectionId) {
+        let Some(connection) = self.network.connections.get(&connection_id) else { return };
         let (from, to) = (connection.dialler, connection.acceptor);
         if connection.dialler_end == End::Closed {
             return;
         }
         if self.network.is_cut(to, from) {
-            return self.wait(link, connection.dialled_ms, Event::Answer(link));
+            return self.wait(connection_id, connection.dialled_ms, Event::Answer(connection_id));
         }
         let (address, answer) = (connection.address.clone(), connection.answer.clone());
         let (now, number) = (self.now(from), connection.dialler_process);
@@ -90,9 +93,11 @@ impl World<'_> {
         }
         let opened = match answer {
             Some(Ok((peer, resume))) => {
-                let other = self.network.connections.get(&link).and_then(|it| it.acceptor_process);
+                let other =
+                    self.network.connections.get(&connection_id).and_then(|it| it.acceptor_process);
                 let other = other.map(|other| (other, peer.incarnation));
-                let opened = process.engine.handshakes().opened(link, &address, peer, resume, now);
+                let opened =
+                    process.engine.handshakes().opened(connection_id, &address, peer, resume, now);
                 let drain = process.engine.handles().progress.ticket();
                 if other.is_some_and(|it| opened.is_ok() && self.survival.met(number, it, drain)) {
                     self.note_late_meeting(from, to);
@@ -108,39 +113,39 @@ impl World<'_> {
                 self.boots[number].missed_members |=
                     matches!(refusal, Some(PeerRefusal::Awaiting(_)));
                 process.engine.handshakes().refused(&process.keyspace, &address, refusal, now);
-                self.drop_link(link);
+                self.drop_connection(connection_id);
                 return self.follow_up(from);
             }
         };
-        if let Some(connection) = self.network.connections.get_mut(&link) {
+        if let Some(connection) = self.network.connections.get_mut(&connection_id) {
             connection.dialler_end = End::Open;
         }
         if opened.is_err() {
-            self.close(link, Side::Dialler);
+            self.close(connection_id, Side::Dialler);
         }
         self.follow_up(from);
     }
 
     /// Processes the next frame of a connection if it has arrived.
-    pub fn arrive(&mut self, link: LinkId) -> Result<(), String> {
-        let Some(connection) = self.network.connections.get(&link) else { return Ok(()) };
+    pub fn arrive(&mut self, connection_id: ConnectionId) -> Result<(), String> {
+        let Some(connection) = self.network.connections.get(&connection_id) else { return Ok(()) };
         let (from, to) = (connection.dialler, connection.acceptor);
         let process = connection.acceptor_process;
         let is_due = connection.flights.front().is_some_and(|f| f.arrives_ms <= self.now_ms);
         if connection.acceptor_end != End::Open || !is_due {
             return Ok(());
         }
-        let Some(bytes) = self.network.arrive(link, self.now_ms) else {
-            self.stay_stuck(link);
+        let Some(bytes) = self.network.arrive(connection_id, self.now_ms) else {
+            self.stay_stuck(connection_id);
             return Ok(());
         };
         self.trail.update(&self.now_ms.to_le_bytes());
-        self.trail.update(&link.to_le_bytes());
+        self.trail.update(&connection_id.to_le_bytes());
         self.trail.update(&bytes);
         if self.nodes[to].process.as_ref().map(|process| process.number) != process {
             return Ok(());
         }
-        let has_data = self.read(link, to, &bytes);
+        let has_data = self.read(connection_id, to, &bytes);
         self.follow_up(to);
         // The dialler's socket has room again, so the dialler can send more.
         self.follow_up(from);
@@ -148,33 +153,40 @@ impl World<'_> {
     }
 
     /// Hands the frames in `bytes` to a node. Returns false if all were control messages.
-    fn read(&mut self, link: LinkId, to: NodeIndex, bytes: &[u8]) -> bool {
-        let Some(connection) = self.network.connections.get_mut(&link) else { return false };
+    fn read(&mut self, connection_id: ConnectionId, to: NodeIndex, bytes: &[u8]) -> bool {
+        let Some(connection) = self.network.connections.get_mut(&connection_id) else {
+            return false;
+        };
         connection.reader.push(bytes);
         let mut has_data = false;
-        while let Some(connection) = self.network.connections.get_mut(&link) {
+        while let Some(connection) = self.network.connections.get_mut(&connection_id) {
             let error = match connection.reader.next_frame() {
                 Ok(None) => break,
                 Ok(Some(frame)) => {
                     has_data |= frame.kind != CONTROL;
-                    self.receive(link, to, &frame).err()
+                    self.receive(connection_id, to, &frame).err()
                 }
                 Err(error) => Some(error.to_string()),
             };
             if let Some(error) = error {
-                self.note(|| format!("node {to} closes link {link}: {error}"));
-                self.close(link, Side::Acceptor);
+                self.note(|| format!("node {to} closes connection {connection_id}: {error}"));
+                self.close(connection_id, Side::Acceptor);
                 break;
             }
         }
         has_data
     }
 
-    fn receive(&mut self, link: LinkId, to: NodeIndex, frame: &PeerFrame) -> Result<(), String> {
+    fn receive(
+        &mut self,
+        connection_id: ConnectionId,
+        to: NodeIndex,
+        frame: &PeerFrame,
+    ) -> Result<(), String> {
         let now = self.now(to);
         let Some(process) = &mut self.nodes[to].process else { return Ok(()) };
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
-        let received = engine.receive(keyspace, link, frame.kind, &frame.payload, now);
+        let received = engine.receive(keyspace, connection_id, frame.kind, &frame.payload, now);
         let (kind, len) = (frame.kind, frame.payload.len());
         if let (KIND_BATCH, Ok(_)) = (kind, &received)
             && let Ok((head, _)) = split_batch(&frame.payload)
@@ -192,7 +204,11 @@ impl World<'_> {
         }
         // Control messages are too frequent to be logged.
         if kind != CONTROL {
-            self.note(|| format!("node {to} receives kind {kind}, {len} bytes, on link {link}"));
+            self.note(|| {
+                format!(
+                    "node {to} receives kind {kind}, {len} bytes, on connection {connection_id}"
+                )
+            });
         }
         received.map(drop).map_err(|fault| fault.to_string())
     }
@@ -222,43 +238,43 @@ impl World<'_> {
             self.note(|| format!("node {index} comes back with its data"));
         }
         self.follow_stream(index);
-        for (link, reason) in closings {
-            let side = match self.network.connections.get(&link) {
+        for (connection_id, reason) in closings {
+            let side = match self.network.connections.get(&connection_id) {
                 Some(connection) if connection.dialler == index => Side::Dialler,
                 _ => Side::Acceptor,
             };
-            self.note(|| format!("node {index} closes link {link}: {reason}"));
-            self.close(link, side);
+            self.note(|| format!("node {index} closes connection {connection_id}: {reason}"));
+            self.close(connection_id, side);
         }
-        for link in self.network.open_from(number) {
-            self.send_all(index, link);
+        for connection_id in self.network.open_from(number) {
+            self.send_all(index, connection_id);
         }
     }
 
-    fn send_all(&mut self, index: NodeIndex, link: LinkId) {
-        while self.network.has_room(link) {
+    fn send_all(&mut self, index: NodeIndex, connection_id: ConnectionId) {
+        while self.network.has_room(connection_id) {
             let Some(process) = &mut self.nodes[index].process else { return };
-            let Some(frame) = process.engine.traffic().next_frame(link) else { return };
-            match self.network.send(link, &frame, self.now_ms) {
-                Sent::ArrivesAt(at_ms) => self.at(at_ms, Event::Arrive(link)),
-                Sent::Reset => return self.reset(link),
+            let Some(frame) = process.engine.traffic().next_frame(connection_id) else { return };
+            match self.network.send(connection_id, &frame, self.now_ms) {
+                Sent::ArrivesAt(at_ms) => self.at(at_ms, Event::Arrive(connection_id)),
+                Sent::Reset => return self.reset(connection_id),
             }
         }
     }
 
     /// Resets a connection. Each side learns of it after a delay.
-    pub fn reset(&mut self, link: LinkId) {
+    pub fn reset(&mut self, connection_id: ConnectionId) {
         for side in [Side::Dialler, Side::Acceptor] {
             let delay_ms = self.network.delay_ms();
-            self.at(self.now_ms + delay_ms, Event::HangUp(link, side));
+            self.at(self.now_ms + delay_ms, Event::HangUp(connection_id, side));
         }
     }
 
     /// Closes one side of a connection. The other side learns of it after everything in transit to
     /// it has arrived.
-    pub fn close(&mut self, link: LinkId, side: Side) {
+    pub fn close(&mut self, connection_id: ConnectionId, side: Side) {
         let now_ms = self.now_ms;
-        let Some(connection) = self.network.connections.get_mut(&link) else { return };
+        let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
         let was = std::mem::replace(connection.end(side), End::Closed);
         if was == End::Closed {
             return;
@@ -271,13 +287,13 @@ impl World<'_> {
             Side::Acceptor => now_ms,
         };
         let delay_ms = self.network.delay_ms();
-        self.at(at_ms + delay_ms, Event::HangUp(link, side.other()));
+        self.at(at_ms + delay_ms, Event::HangUp(connection_id, side.other()));
         let now = self.now(node);
         if let Some(running) = &mut self.nodes[node].process
             && Some(running.number) == process
         {
             match (was, side) {
-                (End::Open, _) => running.engine.handshakes().closed(link, now),
+                (End::Open, _) => running.engine.handshakes().closed(connection_id, now),
                 // The connection attempt has failed.
                 (_, Side::Dialler) => {
                     running.engine.handshakes().refused(&running.keyspace, &address, None, now);
@@ -285,51 +301,51 @@ impl World<'_> {
                 _ => {}
             }
         }
-        self.network.tidy(link);
+        self.network.tidy(connection_id);
     }
 
     /// One side learns that the connection is closed.
-    pub fn hang_up(&mut self, link: LinkId, side: Side) {
-        let Some(connection) = self.network.connections.get_mut(&link) else { return };
+    pub fn hang_up(&mut self, connection_id: ConnectionId, side: Side) {
+        let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
         if *connection.end(side) == End::Closed {
-            return self.network.tidy(link);
+            return self.network.tidy(connection_id);
         }
         let (node, other) = (connection.node(side), connection.node(side.other()));
         if self.network.is_cut(other, node) {
-            return self.at(self.now_ms + RETRY_MS, Event::HangUp(link, side));
+            return self.at(self.now_ms + RETRY_MS, Event::HangUp(connection_id, side));
         }
-        self.close(link, side);
+        self.close(connection_id, side);
         self.follow_up(node);
     }
 
     /// Retries a frame that does not get through, until the sender gives up.
-    fn stay_stuck(&mut self, link: LinkId) {
-        let Some(connection) = self.network.connections.get(&link) else { return };
+    fn stay_stuck(&mut self, connection_id: ConnectionId) {
+        let Some(connection) = self.network.connections.get(&connection_id) else { return };
         let (node, since_ms) = (connection.dialler, connection.stuck_since_ms);
         if since_ms.is_some_and(|since_ms| self.now_ms >= since_ms + GIVE_UP_MS) {
-            self.close(link, Side::Dialler);
+            self.close(connection_id, Side::Dialler);
             return self.follow_up(node);
         }
-        self.at(self.now_ms + RETRY_MS, Event::Arrive(link));
+        self.at(self.now_ms + RETRY_MS, Event::Arrive(connection_id));
     }
 
     /// Retries a handshake that does not get through, until the dialler gives up.
-    fn wait(&mut self, link: LinkId, dialled_ms: u64, event: Event) {
+    fn wait(&mut self, connection_id: ConnectionId, dialled_ms: u64, event: Event) {
         if self.now_ms >= dialled_ms + DIAL_MS {
-            return self.fail_dial(link);
+            return self.fail_dial(connection_id);
         }
         self.at(self.now_ms + RETRY_MS, event);
     }
 
-    fn fail_dial(&mut self, link: LinkId) {
-        let Some(connection) = self.network.connections.get_mut(&link) else { return };
+    fn fail_dial(&mut self, connection_id: ConnectionId) {
+        let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
         let (node, address) = (connection.dialler, connection.address.clone());
         let number = connection.dialler_process;
         connection.dialler_end = End::Closed;
         if connection.acceptor_end == End::Open {
-            self.at(self.now_ms + RETRY_MS, Event::HangUp(link, Side::Acceptor));
+            self.at(self.now_ms + RETRY_MS, Event::HangUp(connection_id, Side::Acceptor));
         } else {
-            self.drop_link(link);
+            self.drop_connection(connection_id);
         }
         let now = self.now(node);
         if let Some(process) = &mut self.nodes[node].process
@@ -340,7 +356,7 @@ impl World<'_> {
         self.follow_up(node);
     }
 
-    fn drop_link(&mut self, link: LinkId) {
-        self.network.connections.remove(&link);
+    fn drop_connection(&mut self, connection_id: ConnectionId) {
+        self.network.connections.remove(&connection_id);
     }
 }

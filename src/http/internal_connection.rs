@@ -17,7 +17,7 @@ const UNANSWERED: &[u8] =
     b"UNKNOWN the server has not replied; the command may or may not have been executed";
 
 /// A connection that has logged in.
-pub(crate) struct Link {
+pub(crate) struct InternalConnection {
     stream: UnixStream,
     /// Input that was received and not parsed yet.
     input: Vec<u8>,
@@ -26,30 +26,31 @@ pub(crate) struct Link {
     pub(crate) synced_ms: Option<String>,
 }
 
-impl Link {
+impl InternalConnection {
     /// Connects and logs in. Without credentials, the commands run as the default user. `addr` is
     /// the address that CLIENT LIST shows.
     pub(crate) async fn open(
         connector: &InternalConnector,
         addr: String,
         credentials: &Credentials,
-    ) -> Result<Link, Failure> {
+    ) -> Result<InternalConnection, Failure> {
         let stream = UnixStream::from_std(connector.connect(addr).await?)?;
-        let mut link = Link { stream, input: Vec::new(), is_broken: false, synced_ms: None };
+        let mut connection =
+            InternalConnection { stream, input: Vec::new(), is_broken: false, synced_ms: None };
         let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
         if let Some((user, password)) = credentials {
             hello.extend([b"AUTH", &user[..], &password[..]]);
         }
-        match link.call(&hello).await {
+        match connection.call(&hello).await {
             // Redis's text explains the arguments of HELLO.
             Err(failure) if ErrorCode::NoAuth.matches(&failure.reason) => {
                 Err(Failure::of_reply(b"NOAUTH Authentication required."))
             }
-            Err(_) if link.is_broken => {
+            Err(_) if connection.is_broken => {
                 Err(io::Error::from(io::ErrorKind::ConnectionRefused).into())
             }
             Err(failure) => Err(failure),
-            Ok(_) => Ok(link),
+            Ok(_) => Ok(connection),
         }
     }
 
