@@ -130,10 +130,10 @@ pub enum Bug {
     RecordsWithWrongClock,
     /// A node whose clock was ahead, and has removed members too early, is chosen as the recorder.
     RecordsAfterWrongClock,
-    /// A round ends before all connected peers have answered (E4).
-    RoundEndsAtMajority,
-    /// A round ends before the recorder has what the answers name (E4).
-    RoundEndsWithoutFetch,
+    /// A poll ends before all connected peers have answered (E4).
+    PollEndsAtMajority,
+    /// A poll ends before the recorder has what the answers name (E4).
+    PollEndsWithoutFetch,
     /// An event is written although its member no longer differs (E5).
     EventNotCheckedAgain,
     /// A group records keys that it is only fetching or delivering.

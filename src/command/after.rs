@@ -44,7 +44,7 @@ pub enum After {
     /// the pipeline may join them first.
     AwaitLinearizable(PendingRequests),
     /// End the batch, because no further request can join its round of forwarded requests.
-    AwaitRound,
+    AwaitForwarding,
     /// Wait for the outcome of a change of the voters (CLUSTER VOTER).
     AwaitVoters { outcome: VotersOutcome, silent: bool },
     /// Wait for a page of linearizable keys (LINEARIZABLE.DUMP).

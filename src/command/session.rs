@@ -1,9 +1,9 @@
 //! The state of a client connection.
 
 use super::After;
+use super::request::forwarding::Forwarding;
 use super::request::permission::Caller;
 use super::request::queue::Queue;
-use super::request::round::Forwarding;
 use super::request::synced::SyncedOutcome;
 use headcount_base::key_slot;
 use headcount_node::clients::flag;
@@ -175,7 +175,7 @@ impl Session {
     }
 
     /// Whether this node may execute a request for a slot now: it answers for the slot, and the
-    /// request overtakes none for that slot in the session's round.
+    /// request overtakes none for that slot in the session's forwarding round.
     pub(super) fn runs_here(&self, slot: u16, table: &SlotTable) -> bool {
         let (round, sender) = (self.forwarding.round.as_ref(), self.sender());
         table.answers(slot, sender) && round.is_none_or(|round| round.may_overtake(slot, sender))
@@ -217,8 +217,8 @@ impl Session {
         self.remembers_with(self.modes.caching)
     }
 
-    /// Whether the keys that the session's round reads have to be remembered.
-    pub fn round_remembers(&self) -> bool {
+    /// Whether the keys that the session's forwarding round reads have to be remembered.
+    pub fn forwarding_remembers(&self) -> bool {
         self.remembers_with(self.forwarding.is_round_caching)
     }
 
@@ -257,7 +257,7 @@ impl Session {
 
     /// Removes all watches. If any key is watched, the caller must hold no key.
     pub fn unwatch(&mut self, keyspace: &Keyspace) {
-        // The next round tells the other node that its watch is over.
+        // The next forwarding round tells the other node that its watch is over.
         self.forwarding.watch = None;
         if self.watches() {
             keyspace.unwatch(&self.take_watched(), &self.client.watch());

@@ -37,7 +37,7 @@ impl<'b> Batch<'b, '_> {
         } else if entry.is_exec() {
             return self.exec(request, session, out);
         } else if session.forwarding.round.is_some() {
-            // RESET would change the context in which the round is executed.
+            // RESET would change the context in which the forwarding round is executed.
             return session.after = After::Repeat;
         } else {
             self.run(request, session, out, None);

@@ -7,10 +7,11 @@ use crate::request::queue::{Queue, Queued};
 pub(super) fn end_caching(session: &mut Session, planned: Planned) {
     let is_forwarded = session.forwarding.round.as_ref().is_some_and(|it| !it.requests.is_empty());
     if is_forwarded {
-        // A target tracks all reads of a round or none, so the round ends with this request.
+        // A target tracks all reads of a forwarding round or none, so the round ends with this
+        // request.
         session.forwarding.is_round_caching = true;
         if matches!(session.after, After::Nothing) {
-            session.after = After::AwaitRound;
+            session.after = After::AwaitForwarding;
         }
     }
     let is_client = |entry: &CommandEntry| entry.full_name.starts_with("client|");

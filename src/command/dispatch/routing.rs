@@ -4,9 +4,9 @@
 use super::routing_primary::end_round_if_mixed;
 use super::target::PrimaryUse;
 use super::*;
+use crate::request::forwarding::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write};
 use crate::request::merge::Merge;
 use crate::request::placement::Placement;
-use crate::request::round::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write};
 use crate::shared::cluster_members::client_address_of;
 use crate::shared::key_cursor::ScanOrder;
 use crate::shared::lua::script_to_forward;
@@ -295,9 +295,9 @@ impl<'b> Batch<'b, '_> {
         part.push(args.iter(), may_write(entry));
         self.note_script(entry, args, part);
         if may_block {
-            (round.last, session.after) = (Last::Blocking, After::AwaitRound);
+            (round.last, session.after) = (Last::Blocking, After::AwaitForwarding);
         } else if entry.command.group == CommandGroup::Transactions {
-            (round.last, session.after) = (Last::Watch, After::AwaitRound);
+            (round.last, session.after) = (Last::Watch, After::AwaitForwarding);
             for slot in request.keys().map(key_slot) {
                 let first = RemoteWatch { slot, other_slot: None, holder: Holder::Pending };
                 let watch = session.forwarding.watch.get_or_insert(first);
@@ -434,6 +434,6 @@ fn add_for_each(
         index
     };
     let parts = groups.into_iter().map(add).collect();
-    session.after = After::AwaitRound;
+    session.after = After::AwaitForwarding;
     Some(Parts::Several(Box::new((parts, merge))))
 }

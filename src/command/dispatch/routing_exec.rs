@@ -8,9 +8,9 @@ use super::routing::{CROSS_SLOT, refusal_with_groups};
 use super::routing_primary::end_round_if_mixed;
 use super::target::PrimaryUse;
 use super::*;
+use crate::request::forwarding::{Forwarded, Holder, Last, Parts};
 use crate::request::placement::Placement;
 use crate::request::queue::{Queue, Queued};
-use crate::request::round::{Forwarded, Holder, Last, Parts};
 use headcount_base::key_slot;
 use headcount_replication::Owners;
 use headcount_resp::items;
@@ -158,7 +158,7 @@ impl Batch<'_, '_> {
         };
         if watched_on.is_some() || rest.is_some() {
             (round.last, session.after) =
-                (Last::Transaction { watched_on, rest }, After::AwaitRound);
+                (Last::Transaction { watched_on, rest }, After::AwaitForwarding);
         }
         end_round_if_mixed(placement, session);
         spare

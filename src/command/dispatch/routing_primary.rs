@@ -79,13 +79,13 @@ impl Batch<'_, '_> {
     }
 }
 
-/// Ends the session's round after a request that the primary executes on keys of both kinds. The
-/// client's next request may use one of them on this node.
+/// Ends the session's forwarding round after a request that the primary executes on keys of both
+/// kinds. The client's next request may use one of them on this node.
 pub(super) fn end_round_if_mixed(placement: Placement, session: &mut Session) {
     if let Some(round) = session.forwarding.round.as_mut().filter(|_| placement.is_mixed())
         && round.has_part_for(Owners::OWN_PRIMARY)
     {
         round.part_for(Owners::OWN_PRIMARY).1.is_mixed = true;
-        session.after = After::AwaitRound;
+        session.after = After::AwaitForwarding;
     }
 }

@@ -6,7 +6,7 @@
 
 use super::routing::may_block;
 use super::*;
-use crate::request::round::{Parts, may_write};
+use crate::request::forwarding::{Parts, may_write};
 use crate::request::synced::{AwaitSynced, SyncedOutcome, WRAPPER_WORDS, timeout_ms};
 use crate::table::CommandGroup;
 

@@ -1,4 +1,5 @@
-//! Gathers the [`RoutingFacts`] of a request, and prepares the session's round for its target.
+//! Gathers the [`RoutingFacts`] of a request, and prepares the session's forwarding round for its
+//! target.
 
 use super::*;
 use headcount_base::MonoMs;
@@ -75,7 +76,7 @@ impl Batch<'_, '_> {
                 session.forwarding.round(table);
                 Destination::Group(Owners::OWN_PRIMARY)
             }
-            Target::AfterRound => Destination::Later,
+            Target::AfterForwarding => Destination::Later,
             Target::AfterHandover => {
                 session.forwarding.round(table).awaits_move = true;
                 Destination::Later

@@ -44,18 +44,18 @@ impl PendingRequests {
     }
 
     /// Whether a further command can join. After MLIMIT none can, as it would come between the two
-    /// rounds.
+    /// phases.
     pub(crate) fn is_open(&self) -> bool {
         self.reservations.is_none()
     }
 
     /// The requests that have to follow, given the outcomes of all so far.
-    pub fn second_round(&self, outcomes: &[Outcome]) -> Vec<(Name, Request)> {
+    pub fn second_phase(&self, outcomes: &[Outcome]) -> Vec<(Name, Request)> {
         let Some(reservations) = &self.reservations else { return Vec::new() };
-        reservations.second_round(&outcomes[self.first_reservation(outcomes)..])
+        reservations.second_phase(&outcomes[self.first_reservation(outcomes)..])
     }
 
-    /// Updates the outcomes by those of the second round.
+    /// Updates the outcomes by those of the second phase.
     pub fn conclude(&self, outcomes: &mut [Outcome], second: Vec<Outcome>) {
         let first = self.first_reservation(outcomes);
         reservations::conclude(&mut outcomes[first..], second);

@@ -1,5 +1,6 @@
 //! What is known of a request before it runs, and the queues in which it may have to wait.
 
+pub mod forwarding;
 pub(crate) mod key_positions;
 pub mod linearizable;
 pub mod merge;
@@ -10,7 +11,6 @@ pub(crate) mod redaction;
 pub(crate) mod refusal;
 mod reservations;
 pub(crate) mod resolved;
-pub mod round;
 pub(crate) mod script_request;
 pub mod synced;
 pub mod undo;

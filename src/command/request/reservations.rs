@@ -1,8 +1,8 @@
-//! MLIMIT on linearizable keys. Consensus is per key, so the command takes up to two rounds.
+//! MLIMIT on linearizable keys. Consensus is per key, so the command takes up to two phases.
 //!
-//! The first one reserves the amount in each limit. If a limit refuses, the second round releases
+//! The first one reserves the amount in each limit. If a limit refuses, the second phase releases
 //! the reservations in the others. If all pass and the request has a name, it assigns the amounts
-//! to that name. A reservation that no second round follows expires with its period, so no failure
+//! to that name. A reservation that no second phase follows expires with its period, so no failure
 //! lets more than the maximum pass.
 
 use crate::shared::linearizable_command::{LIMIT_NUMBERS, integers};
@@ -11,13 +11,13 @@ use headcount_base::limit::Reservation;
 use headcount_paxos::Outcome;
 use headcount_paxos::operation::{Operation, Reply, Request};
 
-/// The requests of the first round.
+/// The requests of the first phase.
 #[derive(Debug)]
 pub(crate) struct Reservations(pub Vec<(Name, Operation)>);
 
 impl Reservations {
-    /// The requests of the second round, given the outcomes of the first.
-    pub(crate) fn second_round(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
+    /// The requests of the second phase, given the outcomes of the first.
+    pub(crate) fn second_phase(&self, first: &[Outcome]) -> Vec<(Name, Request)> {
         let have_passed = first.iter().all(|outcome| reserved_until_ms(outcome).is_some());
         let next = |((key, reserve), outcome): (&(Name, Operation), &Outcome)| {
             let Operation::Reserve { request, name } = reserve.clone() else { return None };
@@ -33,7 +33,7 @@ impl Reservations {
     }
 }
 
-/// Turns the outcomes of the first round into those of the command.
+/// Turns the outcomes of the first phase into those of the command.
 pub(crate) fn conclude(first: &mut [Outcome], second: Vec<Outcome>) {
     let reserved = first.iter_mut().filter(|outcome| reserved_until_ms(outcome).is_some());
     for (outcome, next) in reserved.zip(second) {
@@ -73,7 +73,7 @@ mod tests {
         let first = [Outcome::NoQuorum, done("2 3 0 1000 77")];
         let release = Operation::Release { request, name: None, expires_at_ms: 77 };
         let expected = (Name::from_slice(b"b"), Request { operation: release, token: None });
-        assert_eq!(reservations.second_round(&first), [expected]);
+        assert_eq!(reservations.second_phase(&first), [expected]);
 
         let mut outcomes = first.clone();
         conclude(&mut outcomes, vec![done("0 5 0 0")]);

@@ -68,7 +68,7 @@ pub(crate) enum ReplyShape {
     /// An array of the integers that the operation's reply lists.
     Integers,
     /// An array with the reply of LIMIT for each key. The operations are reservations, which a
-    /// second round has to follow.
+    /// second phase has to follow.
     Limits,
 }
 

@@ -5,7 +5,7 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector, vector};
+use crate::wire::{Packet, PollAnswer, RecorderMessage, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::{Keyspace, Kind};
 use std::sync::atomic::Ordering::Relaxed;
@@ -56,8 +56,8 @@ impl ReplicationEngine {
         now: Now,
     ) {
         match message {
-            RecorderMessage::Question(round) => {
-                return self.answer_round(keyspace, node, round, now);
+            RecorderMessage::Question(poll) => {
+                return self.answer_poll(keyspace, node, poll, now);
             }
             RecorderMessage::Answer(_)
             | RecorderMessage::Parcel(_)
@@ -70,8 +70,8 @@ impl ReplicationEngine {
         self.with_recorder(now, |recorder, facts| recorder.receive(keyspace, node, message, facts));
     }
 
-    /// Answers the question of a round, after all writes so far (E4).
-    fn answer_round(&mut self, keyspace: &Keyspace, node: NodeId, round: u64, now: Now) {
+    /// Answers the question of a poll, after all writes so far (E4).
+    fn answer_poll(&mut self, keyspace: &Keyspace, node: NodeId, poll: u64, now: Now) {
         if self.durability().is_under_back_pressure() {
             return;
         }
@@ -86,7 +86,7 @@ impl ReplicationEngine {
         };
         let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
         let is_restoring = keyspace.recording.is_restoring(now.wall_ms.get());
-        let answer = RoundAnswer { round, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
+        let answer = PollAnswer { poll, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
         self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
     }
 

@@ -3,7 +3,7 @@
 //! The engine has no regular tick. It sleeps until a deadline, or until something happens. Events
 //! that come in quick succession share a tick, so that a busy node ticks once in `tick_ms`.
 //!
-//! Heartbeats and housekeeping are due at round times of the wall clock. So the heartbeats of all
+//! Heartbeats and housekeeping are aligned with the wall clock. So the heartbeats of all
 //! peers arrive together, and wake an idle node once instead of once for each peer. The monotonic
 //! clock measures the wait, which is never longer than the interval, whatever the wall clock does.
 
@@ -23,13 +23,13 @@ const LATE_MS: u64 = 400;
 /// times often come close together even if there are few.
 const DRAINS_AT_ONCE: u64 = 8;
 
-/// A tick that is at most this much ahead of a round time counts as being on it. The two clocks are
-/// rounded separately, and drift.
+/// A tick that is at most this much ahead of an aligned time counts as being on it. The two clocks
+/// are rounded separately, and drift.
 const AHEAD_MS: u64 = 10;
 
 /// Returns the monotonic time at which the wall clock next shows a whole second, or a multiple of
 /// the interval after one.
-fn next_round_ms(interval_ms: u64, now: Now) -> MonoMs {
+fn next_aligned_ms(interval_ms: u64, now: Now) -> MonoMs {
     let left_ms = interval_ms - now.wall_ms.get() % HOUSEKEEPING_MS % interval_ms;
     now.mono_ms + if left_ms <= AHEAD_MS { interval_ms } else { left_ms }
 }
@@ -98,7 +98,7 @@ impl Ticks {
 
     /// Ends a tick. The next one is due at `deadline_ms`, or for a heartbeat or housekeeping.
     pub(crate) fn plan(&mut self, deadline_ms: MonoMs, settings: &ReplicationSettings) {
-        let heartbeat_ms = next_round_ms(settings.heartbeat_ms(), self.heartbeat);
+        let heartbeat_ms = next_aligned_ms(settings.heartbeat_ms(), self.heartbeat);
         let first_ms = deadline_ms.min(heartbeat_ms).min(self.housekeeping_ms);
         // What is due a rounding error ahead of housekeeping shares its tick.
         let first_ms = if first_ms + 1 == self.housekeeping_ms { first_ms + 1 } else { first_ms };
@@ -139,12 +139,12 @@ impl Ticks {
 
     /// Whether a heartbeat is due, by itself or with housekeeping.
     pub(crate) fn is_heartbeat_due(&self, interval_ms: u64, now: Now) -> bool {
-        now.mono_ms >= next_round_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)
+        now.mono_ms >= next_aligned_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)
     }
 
     /// Whether a heartbeat is due. If so, the next one is due within an interval.
     pub(crate) fn take_heartbeat(&mut self, interval_ms: u64, now: Now) -> bool {
-        let is_due = now.mono_ms >= next_round_ms(interval_ms, self.heartbeat);
+        let is_due = now.mono_ms >= next_aligned_ms(interval_ms, self.heartbeat);
         if is_due {
             self.heartbeat = now;
         }
@@ -156,7 +156,7 @@ impl Ticks {
     pub(crate) fn take_housekeeping(&mut self, now: Now) -> bool {
         let is_due = now.mono_ms >= self.housekeeping_ms;
         if is_due {
-            (self.housekeeping_ms, self.heartbeat) = (next_round_ms(HOUSEKEEPING_MS, now), now);
+            (self.housekeeping_ms, self.heartbeat) = (next_aligned_ms(HOUSEKEEPING_MS, now), now);
         }
         is_due
     }
@@ -189,12 +189,12 @@ mod tests {
         for wall_ms in 7_000..9_000 {
             for interval_ms in [200, 300, 500, HOUSEKEEPING_MS] {
                 let now = Now::new(UnixMs::new(wall_ms), MonoMs::ZERO);
-                let wait_ms = next_round_ms(interval_ms, now) - now.mono_ms;
+                let wait_ms = next_aligned_ms(interval_ms, now) - now.mono_ms;
                 assert!((AHEAD_MS + 1..=interval_ms).contains(&wait_ms));
             }
         }
         let next_ms =
-            |wall_ms| next_round_ms(500, Now::new(UnixMs::new(wall_ms), MonoMs::new(40))).get();
+            |wall_ms| next_aligned_ms(500, Now::new(UnixMs::new(wall_ms), MonoMs::new(40))).get();
         assert_eq!([7_000, 7_003, 7_320, 7_499].map(next_ms), [540, 537, 220, 540]);
     }
 

@@ -1,9 +1,9 @@
 //! When forwarded requests are sent, sent again, or given up. All times are monotonic.
 //!
-//! A part of a round first pauses for [`pause_before_hop_ms`], and then looks for a target by a
-//! [`TargetSearch`]. Whenever its channel ends, [`Retries`] decides what becomes of the rest. That
-//! is sent again only if nothing can be done twice: the target has said that it has not executed
-//! the requests, or none of them writes.
+//! A part of a forwarding round first pauses for [`pause_before_hop_ms`], and then looks for a
+//! target by a [`TargetSearch`]. Whenever its channel ends, [`Retries`] decides what becomes of the
+//! rest. That is sent again only if nothing can be done twice: the target has said that it has not
+//! executed the requests, or none of them writes.
 
 use headcount_base::MonoMs;
 
@@ -131,7 +131,7 @@ pub enum RetryStep {
     Unknown,
 }
 
-/// The retries of one part of a round.
+/// The retries of one part of a forwarding round.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Retries {
     /// The search that the first failure has begun. All retries share its time.

@@ -12,8 +12,8 @@ pub struct RoutingFacts {
     pub owner: Option<Owner>,
     /// This node's role; `None` unless the request needs the primary.
     pub role: Option<PrimaryRoute>,
-    /// Whether the client's round has requests that a forwarding link takes to this node, and to
-    /// its primary.
+    /// Whether the client's forwarding round has requests that a forwarding link takes to this
+    /// node, and to its primary.
     pub has_own_part: bool,
     pub has_primary_part: bool,
 }
@@ -26,8 +26,8 @@ pub enum Target {
     Primary(NodeId),
     /// The request goes to the group with this index in the owners.
     Group(usize),
-    /// The request is routed again after the client's round, which it must not overtake.
-    AfterRound,
+    /// The request is routed again after the client's forwarding round, which it must not overtake.
+    AfterForwarding,
     /// The request is routed again when its slot or the primary's role has been handed over.
     AfterHandover,
     NoQuorum,
@@ -39,7 +39,7 @@ impl RoutingFacts {
     pub fn target(self) -> Target {
         match (self.owner, self.role) {
             (Some(Owner::Group(group)), _) => Target::Group(group),
-            (Some(Owner::ThisNode), _) => Target::AfterRound,
+            (Some(Owner::ThisNode), _) => Target::AfterForwarding,
             (Some(Owner::Settling) | None, Some(PrimaryRoute::NoQuorum)) => Target::NoQuorum,
             (Some(Owner::Settling), _) | (None, Some(PrimaryRoute::Wait)) => Target::AfterHandover,
             (None, Some(PrimaryRoute::NoReplicas)) => Target::NoReplicas,

@@ -3,7 +3,7 @@
 //!
 //! It reads the feed backwards, notes the highest id of each member, and revokes the events that
 //! this group has lost and its keys contradict. Then it scans the hashes `hc:seen`, and delivers
-//! the last events that the feed lacks. Each step follows a round, and takes a few milliseconds.
+//! the last events that the feed lacks. Each step follows a poll, and takes a few milliseconds.
 
 use super::facts::RecorderFacts;
 use super::relay::Relay;
@@ -61,7 +61,7 @@ impl Audit {
         self.trimmed_ms.insert(self.db, page.trimmed_ms);
     }
 
-    /// Takes a step after a round has succeeded. Returns true if the audit is complete.
+    /// Takes a step after a poll has succeeded. Returns true if the audit is complete.
     pub(super) fn advance(
         &mut self,
         keys: &RecordedKeys<'_>,

@@ -22,7 +22,7 @@ pub(super) struct Auditor {
     audits: VecDeque<Audit>,
     /// When the first audit asked another group for the page that it awaits (monotonic ms).
     asked_ms: Option<MonoMs>,
-    /// The latest query of each node, which is answered after the next round.
+    /// The latest query of each node, which is answered after the next poll.
     queries: BTreeMap<NodeId, FeedQuery>,
 }
 
@@ -47,7 +47,7 @@ impl Auditor {
         (self.audits, self.asked_ms) = (prefixes.map(audit).collect(), None);
     }
 
-    pub(super) fn needs_round(&self) -> bool {
+    pub(super) fn needs_poll(&self) -> bool {
         self.is_awaited() || !self.audits.is_empty() && self.asked_ms.is_none()
     }
 
@@ -74,7 +74,7 @@ impl Auditor {
         }
     }
 
-    /// Answers the queries and takes a step in an audit, after a round has succeeded.
+    /// Answers the queries and takes a step in an audit, after a poll has succeeded.
     pub(super) fn advance(
         &mut self,
         keys: &RecordedKeys<'_>,

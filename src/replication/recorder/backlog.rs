@@ -8,10 +8,10 @@ use headcount_base::Name;
 use headcount_store::{ComparisonCursor, Confirmation, Difference, KeyRef, RecordedKeys};
 use std::collections::VecDeque;
 
-/// Number of members for which one round writes events, and of entries that it trims.
-const ROUND_MEMBERS: usize = 2_048;
-/// Number of keys whose peaks one round notes.
-const ROUND_PEAKS: usize = 1_024;
+/// Number of members for which one poll writes events, and of entries that it trims.
+const POLL_MEMBERS: usize = 2_048;
+/// Number of keys whose peaks one poll notes.
+const POLL_PEAKS: usize = 1_024;
 /// Number of members that one step compares, and as how many a key counts.
 const STEP_MEMBERS: usize = 8_192;
 const KEY_COST: usize = 8;
@@ -20,7 +20,7 @@ const READS_PER_REMOVAL: usize = 16;
 /// Number of waiting keys from which no further changes are taken. The survey stops at a tenth.
 const KEYS_MAX: usize = 100_000;
 
-/// The members that differed when a round began (E5), by key.
+/// The members that differed when a poll began (E5), by key.
 pub(super) type Noted = Vec<(DbKey, Vec<Difference>)>;
 
 #[derive(Debug, Default)]
@@ -44,19 +44,19 @@ struct Comparison {
 }
 
 impl Backlog {
-    /// Whether anything waits for a round.
-    pub(super) fn needs_round(&self) -> bool {
+    /// Whether anything waits for a poll.
+    pub(super) fn needs_poll(&self) -> bool {
         self.suspect_count + self.peaks.len() + self.overdue_streams.len() + self.histories.len()
             > 0
     }
 
     /// Whether [`Backlog::advance_comparisons`] has something to do.
     pub(super) fn can_compare(&self) -> bool {
-        !self.comparisons.is_empty() && !self.fills_round()
+        !self.comparisons.is_empty() && !self.fills_poll()
     }
 
-    pub(super) fn fills_round(&self) -> bool {
-        self.suspect_count >= ROUND_MEMBERS
+    pub(super) fn fills_poll(&self) -> bool {
+        self.suspect_count >= POLL_MEMBERS
     }
 
     pub(super) fn has_room_for_survey(&self) -> bool {
@@ -81,7 +81,7 @@ impl Backlog {
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
     ) -> bool {
-        if self.suspect_count >= 2 * ROUND_MEMBERS || self.keys() >= KEYS_MAX {
+        if self.suspect_count >= 2 * POLL_MEMBERS || self.keys() >= KEYS_MAX {
             return false;
         }
         let changes = keys.keyspace.recording.take_changes();
@@ -101,7 +101,7 @@ impl Backlog {
 
     fn suspect(&mut self, key: &DbKey, members: &[Name]) {
         self.suspect_count += members.len();
-        let parts = members.chunks(ROUND_MEMBERS / 8);
+        let parts = members.chunks(POLL_MEMBERS / 8);
         self.suspects.extend(parts.map(|members| (key.clone(), members.to_vec())));
     }
 
@@ -123,9 +123,9 @@ impl Backlog {
         }
     }
 
-    /// Takes suspects for a round, and returns those that differ now.
+    /// Takes suspects for a poll, and returns those that differ now.
     pub(super) fn note_differences(&mut self, keys: &RecordedKeys<'_>) -> Noted {
-        let (mut noted, until) = (Noted::new(), self.suspect_count.saturating_sub(ROUND_MEMBERS));
+        let (mut noted, until) = (Noted::new(), self.suspect_count.saturating_sub(POLL_MEMBERS));
         while self.suspect_count > until
             && let Some((key, members)) = self.suspects.pop_front()
         {
@@ -138,7 +138,7 @@ impl Backlog {
         noted
     }
 
-    /// Takes back the members of a round that has failed.
+    /// Takes back the members of a poll that has failed.
     pub(super) fn put_back(&mut self, noted: Noted) {
         for (key, differences) in noted.into_iter().rev() {
             self.suspect_count += differences.len();
@@ -146,17 +146,17 @@ impl Backlog {
         }
     }
 
-    /// Notes some peaks and trims some keys, after a round has succeeded.
+    /// Notes some peaks and trims some keys, after a poll has succeeded.
     pub(super) fn write_peaks_and_trim(
         &mut self,
         keys: &RecordedKeys<'_>,
         confirmation: Confirmation,
     ) {
-        for ((db, name), ()) in std::iter::from_fn(|| self.peaks.pop()).take(ROUND_PEAKS) {
+        for ((db, name), ()) in std::iter::from_fn(|| self.peaks.pop()).take(POLL_PEAKS) {
             keys.record_peak(KeyRef::new(db, &name));
         }
         let mut trimmed = 0;
-        while trimmed < ROUND_MEMBERS
+        while trimmed < POLL_MEMBERS
             && let Some((key, ())) = self.overdue_streams.pop()
         {
             let removed = keys.trim(KeyRef::new(key.0, &key.1));
@@ -165,7 +165,7 @@ impl Backlog {
                 self.overdue_streams.push(key);
             }
         }
-        while trimmed < ROUND_MEMBERS
+        while trimmed < POLL_MEMBERS
             && let Some((key, ())) = self.histories.pop()
         {
             let (fields, removed) = keys.trim_history(KeyRef::new(key.0, &key.1), confirmation);

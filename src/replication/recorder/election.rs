@@ -1,5 +1,5 @@
 //! Chooses the recorder of a group: of the fit nodes that this one reaches, the first in the
-//! roster. Nodes may choose differently, so each round asks for a majority (E3).
+//! roster. Nodes may choose differently, so each poll asks for a majority (E3).
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Fitness, RecorderMessage};

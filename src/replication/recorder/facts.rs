@@ -72,13 +72,13 @@ impl RecorderFacts<'_> {
         unreached.flatten().find(|peer| !peer.is_up).map(|peer| peer.node)
     }
 
-    /// The peers whose writes a round has to cover, as far as they are connected.
+    /// The peers whose writes a poll has to cover, as far as they are connected.
     pub(super) fn writers(&self) -> impl Iterator<Item = &GroupPeer> {
         let asks_old = self.awaited_node().is_none() && !is_planted!(RecordsUndeliveredSlots);
         self.peers.iter().chain(self.old_groups.iter().flatten().filter(move |_| asks_old))
     }
 
-    /// The peers that a round asks.
+    /// The peers that a poll asks.
     pub(super) fn asked(&self) -> impl Iterator<Item = &GroupPeer> {
         self.writers().filter(|peer| peer.is_up)
     }

@@ -1,7 +1,7 @@
 //! The recorder writes the joins, leaves and peaks of a node group's keys, once in the cluster.
 //!
 //! Events come from comparing a key with the hash of its members' last events. The recorder notes
-//! the members that differ, and asks its group in a *round*. Once a majority has agreed, and it has
+//! the members that differ, and asks its group in a *poll*. Once a majority has agreed, and it has
 //! all writes that its peers had, it announces those that still differ. docs/design/recording.md
 //! has the rules E1 to E9.
 //!
@@ -15,8 +15,8 @@ mod election;
 mod facts;
 mod horizon;
 mod key_queue;
+mod poll;
 mod relay;
-mod round;
 mod survey;
 mod term;
 #[cfg(test)]
@@ -32,7 +32,7 @@ use election::Election;
 use headcount_base::{FIRST_GROUP, MonoMs, NodeId, UnixMs, is_planted};
 use headcount_store::{Allowance, Keyspace, RecordedKeys};
 use horizon::Restores;
-use round::{BatchId, Obstacle};
+use poll::{BatchId, Obstacle};
 use survey::Survey;
 use term::Term;
 
@@ -175,9 +175,9 @@ impl EventRecorder {
         self.term.iter_mut().for_each(|term| term.note_drained(last_batch));
     }
 
-    /// Whether this node says yes to another one's round (E3). Its own round is void then (E6).
+    /// Whether this node says yes to another one's poll (E3). Its own poll is void then (E6).
     pub(crate) fn vote(&mut self, node: NodeId, facts: &RecorderFacts<'_>) -> bool {
-        self.term.iter_mut().filter(|_| facts.is_in_group(node)).for_each(Term::give_up_round);
+        self.term.iter_mut().filter(|_| facts.is_in_group(node)).for_each(Term::give_up_poll);
         self.election.choice(facts) == Some(node) && facts.service != Service::Loading
     }
 

@@ -1,13 +1,13 @@
 //! Carries events to feeds in other node groups (rule F of docs/design/recording.md).
 //!
-//! Each hop waits for a round whose answers show that a majority has the events. That is nearly
+//! Each hop waits for a poll whose answers show that a majority has the events. That is nearly
 //! always the next one, because its question follows the recorder's batches. Events are read from
-//! their outboxes before a round and posted after it. The receiver adds them to the feed after one
-//! round, and sends its receipt after the next. Only then do they leave their outboxes.
+//! their outboxes before a poll and posted after it. The receiver adds them to the feed after one
+//! poll, and sends its receipt after the next. Only then do they leave their outboxes.
 
 use super::facts::{RecorderEffect, RecorderFacts};
 use super::key_queue::KeyQueue;
-use super::round::{BatchId, Round};
+use super::poll::{BatchId, Poll};
 use crate::wire::batch::DbKey;
 use crate::wire::{FeedEntries, Parcel, RecorderMessage};
 use headcount_base::{EntryId, MonoMs, NodeId, is_planted};
@@ -41,7 +41,7 @@ struct Outgoing {
     due_ms: MonoMs,
     /// When it was packed (monotonic ms).
     packed_ms: MonoMs,
-    /// The batch up to which the group has to have the outboxes. The next round names it.
+    /// The batch up to which the group has to have the outboxes. The next poll names it.
     last_batch: Option<BatchId>,
 }
 
@@ -50,7 +50,7 @@ struct Incoming {
     /// The parcel has no entries left once they are written.
     parcel: Parcel,
     needs_receipt: bool,
-    /// The batch up to which the group has to have the feeds. The round after the write names it.
+    /// The batch up to which the group has to have the feeds. The poll after the write names it.
     last_batch: Option<BatchId>,
 }
 
@@ -62,7 +62,7 @@ impl Relay {
         }
     }
 
-    pub(super) fn needs_round(&self, now_ms: MonoMs) -> bool {
+    pub(super) fn needs_poll(&self, now_ms: MonoMs) -> bool {
         self.incoming.values().any(|incoming| incoming.needs_receipt)
             || self.outgoing.values().any(|outgoing| outgoing.due_ms <= now_ms)
     }
@@ -77,7 +77,7 @@ impl Relay {
         self.outgoing.iter().map(|(group, outgoing)| (outgoing.packed_ms, group)).min()
     }
 
-    /// Packs a parcel for each group that has none on its way. The round `number` begins next.
+    /// Packs a parcel for each group that has none on its way. The poll `number` begins next.
     pub(super) fn pack(&mut self, number: u64, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) {
         for (feed, queue) in &mut self.outboxes {
             let Some(group) = facts.group_of(feed) else { continue };
@@ -110,10 +110,10 @@ impl Relay {
         }
     }
 
-    /// Takes each parcel one hop further, after a round has succeeded.
+    /// Takes each parcel one hop further, after a poll has succeeded.
     pub(super) fn advance(
         &mut self,
-        round: &Round,
+        poll: &Poll,
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
         effects: &mut Vec<RecorderEffect>,
@@ -121,8 +121,8 @@ impl Relay {
         let now_ms = facts.now.mono_ms;
         // A parcel keeps its batch, so that a peer that always lags confirms it in the end.
         let is_confirmed = |batch: &mut Option<BatchId>| {
-            *batch = batch.or(round.last_batch);
-            batch.is_none_or(|batch| round.confirms(batch, facts))
+            *batch = batch.or(poll.last_batch);
+            batch.is_none_or(|batch| poll.confirms(batch, facts))
         };
         for (group, outgoing) in &mut self.outgoing {
             if outgoing.due_ms > now_ms || !is_confirmed(&mut outgoing.last_batch) {

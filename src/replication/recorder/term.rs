@@ -4,18 +4,18 @@
 use super::auditor::Auditor;
 use super::backlog::{Backlog, Noted};
 use super::facts::{RecorderEffect, RecorderFacts};
+use super::poll::{BatchId, Fetches, Obstacle, Poll};
 use super::relay::Relay;
-use super::round::{BatchId, Fetches, Obstacle, Round};
-use crate::wire::RoundAnswer;
+use crate::wire::PollAnswer;
 use crate::wire::batch::DbKey;
 use headcount_base::{MonoMs, NodeId};
 use headcount_config::RecordingRules;
 use headcount_store::{KeyRef, RecordedKeys, SurveyFinding};
 
-/// Interval at which the recorder looks for changes, and begins a round if there are any.
-const ROUND_EVERY_MS: u64 = 50;
-/// A round announces only if it begins within this time after another one has succeeded (E8).
-const FOLLOWS_MS: u64 = 2 * ROUND_EVERY_MS;
+/// Interval at which the recorder looks for changes, and begins a poll if there are any.
+const POLL_EVERY_MS: u64 = 50;
+/// A poll announces only if it begins within this time after another one has succeeded (E8).
+const FOLLOWS_MS: u64 = 2 * POLL_EVERY_MS;
 
 #[derive(Debug)]
 pub(super) struct Term {
@@ -26,18 +26,18 @@ pub(super) struct Term {
     backlog: Backlog,
     pub(super) relay: Relay,
     pub(super) auditor: Auditor,
-    /// The round in progress, with the members that it may announce.
-    round: Option<(Round, Noted)>,
-    /// Whether that round only catches up, for another one that follows at once.
+    /// The poll in progress, with the members that it may announce.
+    poll: Option<(Poll, Noted)>,
+    /// Whether that poll only catches up, for another one that follows at once.
     is_preliminary: bool,
-    /// When the last round succeeded (monotonic ms).
+    /// When the last poll succeeded (monotonic ms).
     succeeded_ms: Option<MonoMs>,
     fetches: Fetches,
-    /// When the next round may begin (monotonic ms).
-    next_round_ms: MonoMs,
-    /// Whether the round in progress only waits for batches, whose arrival causes no tick.
+    /// When the next poll may begin (monotonic ms).
+    next_poll_ms: MonoMs,
+    /// Whether the poll in progress only waits for batches, whose arrival causes no tick.
     awaits_batches: bool,
-    /// Since when no round could succeed (monotonic ms), and why.
+    /// Since when no poll could succeed (monotonic ms), and why.
     stuck: Option<(MonoMs, String)>,
     /// Whether changes or findings were dropped, so that everything has to be compared again.
     pub(super) has_missed_keys: bool,
@@ -52,11 +52,11 @@ impl Term {
             backlog: Backlog::default(),
             relay: Relay::default(),
             auditor: Auditor::default(),
-            round: None,
+            poll: None,
             is_preliminary: false,
             succeeded_ms: None,
             fetches: Fetches::new(),
-            next_round_ms: MonoMs::ZERO,
+            next_poll_ms: MonoMs::ZERO,
             awaits_batches: false,
             stuck: None,
             has_missed_keys: false,
@@ -103,49 +103,49 @@ impl Term {
         }
     }
 
-    pub(super) fn note_answer(&mut self, node: NodeId, answer: RoundAnswer) {
-        if let Some((round, _)) = &mut self.round {
-            round.note_answer(node, answer);
+    pub(super) fn note_answer(&mut self, node: NodeId, answer: PollAnswer) {
+        if let Some((poll, _)) = &mut self.poll {
+            poll.note_answer(node, answer);
         }
     }
 
     pub(super) fn note_drained(&mut self, last_batch: BatchId) {
-        if let Some((round, _)) = &mut self.round {
-            round.last_batch.get_or_insert(last_batch);
+        if let Some((poll, _)) = &mut self.poll {
+            poll.last_batch.get_or_insert(last_batch);
         }
     }
 
-    /// Ends the round in progress without writing.
-    pub(super) fn give_up_round(&mut self) {
-        if let Some((_, noted)) = self.round.take() {
+    /// Ends the poll in progress without writing.
+    pub(super) fn give_up_poll(&mut self) {
+        if let Some((_, noted)) = self.poll.take() {
             self.backlog.put_back(noted);
         }
     }
 
-    /// Gives up the round in progress, and pauses before the next one.
+    /// Gives up the poll in progress, and pauses before the next one.
     pub(super) fn fail(&mut self, reason: String, now_ms: MonoMs) {
-        self.give_up_round();
-        self.next_round_ms = now_ms + ROUND_EVERY_MS;
+        self.give_up_poll();
+        self.next_poll_ms = now_ms + POLL_EVERY_MS;
         self.stuck = Some((self.stuck.take().map_or(now_ms, |(since_ms, _)| since_ms), reason));
     }
 
     /// When the next step is due, unless a message arrives (monotonic ms).
     pub(super) fn due_ms(&self, now_ms: MonoMs) -> MonoMs {
-        match self.round {
+        match self.poll {
             _ if self.backlog.can_compare() && !self.is_stuck() => now_ms,
             Some(_) if self.awaits_batches => now_ms,
-            Some(_) => now_ms + ROUND_EVERY_MS,
-            None => self.round_due_ms(),
+            Some(_) => now_ms + POLL_EVERY_MS,
+            None => self.poll_due_ms(),
         }
     }
 
-    fn round_due_ms(&self) -> MonoMs {
+    fn poll_due_ms(&self) -> MonoMs {
         let is_urgent =
-            self.backlog.fills_round() || self.relay.is_awaited() || self.auditor.is_awaited();
-        if is_urgent && !self.is_stuck() { MonoMs::ZERO } else { self.next_round_ms }
+            self.backlog.fills_poll() || self.relay.is_awaited() || self.auditor.is_awaited();
+        if is_urgent && !self.is_stuck() { MonoMs::ZERO } else { self.next_poll_ms }
     }
 
-    /// Takes a step. A round that begins in it gets this `number`, which no other has had.
+    /// Takes a step. A poll that begins in it gets this `number`, which no other has had.
     pub(super) fn advance(
         &mut self,
         number: u64,
@@ -154,16 +154,16 @@ impl Term {
         effects: &mut Vec<RecorderEffect>,
     ) {
         let now = facts.now;
-        if self.round.is_none() && now.mono_ms >= self.round_due_ms() {
-            self.begin_round(number, keys, facts);
+        if self.poll.is_none() && now.mono_ms >= self.poll_due_ms() {
+            self.begin_poll(number, keys, facts);
         }
-        if let Some((round, _)) = &mut self.round {
-            let outcome = round.advance(facts, &mut self.fetches, effects);
+        if let Some((poll, _)) = &mut self.poll {
+            let outcome = poll.advance(facts, &mut self.fetches, effects);
             self.awaits_batches = matches!(outcome, Err(Obstacle::Ahead(_)));
-            match (outcome, round.is_void(now)) {
+            match (outcome, poll.is_void(now)) {
                 (Ok(()), false) if self.is_preliminary => {
-                    self.give_up_round();
-                    (self.succeeded_ms, self.next_round_ms) = (Some(now.mono_ms), MonoMs::ZERO);
+                    self.give_up_poll();
+                    (self.succeeded_ms, self.next_poll_ms) = (Some(now.mono_ms), MonoMs::ZERO);
                     self.advance(number, keys, facts, effects);
                 }
                 (Ok(()), false) => self.write(keys, facts, effects),
@@ -183,23 +183,23 @@ impl Term {
         self.backlog.advance_comparisons(keys);
     }
 
-    fn begin_round(&mut self, number: u64, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) {
+    fn begin_poll(&mut self, number: u64, keys: &RecordedKeys<'_>, facts: &RecorderFacts<'_>) {
         let now = facts.now;
-        self.next_round_ms = now.mono_ms + ROUND_EVERY_MS;
+        self.next_poll_ms = now.mono_ms + POLL_EVERY_MS;
         self.has_missed_keys |= self.backlog.take_changes(keys, facts);
         let noted = self.backlog.note_differences(keys);
         let follows = self.succeeded_ms.is_some_and(|ms| now.mono_ms <= ms + FOLLOWS_MS);
         self.is_preliminary = !follows && !noted.is_empty() && facts.asked().next().is_some();
         self.relay.pack(number, keys, facts);
-        let has_work = self.backlog.needs_round() || self.auditor.needs_round();
-        if !noted.is_empty() || has_work || self.relay.needs_round(now.mono_ms) {
-            self.round = Some((Round::new(number, now), noted));
+        let has_work = self.backlog.needs_poll() || self.auditor.needs_poll();
+        if !noted.is_empty() || has_work || self.relay.needs_poll(now.mono_ms) {
+            self.poll = Some((Poll::new(number, now), noted));
         } else {
             self.stuck = None;
         }
     }
 
-    /// Writes what a successful round allows.
+    /// Writes what a successful poll allows.
     fn write(
         &mut self,
         keys: &RecordedKeys<'_>,
@@ -207,18 +207,18 @@ impl Term {
         effects: &mut Vec<RecorderEffect>,
     ) {
         (self.stuck, self.succeeded_ms) = (None, Some(facts.now.mono_ms));
-        let Some((round, noted)) = self.round.take() else { return };
+        let Some((poll, noted)) = self.poll.take() else { return };
         for (key, differences) in noted {
             let feed = facts.writable_feed(&key.1, keys.rules);
             if keys.announce(KeyRef::new(key.0, &key.1), &differences, feed.as_deref()) {
                 self.relay.note_outbox(key, keys);
             }
         }
-        self.backlog.write_peaks_and_trim(keys, round.confirmation(facts));
-        self.relay.advance(&round, keys, facts, effects);
+        self.backlog.write_peaks_and_trim(keys, poll.confirmation(facts));
+        self.relay.advance(&poll, keys, facts, effects);
         self.auditor.advance(keys, facts, &mut self.relay, effects);
-        if self.backlog.needs_round() {
-            self.next_round_ms = MonoMs::ZERO;
+        if self.backlog.needs_poll() {
+            self.next_poll_ms = MonoMs::ZERO;
         }
     }
 }

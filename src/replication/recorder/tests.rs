@@ -2,7 +2,7 @@
 //! times, and answers that come late from a peer that stays connected.
 
 use super::*;
-use crate::wire::{FeedEntries, Parcel, RoundAnswer};
+use crate::wire::{FeedEntries, Parcel, PollAnswer};
 use headcount_base::{MonoMs, NodeId, Replica, Stamp, UnixMs, key_slot};
 use headcount_config::Config;
 use headcount_store::{ChangeHistory, KeyRef, Keys, MINUTE_MS, Missing, Mode, Resolution, SlotSet};
@@ -86,21 +86,21 @@ impl Recorder {
         call(&mut self.recorder, &self.keyspace, &facts)
     }
 
-    /// Takes steps for 300 ms, and returns the number of the last round that asked a peer.
+    /// Takes steps for 300 ms, and returns the number of the last poll that asked a peer.
     fn run_from(&mut self, ms: u64) -> Option<u64> {
         let effects = (ms..ms + 300).step_by(50).flat_map(|ms| self.at(ms, EventRecorder::advance));
-        let rounds = effects.filter_map(|effect| match effect {
-            RecorderEffect::Send(_, RecorderMessage::Question(round)) => Some(round),
+        let polls = effects.filter_map(|effect| match effect {
+            RecorderEffect::Send(_, RecorderMessage::Question(poll)) => Some(poll),
             _ => None,
         });
-        rounds.max()
+        polls.max()
     }
 
     /// Lets node 2 say yes.
-    fn answer(&mut self, round: u64, wall_ms: u64, is_restoring: bool) {
+    fn answer(&mut self, poll: u64, wall_ms: u64, is_restoring: bool) {
         let (holds, may) = Default::default();
-        let answer = RoundAnswer {
-            round,
+        let answer = PollAnswer {
+            poll,
             is_yes: true,
             is_restoring,
             wall_ms: UnixMs::new(wall_ms),
@@ -120,12 +120,12 @@ impl Recorder {
                     facts: &RecorderFacts<'_>| {
             let effects = recorder.advance(keyspace, facts);
             for effect in &effects {
-                let RecorderEffect::Send(node, RecorderMessage::Question(round)) = *effect else {
+                let RecorderEffect::Send(node, RecorderMessage::Question(poll)) = *effect else {
                     continue;
                 };
                 recorder.note_drained((ME, last));
-                let answer = RoundAnswer {
-                    round,
+                let answer = PollAnswer {
+                    poll,
                     is_yes: true,
                     is_restoring: false,
                     wall_ms: facts.now.wall_ms,
@@ -166,7 +166,7 @@ fn a_key_expires_and_returns_by_the_clocks_of_other_threads() {
 }
 
 #[test]
-fn only_a_second_round_writes_unless_it_is_late_or_disturbed() {
+fn only_a_second_poll_writes_unless_it_is_late_or_disturbed() {
     for (wall_ms, votes, is_restoring, events) in [
         (700, false, false, 1),
         (1_500, false, false, 0),
@@ -174,13 +174,13 @@ fn only_a_second_round_writes_unless_it_is_late_or_disturbed() {
         (700, false, true, 0),
     ] {
         let mut node = Recorder::new(1);
-        let round = node.run_from(1).expect("a question");
-        node.answer(round, 300, false);
-        let round = node.run_from(300).expect("a second question");
+        let poll = node.run_from(1).expect("a question");
+        node.answer(poll, 300, false);
+        let poll = node.run_from(300).expect("a second question");
         if votes {
             assert!(!node.at(wall_ms, |recorder, _, facts| recorder.vote(NodeId::new(2), facts)));
         }
-        node.answer(round, wall_ms, is_restoring);
+        node.answer(poll, wall_ms, is_restoring);
         node.run_from(wall_ms);
         assert_eq!(node.events(), events);
     }

@@ -49,7 +49,7 @@ pub use post::Post;
 pub use quorum_message::QuorumMessage;
 pub(crate) use quorum_message::{Probe, ReleasedBatches, Vote, VoterRecord};
 pub(crate) use recorder_message::{
-    FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, RecorderMessage, RoundAnswer,
+    FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, PollAnswer, RecorderMessage,
 };
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use short_frames::FrameWriter;

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 pub enum RecorderMessage {
     /// Tells the sender's group whether it could record.
     Fitness(Fitness),
-    /// Begins the round with this number. It follows the sender's batches.
+    /// Begins the poll with this number. It follows the sender's batches.
     Question(u64),
     /// It follows the sender's batches too.
-    Answer(RoundAnswer),
+    Answer(PollAnswer),
     Parcel(Parcel),
     /// Says that a majority of the sender's group has the events of the parcel with this number.
     Receipt(u64),
@@ -33,10 +33,10 @@ pub enum Fitness {
     Unfit,
 }
 
-/// A node's answer to the question of a round.
+/// A node's answer to the question of a poll.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoundAnswer {
-    pub(crate) round: u64,
+pub struct PollAnswer {
+    pub(crate) poll: u64,
     /// Whether the sender has chosen the receiver as the recorder.
     pub(crate) is_yes: bool,
     /// Whether a client is restoring keys on the sender.

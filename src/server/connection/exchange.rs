@@ -3,10 +3,10 @@
 
 use super::pops::PopTicket;
 use super::{Connection, End};
-use crate::link::{Channel, ForwardingLink, RoundContext, TARGET_TIMEOUT};
+use crate::link::{Channel, ForwardingContext, ForwardingLink, TARGET_TIMEOUT};
 use headcount_base::NodeId;
+use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
-use headcount_command::request::round::{Holder, Part};
 use headcount_node::clients::flag;
 use headcount_node::{Cluster, Listing, Presence, Unblock};
 use headcount_replication::Owners;
@@ -224,12 +224,12 @@ impl Connection<'_> {
     }
 
     /// The context in which the client's next requests are executed.
-    pub(super) fn context(&self, keeps_watch: bool) -> RoundContext {
+    pub(super) fn context(&self, keeps_watch: bool) -> ForwardingContext {
         let session = &self.session;
         let (db, is_resp3) = (session.db, session.protocol == Protocol::Resp3);
         let hops = session.forwarding.hops + 1;
         let no_touch = session.modes.no_touch;
-        RoundContext { db, is_resp3, no_touch, keeps_watch, hops, is_mixed: false }
+        ForwardingContext { db, is_resp3, no_touch, keeps_watch, hops, is_mixed: false }
     }
 
     /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are
@@ -243,7 +243,7 @@ impl Connection<'_> {
             if with_scripts { (&part.scripts[..], &[][..]) } else { (&[][..], &part.scripts[..]) };
         sent.iter().for_each(|script| channel.send_script(script));
         let context = self.context(has_watch || self.is_watched_on(channel));
-        let context = RoundContext { is_mixed: part.is_mixed, ..context };
+        let context = ForwardingContext { is_mixed: part.is_mixed, ..context };
         exchange.ticket.iter().for_each(|ticket| channel.send_ticket(ticket.id));
         channel.send_round(&context, needed, part.bytes_from(*next));
         if pieces.iter().any(|piece| piece.writes) {

@@ -7,8 +7,10 @@ use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, ExchangeFailure, UNKNOWN};
 use super::{Connection, End, WRITE_BYTES};
 use crate::link::ChannelEvent;
+use headcount_command::request::forwarding::{
+    Forwarded, ForwardingRound, Holder, Last, Parts, may_write,
+};
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
-use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
 use headcount_command::request::undo::is_blocking_pop;
 use headcount_command::table::{Needs, Route};
 use headcount_command::{ABORTED_BECAUSE, After, Batch};
@@ -54,7 +56,7 @@ impl Connection<'_> {
     /// Sends the session's round, and leaves the last replies of the batch in the thread's buffer.
     pub(super) async fn forward_round(&mut self) -> Result<(), End> {
         let Some(round) = self.session.forwarding.round.take() else { return Ok(()) };
-        let Round { owners, requests, parts, last, awaits_move, .. } = *round;
+        let ForwardingRound { owners, requests, parts, last, awaits_move, .. } = *round;
         // Replies are sent while the round is in progress, among them the batch's own.
         self.await_disk().await?;
         let own = self.shared.io_buffers.borrow_mut().replies.bytes.split_off(0);

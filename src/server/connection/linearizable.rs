@@ -23,7 +23,7 @@ impl Connection<'_> {
         mut pending: PendingRequests,
     ) -> Result<(), End> {
         let mut outcomes = self.agree_on(std::mem::take(&mut pending.requests)).await?;
-        let second = self.agree_on(pending.second_round(&outcomes)).await?;
+        let second = self.agree_on(pending.second_phase(&outcomes)).await?;
         pending.conclude(&mut outcomes, second);
         self.reply(|reply| {
             pending.write(&outcomes, &self.shared.node, &self.shared.recorder, reply)

@@ -73,7 +73,8 @@ impl Connection<'_> {
 
     /// Sends as much as the socket accepts, and waits for the client above `UNREAD_MAX_BYTES`.
     async fn send_some(&mut self) -> Result<(), End> {
-        // Another node has sent all requests of its round, and takes replies when it has room.
+        // Another node has sent all requests of its forwarding round, and takes replies when it has
+        // room.
         let unread_max_bytes = if self.stream.channel().is_some() { 0 } else { UNREAD_MAX_BYTES };
         poll_fn(|context| match self.poll_send(context) {
             Poll::Pending if self.output.len() < unread_max_bytes => Poll::Ready(Ok(())),

@@ -19,8 +19,8 @@ impl Connection<'_> {
         self.put_back_held();
     }
 
-    /// Tells the target of a round for whom it has to track reads. If it cannot, the client is told
-    /// after the round's replies to drop its cache.
+    /// Tells the target of a forwarding round for whom it has to track reads. If it cannot, the
+    /// client is told after the round's replies to drop its cache.
     pub(super) fn send_tracking(&self, channel: &Channel) {
         let (node, session) = (&self.shared.node, &self.session);
         let id = session.client.tracking_id();
@@ -30,7 +30,7 @@ impl Connection<'_> {
         }
         let is_known = channel.link.target.is_none_or(|target| node.view.includes(target));
         if is_known {
-            let (client, remembers) = (node.view.cluster_id(id), session.round_remembers());
+            let (client, remembers) = (node.view.cluster_id(id), session.forwarding_remembers());
             channel.send_tracking(ChannelTracking { client, remembers });
         }
         // The client's own node may have no connection to the target of a second hop.

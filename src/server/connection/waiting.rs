@@ -35,7 +35,7 @@ impl Connection<'_> {
     pub(super) async fn finish_command(&mut self) -> Result<(), End> {
         match std::mem::take(&mut self.session.after) {
             // `forward_round` has run already, and needs nothing more.
-            After::Nothing | After::Repeat | After::AwaitRound => Ok(()),
+            After::Nothing | After::Repeat | After::AwaitForwarding => Ok(()),
             // Connections do not ask for the values of INFO.
             After::TakeInfo(_) => Ok(()),
             After::Close | After::Shutdown => Err(self.close().await),

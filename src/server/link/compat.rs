@@ -4,7 +4,7 @@
 //! with all permissions. So each channel gets a session, and a round's context becomes commands
 //! that precede its requests.
 
-use super::frame::RoundContext;
+use super::frame::ForwardingContext;
 use super::target::{Executor, ServedChannel};
 use headcount_base::NodeId;
 use headcount_command::registry::{self, CommandEntry};
@@ -79,7 +79,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
         }
         let (context, _) = channel.take_context().unwrap_or_default();
         let account = client.account().ok_or(io::ErrorKind::InvalidData)?;
-        let round = SessionRound::new(node, &context, &account, &mut requests)?;
+        let round = SessionRequests::new(node, &context, &account, &mut requests)?;
         channel.is_clean = false;
         tokio::select! {
             done = round.exchange(&mut session, channel, &account) => done?,
@@ -91,7 +91,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
 
 /// A round, translated into the commands that a node without links understands.
 #[derive(Default)]
-struct SessionRound {
+struct SessionRequests {
     /// The commands that set up the context, and their number.
     prefix: Vec<u8>,
     prefix_count: usize,
@@ -101,14 +101,14 @@ struct SessionRound {
     may_wait: bool,
 }
 
-impl SessionRound {
+impl SessionRequests {
     fn new(
         node: &Node,
-        context: &RoundContext,
+        context: &ForwardingContext,
         account: &Account,
         requests: &mut [u8],
-    ) -> io::Result<SessionRound> {
-        let mut round = SessionRound::default();
+    ) -> io::Result<SessionRequests> {
+        let mut round = SessionRequests::default();
         round.prepare("hello", &[if context.is_resp3 { b"3" } else { b"2" }]);
         round.prepare("select", &[context.db.to_string().as_bytes()]);
         if !context.keeps_watch {

@@ -24,7 +24,7 @@ pub(crate) mod kind {
     pub(crate) const USER: u8 = 2;
     /// From the origin: a script for the target's cache.
     pub(crate) const SCRIPT: u8 = 3;
-    /// From the origin: a [`RoundContext`](super::RoundContext), and requests in RESP.
+    /// From the origin: a [`ForwardingContext`](super::ForwardingContext), and requests in RESP.
     pub(crate) const ROUND: u8 = 4;
     /// From the origin: the number of further bytes of replies that the target may send.
     pub(crate) const CREDIT: u8 = 5;
@@ -59,7 +59,7 @@ pub(crate) mod kind {
 
 /// All of a client's state that the requests of a round depend on, except for its user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RoundContext {
+pub(crate) struct ForwardingContext {
     pub(crate) db: u16,
     pub(crate) is_resp3: bool,
     pub(crate) no_touch: bool,
@@ -155,7 +155,8 @@ mod tests {
     /// Nodes of different releases have to agree on these bytes.
     #[test]
     fn a_round_has_the_documented_format() {
-        let context = RoundContext { db: 3, is_resp3: true, hops: 1, ..RoundContext::default() };
+        let context =
+            ForwardingContext { db: 3, is_resp3: true, hops: 1, ..ForwardingContext::default() };
         let mut bytes = Vec::new();
         append(&mut bytes, kind::ROUND, 7, &(&context, &b""[..]), b"PING\r\n");
         let header = [4, 7, 0, 0, 0, 0, 0, 0, 0, 13, 0, 0, 0, 0, 0, 0, 0];
@@ -164,7 +165,7 @@ mod tests {
             assert_eq!(LinkFrame::take(&mut &bytes[..end]), None, "{end} bytes");
         }
         let frame = LinkFrame::take(&mut &bytes[..]).expect("a whole frame");
-        let decoded = frame.decode::<(RoundContext, &[u8])>().expect("a round");
+        let decoded = frame.decode::<(ForwardingContext, &[u8])>().expect("a round");
         assert_eq!(decoded, ((context, &b""[..]), &b"PING\r\n"[..]));
     }
 }

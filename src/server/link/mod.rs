@@ -22,7 +22,7 @@ mod pipe;
 mod pops;
 mod target;
 
-pub(crate) use frame::{ChannelTracking, RoundContext};
+pub(crate) use frame::{ChannelTracking, ForwardingContext};
 pub(crate) use links::{Links, TARGET_TIMEOUT};
 pub(crate) use origin::{Channel, ChannelEvent, ForwardingLink};
 pub(crate) use pops::{send_last_verdicts, settle_pops};

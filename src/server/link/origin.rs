@@ -1,7 +1,8 @@
 //! The end of a link at which clients send their requests.
 
 use super::frame::{
-    ChannelTracking, Digests, KEEPS_POPS, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+    ChannelTracking, Digests, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES,
+    kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
@@ -242,7 +243,7 @@ impl Channel {
     /// over.
     pub(crate) fn send_round(
         &self,
-        context: &RoundContext,
+        context: &ForwardingContext,
         scripts: &[Arc<Script>],
         requests: &[u8],
     ) {

@@ -1,7 +1,7 @@
 //! Carries out what the node's [`PopLedger`] decides: sends its verdicts, and undoes missed pops.
 //! Under `primary-quorum`, the store's records take the place of the ledger's pops (Q7).
 
-use super::frame::RoundContext;
+use super::frame::ForwardingContext;
 use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
@@ -161,7 +161,7 @@ async fn execute(links: &Links, undo: &Undo) -> bool {
     }
     let (channel, mut reply) = (Channel::open(&link), Vec::new());
     channel.send_user(&Account::new(b"default", User::default_user(None)));
-    let context = RoundContext { db: undo.db, hops: HOPS_MAX, ..RoundContext::default() };
+    let context = ForwardingContext { db: undo.db, hops: HOPS_MAX, ..ForwardingContext::default() };
     channel.send_round(&context, &[], &undo.request);
     loop {
         match channel.receive(&mut reply) {

@@ -2,7 +2,7 @@
 //! a client, by a task of its own.
 
 use super::frame::{
-    ChannelTracking, KEEPS_POPS, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+    ChannelTracking, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
@@ -48,7 +48,7 @@ struct ChannelState {
     input: RefCell<Vec<u8>>,
     read: Cell<usize>,
     /// The context of the current round, until it is taken.
-    context: Cell<Option<RoundContext>>,
+    context: Cell<Option<ForwardingContext>>,
     /// The client's user, if it has changed since it was last taken.
     account: Cell<Option<Arc<Account>>>,
     /// Whether the keys that the client reads are remembered for CLIENT TRACKING.
@@ -196,7 +196,7 @@ impl LinkTarget {
     }
 
     fn begin_round(&self, frame: &LinkFrame<'_>, state: &ChannelState) -> io::Result<()> {
-        let ((context, digests), requests) = frame.decode::<(RoundContext, &[u8])>()?;
+        let ((context, digests), requests) = frame.decode::<(ForwardingContext, &[u8])>()?;
         let (digests, _): (&[Digest], _) = digests.as_chunks();
         state.ticket.set(state.next_ticket.take());
         if digests.iter().any(|digest| self.node.scripts.find(digest).is_none()) {
@@ -234,7 +234,7 @@ impl ServedChannel {
 
     /// Takes the context of a round whose first bytes have just been read, and the client's user if
     /// that has changed.
-    pub(crate) fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
+    pub(crate) fn take_context(&self) -> Option<(ForwardingContext, Option<Arc<Account>>)> {
         Some((self.state.context.take()?, self.state.account.take()))
     }
 

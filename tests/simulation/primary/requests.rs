@@ -185,7 +185,7 @@ impl Request {
                 Some(Stage::Returning(None))
             }
             (_, Target::Here) => self.run(world),
-            (_, Target::AfterRound | Target::AfterHandover) => None,
+            (_, Target::AfterForwarding | Target::AfterHandover) => None,
             (_, Target::Primary(node)) => {
                 self.forward(world, target, Some(node).filter(|it| is_online(*it)))
             }

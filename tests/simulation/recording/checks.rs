@@ -11,7 +11,7 @@ use headcount_config::RecordingRules;
 use headcount_store::{Aggregation, MINUTE_MS, Resolution};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A leave may describe a gap in the heartbeats that has ended this long ago, when its round began.
+/// A leave may describe a gap in the heartbeats that has ended this long ago, when its poll began.
 const ROUND_MS: u64 = 1_020;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,8 +11,8 @@ const TOKEN_TOO_LONG: CommandError =
 const HAS_RETENTION: CommandError = CommandError::fixed(
     "ERR linearizable keys take no RETENTION. They keep all tokens for linearizable-token-retention",
 );
-/// A retry would repeat the second round of MLIMIT, and so release the reservations of others.
-const HAS_TWO_ROUNDS: CommandError =
+/// A retry would repeat the second phase of MLIMIT, and so release the reservations of others.
+const HAS_TWO_PHASES: CommandError =
     CommandError::fixed("ERR MLIMIT on linearizable keys takes no token. Use its option ID");
 
 pub(crate) fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableCommand, CommandError> {
@@ -30,7 +30,7 @@ pub(crate) fn once(request: &LinearizableRequest<'_>) -> Result<LinearizableComm
     let translate = entry.command.linearizable.ok_or(CommandError::SYNTAX)?;
     let command = translate(&LinearizableRequest { args, ..*request })?;
     if command.shape == ReplyShape::Limits {
-        return Err(HAS_TWO_ROUNDS);
+        return Err(HAS_TWO_PHASES);
     }
     let token = Token { name: token.into(), command_hash: hash_of(args) };
     Ok(LinearizableCommand { token: Some(token), ..command })

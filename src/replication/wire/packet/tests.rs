@@ -89,8 +89,8 @@ fn standings() -> [((Standing, VersionVector), &'static str); 2] {
 
 fn recorder_messages() -> [(RecorderMessage, &'static str); 10] {
     let (holds, may) = (vector(8), vector(9));
-    let answer = RoundAnswer {
-        round: 4,
+    let answer = PollAnswer {
+        poll: 4,
         is_yes: true,
         is_restoring: false,
         wall_ms: UnixMs::new(5),

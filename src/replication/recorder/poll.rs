@@ -1,14 +1,14 @@
-//! A round: the recorder asks its group, and may write once it has all that the others had.
+//! A poll: the recorder asks its group, and may write once it has all that the others had.
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::caller::Now;
-use crate::wire::{RecorderMessage, RoundAnswer, VersionVector, vector};
+use crate::wire::{PollAnswer, RecorderMessage, VersionVector, vector};
 use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use headcount_store::Confirmation;
 use std::collections::BTreeMap;
 
-/// The time after which a round is void (E6).
-const ROUND_MAX_MS: u64 = 1_000;
+/// The time after which a poll is void (E6).
+const POLL_MAX_MS: u64 = 1_000;
 /// The shortest time between two anti-entropy rounds for the recorder, which scan all keys.
 const FETCH_MS: u64 = 300;
 
@@ -16,16 +16,16 @@ const FETCH_MS: u64 = 300;
 pub(super) type BatchId = (Replica, u64);
 
 #[derive(Debug)]
-pub(super) struct Round {
+pub(super) struct Poll {
     number: u64,
     begun: Now,
-    /// The batch that completes this node's writes from before the round, once a peer was asked.
+    /// The batch that completes this node's writes from before the poll, once a peer was asked.
     pub(super) last_batch: Option<BatchId>,
     /// The peers that were asked, with their answers.
-    answers: BTreeMap<NodeId, Option<RoundAnswer>>,
+    answers: BTreeMap<NodeId, Option<PollAnswer>>,
 }
 
-/// Why a round has not succeeded.
+/// Why a poll has not succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
     /// A connected node has not answered.
@@ -36,17 +36,17 @@ pub(super) enum Obstacle {
     Restore,
 }
 
-impl Round {
-    pub(super) fn new(number: u64, begun: Now) -> Round {
-        Round { number, begun, last_batch: None, answers: BTreeMap::new() }
+impl Poll {
+    pub(super) fn new(number: u64, begun: Now) -> Poll {
+        Poll { number, begun, last_batch: None, answers: BTreeMap::new() }
     }
 
     pub(super) fn is_void(&self, now: Now) -> bool {
-        now.mono_ms > self.begun.mono_ms + ROUND_MAX_MS
+        now.mono_ms > self.begun.mono_ms + POLL_MAX_MS
     }
 
-    pub(super) fn note_answer(&mut self, node: NodeId, answer: RoundAnswer) {
-        if answer.round == self.number {
+    pub(super) fn note_answer(&mut self, node: NodeId, answer: PollAnswer) {
+        if answer.poll == self.number {
             self.answers.insert(node, Some(answer));
         }
     }
@@ -59,7 +59,7 @@ impl Round {
         holders.count() >= agreed().count().min(facts.peers.len().div_ceil(2))
     }
 
-    /// Which nodes have what this one had written before the round, once that has succeeded.
+    /// Which nodes have what this one had written before the poll, once that has succeeded.
     pub(super) fn confirmation(&self, facts: &RecorderFacts<'_>) -> Confirmation {
         let has_answered = |peer: &GroupPeer| matches!(self.answers.get(&peer.node), Some(Some(_)));
         match self.last_batch.is_none_or(|batch| self.confirms(batch, facts)) {
@@ -84,10 +84,10 @@ impl Round {
             });
         }
         let answer_of = |peer: &GroupPeer| self.answers.get(&peer.node)?.as_ref();
-        let is_yes = |it: &RoundAnswer| it.is_yes && facts.agrees(it.wall_ms, self.begun.wall_ms);
+        let is_yes = |it: &PollAnswer| it.is_yes && facts.agrees(it.wall_ms, self.begun.wall_ms);
         let has_majority = facts.is_majority(|peer| answer_of(peer).is_some_and(is_yes));
         if let Some(silent) = facts.asked().find(|peer| answer_of(peer).is_none())
-            && !(has_majority && is_planted!(RoundEndsAtMajority))
+            && !(has_majority && is_planted!(PollEndsAtMajority))
         {
             return Err(Obstacle::Silent(silent.node));
         }
@@ -100,7 +100,7 @@ impl Round {
         let mut answers = facts.writers().filter_map(|peer| Some((peer, answer_of(peer)?)));
         let ahead = answers.find(|(peer, answer)| {
             let fetch = fetches.entry(peer.node).or_default();
-            !is_planted!(RoundEndsWithoutFetch) && !fetch.catch_up(peer, answer, facts, effects)
+            !is_planted!(PollEndsWithoutFetch) && !fetch.catch_up(peer, answer, facts, effects)
         });
         ahead.map_or(Ok(()), |(peer, _)| Err(Obstacle::Ahead(peer.node)))
     }
@@ -125,7 +125,7 @@ impl Fetch {
     fn catch_up(
         &mut self,
         peer: &GroupPeer,
-        answer: &RoundAnswer,
+        answer: &PollAnswer,
         facts: &RecorderFacts<'_>,
         effects: &mut Vec<RecorderEffect>,
     ) -> bool {

@@ -1,4 +1,5 @@
-//! A round: the requests of one batch that other nodes execute (docs/design/forwarding.md).
+//! A forwarding round: the requests of one batch that other nodes execute
+//! (docs/design/forwarding.md).
 //!
 //! The dispatcher collects them while it executes the batch's other requests. Each forwarded
 //! request remembers its position among the local replies. The connection then sends one part to
@@ -26,7 +27,7 @@ const PART_BYTES: usize = 1024;
 #[derive(Default)]
 pub struct Forwarding {
     /// The requests of the present batch that are forwarded.
-    pub round: Option<Box<Round>>,
+    pub round: Option<Box<ForwardingRound>>,
     /// The keys that the client watches on another node.
     pub watch: Option<RemoteWatch>,
     /// Whether other nodes have executed writes of the client, so that WAIT has to ask them.
@@ -70,8 +71,8 @@ impl Forwarding {
     }
 
     /// Returns the present round, or begins one.
-    pub(crate) fn round(&mut self, table: &SlotTable) -> &mut Round {
-        self.round.get_or_insert_with(|| Box::new(Round::new(table.owners())))
+    pub(crate) fn round(&mut self, table: &SlotTable) -> &mut ForwardingRound {
+        self.round.get_or_insert_with(|| Box::new(ForwardingRound::new(table.owners())))
     }
 }
 
@@ -96,7 +97,7 @@ pub enum Holder {
 }
 
 /// The forwarded requests of one batch.
-pub struct Round {
+pub struct ForwardingRound {
     /// All requests of a round are routed by one snapshot, so those for a slot keep their order.
     pub owners: Arc<Owners>,
     pub requests: Vec<Forwarded>,
@@ -171,11 +172,11 @@ pub struct Piece {
     pub writes: bool,
 }
 
-impl Round {
-    fn new(owners: Arc<Owners>) -> Round {
+impl ForwardingRound {
+    fn new(owners: Arc<Owners>) -> ForwardingRound {
         let (requests, parts) = (Vec::new(), Vec::new());
         let last = Last::Ordinary;
-        Round { owners, requests, parts, last, awaits_move: false, has_own_part: false }
+        ForwardingRound { owners, requests, parts, last, awaits_move: false, has_own_part: false }
     }
 
     /// Whether this node may execute a request for a slot before the round has been answered.
