@@ -130,7 +130,7 @@ fn run_node(
         }
         // Without peers, only the disk uses the replication engine.
         node.cluster = (node.config().cluster_port != 0).then_some(cluster);
-        node.configure_view();
+        node.configure_single_server();
     }
     node.consensus = headcount_server::make_consensus(&node.config())?;
     node.config_file = file;

@@ -94,7 +94,7 @@ async fn start(
     let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
     if wants_members {
         return Ok(respond(
-            members::view(app, connection, (credentials, keys.remove(0)), permit).await?,
+            members::follow(app, connection, (credentials, keys.remove(0)), permit).await?,
         ));
     }
     let subject = (credentials.clone(), keys.clone());

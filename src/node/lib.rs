@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `clients` | connected clients, their users and inboxes, and the limits that apply to them |
 //! | `pubsub`, `tracking` | messages to clients: channels, keyspace events, invalidations |
-//! | `view` | extends these and the script cache to the cluster, for `single-server-view` |
+//! | `single_server` | extends these and the script cache to the cluster, for `single-server-view` |
 //! | `scripts` | cached scripts and functions, and the one that is running |
 //! | `cluster`, `disk` | what clients share with the threads of peers, consensus and the disk |
 //! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
@@ -20,9 +20,9 @@ pub mod health;
 mod lifecycle;
 mod pubsub;
 pub mod scripts;
+mod single_server;
 pub mod stats;
 mod tracking;
-mod view;
 
 pub use clients::access::{Access, Account};
 pub use clients::flag as client_flag;
@@ -58,6 +58,7 @@ pub use pubsub::Space;
 pub(crate) use pubsub::{PubSub, Subscriptions};
 pub(crate) use scripts::ScriptKind;
 pub use scripts::{NotKilled, Scripts};
+pub use single_server::{Receipts, SingleServerView};
 pub use stats::Recorder;
 pub(crate) use stats::Stats;
 pub(crate) use stats::hot_keys::HotKeys;
@@ -68,7 +69,6 @@ pub(crate) use stats::slowlog::SlowLog;
 pub(crate) use stats::timers::TimerStats;
 pub(crate) use tracking::Tracking;
 pub use tracking::{Overlap, Remember, TrackingOptions};
-pub use view::{Receipts, View};
 
 use headcount_base::UnixMs;
 use headcount_config::Config;
@@ -124,7 +124,7 @@ pub struct Node {
     /// Client-side caching.
     pub tracking: Arc<Tracking>,
     /// The state of `single-server-view`.
-    pub view: Arc<View>,
+    pub single_server: Arc<SingleServerView>,
     /// Held by the thread that serves blocked clients, so that keys are served in the order in
     /// which they have changed. It is taken after the script lock, and before any key.
     pub serving_blocked: parking_lot::Mutex<()>,
@@ -179,13 +179,15 @@ impl Node {
         let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
         let stats = Stats::new(commands);
         stats.track_latencies(config.get().latency.tracking);
-        let (clients, view) = (Arc::new(Clients::default()), Arc::new(View::default()));
-        let tracking = Arc::new(Tracking::new(config.clone(), clients.clone(), view.clone()));
+        let (clients, single_server) =
+            (Arc::new(Clients::default()), Arc::new(SingleServerView::default()));
+        let tracking =
+            Arc::new(Tracking::new(config.clone(), clients.clone(), single_server.clone()));
         keyspace.observed.set_observer(Notifier {
             config: config.clone(),
             pubsub: pubsub.clone(),
             tracking: tracking.clone(),
-            view: view.clone(),
+            single_server: single_server.clone(),
         });
         Node {
             access,
@@ -208,7 +210,7 @@ impl Node {
             monitors: Monitors::default(),
             pubsub,
             tracking,
-            view,
+            single_server,
             serving_blocked: parking_lot::Mutex::default(),
             pops: ForwardedPops::default(),
             pause: Pause::default(),

@@ -185,7 +185,7 @@ async fn receive_some(
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(connection, &frame.payload)?,
             KIND_POSTS => posts::receive(connection, &frame.payload)?,
-            _ => match Packet::view_in(&frame) {
+            _ => match Packet::single_server_in(&frame) {
                 Some(packet) => posts::receive_packet(connection, &packet)?,
                 None => deferred_frames.take_in(connection, frame)?,
             },

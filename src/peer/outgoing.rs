@@ -91,7 +91,8 @@ async fn send(
 }
 
 fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool) {
-    let of_view = connection.shared.node.view.take_frames(connection.peer, connection.id);
+    let of_single_server =
+        connection.shared.node.single_server.take_frames(connection.peer, connection.id);
     connection.shared.engine(|engine, now| {
         outbox.writer.shortens =
             may_shorten && engine.inspection().peer_knows(connection.peer, Capability::ShortFrames);
@@ -112,7 +113,7 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
         {
             outbox.push(&frame);
         }
-        of_view.iter().for_each(|frame| outbox.push(frame));
+        of_single_server.iter().for_each(|frame| outbox.push(frame));
         engine.traffic().transferred(
             connection.id,
             outbox.remaining().min(COUNTED_BYTES) as u64,

@@ -6,7 +6,7 @@ use super::shared::{PeerConnection, PeerContext};
 use super::wire::ConnectionError;
 use headcount_node::Space;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{EncodedFrame, InputFault, Post, ViewPacket};
+use headcount_replication::{EncodedFrame, InputFault, Post, SingleServerPacket};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Passes the waiting messages to the connections.
@@ -32,14 +32,15 @@ pub(crate) fn send(shared: &PeerContext) {
 /// a subscriber that hears of a write finds no old value in its cache.
 pub(crate) fn receive_packet(
     connection: &PeerConnection,
-    packet: &ViewPacket<'_>,
+    packet: &SingleServerPacket<'_>,
 ) -> Result<(), ConnectionError> {
     connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
-    if packet.acknowledged == 0 && connection.shared.node.view.is_on() {
-        // The snapshot of a new pairing must be current even if the view was off at the last tick.
-        connection.shared.node.tick_view();
+    if packet.acknowledged == 0 && connection.shared.node.single_server.is_on() {
+        // The snapshot of a new pairing must be current even if the single-server view was off at
+        // the last tick.
+        connection.shared.node.tick_single_server();
     }
-    connection.shared.node.receive_view_packet(connection.peer, packet);
+    connection.shared.node.receive_single_server_packet(connection.peer, packet);
     if packet.posts.is_empty() { Ok(()) } else { receive(connection, packet.posts) }
 }
 

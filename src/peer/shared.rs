@@ -339,8 +339,8 @@ impl PeerConnection {
         let signals = Rc::new(ConnectionSignals { sends, ..ConnectionSignals::default() });
         shared.connections.borrow_mut().insert(id, signals.clone());
         match sends {
-            true => shared.node.open_view_connection(peer, id, signals.wake.clone()),
-            false => shared.node.interrupt_view(peer),
+            true => shared.node.open_pairing(peer, id, signals.wake.clone()),
+            false => shared.node.interrupt_pairing(peer),
         }
         if shared.node.config().cluster_secret != config.cluster_secret {
             shared.close(id, SECRET_CHANGED.to_owned());
@@ -380,8 +380,8 @@ impl Drop for PeerConnection {
     fn drop(&mut self) {
         self.shared.connections.borrow_mut().remove(&self.id);
         match self.signals.sends {
-            true => self.shared.node.close_view_connection(self.peer, self.id),
-            false => self.shared.node.interrupt_view(self.peer),
+            true => self.shared.node.close_pairing(self.peer, self.id),
+            false => self.shared.node.interrupt_pairing(self.peer),
         }
         self.shared.engine(|engine, now| engine.handshakes().closed(self.id, now));
     }

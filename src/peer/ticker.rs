@@ -94,8 +94,8 @@ impl Ticker {
             )
         });
         closings.into_iter().for_each(|(connection, reason)| shared.close(connection, reason));
-        if shared.node.view.is_on() {
-            shared.node.tick_view();
+        if shared.node.single_server.is_on() {
+            shared.node.tick_single_server();
         }
         shared.follow_up();
         self.keep(identity);

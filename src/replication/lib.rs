@@ -70,6 +70,7 @@ pub use wire::{
     Service, WorstProblem,
 };
 pub use wire::{
-    Contact, Packet, QuorumMessage, ViewMessage, ViewPacket, batch, handshake, message, transfer,
+    Contact, Packet, QuorumMessage, SingleServerMessage, SingleServerPacket, batch, handshake,
+    message, transfer,
 };
 pub use wire::{SharedSettings, UserDigest, UserDigests};

@@ -14,8 +14,8 @@ mod majority;
 mod messages;
 mod pops;
 mod sending;
+mod single_server;
 mod synced;
-mod view;
 mod waiting;
 
 use super::events::ConnectionEvents;
@@ -163,14 +163,14 @@ impl Connection<'_> {
             let mut overrun = self.shared.node.keyspace.locks.held_up_by();
             let mut stop = self.execute_fresh(fresh);
             loop {
-                if self.shared.node.view.expects_receipts() {
+                if self.shared.node.single_server.expects_receipts() {
                     Box::pin(self.await_receipts(Receipts::take())).await;
                 }
                 if self.session.forwarding.round.is_some() {
                     // Boxed, because most connections forward nothing and need no room for this.
                     Box::pin(self.forward_round()).await?;
                     self.session.forwarding.is_round_caching = false;
-                    if self.shared.node.view.expects_receipts() {
+                    if self.shared.node.single_server.expects_receipts() {
                         Box::pin(self.await_receipts(Receipts::take())).await;
                     }
                 }

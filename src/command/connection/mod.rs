@@ -92,7 +92,7 @@ fn echo(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn quit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    if call.node.view.is_on() {
+    if call.node.single_server.is_on() {
         // No node may count the subscriber once it has the reply.
         call.node.unsubscribe_all(&call.session.client);
     }

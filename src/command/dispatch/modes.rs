@@ -26,7 +26,7 @@ impl Batch<'_, '_> {
         let changes_tracking = |request: &Queued| {
             matches!(&*request.entry.full_name, "client|caching" | "client|tracking")
         };
-        if self.node.view.is_on() && queue.requests().iter().any(changes_tracking) {
+        if self.node.single_server.is_on() && queue.requests().iter().any(changes_tracking) {
             session.modes.caching = false;
             self.node.tracking.invalidate_client(session.client.id);
         }

@@ -72,7 +72,7 @@ impl Batch<'_, '_> {
         let command = request.entry.command;
         if session.remembers()
             && (command.flags.has(Flags::READONLY) || command.script.is_some())
-            && !self.node.view.is_on()
+            && !self.node.single_server.is_on()
         {
             request.keys().for_each(|key| self.node.tracking.reads(&session.client, key));
         }

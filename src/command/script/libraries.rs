@@ -119,7 +119,7 @@ pub(crate) fn delete(call: &mut Call<'_, '_>, name: &[u8]) -> bool {
 /// Records that a library has just changed, so that no forwarded FCALL overtakes the change.
 fn note_change(call: &mut Call<'_, '_>) {
     call.session.forwarding.has_changed_libraries =
-        call.session.forwarding.origin.is_some() || call.node.view.is_on();
+        call.session.forwarding.origin.is_some() || call.node.single_server.is_on();
     if let Some(cluster) = &call.node.cluster {
         cluster.functions_drain.fetch_max(cluster.progress.ticket(), Ordering::SeqCst);
     }

@@ -49,7 +49,7 @@ pub(crate) struct MemberLists {
 }
 
 /// Returns the events for one viewer. They end when the key cannot be read any more.
-pub(crate) async fn view(
+pub(crate) async fn follow(
     app: Arc<App>,
     mut connection: InternalConnection,
     (credentials, key): Subject,

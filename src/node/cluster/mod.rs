@@ -119,8 +119,8 @@ impl Cluster {
         }
     }
 
-    /// The engine's view of this node and its peers. The caller must hold no key of `keyspace`, and
-    /// must hold the script lock. While the engine is busy, this is the view that was last read.
+    /// The status of this node and its peers. The caller must hold no key of `keyspace`, and
+    /// must hold the script lock. While the engine is busy, this is the status that was last read.
     pub fn status(&self, keyspace: &Keyspace) -> Status {
         self.read_status(|engine| {
             let now = self.now();

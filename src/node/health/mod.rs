@@ -35,5 +35,5 @@ mod users;
 pub(crate) use board::Board;
 pub use moves::{Move, MovePhase};
 pub use not_synced::not_synced;
-pub use overview::{ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview};
+pub use overview::{ClusterTotals, GroupOverview, GroupState, NodeOverview, NodeState, Overview};
 pub use problem::{PROBLEM_KINDS, Problem, Problems, Severity, Verdict};

@@ -21,9 +21,9 @@ pub struct Overview {
     /// The clock of the queried node, in Unix milliseconds.
     pub time_ms: UnixMs,
     pub totals: ClusterTotals,
-    pub groups: Vec<GroupView>,
+    pub groups: Vec<GroupOverview>,
     /// The nodes, in the order of their groups, and then of their addresses.
-    pub nodes: Vec<NodeView>,
+    pub nodes: Vec<NodeOverview>,
     pub moves: Vec<Move>,
     /// The prefixes of the queried node, by their directives.
     #[serde(default)]
@@ -48,7 +48,7 @@ pub struct ClusterTotals {
 
 /// A group of nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct GroupView {
+pub struct GroupOverview {
     pub name: String,
     pub state: GroupState,
     pub slots: u64,
@@ -83,7 +83,7 @@ pub enum GroupState {
 
 /// The state and the statistics of a node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct NodeView {
+pub struct NodeOverview {
     /// The id in eight hexadecimal digits; `None` without a `cluster-port`.
     pub id: Option<String>,
     pub group: String,
@@ -146,7 +146,7 @@ pub enum NodeState {
 impl Overview {
     pub(super) fn of(facts: &Facts, problems: Problems) -> Overview {
         let peers = facts.cluster.iter().flat_map(|status| &status.peers);
-        let mut nodes: Vec<NodeView> =
+        let mut nodes: Vec<NodeOverview> =
             peers.map(|peer| of_peer(facts, peer)).chain([of_self(facts)]).collect();
         let groups = groups(facts, &nodes);
         nodes.sort_by_cached_key(|node| {
@@ -186,7 +186,12 @@ fn is_primary(facts: &Facts, node: NodeId, group: &str) -> bool {
 
 /// Describes a node by what it has reported. The last report of a node that does not answer still
 /// tells its version and its last backup.
-fn reported(facts: &Facts, node: NodeId, state: NodeState, clients: &ClientAddress) -> NodeView {
+fn reported(
+    facts: &Facts,
+    node: NodeId,
+    state: NodeState,
+    clients: &ClientAddress,
+) -> NodeOverview {
     let answers = matches!(state, NodeState::Up | NodeState::Loading);
     let (report, details) =
         (facts.reports.get(&node).filter(|_| answers), facts.details.get(&node));
@@ -196,7 +201,7 @@ fn reported(facts: &Facts, node: NodeId, state: NodeState, clients: &ClientAddre
         host if host.contains(':') => Some(format!("[{host}]:{port}")),
         host => Some(format!("{host}:{port}")),
     };
-    NodeView {
+    NodeOverview {
         id: facts.cluster.is_some().then(|| format!("{node:08x}")),
         group: FIRST_GROUP.to_owned(),
         address: address(clients.port),
@@ -213,19 +218,19 @@ fn reported(facts: &Facts, node: NodeId, state: NodeState, clients: &ClientAddre
         clients: report.map(|it| it.clients),
         version: details.map(|it| it.version.clone()),
         last_backup_ms: details.map(|it| UnixMs::from_seconds(it.last_backup_s)),
-        ..NodeView::default()
+        ..NodeOverview::default()
     }
 }
 
-fn of_self(facts: &Facts) -> NodeView {
+fn of_self(facts: &Facts) -> NodeOverview {
     let state = if facts.is_loading { NodeState::Loading } else { NodeState::Up };
     let Some(Status { node, group, address, clients, .. }) = &facts.cluster else {
-        return NodeView {
+        return NodeOverview {
             is_self: true,
             ..reported(facts, NodeId::default(), state, &ClientAddress::default())
         };
     };
-    NodeView {
+    NodeOverview {
         is_self: true,
         group: group.clone(),
         is_primary: is_primary(facts, *node, group),
@@ -235,10 +240,10 @@ fn of_self(facts: &Facts) -> NodeView {
     }
 }
 
-fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeView {
+fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeOverview {
     let state = state_of(facts, peer);
     let is_connected = matches!(state, NodeState::Up | NodeState::Loading | NodeState::Silent);
-    NodeView {
+    NodeOverview {
         group: peer.group.clone(),
         is_primary: is_primary(facts, peer.node, &peer.group),
         cluster_address: Some(peer.address.clone()),
@@ -249,15 +254,15 @@ fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeView {
     }
 }
 
-fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
-    let view = |name: &str, slots: usize, state| {
+fn groups(facts: &Facts, nodes: &[NodeOverview]) -> Vec<GroupOverview> {
+    let overview_of = |name: &str, slots: usize, state| {
         let members = || nodes.iter().filter(|node| node.group == name);
         let owned = members().filter(|node| node.state == NodeState::Up && node.keys.is_some());
         let owned = owned.filter_map(|node| {
             let id = node.id.as_ref().map_or(Some(0), |id| u32::from_str_radix(id, 16).ok())?;
             Some(facts.details.get(&NodeId::new(id))?.keys.owned)
         });
-        GroupView {
+        GroupOverview {
             name: name.to_owned(),
             state,
             slots: slots as u64,
@@ -272,7 +277,7 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
         }
     };
     let Some(status) = &facts.cluster else {
-        return vec![view(FIRST_GROUP, KEY_SLOTS, GroupState::Ok)];
+        return vec![overview_of(FIRST_GROUP, KEY_SLOTS, GroupState::Ok)];
     };
     let lost = status.groups_lost();
     let groups = status.groups().into_iter().map(|group| {
@@ -280,7 +285,7 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
             true => GroupState::DataLost,
             false => GroupState::of(group.name, group.slots + group.arriving > 0, nodes),
         };
-        view(group.name, group.slots, state)
+        overview_of(group.name, group.slots, state)
     });
     groups.collect()
 }
@@ -288,7 +293,7 @@ fn groups(facts: &Facts, nodes: &[NodeView]) -> Vec<GroupView> {
 impl GroupState {
     /// Derives the state of a group from the nodes of the cluster. `has_slots` includes slots that
     /// are arriving.
-    pub fn of(group: &str, has_slots: bool, nodes: &[NodeView]) -> GroupState {
+    pub fn of(group: &str, has_slots: bool, nodes: &[NodeOverview]) -> GroupState {
         let members = nodes.iter().filter(|node| node.group == group);
         let states: Vec<NodeState> = members.map(|node| node.state).collect();
         let is_gone = |state: &NodeState| {
@@ -306,8 +311,8 @@ impl GroupState {
 
 impl ClusterTotals {
     /// Adds up what is known of the groups and nodes.
-    pub fn of(groups: &[GroupView], nodes: &[NodeView]) -> ClusterTotals {
-        let sum = |of: fn(&NodeView) -> Option<u64>| {
+    pub fn of(groups: &[GroupOverview], nodes: &[NodeOverview]) -> ClusterTotals {
+        let sum = |of: fn(&NodeOverview) -> Option<u64>| {
             nodes.iter().filter_map(of).fold(0, u64::saturating_add)
         };
         ClusterTotals {

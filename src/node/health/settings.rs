@@ -37,12 +37,15 @@ pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
 /// The directives that have to be the same on all nodes, with their values as arguments of CONFIG
 /// SET.
 fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
-    let view = if settings.single_server_view { "yes" } else { "no" };
+    let single_server = if settings.single_server_view { "yes" } else { "no" };
     let recording = NAMED_DEFAULTS.iter().map(|(name, default)| {
         (*name, format!("\"{}\"", settings.recording.0.get(*name).unwrap_or(default)))
     });
     let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));
-    [primary, ("single-server-view", view.to_owned())].into_iter().chain(recording).collect()
+    [primary, ("single-server-view", single_server.to_owned())]
+        .into_iter()
+        .chain(recording)
+        .collect()
 }
 
 /// A node, and its settings if it reports them.

@@ -161,12 +161,12 @@ fn deliver(subscribers: &Subscribers, message: &mut Encoded<'_>, limit: BufferLi
 
 impl Node {
     /// Publishes a message on this node and its peers, and returns the number of subscribers on
-    /// this node, or on all nodes of the view. Delivery to peers is best effort.
+    /// this node, or on all nodes of the single-server view. Delivery to peers is best effort.
     pub fn publish(&self, space: Space, channel: &[u8], payload: &[u8]) -> usize {
         if let Some(cluster) = &self.cluster {
             let post = Post { is_sharded: space == Space::ShardChannels, channel, payload };
-            if self.view.is_on() {
-                let remote = self.publish_in_view(post);
+            if self.single_server.is_on() {
+                let remote = self.publish_to_cluster(post);
                 return remote.saturating_add(self.publish_here(space, channel, payload));
             }
             cluster.posts.push(post);

@@ -1,7 +1,7 @@
 //! Delivers events of keys to clients: as keyspace notifications, and as invalidations for
 //! client-side caching.
 
-use crate::{ConfigCell, PubSub, Tracking, View};
+use crate::{ConfigCell, PubSub, SingleServerView, Tracking};
 use headcount_base::derived_key::Derived;
 use headcount_config::EventClasses;
 use headcount_store::Observer;
@@ -13,12 +13,12 @@ pub(crate) struct Notifier {
     pub(crate) config: Arc<ConfigCell>,
     pub(crate) pubsub: Arc<PubSub>,
     pub(crate) tracking: Arc<Tracking>,
-    pub(crate) view: Arc<View>,
+    pub(crate) single_server: Arc<SingleServerView>,
 }
 
 impl Observer for Notifier {
     fn event(&self, _class: EventClasses, event: &'static str, db: u16, key: &[u8]) {
-        if !self.pubsub.any() && !self.view.has_subscribers() {
+        if !self.pubsub.any() && !self.single_server.has_subscribers() {
             return;
         }
         let config = self.config.get();
@@ -27,17 +27,17 @@ impl Observer for Notifier {
         if channels.has(EventClasses::KEYSPACE) {
             let channel = [format!("__keyspace@{db}__:").as_bytes(), key].concat();
             self.pubsub.publish(&channel, event.as_bytes(), limit);
-            self.view.publish_event(&channel, event.as_bytes());
+            self.single_server.publish_event(&channel, event.as_bytes());
         }
         if channels.has(EventClasses::KEYEVENT) {
             let channel = format!("__keyevent@{db}__:{event}");
             self.pubsub.publish(channel.as_bytes(), key, limit);
-            self.view.publish_event(channel.as_bytes(), key);
+            self.single_server.publish_event(channel.as_bytes(), key);
         }
     }
 
     fn wants_expiry(&self, key: &[u8]) -> bool {
-        self.view.reports_expiry(key)
+        self.single_server.reports_expiry(key)
     }
 
     fn changed(&self, key: &[u8], by: u64) {

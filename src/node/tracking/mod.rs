@@ -14,7 +14,7 @@ pub use options::{Remember, TrackingOptions};
 pub use prefixes::Overlap;
 
 use super::client_flag as flag;
-use super::{ClientHandle, Clients, ConfigCell, View};
+use super::{ClientHandle, Clients, ConfigCell, SingleServerView};
 use bytes::Bytes;
 use headcount_resp::Protocol;
 use invalidation::Invalidation;
@@ -29,7 +29,7 @@ use table::{Readers, Table};
 pub struct Tracking {
     config: Arc<ConfigCell>,
     clients: Arc<Clients>,
-    view: Arc<View>,
+    single_server: Arc<SingleServerView>,
     /// The tracking clients of other nodes, by id.
     remote: RwLock<HashMap<u64, Tracker>>,
     read: Table,
@@ -40,11 +40,15 @@ pub struct Tracking {
 }
 
 impl Tracking {
-    pub(crate) fn new(config: Arc<ConfigCell>, clients: Arc<Clients>, view: Arc<View>) -> Tracking {
+    pub(crate) fn new(
+        config: Arc<ConfigCell>,
+        clients: Arc<Clients>,
+        single_server: Arc<SingleServerView>,
+    ) -> Tracking {
         Tracking {
             config,
             clients,
-            view,
+            single_server,
             remote: RwLock::default(),
             read: Table::default(),
             prefixes: Prefixes::default(),
@@ -129,7 +133,7 @@ impl Tracking {
 
     /// Invalidates all keys, for example after FLUSHALL.
     pub(crate) fn all_changed(&self) {
-        if !self.view.reports_flush() {
+        if !self.single_server.reports_flush() {
             return;
         }
         self.read.clear();
@@ -152,7 +156,7 @@ impl Tracking {
             let keys: Vec<&[u8]> = changed.keys().map(|key| &**key).collect();
             let invalidation = Invalidation::of(&keys);
             for tracker in clients.iter().filter_map(|id| self.tracker(*id)) {
-                if tracker.options.no_loop || self.view.is_on() {
+                if tracker.options.no_loop || self.single_server.is_on() {
                     self.notify_of_some(&tracker, changed);
                 } else {
                     self.notify(&tracker, &invalidation);
@@ -167,8 +171,8 @@ impl Tracking {
         let wanted =
             changed.iter().filter(|(_, by)| !tracker.options.no_loop || **by != tracker.id);
         let mut keys: Vec<&[u8]> = wanted.map(|(key, _)| &**key).collect();
-        if self.view.is_on() {
-            self.view.retain_read_here(tracker.node, &mut keys);
+        if self.single_server.is_on() {
+            self.single_server.retain_read_here(tracker.node, &mut keys);
         }
         if !keys.is_empty() {
             self.notify(tracker, &Invalidation::of(&keys));

@@ -6,7 +6,7 @@
 use super::invalidation::{Invalidation, broken};
 use super::{Tracking, TrackingOptions, flag};
 use headcount_base::NodeId;
-use headcount_replication::ViewMessage;
+use headcount_replication::SingleServerMessage;
 use headcount_resp::Protocol;
 
 /// A client that has tracking on.
@@ -45,8 +45,8 @@ impl Tracking {
         self.stop_if_unused(*count, set_active);
     }
 
-    /// Drops the clients of a node that has left the view. Its invalidations may be lost, so all
-    /// caches whose invalidations arrive on this node are dropped.
+    /// Drops the clients of a node that has left the single-server view. Its invalidations may be
+    /// lost, so all caches whose invalidations arrive on this node are dropped.
     pub(crate) fn lose_node(&self, node: NodeId, set_active: impl Fn(bool)) {
         for tracker in self.remote_trackers() {
             if let Some(recipient) = self.clients.get(tracker.options.redirect) {
@@ -81,7 +81,8 @@ impl Tracking {
     /// Drops the caches whose invalidations could not be redirected to a node that is back now.
     pub(crate) fn restore_redirects(&self) {
         for client in self.clients.all().iter().filter(|it| it.has(flag::TRACKING_BROKEN)) {
-            if client.tracking().is_some_and(|it| self.view.is_remote_client(it.redirect)) {
+            if client.tracking().is_some_and(|it| self.single_server.is_remote_client(it.redirect))
+            {
                 client.set_flag(flag::TRACKING_BROKEN, false);
                 self.invalidate_client(client.id);
             }
@@ -94,9 +95,10 @@ impl Tracking {
 
     /// Sends an invalidation to a recipient that is not connected to this node.
     pub(super) fn notify_remote(&self, id: u64, recipient: u64, invalidation: &Invalidation<'_>) {
-        let (client, keys) = (self.view.cluster_id(id), invalidation.keys.map(<[_]>::to_vec));
-        let message = ViewMessage::Invalidate { client, recipient, keys };
-        if !self.view.send_to_node_of(recipient, &message) {
+        let (client, keys) =
+            (self.single_server.cluster_id(id), invalidation.keys.map(<[_]>::to_vec));
+        let message = SingleServerMessage::Invalidate { client, recipient, keys };
+        if !self.single_server.send_to_node_of(recipient, &message) {
             self.report_missing(id, recipient);
         }
     }
@@ -118,8 +120,8 @@ impl Tracking {
 
     /// Tells a client of any node that the recipient of its invalidations cannot be reached.
     fn report_missing(&self, client: u64, recipient: u64) {
-        let message = ViewMessage::RedirectBroken { client, recipient };
-        if client != recipient && !self.view.send_to_node_of(client, &message) {
+        let message = SingleServerMessage::RedirectBroken { client, recipient };
+        if client != recipient && !self.single_server.send_to_node_of(client, &message) {
             self.break_redirect(client, recipient);
         }
     }

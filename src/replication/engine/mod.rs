@@ -381,7 +381,7 @@ impl ReplicationEngine {
         self.identity.replica()
     }
 
-    /// Returns a view of the members' version reports and this node's own versions.
+    /// Borrows the members' version reports and this node's own versions.
     fn reports(&self) -> VersionReports<'_> {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         VersionReports { identity, versions, view, peers }

@@ -50,8 +50,8 @@ impl ReplicationEngine {
             Packet::AckRequest(()) => self.receive_ack_request(node, now),
             Packet::Standing(standing) => self.receive_standing(node, standing, now),
             Packet::Synced(message) => self.receive_for_synced(node, message, now),
-            // The owner of the sockets handles these packets itself (`Packet::view_in`).
-            Packet::View(_) => {}
+            // The owner of the sockets handles these packets itself (`Packet::single_server_in`).
+            Packet::SingleServer(_) => {}
             Packet::Recorder(message) => {
                 self.receive_for_recorder(keyspace, node, message, now);
                 return Affected::AllPeers;

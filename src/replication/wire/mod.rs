@@ -21,11 +21,11 @@ mod quorum_message;
 mod recorder_message;
 mod shared_settings;
 mod short_frames;
+mod single_server_packet;
 mod standing;
 mod synced_message;
 pub mod transfer;
 pub(crate) mod vector;
-mod view_packet;
 
 pub use candidacy::Contact;
 pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
@@ -53,7 +53,7 @@ pub(crate) use recorder_message::{
 };
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use short_frames::FrameWriter;
+pub use single_server_packet::{SingleServerMessage, SingleServerPacket};
 pub(crate) use standing::{Consent, Standing};
 pub(crate) use synced_message::{SyncedAnswer, SyncedMessage};
 pub(crate) use vector::VersionVector;
-pub use view_packet::{ViewMessage, ViewPacket};

@@ -16,8 +16,8 @@ use super::frame::{EncodedFrame, PeerFrame};
 use super::message::{ControlMessage, KIND_CONTROL};
 use super::packet_body::{Fields, PacketBody};
 use super::{
-    HealthReport, Marks, Notice, QuorumMessage, RecorderMessage, Standing, SyncedMessage,
-    VersionVector, ViewPacket,
+    HealthReport, Marks, Notice, QuorumMessage, RecorderMessage, SingleServerPacket, Standing,
+    SyncedMessage, VersionVector,
 };
 use crate::slot_map::SlotMap;
 
@@ -72,7 +72,7 @@ packets! { 'p;
     /// The sender's part in the change of primaries, and the upper bound of its state.
     Standing((Standing, VersionVector)) = [0xfb; 5],
     /// Subscriptions, scripts and invalidations of `single-server-view`. It bypasses the engine.
-    View(ViewPacket<'p>) = [0xfa; 5],
+    SingleServer(SingleServerPacket<'p>) = [0xfa; 5],
     /// A message of the recorder of events.
     Recorder(RecorderMessage) = [0xf9; 5],
     /// The sender's statistics, worst problem and shared settings.
@@ -93,12 +93,13 @@ impl<'p> Packet<'p> {
         split_mark(bytes).and_then(Packet::read_body).unwrap_or(Packet::Detector(bytes))
     }
 
-    /// Decodes a frame if it has a [`Packet::View`]. Of other packets, only the mark is read.
-    pub fn view_in(frame: &'p PeerFrame) -> Option<ViewPacket<'p>> {
+    /// Decodes a frame if it has a [`Packet::SingleServer`]. Of other packets, only the mark is
+    /// read.
+    pub fn single_server_in(frame: &'p PeerFrame) -> Option<SingleServerPacket<'p>> {
         let gossip =
             frame.payload.strip_prefix(&[GOSSIP]).filter(|_| frame.kind == KIND_CONTROL)?;
         match split_mark(postcard::from_bytes(gossip).ok()?)? {
-            (PacketKind::View, body) => ViewPacket::read_from(body),
+            (PacketKind::SingleServer, body) => SingleServerPacket::read_from(body),
             _ => None,
         }
     }
@@ -130,7 +131,7 @@ impl<'p> Packet<'p> {
             | Packet::AckRequest(())
             | Packet::Standing(_)
             | Packet::Synced(_)
-            | Packet::View(_)
+            | Packet::SingleServer(_)
             | Packet::HealthReport(_)
             | Packet::Claims(_)
             | Packet::Detector(_) => false,

@@ -28,10 +28,12 @@ impl Connection<'_> {
         }
     }
 
-    /// Adds the replies of the other nodes of the view to this node's. One that fails is left out.
+    /// Adds the replies of the other nodes of the single-server view to this node's. One that fails
+    /// is left out.
     pub(super) async fn await_others(&mut self, others: OtherNodes) -> Result<(), End> {
-        let (OtherNodes { request, own, closes, silent }, view) = (others, &self.shared.node.view);
-        let outcomes = self.ask_nodes(&request, |node| view.includes(node)).await?;
+        let (OtherNodes { request, own, closes, silent }, single_server) =
+            (others, &self.shared.node.single_server);
+        let outcomes = self.ask_nodes(&request, |node| single_server.includes(node)).await?;
         let replies = outcomes.into_iter().filter_map(|(_, outcome)| outcome.ok());
         let replies: Vec<Vec<u8>> = std::iter::once(own).chain(replies).collect();
         if !silent {

@@ -308,7 +308,7 @@ impl Connection<'_> {
     async fn close_if_unknown(&mut self, out: &mut Vec<u8>, start: usize) -> Result<(), End> {
         // Other nodes and the HTTP thread have no local address, and handle the error.
         let is_application = !self.session.client.laddr.is_empty();
-        if !(self.shared.node.view.is_on()
+        if !(self.shared.node.single_server.is_on()
             && is_application
             && error_text(&out[start..]) == UNKNOWN)
         {

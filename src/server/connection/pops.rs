@@ -107,7 +107,7 @@ impl Connection<'_> {
         let is_relative = |word: &[u8]| matches!(word, b"\n$1\r\n$\r" | b"\n$1\r\n+\r");
         let may_miss = part.pieces.last().is_some_and(|piece| piece.writes)
             || part.bytes_from(*next).windows(7).any(is_relative);
-        part.resumes && !(may_miss && self.shared.node.view.is_on())
+        part.resumes && !(may_miss && self.shared.node.single_server.is_on())
     }
 }
 

@@ -149,7 +149,7 @@ impl Connection<'_> {
             return Ok(());
         }
         self.await_receipts(done.receipts).await;
-        if self.session.forwarding.origin.is_some() || self.shared.node.view.is_on() {
+        if self.session.forwarding.origin.is_some() || self.shared.node.single_server.is_on() {
             // The script thread does not say whether a transaction has changed a library.
             self.spread_libraries().await?;
         }

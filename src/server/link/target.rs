@@ -133,7 +133,7 @@ impl LinkTarget {
             }
             kind::TRACKING => {
                 let ChannelTracking { client, remembers } = frame.decode()?.0;
-                state.client.track_for(self.node.view.local_id(client));
+                state.client.track_for(self.node.single_server.local_id(client));
                 state.remembers.set(remembers);
             }
             kind::TICKET => state.next_ticket.set(Some(frame.decode()?.0)),

@@ -5,7 +5,7 @@ use crate::remote::{self, RemoteError, ask, call};
 use headcount_base::{FIRST_GROUP, KEY_SLOTS, UnixMs};
 use headcount_client::{Client, Reply};
 use headcount_node::health::{
-    ClusterTotals, GroupState, GroupView, NodeState, NodeView, Overview, Problem, Problems,
+    ClusterTotals, GroupOverview, GroupState, NodeOverview, NodeState, Overview, Problem, Problems,
     Severity,
 };
 use headcount_resp::info_text::{field, fields, numbered};
@@ -26,7 +26,7 @@ pub(crate) fn overview(client: &mut Client, login: &Login) -> Result<Overview, R
 fn ask_upgraded(login: &Login, partial: &Overview) -> Option<Overview> {
     let begun = Instant::now();
     let others = partial.nodes.iter().filter(|node| !node.is_self && node.state == NodeState::Up);
-    let mut others: Vec<&NodeView> = others.collect();
+    let mut others: Vec<&NodeOverview> = others.collect();
     // A node that has just frozen is still up, and would use up the time.
     others.sort_by_key(|node| node.last_contact_ms);
     others.into_iter().take_while(|_| begun.elapsed() < SEARCH_TIMEOUT).find_map(|node| {
@@ -49,12 +49,12 @@ fn ask_partial(client: &mut Client) -> Result<Overview, RemoteError> {
 }
 
 pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
-    let mut nodes: Vec<NodeView> =
+    let mut nodes: Vec<NodeOverview> =
         std::iter::once(of_self(info)).chain(numbered(info, "peer").map(of_peer)).collect();
     for node in &mut nodes {
         node.address = node.id.as_ref().and_then(|id| client_address(cluster_nodes, id));
     }
-    let group = |name: &str, slots| GroupView {
+    let group = |name: &str, slots| GroupOverview {
         failovers: None,
         name: name.to_owned(),
         state: GroupState::of(name, slots > 0, &nodes),
@@ -66,7 +66,7 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
         let parts: BTreeMap<&str, &str> = fields(line).collect();
         Some(group(parts.get("name")?, parts.get("slots")?.parse().ok()?))
     });
-    let mut groups: Vec<GroupView> = listed.collect();
+    let mut groups: Vec<GroupOverview> = listed.collect();
     if groups.is_empty() {
         groups.push(group(FIRST_GROUP, KEY_SLOTS as u64));
     }
@@ -90,11 +90,11 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
     }
 }
 
-fn of_self(info: &str) -> NodeView {
+fn of_self(info: &str) -> NodeOverview {
     let text = |name| Some(field(info, name).to_owned()).filter(|text| !text.is_empty());
     let number = |name| field(info, name).parse::<u64>().ok();
     let keys = numbered(info, "db").flat_map(fields).filter(|(name, _)| *name == "keys");
-    NodeView {
+    NodeOverview {
         id: text("node_id"),
         group: text("group").unwrap_or_else(|| FIRST_GROUP.to_owned()),
         is_self: true,
@@ -107,23 +107,23 @@ fn of_self(info: &str) -> NodeView {
         clients: number("connected_clients"),
         version: text("headcount_version"),
         last_backup_ms: number("headcount_last_backup_time").map(UnixMs::from_seconds),
-        ..NodeView::default()
+        ..NodeOverview::default()
     }
 }
 
-fn of_peer(line: &str) -> NodeView {
+fn of_peer(line: &str) -> NodeOverview {
     let parts: BTreeMap<&str, &str> = fields(line).collect();
     let text = |name| parts.get(name).map(|text| (*text).to_owned());
     let number = |name| parts.get(name).and_then(|text| text.parse().ok());
     let is_up = parts.get("health") == Some(&"alive") && parts.get("link") == Some(&"up");
-    NodeView {
+    NodeOverview {
         id: text("node"),
         group: text("group").unwrap_or_else(|| FIRST_GROUP.to_owned()),
         cluster_address: text("addr"),
         state: if is_up { NodeState::Up } else { NodeState::Down },
         last_contact_ms: number("last_contact_ms"),
         lag_ms: number("lag_ms").filter(|_| is_up),
-        ..NodeView::default()
+        ..NodeOverview::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Decides from a survey what `headcount scale` does next.
 
-use super::survey::{ClusterView, Survey, SurveyedGroup, SurveyedPeer};
+use super::survey::{NodeReport, Survey, SurveyedGroup, SurveyedPeer};
 use crate::cli::PlannedNode;
 use headcount_base::glob;
 use thiserror::Error;
@@ -47,7 +47,7 @@ pub(crate) fn prepare(
     from: &[PlannedNode],
     to: &[PlannedNode],
 ) -> Result<ScaleStep, ScaleRefusal> {
-    if survey.views.is_empty() {
+    if survey.reports.is_empty() {
         return Ok(await_answer(survey));
     }
     let leaving: Vec<&PlannedNode> = from.iter().filter(|node| !to.contains(node)).collect();
@@ -72,7 +72,7 @@ pub(crate) fn finish(
     among: &str,
     was_spread: &mut bool,
 ) -> Result<ScaleStep, ScaleRefusal> {
-    if survey.views.is_empty() {
+    if survey.reports.is_empty() {
         return Ok(await_answer(survey));
     }
     let is_surplus = |peer: &&SurveyedPeer| {
@@ -86,9 +86,9 @@ pub(crate) fn finish(
             return Err(ScaleRefusal::NotDrained(peer.group.clone()));
         }
     }
-    let mut views = survey.views.iter();
-    match views.find_map(|view| Some((view, view.peers.iter().find(is_surplus)?))) {
-        Some((view, peer)) => Ok(remove(survey, view, peer, to)),
+    let mut reports = survey.reports.iter();
+    match reports.find_map(|report| Some((report, report.peers.iter().find(is_surplus)?))) {
+        Some((report, peer)) => Ok(remove(survey, report, peer, to)),
         None => spread(survey, to, was_spread),
     }
 }
@@ -102,7 +102,7 @@ fn await_answer(survey: &Survey) -> ScaleStep {
 }
 
 fn refuse_voter(survey: &Survey, address: &str) -> Result<(), ScaleRefusal> {
-    let mut voters = survey.views.iter().flat_map(|view| &view.voters);
+    let mut voters = survey.reports.iter().flat_map(|report| &report.voters);
     match voters.any(|voter| voter == address) {
         true => Err(ScaleRefusal::Voter(address.to_owned())),
         false => Ok(()),
@@ -111,19 +111,19 @@ fn refuse_voter(survey: &Survey, address: &str) -> Result<(), ScaleRefusal> {
 
 /// Moves the slots out of the groups of these nodes; `None` if they have none.
 fn drain(survey: &Survey, closing: &[&PlannedNode]) -> Result<Option<ScaleStep>, ScaleRefusal> {
-    let view = closing.iter().find_map(|node| survey.showing_slots_of(&node.group));
-    let Some(view) = view else { return Ok(None) };
-    let known = view.groups.iter().map(|group| group.name.clone());
+    let report = closing.iter().find_map(|node| survey.showing_slots_of(&node.group));
+    let Some(report) = report else { return Ok(None) };
+    let known = report.groups.iter().map(|group| group.name.clone());
     let drained = known.filter(|name| closing.iter().any(|node| node.group == *name)).collect();
-    await_moves(survey).map_or_else(|| rebalance(view, drained), Ok).map(Some)
+    await_moves(survey).map_or_else(|| rebalance(report, drained), Ok).map(Some)
 }
 
 /// Waits until a node of a drained group has dropped its keys. Otherwise its disk would keep copies
 /// that come back with the node, although they may have been deleted by then.
 fn await_empty(survey: &Survey, node: &PlannedNode) -> Option<ScaleStep> {
     let address = &node.address;
-    let may_have_keys = match survey.view_at(address) {
-        Some(view) => view.has_keys || view.is_moving,
+    let may_have_keys = match survey.report_at(address) {
+        Some(report) => report.has_keys || report.is_moving,
         None => survey.peers().any(|peer| peer.address == *address && peer.is_connected),
     };
     may_have_keys
@@ -133,24 +133,24 @@ fn await_empty(survey: &Survey, node: &PlannedNode) -> Option<ScaleStep> {
 /// Waits until a node that stays in the group of `leaving` serves clients and has its writes.
 fn await_copy(survey: &Survey, leaving: &PlannedNode, to: &[PlannedNode]) -> Option<ScaleStep> {
     survey.showing_slots_of(&leaving.group)?;
-    let is_in_step = |staying: &ClusterView| {
+    let is_in_step = |staying: &NodeReport| {
         let is_it = |peer: &SurveyedPeer| peer.address == staying.address && peer.is_reached;
-        survey.view_at(&leaving.address).is_none_or(|view| {
-            view.peers.iter().any(|peer| is_it(peer) && peer.lag_ms <= LAG_MAX_MS)
+        survey.report_at(&leaving.address).is_none_or(|report| {
+            report.peers.iter().any(|peer| is_it(peer) && peer.lag_ms <= LAG_MAX_MS)
         })
     };
     let has_copy = serving(survey, to, &leaving.group).any(is_in_step);
     (!has_copy).then(|| await_keys_in(&leaving.group))
 }
 
-/// Returns the views of those nodes of a group that are to run and serve clients.
+/// Returns the reports of those nodes of a group that are to run and serve clients.
 fn serving<'s>(
     survey: &'s Survey,
     to: &'s [PlannedNode],
     group: &'s str,
-) -> impl Iterator<Item = &'s ClusterView> {
+) -> impl Iterator<Item = &'s NodeReport> {
     let nodes = to.iter().filter(move |node| node.group == group);
-    nodes.filter_map(|node| survey.view_at(&node.address))
+    nodes.filter_map(|node| survey.report_at(&node.address))
 }
 
 fn await_keys_in(group: &str) -> ScaleStep {
@@ -160,7 +160,7 @@ fn await_keys_in(group: &str) -> ScaleStep {
 /// Removes a member once it has stopped. A node that was removed while it runs would rejoin.
 fn remove(
     survey: &Survey,
-    view: &ClusterView,
+    report: &NodeReport,
     member: &SurveyedPeer,
     to: &[PlannedNode],
 ) -> ScaleStep {
@@ -172,7 +172,7 @@ fn remove(
         return await_keys_in(group);
     }
     ScaleStep::Remove {
-        through: view.address.clone(),
+        through: report.address.clone(),
         node: node.clone(),
         address: address.clone(),
     }
@@ -186,7 +186,7 @@ fn spread(
     was_spread: &mut bool,
 ) -> Result<ScaleStep, ScaleRefusal> {
     let has_groups = to.windows(2).any(|pair| pair[0].group != pair[1].group);
-    let Some(view) = survey.views.first().filter(|_| has_groups) else {
+    let Some(report) = survey.reports.first().filter(|_| has_groups) else {
         return Ok(ScaleStep::Done);
     };
     *was_spread |= to.iter().all(|node| survey.showing_slots_of(&node.group).is_some());
@@ -197,36 +197,36 @@ fn spread(
         return Ok(ScaleStep::Done);
     }
     let has_joined = |PlannedNode { address, .. }: &&PlannedNode| {
-        let is_known = view.peers.iter().any(|peer| peer.address == *address && peer.is_reached);
-        survey.view_at(address).is_some() && (is_known || view.address == *address)
+        let is_known = report.peers.iter().any(|peer| peer.address == *address && peer.is_reached);
+        survey.report_at(address).is_some() && (is_known || report.address == *address)
     };
     if let Some(node) = to.iter().find(|node| !has_joined(node)) {
         return Ok(ScaleStep::Wait(format!("the node at {} to join", node.address)));
     }
-    rebalance(view, Vec::new())
+    rebalance(report, Vec::new())
 }
 
 fn await_moves(survey: &Survey) -> Option<ScaleStep> {
-    let view = survey.views.iter().find(|view| view.is_moving)?;
-    Some(ScaleStep::Wait(match &*view.moves_wait_for {
+    let report = survey.reports.iter().find(|report| report.is_moving)?;
+    Some(ScaleStep::Wait(match &*report.moves_wait_for {
         "" => "slots that are moving".to_owned(),
         awaited => format!("slots that are moving, which wait for {awaited}"),
     }))
 }
 
 /// Rebalances once all members are reached, because a move would stall without one of them.
-fn rebalance(view: &ClusterView, drained: Vec<String>) -> Result<ScaleStep, ScaleRefusal> {
+fn rebalance(report: &NodeReport, drained: Vec<String>) -> Result<ScaleStep, ScaleRefusal> {
     // The slots of a group without nodes would go to other groups without their keys.
     let is_lost =
         |it: &&SurveyedGroup| it.has_slots && it.nodes == 0 && !drained.contains(&it.name);
-    if let Some(group) = view.groups.iter().find(is_lost) {
+    if let Some(group) = report.groups.iter().find(is_lost) {
         return Err(ScaleRefusal::NotDrained(group.name.clone()));
     }
-    Ok(match view.peers.iter().find(|peer| !peer.is_reached) {
+    Ok(match report.peers.iter().find(|peer| !peer.is_reached) {
         Some(SurveyedPeer { node, address, .. }) => ScaleStep::Wait(format!(
             "node {node} at {address} to be back, because moves need all nodes"
         )),
-        None => ScaleStep::Rebalance { through: view.address.clone(), drained },
+        None => ScaleStep::Rebalance { through: report.address.clone(), drained },
     })
 }
 

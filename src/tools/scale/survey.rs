@@ -31,7 +31,7 @@ pub(crate) struct SurveyedGroup {
 
 /// The cluster, as one node that serves clients sees it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClusterView {
+pub(crate) struct NodeReport {
     /// The address under which the node was asked.
     pub(crate) address: String,
     pub(crate) has_keys: bool,
@@ -46,8 +46,8 @@ pub(crate) struct ClusterView {
 /// The answers of several nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
-    pub(crate) views: Vec<ClusterView>,
-    /// Why each of the other nodes gave no view.
+    pub(crate) reports: Vec<NodeReport>,
+    /// Why each of the other nodes gave no report.
     pub(crate) errors: Vec<String>,
 }
 
@@ -57,10 +57,10 @@ impl Survey {
         let mut survey = Survey::default();
         thread::scope(|scope| {
             let asked: Vec<_> =
-                nodes.iter().map(|node| scope.spawn(|| view_of(&node.address, login))).collect();
+                nodes.iter().map(|node| scope.spawn(|| report_of(&node.address, login))).collect();
             for thread in asked {
                 match thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
-                    Ok(view) => survey.views.push(view),
+                    Ok(report) => survey.reports.push(report),
                     Err(error) => survey.errors.push(error.to_string()),
                 }
             }
@@ -68,20 +68,20 @@ impl Survey {
         survey
     }
 
-    pub(crate) fn view_at(&self, address: &str) -> Option<&ClusterView> {
-        self.views.iter().find(|view| view.address == address)
+    pub(crate) fn report_at(&self, address: &str) -> Option<&NodeReport> {
+        self.reports.iter().find(|report| report.address == address)
     }
 
-    /// Returns the peers of all views, so each member may occur several times.
+    /// Returns the peers of all reports, so each member may occur several times.
     pub(crate) fn peers(&self) -> impl Iterator<Item = &SurveyedPeer> {
-        self.views.iter().flat_map(|view| &view.peers)
+        self.reports.iter().flat_map(|report| &report.peers)
     }
 
-    /// Returns a view in which a group has slots. Views differ for a moment after each change.
-    pub(crate) fn showing_slots_of(&self, group: &str) -> Option<&ClusterView> {
+    /// Returns a report in which a group has slots. Reports differ for a moment after each change.
+    pub(crate) fn showing_slots_of(&self, group: &str) -> Option<&NodeReport> {
         let shows =
-            |view: &&ClusterView| view.groups.iter().any(|it| it.name == group && it.has_slots);
-        self.views.iter().find(shows)
+            |report: &&NodeReport| report.groups.iter().any(|it| it.name == group && it.has_slots);
+        self.reports.iter().find(shows)
     }
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn login_at(login: &Login, address: &str) -> Login {
     login
 }
 
-fn view_of(address: &str, login: &Login) -> Result<ClusterView, RemoteError> {
+fn report_of(address: &str, login: &Login) -> Result<NodeReport, RemoteError> {
     let mut client = remote::connect(&login_at(login, address))?;
     let info = match call(&mut client, &[b"INFO", b"replication", b"keyspace"])? {
         Reply::Bulk(text) => String::from_utf8_lossy(&text).into_owned(),
@@ -106,7 +106,7 @@ fn view_of(address: &str, login: &Login) -> Result<ClusterView, RemoteError> {
         Reply::Error(text) if KnownError::NoLinearizableKeys.matches(&text) => Vec::new(),
         other => return Err(unexpected(&other)),
     };
-    Ok(ClusterView {
+    Ok(NodeReport {
         address: address.to_owned(),
         has_keys: numbered(&info, "db").next().is_some(),
         is_moving: field(&info, "slots_moving") != "0",

@@ -11,7 +11,7 @@ use crate::cli::{Login, StatusOptions};
 use crate::compat;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
-use headcount_node::health::{NodeState, NodeView, Overview, Verdict};
+use headcount_node::health::{NodeOverview, NodeState, Overview, Verdict};
 use serde_json::json;
 use std::convert::Infallible;
 use std::io::{self, IsTerminal, Write};
@@ -122,7 +122,7 @@ impl StatusConnection<'_> {
 
     /// Asks again while a node is not up and the problems may not explain that yet.
     fn ask_until_settled(&mut self) -> Result<Overview, RemoteError> {
-        let has_just_failed = |node: &NodeView| {
+        let has_just_failed = |node: &NodeOverview| {
             !matches!(node.state, NodeState::Up | NodeState::Loading)
                 && node
                     .last_contact_ms

@@ -7,7 +7,8 @@ use crate::remote::{bar, keys};
 use headcount_base::UnixMs;
 use headcount_node::health::text::{grouped, size, time};
 use headcount_node::health::{
-    GroupState, GroupView, Move, MovePhase, NodeState, NodeView, Overview, Problem, Severity,
+    GroupOverview, GroupState, Move, MovePhase, NodeOverview, NodeState, Overview, Problem,
+    Severity,
 };
 
 /// Maximum length of a line of prose.
@@ -148,7 +149,7 @@ fn backup(last_ms: Option<UnixMs>, now_ms: UnixMs) -> TableCell {
     })
 }
 
-fn group_row(group: &GroupView, now_ms: UnixMs) -> NodeTableRow {
+fn group_row(group: &GroupOverview, now_ms: UnixMs) -> NodeTableRow {
     let mut state = match group.state {
         GroupState::Ok => TableCell::new(Tone::Good, "ok"),
         GroupState::NoSlots => TableCell::plain("no slots"),
@@ -178,7 +179,7 @@ fn group_row(group: &GroupView, now_ms: UnixMs) -> NodeTableRow {
     ]
 }
 
-fn node_row(node: &NodeView, uses_tls: bool, now_ms: UnixMs) -> NodeTableRow {
+fn node_row(node: &NodeOverview, uses_tls: bool, now_ms: UnixMs) -> NodeTableRow {
     let addresses = [node.address.as_deref(), node.tls_address.as_deref()];
     let address = addresses[usize::from(uses_tls)].or(addresses[usize::from(!uses_tls)]);
     let indent = if node.id.is_some() { "  " } else { "" };
@@ -207,7 +208,7 @@ fn node_row(node: &NodeView, uses_tls: bool, now_ms: UnixMs) -> NodeTableRow {
     ]
 }
 
-fn node_state(node: &NodeView) -> TableCell {
+fn node_state(node: &NodeOverview) -> TableCell {
     let (tone, name) = match node.state {
         NodeState::Up => {
             return match node.data_age_ms {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 /// Whether the reply covers the cluster, or is a part of one that does.
 fn covers_cluster(call: &Call<'_, '_>) -> bool {
-    call.node.view.is_on() && call.session.can_repeat() && !call.session.modes.read_only
+    call.node.single_server.is_on() && call.session.can_repeat() && !call.session.modes.read_only
 }
 
 /// The clients that this node contributes. One whose commands it only executes is left to its own
@@ -19,17 +19,17 @@ pub(super) fn clients(call: &Call<'_, '_>) -> Vec<Arc<ClientHandle>> {
     clients
 }
 
-/// The id on this node of the client that a request names, or 0. An id from before the view was
-/// turned on means a client of the node that was asked first.
+/// The id on this node of the client that a request names, or 0. An id from before the
+/// single-server view was turned on means a client of the node that was asked first.
 pub(super) fn local_id(call: &Call<'_, '_>, id: u64) -> u64 {
-    let view = &call.node.view;
-    let is_foreign = call.session.forwarding.origin.is_some() && view.cluster_id(id) != id;
-    if is_foreign { 0 } else { view.local_id(id) }
+    let single_server = &call.node.single_server;
+    let is_foreign = call.session.forwarding.origin.is_some() && single_server.cluster_id(id) != id;
+    if is_foreign { 0 } else { single_server.local_id(id) }
 }
 
 /// The id by which the caller can name a client of this node.
 pub(super) fn shown_id(call: &Call<'_, '_>, id: u64) -> u64 {
-    call.session.forwarding.origin.map_or(id, |_| call.node.view.cluster_id(id))
+    call.session.forwarding.origin.map_or(id, |_| call.node.single_server.cluster_id(id))
 }
 
 /// Writes this node's reply, or has the connection join it with those of the other nodes.

@@ -110,7 +110,7 @@ impl<'a> Words<'a> {
                     }
                     let id = parse_i64(id).ok_or(CommandError::NOT_INTEGER)?;
                     let is_known = |id: &u64| {
-                        node.clients.get(*id).is_some() || node.view.is_remote_client(*id)
+                        node.clients.get(*id).is_some() || node.single_server.is_remote_client(*id)
                     };
                     parsed.redirect =
                         u64::try_from(id).ok().filter(is_known).ok_or(NO_SUCH_CLIENT)?;

@@ -41,7 +41,7 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     let changed: Result<(), SetError> = node.config.try_change(change);
     changed.map_err(|error| CommandError::text(error.to_string()))?;
-    node.configure_view();
+    node.configure_single_server();
     // The disk thread must react to changes of `appendonly` and `save`.
     node.disk().into_iter().for_each(|disk| disk.request_write());
     // The peers' thread applies its directives at a tick.

@@ -170,39 +170,53 @@ fn health_report() -> (HealthReport, &'static str) {
     )
 }
 
-fn view_packet() -> (ViewPacket<'static>, &'static str) {
-    let packet =
-        ViewPacket { from: 1, to: 2, sequence: 3, acknowledged: 4, messages: b"m", posts: b"p" };
+fn single_server_packet() -> (SingleServerPacket<'static>, &'static str) {
+    let packet = SingleServerPacket {
+        from: 1,
+        to: 2,
+        sequence: 3,
+        acknowledged: 4,
+        messages: b"m",
+        posts: b"p",
+    };
     (packet, "fafafafafa 01 02 03 04 016d 0170")
 }
 
 #[test]
-fn the_messages_in_a_view_packet_keep_their_bytes() {
+fn the_messages_in_a_single_server_packet_keep_their_bytes() {
     let (client, recipient, names) = (5, 6, || vec![&b"n"[..]]);
-    let tracker = ViewMessage::Tracker { client, redirect: 6, no_loop: true, prefixes: names() };
+    let tracker =
+        SingleServerMessage::Tracker { client, redirect: 6, no_loop: true, prefixes: names() };
     for (message, hex) in [
         (
-            ViewMessage::Identity { id_base: 2, group: "g", since_ms: Some(UnixMs::new(3)) },
+            SingleServerMessage::Identity {
+                id_base: 2,
+                group: "g",
+                since_ms: Some(UnixMs::new(3)),
+            },
             "06 00 02 0167 0103",
         ),
-        (ViewMessage::Subscribers { space: 2, name: b"n", count: 3 }, "05 01 02 016e 03"),
-        (ViewMessage::EventSetting { stamp_ms: UnixMs::new(3), classes: 4 }, "03 02 03 04"),
-        (ViewMessage::Script(b"s"), "03 03 0173"),
-        (ViewMessage::FlushScripts, "01 04"),
+        (SingleServerMessage::Subscribers { space: 2, name: b"n", count: 3 }, "05 01 02 016e 03"),
+        (SingleServerMessage::EventSetting { stamp_ms: UnixMs::new(3), classes: 4 }, "03 02 03 04"),
+        (SingleServerMessage::Script(b"s"), "03 03 0173"),
+        (SingleServerMessage::FlushScripts, "01 04"),
         (tracker, "07 05 05 06 01 01016e"),
-        (ViewMessage::TrackerEnded { client }, "02 06 05"),
-        (ViewMessage::ReadsFrom { prefixes: names() }, "04 07 01016e"),
-        (ViewMessage::Invalidate { client, recipient, keys: Some(names()) }, "07 08 0506 0101016e"),
-        (ViewMessage::RedirectBroken { client, recipient }, "03 09 05 06"),
+        (SingleServerMessage::TrackerEnded { client }, "02 06 05"),
+        (SingleServerMessage::ReadsFrom { prefixes: names() }, "04 07 01016e"),
         (
-            ViewMessage::Missed { channels: names(), has_events: true, has_all: false },
+            SingleServerMessage::Invalidate { client, recipient, keys: Some(names()) },
+            "07 08 0506 0101016e",
+        ),
+        (SingleServerMessage::RedirectBroken { client, recipient }, "03 09 05 06"),
+        (
+            SingleServerMessage::Missed { channels: names(), has_events: true, has_all: false },
             "06 0a 01016e 01 00",
         ),
     ] {
         let mut written = Vec::new();
         message.write(&mut written);
         assert_eq!(written, bytes(hex));
-        assert_eq!(ViewMessage::read_all(&written).collect::<Vec<_>>(), [message]);
+        assert_eq!(SingleServerMessage::read_all(&written).collect::<Vec<_>>(), [message]);
     }
 }
 
@@ -280,7 +294,7 @@ fn pinned() -> Vec<(Packet<'static>, &'static str)> {
     all.extend(notices().map(|(it, hex)| (Packet::Notice(it), hex)));
     all.extend([slot_map()].map(|(it, hex)| (Packet::SlotMap(it), hex)));
     all.extend(standings().map(|(it, hex)| (Packet::Standing(it), hex)));
-    all.extend([view_packet()].map(|(it, hex)| (Packet::View(it), hex)));
+    all.extend([single_server_packet()].map(|(it, hex)| (Packet::SingleServer(it), hex)));
     all.extend(recorder_messages().map(|(it, hex)| (Packet::Recorder(it), hex)));
     all.extend([health_report()].map(|(it, hex)| (Packet::HealthReport(it.into()), hex)));
     all
@@ -349,12 +363,12 @@ fn unknown_and_damaged_packets_are_left_to_the_failure_detector() {
 }
 
 #[test]
-fn only_view_packets_bypass_the_engine() {
+fn only_single_server_packets_bypass_the_engine() {
     for (packet, _) in pinned() {
         let frame = PeerFrame { kind: 1, payload: packet.to_frame().payload().clone() };
-        let expected = matches!(packet, Packet::View(_)).then_some(packet);
-        assert_eq!(Packet::view_in(&frame).map(Packet::View), expected);
-        assert_eq!(Packet::view_in(&PeerFrame { kind: 2, ..frame.clone() }), None);
+        let expected = matches!(packet, Packet::SingleServer(_)).then_some(packet);
+        assert_eq!(Packet::single_server_in(&frame).map(Packet::SingleServer), expected);
+        assert_eq!(Packet::single_server_in(&PeerFrame { kind: 2, ..frame.clone() }), None);
     }
 }
 

@@ -7,7 +7,7 @@ fn planned(addresses: &str) -> Vec<PlannedNode> {
 }
 
 /// Describes a cluster with members that are `up` and `down`, in which the groups whose letters are
-/// in `owners` have slots. Those of the nodes `asked` that are up give their views.
+/// in `owners` have slots. Those of the nodes `asked` that are up give their reports.
 fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
     let members = planned(&format!("{up} {down}"));
     let member = |PlannedNode { group, address }: &PlannedNode| SurveyedPeer {
@@ -23,15 +23,15 @@ fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
         nodes: members.iter().filter(|node| node.group == name).count() as u64,
         has_slots: owners.contains(name),
     };
-    let view = |own: &PlannedNode| ClusterView {
+    let report = |own: &PlannedNode| NodeReport {
         address: own.address.clone(),
         has_keys: owners.contains(&own.group),
         peers: members.iter().filter(|node| *node != own).map(member).collect(),
         groups: ["m", "b", "c"].map(group).into(),
-        ..ClusterView::default()
+        ..NodeReport::default()
     };
-    let views = asked.iter().filter(|node| up.contains(&node.address)).map(view).collect();
-    Survey { views, errors: vec!["Refused".to_owned()] }
+    let reports = asked.iter().filter(|node| up.contains(&node.address)).map(report).collect();
+    Survey { reports, errors: vec!["Refused".to_owned()] }
 }
 
 fn wait(text: &str) -> Result<ScaleStep, ScaleRefusal> {
@@ -54,9 +54,9 @@ fn a_group_that_goes_is_drained_and_drops_its_keys() {
     );
     assert_eq!(step("m0 b0 b1 c0", "", "mbc"), rebalancing(&["b"]));
     let mut drained = survey("m0 b0 b1 c0", "", "mc", &from);
-    drained.views[2].has_keys = true;
+    drained.reports[2].has_keys = true;
     assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
-    drained.views.remove(2);
+    drained.reports.remove(2);
     assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
     assert_eq!(step("m0 b0 b1 c0", "", "mc"), Ok(ScaleStep::Done));
     assert_eq!(step("m0 c0", "", "mc"), Ok(ScaleStep::Done), "the group has never started");
@@ -69,7 +69,7 @@ fn a_group_shrinks_only_to_nodes_that_have_its_keys() {
     let waiting = wait("a node that stays in group 'm' and has its keys");
     assert_eq!(step("m1 m2", "m0"), waiting);
     let mut lagging = survey("m0 m1 m2", "", "m", &from);
-    lagging.views[2].peers[0].lag_ms = 5_000;
+    lagging.reports[2].peers[0].lag_ms = 5_000;
     assert_eq!(prepare(&lagging, &from, &to), waiting);
     assert_eq!(step("m0 m1", "m2"), Ok(ScaleStep::Done));
 }
@@ -78,7 +78,7 @@ fn a_group_shrinks_only_to_nodes_that_have_its_keys() {
 fn a_voter_neither_stops_nor_is_removed() {
     let (from, to) = (planned("m0 m1"), planned("m0"));
     let mut survey = survey("m0", "m1", "m", &from);
-    survey.views[0].voters = vec!["m0".to_owned(), "m1".to_owned()];
+    survey.reports[0].voters = vec!["m0".to_owned(), "m1".to_owned()];
     assert_eq!(prepare(&survey, &from, &to), Err(ScaleRefusal::Voter("m1".to_owned())));
     assert_eq!(finish(&survey, &to, "*", &mut false), Err(ScaleRefusal::Voter("m1".to_owned())));
 }
@@ -112,7 +112,7 @@ fn a_new_group_gets_slots_once_all_nodes_have_joined() {
     assert_eq!(step("m0 b0", "m"), wait("the node at b1 to join"));
     assert_eq!(step("m0 b0 b1", "m"), rebalancing(&[]));
     let mut moving = survey("m0 b0 b1", "", "mb", &to);
-    moving.views[1].is_moving = true;
+    moving.reports[1].is_moving = true;
     assert_eq!(finish(&moving, &to, "*", &mut false), wait("slots that are moving"));
     assert_eq!(step("m0 b0 b1", "mb"), Ok(ScaleStep::Done));
 }
@@ -121,7 +121,7 @@ fn a_new_group_gets_slots_once_all_nodes_have_joined() {
 fn a_group_that_somebody_drains_meanwhile_gets_no_slots_again() {
     let (to, mut was_spread) = (planned("m0 b0"), false);
     let mut moving = survey("m0 b0", "", "mb", &to);
-    moving.views[0].is_moving = true;
+    moving.reports[0].is_moving = true;
     assert_eq!(finish(&moving, &to, "*", &mut was_spread), wait("slots that are moving"));
     assert_eq!(
         finish(&survey("m0 b0", "", "m", &to), &to, "*", &mut was_spread),

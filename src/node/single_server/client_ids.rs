@@ -2,10 +2,10 @@
 //!
 //! A node adds a random base to its ids. An id belongs to the node with the nearest base below it.
 
-use super::{State, View};
+use super::{SingleServerView, State};
 use crate::Clients;
 use headcount_base::NodeId;
-use headcount_replication::ViewMessage;
+use headcount_replication::SingleServerMessage;
 use std::ops::Range;
 
 /// Bases exceed the ids of nodes without the view, and JavaScript's numbers hold all ids exactly.
@@ -26,14 +26,14 @@ impl ClientIds {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// The id by which other nodes know a client. The id 0, which is no client, stays.
     pub fn cluster_id(&self, id: u64) -> u64 {
         let ids = self.ids.get().filter(|ids| (1..=ids.last_plain).contains(&id));
         ids.map_or(id, |ids| ids.base + id)
     }
 
-    /// The inverse of [`View::cluster_id`].
+    /// The inverse of [`SingleServerView::cluster_id`].
     pub fn local_id(&self, id: u64) -> u64 {
         let plain = |ids: &ClientIds| id.checked_sub(ids.base).filter(|id| *id <= ids.last_plain);
         self.ids.get().and_then(plain).unwrap_or(id)
@@ -45,7 +45,7 @@ impl View {
     }
 
     /// Sends a message to the node of a client. Returns false if that is no other node of the view.
-    pub(crate) fn send_to_node_of(&self, client: u64, message: &ViewMessage<'_>) -> bool {
+    pub(crate) fn send_to_node_of(&self, client: u64, message: &SingleServerMessage<'_>) -> bool {
         let mut state = self.state.lock();
         let member = self.node_of(client, &state).and_then(|node| state.members.get_mut(&node));
         let Some(member) = member else { return false };

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// What one node has queued for another since its last packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewPacket<'p> {
-    /// The sender's token of the pairing; 0 if its view is off.
+pub struct SingleServerPacket<'p> {
+    /// The sender's token of the pairing; 0 if its `single-server-view` is off.
     pub from: u64,
     /// The receiver's token; 0 if the sender does not know it.
     pub to: u64,
@@ -15,18 +15,18 @@ pub struct ViewPacket<'p> {
     pub sequence: u64,
     /// The latest `sequence` of the receiver that the sender has applied.
     pub acknowledged: u64,
-    /// Encoded [`ViewMessage`]s.
+    /// Encoded [`SingleServerMessage`]s.
     pub messages: &'p [u8],
     /// Encoded [`Post`](super::Post)s.
     pub posts: &'p [u8],
 }
 
-impl PlainBody for ViewPacket<'_> {}
+impl PlainBody for SingleServerPacket<'_> {}
 
 /// A change of the sender's state, or something for a client of the receiver. Client ids are
 /// cluster-wide.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ViewMessage<'m> {
+pub enum SingleServerMessage<'m> {
     /// The sender's client ids follow `id_base`. It has served clients since this Unix time, if it
     /// does.
     Identity { id_base: u64, group: &'m str, since_ms: Option<UnixMs> },
@@ -53,7 +53,7 @@ pub enum ViewMessage<'m> {
     Missed { channels: Vec<&'m [u8]>, has_events: bool, has_all: bool },
 }
 
-impl<'m> ViewMessage<'m> {
+impl<'m> SingleServerMessage<'m> {
     /// Appends the encoded message to `out`, after its length.
     pub fn write(&self, out: &mut Vec<u8>) {
         // Serialising plain structures into memory cannot fail.
@@ -63,7 +63,7 @@ impl<'m> ViewMessage<'m> {
     }
 
     /// Decodes messages, and skips those of later releases.
-    pub fn read_all(mut bytes: &'m [u8]) -> impl Iterator<Item = ViewMessage<'m>> {
+    pub fn read_all(mut bytes: &'m [u8]) -> impl Iterator<Item = SingleServerMessage<'m>> {
         let next = move || {
             let (message, rest) = postcard::take_from_bytes::<&[u8]>(bytes).ok()?;
             bytes = rest;

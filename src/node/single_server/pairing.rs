@@ -3,17 +3,19 @@
 use super::client_ids::ClientIds;
 use super::gaps::Gaps;
 use super::member::{Member, Pairing, Tokens};
-use super::{Receipts, View};
+use super::{Receipts, SingleServerView};
 use crate::Node;
 use headcount_base::NodeId;
 use headcount_replication::message::KIND_POSTS;
-use headcount_replication::{ConnectionId, EncodedFrame, Packet, ViewMessage, ViewPacket};
+use headcount_replication::{
+    ConnectionId, EncodedFrame, Packet, SingleServerMessage, SingleServerPacket,
+};
 use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::Notify;
 
-impl View {
+impl SingleServerView {
     /// Takes the frames that wait for this connection to a peer.
     pub fn take_frames(&self, peer: NodeId, connection: ConnectionId) -> Vec<EncodedFrame> {
         let mut state = self.state.lock();
@@ -26,12 +28,12 @@ impl View {
         drop(state);
         let mut frames = Vec::new();
         if !tokens.are_complete() && !posts.is_empty() {
-            // A peer that has not answered yet may not know view packets, and would drop them.
+            // A peer that has not answered yet may not know these packets, and would drop them.
             frames.push(EncodedFrame::new(KIND_POSTS, take(&mut posts)));
         }
         let (from, to, messages, posts) = (tokens.own, tokens.peer, &messages[..], &posts[..]);
-        let packet = ViewPacket { from, to, sequence, acknowledged, messages, posts };
-        frames.push(Packet::View(packet).to_frame());
+        let packet = SingleServerPacket { from, to, sequence, acknowledged, messages, posts };
+        frames.push(Packet::SingleServer(packet).to_frame());
         frames
     }
 
@@ -50,34 +52,37 @@ impl View {
 
 impl Node {
     /// Applies `single-server-view` and `primary-prefix`, at the start and after CONFIG SET.
-    pub fn configure_view(&self) {
-        let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
-        let _changing = view.changing.lock();
+    pub fn configure_single_server(&self) {
+        let (Some(cluster), single_server) = (&self.cluster, &self.single_server) else { return };
+        let _changing = single_server.changing.lock();
         let config = self.config();
         let is_on = config.one_address.single_server_view;
         if is_on {
-            view.ids.get_or_init(|| ClientIds::begin(&self.clients));
-            view.slot_table.get_or_init(|| cluster.slot_table.clone());
+            single_server.ids.get_or_init(|| ClientIds::begin(&self.clients));
+            single_server.slot_table.get_or_init(|| cluster.slot_table.clone());
         }
-        config.one_address.primary_prefixes[..].clone_into(&mut view.state.lock().primary_prefixes);
-        if view.is_on.swap(is_on, Relaxed) != is_on {
-            view.state.lock().gaps = Gaps::default();
-            for peer in view.peers(|_| true) {
+        config.one_address.primary_prefixes[..]
+            .clone_into(&mut single_server.state.lock().primary_prefixes);
+        if single_server.is_on.swap(is_on, Relaxed) != is_on {
+            single_server.state.lock().gaps = Gaps::default();
+            for peer in single_server.peers(|_| true) {
                 self.restart_pairing(peer);
-                view.state.lock().drop_gaps(peer);
-                view.with_member(peer, |member| Receipts::expect_from(member));
+                single_server.state.lock().drop_gaps(peer);
+                single_server.with_member(peer, |member| Receipts::expect_from(member));
             }
-            view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
+            single_server
+                .has_subscribers
+                .store(single_server.state.lock().has_subscribers(), Relaxed);
         }
         self.follow_primaries();
     }
 
     /// Notes a new connection on which this node sends to a peer. `wake` is notified whenever
-    /// [`View::take_frames`] has something for it.
-    pub fn open_view_connection(&self, peer: NodeId, connection: ConnectionId, wake: Arc<Notify>) {
-        let _changing = self.view.changing.lock();
+    /// [`SingleServerView::take_frames`] has something for it.
+    pub fn open_pairing(&self, peer: NodeId, connection: ConnectionId, wake: Arc<Notify>) {
+        let _changing = self.single_server.changing.lock();
         self.replace_pairing(peer, Tokens::default());
-        let mut state = self.view.state.lock();
+        let mut state = self.single_server.state.lock();
         state.remove_member(peer);
         let member = Member::new(peer, connection, wake, state.gaps.take(peer));
         state.members.insert(peer, member);
@@ -86,26 +91,26 @@ impl Node {
     }
 
     /// Notes the end of a connection on which this node has sent to a peer.
-    pub fn close_view_connection(&self, peer: NodeId, connection: ConnectionId) {
-        let _changing = self.view.changing.lock();
-        if self.view.with_member(peer, |member| member.connection) == Some(connection) {
+    pub fn close_pairing(&self, peer: NodeId, connection: ConnectionId) {
+        let _changing = self.single_server.changing.lock();
+        if self.single_server.with_member(peer, |member| member.connection) == Some(connection) {
             self.replace_pairing(peer, Tokens::default());
-            let mut state = self.view.state.lock();
+            let mut state = self.single_server.state.lock();
             state.remove_member(peer);
-            if !self.view.is_on() {
+            if !self.single_server.is_on() {
                 state.gaps = Gaps::default();
             }
         }
     }
 
     /// Notes that packets of a peer may be lost, because a connection from it has begun or ended.
-    pub fn interrupt_view(&self, peer: NodeId) {
-        let _changing = self.view.changing.lock();
+    pub fn interrupt_pairing(&self, peer: NodeId) {
+        let _changing = self.single_server.changing.lock();
         self.restart_pairing(peer);
     }
 
     pub(super) fn end_broken_pairings(&self) {
-        for peer in self.view.peers(|member| member.pairing.is_broken) {
+        for peer in self.single_server.peers(|member| member.pairing.is_broken) {
             tracing::warn!(
                 "Node {peer:08x} does not keep up with single-server-view. Its clients miss \
                  keyspace events until it answers again. Check its load and its network"
@@ -115,17 +120,17 @@ impl Node {
     }
 
     fn restart_pairing(&self, peer: NodeId) {
-        let own = if self.view.is_on() { rand::random_range(1..=u64::MAX) } else { 0 };
+        let own = if self.single_server.is_on() { rand::random_range(1..=u64::MAX) } else { 0 };
         self.replace_pairing(peer, Tokens { own, peer: 0 });
     }
 
     /// Drops all that a peer has said, and sends it a snapshot if both nodes have a token.
     fn replace_pairing(&self, peer: NodeId, tokens: Tokens) {
-        let view = &self.view;
-        let messages = if tokens.are_complete() { self.view_snapshot() } else { Vec::new() };
+        let single_server = &self.single_server;
+        let messages = if tokens.are_complete() { self.pairing_snapshot() } else { Vec::new() };
         let (snapshot_bytes, queued) = (messages.len(), u64::from(tokens.are_complete()));
         let pairing = Pairing { tokens, messages, snapshot_bytes, queued, ..Pairing::default() };
-        let ended = view.with_member(peer, |member| {
+        let ended = single_server.with_member(peer, |member| {
             if member.pairing.tokens != tokens {
                 member.send_soon();
             }
@@ -137,39 +142,43 @@ impl Node {
         // No cache depends on a pairing before the peer has answered in it.
         if let Some(ended) = ended.filter(|it| it.tokens.are_complete() && it.is_answered) {
             self.note_loss(peer, &ended);
-            view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
-            view.state.lock().choose_primaries();
+            single_server
+                .has_subscribers
+                .store(single_server.state.lock().has_subscribers(), Relaxed);
+            single_server.state.lock().choose_primaries();
             self.tracking.lose_node(peer, |on| self.keyspace.observed.report_changes(on));
         }
-        view.progressed.notify_waiters();
+        single_server.progressed.notify_waiters();
     }
 
     /// Applies the messages in a peer's packet. The caller delivers its posts before it lets the
     /// acknowledgement be sent.
-    pub fn receive_view_packet(&self, peer: NodeId, packet: &ViewPacket<'_>) {
-        let view = &self.view;
-        let changing = view.changing.lock();
-        let Some(known) = view.with_member(peer, |member| member.pairing.tokens) else { return };
+    pub fn receive_single_server_packet(&self, peer: NodeId, packet: &SingleServerPacket<'_>) {
+        let single_server = &self.single_server;
+        let changing = single_server.changing.lock();
+        let Some(known) = single_server.with_member(peer, |member| member.pairing.tokens) else {
+            return;
+        };
         let tokens = Tokens { peer: packet.from, ..known };
         if tokens != known {
             self.replace_pairing(peer, tokens);
         }
         if tokens.peer == 0 {
-            view.state.lock().drop_gaps(peer);
+            single_server.state.lock().drop_gaps(peer);
         }
         if packet.to != tokens.own || tokens.own == 0 {
             return;
         }
         let mut event_setting = None;
-        for message in ViewMessage::read_all(packet.messages) {
+        for message in SingleServerMessage::read_all(packet.messages) {
             match message {
-                ViewMessage::EventSetting { stamp_ms, classes } => {
+                SingleServerMessage::EventSetting { stamp_ms, classes } => {
                     event_setting = Some((stamp_ms, classes));
                 }
-                message => self.apply_view_message(peer, message),
+                message => self.apply_single_server_message(peer, message),
             }
         }
-        view.with_member(peer, |member| {
+        single_server.with_member(peer, |member| {
             (member.pairing.is_answered, member.pairing.acknowledged) = (true, packet.acknowledged);
             if std::mem::replace(&mut member.pairing.applied, packet.sequence) != packet.sequence {
                 member.send_soon();
@@ -179,12 +188,12 @@ impl Node {
             }
             member.report_missed();
         });
-        view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
+        single_server.has_subscribers.store(single_server.state.lock().has_subscribers(), Relaxed);
         // CONFIG SET takes this lock while it holds that of the configuration.
         drop(changing);
         if let Some((stamp_ms, classes)) = event_setting {
             self.adopt_event_setting(stamp_ms, classes);
         }
-        view.progressed.notify_waiters();
+        single_server.progressed.notify_waiters();
     }
 }

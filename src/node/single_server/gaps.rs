@@ -100,7 +100,7 @@ impl Node {
         let (Some(cluster), Some(id_base)) = (&self.cluster, ended.id_base) else { return };
         if ended.placement.since_ms.is_some() {
             let (since_ms, last_client) = (cluster.now().mono_ms, self.clients.last_id());
-            self.view
+            self.single_server
                 .state
                 .lock()
                 .gaps
@@ -111,7 +111,7 @@ impl Node {
 
     /// Ends the wait for a peer. One that has crashed no longer knows what this node has missed.
     pub(super) fn note_return(&self, peer: NodeId, id_base: u64) {
-        let loss = self.view.state.lock().gaps.losses.remove(&peer);
+        let loss = self.single_server.state.lock().gaps.losses.remove(&peer);
         if let Some(loss) = loss.filter(|loss| loss.id_base != id_base) {
             self.disconnect_subscribers(peer, &ChannelSet::all(), loss.last_client);
         }
@@ -119,18 +119,18 @@ impl Node {
 
     /// Disconnects all subscribers, once, when a peer has been lost for `cluster-node-timeout`.
     pub(super) fn check_losses(&self, cluster: &Cluster) {
-        let (view, now) = (&self.view, cluster.now());
+        let (single_server, now) = (&self.single_server, cluster.now());
         let is_due = |gaps: &Gaps| {
             !gaps.losses.is_empty()
                 || !gaps.absent.is_empty() && now.mono_ms >= gaps.checked_ms + PRUNING_MS
         };
-        if !is_due(&view.state.lock().gaps) {
+        if !is_due(&single_server.state.lock().gaps) {
             return;
         }
         let peers = cluster.engine.lock().inspection().status_without_keys(now).peers;
         let timeout_ms = self.config().cluster_node_timeout_ms.into();
-        let overdue = view.state.lock().gaps.take_overdue(&peers, now.mono_ms, timeout_ms);
-        view.has_subscribers.store(view.state.lock().has_subscribers(), Relaxed);
+        let overdue = single_server.state.lock().gaps.take_overdue(&peers, now.mono_ms, timeout_ms);
+        single_server.has_subscribers.store(single_server.state.lock().has_subscribers(), Relaxed);
         if let Some(peer) = overdue {
             self.disconnect_subscribers(peer, &ChannelSet::all(), u64::MAX);
         }

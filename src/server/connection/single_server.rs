@@ -14,7 +14,7 @@ impl Connection<'_> {
         }
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
         self.session.client.set_flag(flag::AWAITS_REPLY, true);
-        self.shared.node.view.await_receipts(receipts).await;
+        self.shared.node.single_server.await_receipts(receipts).await;
         self.session.client.end_wait(flag::AWAITS_REPLY);
         self.put_back_held();
     }
@@ -25,12 +25,13 @@ impl Connection<'_> {
         let (node, session) = (&self.shared.node, &self.session);
         let id = session.client.tracking_id();
         let is_tracking = session.client.has(flag::TRACKING) || id != session.client.id;
-        if !is_tracking || !node.view.is_on() {
+        if !is_tracking || !node.single_server.is_on() {
             return channel.send_tracking(ChannelTracking::default());
         }
-        let is_known = channel.link.target.is_none_or(|target| node.view.includes(target));
+        let is_known = channel.link.target.is_none_or(|target| node.single_server.includes(target));
         if is_known {
-            let (client, remembers) = (node.view.cluster_id(id), session.forwarding_remembers());
+            let (client, remembers) =
+                (node.single_server.cluster_id(id), session.forwarding_remembers());
             channel.send_tracking(ChannelTracking { client, remembers });
         }
         // The client's own node may have no connection to the target of a second hop.

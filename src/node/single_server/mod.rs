@@ -1,9 +1,10 @@
 //! `single-server-view`: subscriptions, keyspace events, scripts and client-side caches cover the
-//! cluster. docs/design/view.md explains the protocol.
+//! cluster. docs/design/view.md explains the protocol. In this module, "the view" is the
+//! single-server view, and never the membership view.
 //!
-//! `View::changing` is taken before the locks of channels, tracking and scripts, and
-//! `View::state` after them. The holder of neither waits for a key or for the engine, so a thread
-//! that holds keys may take both.
+//! `SingleServerView::changing` is taken before the locks of channels, tracking and scripts, and
+//! `SingleServerView::state` after them. The holder of neither waits for a key or for the engine,
+//! so a thread that holds keys may take both.
 
 mod announcing;
 mod client_ids;
@@ -20,7 +21,7 @@ pub use receipts::Receipts;
 use client_ids::ClientIds;
 use gaps::Gaps;
 use headcount_base::{NodeId, UnixMs};
-use headcount_replication::{Roster, SlotMap, SlotTable, ViewMessage};
+use headcount_replication::{Roster, SingleServerMessage, SlotMap, SlotTable};
 use member::Member;
 use parking_lot::Mutex;
 use primaries::Placement;
@@ -32,7 +33,7 @@ use tokio::sync::Notify;
 
 /// What this node knows of its peers' clients, and what it has to tell its peers.
 #[derive(Default)]
-pub struct View {
+pub struct SingleServerView {
     is_on: AtomicBool,
     /// Whether a client of any peer has a subscription, or may have one by now.
     has_subscribers: AtomicBool,
@@ -65,7 +66,7 @@ struct State {
     is_follower: bool,
 }
 
-impl View {
+impl SingleServerView {
     /// Whether `single-server-view` is set on a node that can have peers.
     #[inline]
     pub fn is_on(&self) -> bool {
@@ -77,7 +78,7 @@ impl View {
         self.state.lock().members.get(&node).is_some_and(Member::is_settled)
     }
 
-    fn send_to_all(&self, message: &ViewMessage<'_>) {
+    fn send_to_all(&self, message: &SingleServerMessage<'_>) {
         self.state.lock().members.values_mut().for_each(|member| member.send(message));
     }
 }

@@ -1,7 +1,7 @@
 //! What a peer's subscribers may have missed of this node's messages.
 
 use headcount_base::glob;
-use headcount_replication::ViewMessage;
+use headcount_replication::SingleServerMessage;
 use std::collections::BTreeSet;
 use std::mem::take;
 
@@ -65,9 +65,9 @@ impl ChannelSet {
             || self.names.iter().any(|name| glob::matches(pattern, name, false))
     }
 
-    pub(super) fn to_message(&self) -> ViewMessage<'_> {
+    pub(super) fn to_message(&self) -> SingleServerMessage<'_> {
         let channels = self.names.iter().map(|name| &**name).collect();
-        ViewMessage::Missed { channels, has_events: self.has_events, has_all: self.has_all }
+        SingleServerMessage::Missed { channels, has_events: self.has_events, has_all: self.has_all }
     }
 }
 

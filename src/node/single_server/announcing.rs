@@ -8,7 +8,7 @@ use crate::clock::wall_ms;
 use crate::{ClientHandle, Node, Space, TrackingOptions};
 use headcount_base::{NodeId, UnixMs};
 use headcount_config::{Config, EventClasses};
-use headcount_replication::ViewMessage;
+use headcount_replication::SingleServerMessage;
 use headcount_script::Script;
 use std::sync::Arc;
 
@@ -44,36 +44,37 @@ impl Node {
     }
 
     fn announce_subscribers(&self, space: Space, name: &[u8]) {
-        if self.view.is_on() {
-            let _changing = self.view.changing.lock();
-            self.view.send_to_all(&self.describe_subscribers(space, name));
+        if self.single_server.is_on() {
+            let _changing = self.single_server.changing.lock();
+            self.single_server.send_to_all(&self.describe_subscribers(space, name));
         }
     }
 
-    fn describe_subscribers<'n>(&self, space: Space, name: &'n [u8]) -> ViewMessage<'n> {
+    fn describe_subscribers<'n>(&self, space: Space, name: &'n [u8]) -> SingleServerMessage<'n> {
         let count = self.pubsub.subscribers(space, name);
-        ViewMessage::Subscribers { space: space as u8, name, count }
+        SingleServerMessage::Subscribers { space: space as u8, name, count }
     }
 
     /// Adds a script to the cache of all nodes of the view.
     pub fn cache_script(&self, script: &Arc<Script>) {
-        let _changing = self.view.changing.lock();
+        let _changing = self.single_server.changing.lock();
         self.scripts.add(script.clone());
-        self.view.send_to_all(&ViewMessage::Script(&script.body));
+        self.single_server.send_to_all(&SingleServerMessage::Script(&script.body));
     }
 
     /// Empties the script cache of all nodes of the view.
     pub fn flush_scripts(&self) {
-        let _changing = self.view.changing.lock();
+        let _changing = self.single_server.changing.lock();
         self.scripts.flush();
-        self.view.send_to_all(&ViewMessage::FlushScripts);
+        self.single_server.send_to_all(&SingleServerMessage::FlushScripts);
     }
 
     /// Tells the peers that a client's options of CLIENT TRACKING have changed.
     pub fn announce_tracking(&self, client: &ClientHandle) {
-        if self.view.is_on() {
-            let _changing = self.view.changing.lock();
-            self.view.send_to_all(&self.describe_tracking(client, &self.tracking.prefixes(client)));
+        if self.single_server.is_on() {
+            let _changing = self.single_server.changing.lock();
+            self.single_server
+                .send_to_all(&self.describe_tracking(client, &self.tracking.prefixes(client)));
         }
     }
 
@@ -81,30 +82,32 @@ impl Node {
         &self,
         handle: &ClientHandle,
         prefixes: &'p [Box<[u8]>],
-    ) -> ViewMessage<'p> {
-        let client = self.view.cluster_id(handle.id);
-        let Some(options) = handle.tracking() else { return ViewMessage::TrackerEnded { client } };
-        let redirect = self.view.cluster_id(options.redirect);
+    ) -> SingleServerMessage<'p> {
+        let client = self.single_server.cluster_id(handle.id);
+        let Some(options) = handle.tracking() else {
+            return SingleServerMessage::TrackerEnded { client };
+        };
+        let redirect = self.single_server.cluster_id(options.redirect);
         let prefixes = prefixes.iter().map(|prefix| &**prefix).collect();
-        ViewMessage::Tracker { client, redirect, no_loop: options.no_loop, prefixes }
+        SingleServerMessage::Tracker { client, redirect, no_loop: options.no_loop, prefixes }
     }
 
     /// Tells the peers that CONFIG SET has set `notify-keyspace-events`. The caller is changing the
     /// configuration, so the stamps have the order of the values.
     pub fn announce_event_setting(&self, EventClasses(classes): EventClasses) {
-        let _changing = self.view.changing.lock();
-        let mut setting = self.view.event_setting.lock();
+        let _changing = self.single_server.changing.lock();
+        let mut setting = self.single_server.event_setting.lock();
         let stamp_ms =
             wall_ms().max(setting.map_or(UnixMs::ZERO, |(stamp_ms, _)| stamp_ms.saturating_add(1)));
         *setting = Some((stamp_ms, classes));
-        self.view.send_to_all(&ViewMessage::EventSetting { stamp_ms, classes });
+        self.single_server.send_to_all(&SingleServerMessage::EventSetting { stamp_ms, classes });
     }
 
     /// Takes a peer's value of `notify-keyspace-events` if it was set later than this node's.
     pub(super) fn adopt_event_setting(&self, stamp_ms: UnixMs, classes: u32) {
         // The error means that this node's value stays.
         let _ = self.config.try_change(|old| {
-            let mut setting = self.view.event_setting.lock();
+            let mut setting = self.single_server.event_setting.lock();
             if *setting >= Some((stamp_ms, classes)) {
                 return Err(());
             }
@@ -115,15 +118,15 @@ impl Node {
     }
 
     /// Encodes all that a peer has to know at the start of a pairing.
-    pub(super) fn view_snapshot(&self) -> Vec<u8> {
+    pub(super) fn pairing_snapshot(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        self.view.identity(&self.view.state.lock().own).write(&mut out);
-        if let Some((stamp_ms, classes)) = *self.view.event_setting.lock() {
-            ViewMessage::EventSetting { stamp_ms, classes }.write(&mut out);
+        self.single_server.identity(&self.single_server.state.lock().own).write(&mut out);
+        if let Some((stamp_ms, classes)) = *self.single_server.event_setting.lock() {
+            SingleServerMessage::EventSetting { stamp_ms, classes }.write(&mut out);
         }
         for script in self.scripts.all() {
             if out.len() + script.body.len() <= SNAPSHOT_SCRIPTS_BYTES {
-                ViewMessage::Script(&script.body).write(&mut out);
+                SingleServerMessage::Script(&script.body).write(&mut out);
             }
         }
         for space in Space::ALL {
@@ -137,30 +140,36 @@ impl Node {
         out
     }
 
-    pub(super) fn apply_view_message(&self, peer: NodeId, message: ViewMessage<'_>) {
-        let (view, tracking) = (&self.view, &self.tracking);
+    pub(super) fn apply_single_server_message(
+        &self,
+        peer: NodeId,
+        message: SingleServerMessage<'_>,
+    ) {
+        let (single_server, tracking) = (&self.single_server, &self.tracking);
         let set_active = |on| self.keyspace.observed.report_changes(on);
         match message {
-            ViewMessage::Identity { id_base, group, since_ms } => {
+            SingleServerMessage::Identity { id_base, group, since_ms } => {
                 let placement = Placement { node: peer, group: group.to_owned(), since_ms };
-                view.with_member(peer, |member| {
+                single_server.with_member(peer, |member| {
                     (member.pairing.id_base, member.pairing.placement) = (Some(id_base), placement);
                 });
                 self.note_return(peer, id_base);
                 tracking.restore_redirects();
                 self.follow_primaries();
             }
-            ViewMessage::Subscribers { space, name, count } => {
-                view.with_member(peer, |it| it.pairing.subscribers.set(space, name, count));
+            SingleServerMessage::Subscribers { space, name, count } => {
+                single_server
+                    .with_member(peer, |it| it.pairing.subscribers.set(space, name, count));
             }
             // The caller applies the setting once it has released its lock.
-            ViewMessage::EventSetting { .. } => {}
-            ViewMessage::Script(body) => {
+            SingleServerMessage::EventSetting { .. } => {}
+            SingleServerMessage::Script(body) => {
                 Script::new(body).into_iter().for_each(|script| self.scripts.add(Arc::new(script)));
             }
-            ViewMessage::FlushScripts => self.scripts.flush(),
-            ViewMessage::Tracker { client, redirect, no_loop, prefixes } => {
-                let (redirect, is_broadcast) = (view.local_id(redirect), !prefixes.is_empty());
+            SingleServerMessage::FlushScripts => self.scripts.flush(),
+            SingleServerMessage::Tracker { client, redirect, no_loop, prefixes } => {
+                let (redirect, is_broadcast) =
+                    (single_server.local_id(redirect), !prefixes.is_empty());
                 let options = TrackingOptions {
                     redirect,
                     is_broadcast,
@@ -169,22 +178,26 @@ impl Node {
                 };
                 tracking.begin_remote(peer, client, options, &prefixes, set_active);
             }
-            ViewMessage::TrackerEnded { client } => tracking.end_remote(client, set_active),
-            ViewMessage::ReadsFrom { prefixes } => {
+            SingleServerMessage::TrackerEnded { client } => tracking.end_remote(client, set_active),
+            SingleServerMessage::ReadsFrom { prefixes } => {
                 let prefixes = prefixes.into_iter().map(Vec::from).collect();
-                view.with_member(peer, |member| member.pairing.reads_here = prefixes);
+                single_server.with_member(peer, |member| member.pairing.reads_here = prefixes);
                 tracking.invalidate_broadcast_clients_of(peer);
             }
-            ViewMessage::Invalidate { client, recipient, keys } => {
-                tracking.receive(view.local_id(client), view.local_id(recipient), keys.as_deref());
+            SingleServerMessage::Invalidate { client, recipient, keys } => {
+                tracking.receive(
+                    single_server.local_id(client),
+                    single_server.local_id(recipient),
+                    keys.as_deref(),
+                );
             }
-            ViewMessage::Missed { channels, has_events, has_all } => {
+            SingleServerMessage::Missed { channels, has_events, has_all } => {
                 let mut missed = ChannelSet { has_events, has_all, ..ChannelSet::default() };
                 channels.into_iter().for_each(|channel| missed.add(channel));
                 self.disconnect_subscribers(peer, &missed, u64::MAX);
             }
-            ViewMessage::RedirectBroken { client, recipient } => {
-                tracking.break_redirect(view.local_id(client), recipient);
+            SingleServerMessage::RedirectBroken { client, recipient } => {
+                tracking.break_redirect(single_server.local_id(client), recipient);
             }
         }
     }

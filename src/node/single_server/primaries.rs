@@ -2,10 +2,10 @@
 //!
 //! That is the group's primary or, if that is not paired with this node, the next in the roster.
 
-use super::{State, View};
+use super::{SingleServerView, State};
 use crate::Node;
 use headcount_base::{KEY_SLOTS, NodeId, UnixMs, key_slot};
-use headcount_replication::{Sender, Service, SlotMap, ViewMessage};
+use headcount_replication::{Sender, Service, SingleServerMessage, SlotMap};
 use std::sync::Arc;
 
 /// The facts about a node that decide whether it is a primary.
@@ -38,7 +38,7 @@ impl State {
             };
             if read != member.pairing.read_there {
                 let prefixes = read.iter().map(Vec::as_slice).collect();
-                member.send(&ViewMessage::ReadsFrom { prefixes });
+                member.send(&SingleServerMessage::ReadsFrom { prefixes });
                 (member.pairing.read_there, has_changed) = (read, true);
             }
         }
@@ -46,7 +46,7 @@ impl State {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups
     /// have its keys.
     pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
@@ -81,17 +81,17 @@ impl View {
         }
     }
 
-    pub(super) fn identity<'p>(&self, own: &'p Placement) -> ViewMessage<'p> {
+    pub(super) fn identity<'p>(&self, own: &'p Placement) -> SingleServerMessage<'p> {
         let id_base = self.ids.get().map_or(0, |ids| ids.base);
-        ViewMessage::Identity { id_base, group: &own.group, since_ms: own.since_ms }
+        SingleServerMessage::Identity { id_base, group: &own.group, since_ms: own.since_ms }
     }
 }
 
 impl Node {
     /// Follows the state of the engine, whose lock the caller must not hold. The peers' thread
     /// calls this after each tick while the view is on.
-    pub fn tick_view(&self) {
-        let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
+    pub fn tick_single_server(&self) {
+        let (Some(cluster), single_server) = (&self.cluster, &self.single_server) else { return };
         self.check_losses(cluster);
         let (own, roster) = {
             let engine = cluster.engine.lock();
@@ -105,17 +105,17 @@ impl Node {
                 engine.roles().roster().clone(),
             )
         };
-        let _changing = view.changing.lock();
-        if view.state.lock().own != own {
-            view.send_to_all(&view.identity(&own));
-            view.state.lock().own = own;
+        let _changing = single_server.changing.lock();
+        if single_server.state.lock().own != own {
+            single_server.send_to_all(&single_server.identity(&own));
+            single_server.state.lock().own = own;
             self.follow_primaries();
         }
-        if view.state.lock().roster != roster {
-            view.state.lock().roster = roster;
+        if single_server.state.lock().roster != roster {
+            single_server.state.lock().roster = roster;
             self.follow_primaries();
         }
-        if view.note_slot_map(&cluster.slot_table.slot_map()) {
+        if single_server.note_slot_map(&cluster.slot_table.slot_map()) {
             // The new group of a slot does not know who has read its keys.
             self.tracking.invalidate_own_clients();
         }
@@ -125,7 +125,7 @@ impl Node {
     /// Reacts to a change of the nodes or the prefixes. A change of a key can go unreported while
     /// one node takes the reporting over from another, so the caches are dropped then.
     pub(super) fn follow_primaries(&self) {
-        let has_changed = self.view.state.lock().choose_primaries();
+        let has_changed = self.single_server.state.lock().choose_primaries();
         if has_changed {
             self.tracking.invalidate_own_clients();
         }

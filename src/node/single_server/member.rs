@@ -5,7 +5,7 @@ use super::primaries::Placement;
 use super::receipts::Receipts;
 use super::subscribers::SubscriberCounts;
 use headcount_base::NodeId;
-use headcount_replication::{ConnectionId, Post, ViewMessage};
+use headcount_replication::{ConnectionId, Post, SingleServerMessage};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -87,7 +87,7 @@ impl Member {
     }
 
     /// Queues a message. No message may be skipped, so a full queue ends the pairing.
-    pub(super) fn send(&mut self, message: &ViewMessage<'_>) {
+    pub(super) fn send(&mut self, message: &SingleServerMessage<'_>) {
         let pairing = &mut self.pairing;
         pairing.is_broken |= pairing.messages.len() > pairing.snapshot_bytes + QUEUE_BYTES;
         if self.is_paired() {

@@ -1,7 +1,7 @@
 //! The subscriptions of other nodes' clients, and the messages that are published to them.
 
 use super::member::Member;
-use super::{State, View};
+use super::{SingleServerView, State};
 use crate::{Node, Space};
 use headcount_base::glob;
 use headcount_replication::Post;
@@ -49,7 +49,7 @@ impl State {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// Whether a client of any peer may have a subscription. This costs one relaxed load.
     pub(crate) fn has_subscribers(&self) -> bool {
         self.has_subscribers.load(Relaxed)
@@ -78,10 +78,10 @@ impl View {
 impl Node {
     /// Sends a message to the peers that have subscribers for it, and returns the number of these
     /// subscribers. A peer whose subscriptions are unknown gets every message.
-    pub(crate) fn publish_in_view(&self, post: Post<'_>) -> usize {
+    pub(crate) fn publish_to_cluster(&self, post: Post<'_>) -> usize {
         let Some(cluster) = &self.cluster else { return 0 };
         let mut total = 0_usize;
-        let mut state = self.view.state.lock();
+        let mut state = self.single_server.state.lock();
         state.gaps.note_published(post.channel);
         for member in state.members.values_mut() {
             let receivers = member.pairing.subscribers.receivers(post);
@@ -101,10 +101,10 @@ impl Node {
     /// The names in `space` that have subscribers, on any node of the view.
     pub fn subscribed_names(&self, space: Space) -> Vec<Arc<[u8]>> {
         let own = self.pubsub.names(space);
-        if !self.view.has_subscribers() {
+        if !self.single_server.has_subscribers() {
             return own;
         }
-        let (mut names, state) = (own, self.view.state.lock());
+        let (mut names, state) = (own, self.single_server.state.lock());
         names.extend(state.subscriber_counts().flat_map(|it| it.0[space as usize].keys().cloned()));
         drop(state);
         BTreeSet::from_iter(names).into_iter().collect()
@@ -112,7 +112,7 @@ impl Node {
 
     /// Number of patterns that have subscribers, on any node of the view.
     pub fn subscribed_patterns(&self) -> usize {
-        match self.view.has_subscribers() {
+        match self.single_server.has_subscribers() {
             true => self.subscribed_names(Space::Patterns).len(),
             false => self.pubsub.count(Space::Patterns),
         }
@@ -121,7 +121,7 @@ impl Node {
     /// Number of clients that have subscribed to a name, on all nodes of the view.
     pub fn subscribers(&self, space: Space, name: &[u8]) -> usize {
         let own = self.pubsub.subscribers(space, name);
-        let state = self.view.state.lock();
+        let state = self.single_server.state.lock();
         state.subscriber_counts().fold(own, |sum, it| sum.saturating_add(it.get(space, name)))
     }
 }

@@ -3,7 +3,7 @@
 //! Messages are queued deep inside commands, also by the store's observer, which knows no session.
 //! So they are noted for the thread, whose connection takes them before it yields.
 
-use super::View;
+use super::SingleServerView;
 use super::member::{Member, Tokens};
 use headcount_base::NodeId;
 use std::cell::RefCell;
@@ -63,7 +63,7 @@ impl Receipt {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// Whether this thread has queued anything that its client has to wait for.
     #[inline]
     pub fn expects_receipts(&self) -> bool {
