@@ -11,21 +11,21 @@ const STRIDE: u64 = 331;
 const FLAGS: u32 = 8;
 
 pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
-    let atoms = key_ids(keys, key)?.into_iter().map(Atom::from).collect();
+    let atoms = set_offsets(keys, key)?.into_iter().map(Atom::from).collect();
     Ok(Seen { atoms, ..Seen::default() })
 }
 
 pub fn look_at_flags(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
-    let slots = key_ids(keys, key)?.into_iter().map(|key_id| (key_id, 1)).collect();
+    let slots = set_offsets(keys, key)?.into_iter().map(|offset| (offset, 1)).collect();
     Ok(Seen { slots, ..Seen::default() })
 }
 
-/// The bits that are set.
-fn key_ids(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Vec<u32>, String> {
+/// The offsets of the bits that are set.
+fn set_offsets(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Vec<u32>, String> {
     let text = keys.string(key).map_err(|error| format!("{error:?}"))?;
     let text = text.map(|text| text.to_vec()).unwrap_or_default();
-    let set = (0..text.len() * 8).filter(|key_id| text[key_id / 8] & 0x80 >> (key_id % 8) != 0);
-    Ok(set.map(|key_id| key_id as u32).collect())
+    let set = (0..text.len() * 8).filter(|offset| text[offset / 8] & 0x80 >> (offset % 8) != 0);
+    Ok(set.map(|offset| offset as u32).collect())
 }
 
 pub fn act(task: &mut Task<'_, '_>) -> Acted {
@@ -64,7 +64,7 @@ pub fn act_on_flags(task: &mut Task<'_, '_>) -> Acted {
 }
 
 /// Runs SETBIT.
-fn put(task: &mut Task<'_, '_>, key_id: u32, bit: bool) -> Result<(), String> {
-    let done = task.keys.put_bits(task.key, [(key_id, bit)].into_iter());
+fn put(task: &mut Task<'_, '_>, offset: u32, bit: bool) -> Result<(), String> {
+    let done = task.keys.put_bits(task.key, [(offset, bit)].into_iter());
     done.map_err(|error| format!("{error:?}"))
 }
