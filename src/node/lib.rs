@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `clients` | connected clients, their users and inboxes, and the limits that apply to them |
 //! | `pubsub`, `tracking` | messages to clients: channels, keyspace events, invalidations |
-//! | `single_server` | extends these and the script cache to the cluster, for `single-server-view` |
+//! | `single_server` | `single-server-view`: extends these and the script cache to the cluster |
 //! | `scripts` | cached scripts and functions, and the one that is running |
 //! | `cluster`, `disk` | what clients share with the threads of peers, consensus and the disk |
 //! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
@@ -167,20 +167,23 @@ pub struct Node {
     pub run_id: String,
 }
 
+fn configure_new_keyspace(keyspace: &Keyspace, config: &Config) {
+    keyspace.observed.select_events(config.notify_keyspace_events);
+    keyspace.recording.configure(config);
+    keyspace.access_clock.configure(config);
+}
+
 impl Node {
     /// Creates a node without connections. `commands` is the length of the command registry, which
     /// determines the size of the statistics.
     pub fn new(config: Config, keyspace: Keyspace, commands: usize) -> Node {
         let scripts = Scripts::new(keyspace.locks.overrun());
         let access = Access::new(config.requirepass.as_deref());
-        keyspace.observed.select_events(config.notify_keyspace_events);
-        keyspace.recording.configure(&config);
-        keyspace.access_clock.configure(&config);
+        configure_new_keyspace(&keyspace, &config);
         let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
         let stats = Stats::new(commands);
         stats.track_latencies(config.get().latency.tracking);
-        let (clients, single_server) =
-            (Arc::new(Clients::default()), Arc::new(SingleServerView::default()));
+        let (clients, single_server) = <(Arc<Clients>, Arc<SingleServerView>)>::default();
         let tracking =
             Arc::new(Tracking::new(config.clone(), clients.clone(), single_server.clone()));
         keyspace.observed.set_observer(Notifier {

@@ -19,7 +19,7 @@ use tokio::time::sleep_until;
 /// Calls the replication engine when something is due, and carries out what it decides.
 pub(crate) struct Ticker {
     shared: Rc<PeerContext>,
-    /// When the directory of peers has to be updated, if no tick comes before (monotonic ms).
+    /// When the directory of peers has to be updated, if no tick comes before.
     directory_due_ms: MonoMs,
     config: CachedConfig,
     /// The configuration that the engine uses.

@@ -27,7 +27,7 @@ const CHUNK_SHARE: usize = 32;
 pub(crate) struct Folding {
     /// The digest of the facts from which the retired writers were last computed.
     facts: u64,
-    /// When the next scan is due (monotonic ms), and how long it has then been waited for.
+    /// When the next scan is due, and how long it has then been waited for.
     due_ms: Option<MonoMs>,
     delay_ms: u64,
     pub(crate) pass: Option<Box<FoldPass>>,

@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn node_ids_may_have_8_or_40_digits() {
         for word in ["ab", "000000AB", "00000000000000000000000000000000000000ab"] {
-            assert_eq!(node_id(word.as_bytes()), Some(0xab).map(NodeId::new), "{word}");
+            assert_eq!(node_id(word.as_bytes()), Some(NodeId::new(0xab)), "{word}");
         }
         for word in ["", "x", "+1", "100000000", "6e03803ed4a0a07f3b41cf84c9d76ae53e6aa972"] {
             assert_eq!(node_id(word.as_bytes()), None, "{word}");

@@ -185,11 +185,8 @@ impl Node {
                 tracking.invalidate_broadcast_clients_of(peer);
             }
             SingleServerMessage::Invalidate { client, recipient, keys } => {
-                tracking.receive(
-                    single_server.local_id(client),
-                    single_server.local_id(recipient),
-                    keys.as_deref(),
-                );
+                let [client, recipient] = [client, recipient].map(|id| single_server.local_id(id));
+                tracking.receive(client, recipient, keys.as_deref());
             }
             SingleServerMessage::Missed { channels, has_events, has_all } => {
                 let mut missed = ChannelSet { has_events, has_all, ..ChannelSet::default() };

@@ -25,7 +25,7 @@ pub(super) struct Gaps {
     /// The channels of all messages so far, which a peer has missed when it first connects.
     published: ChannelSet,
     losses: BTreeMap<NodeId, Loss>,
-    /// When the members were last looked at (monotonic ms).
+    /// When the members were last looked at.
     checked_ms: MonoMs,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Gaps {
 struct Loss {
     /// The base of the peer's client ids, which is another after a restart.
     id_base: u64,
-    /// When the pairing ended (monotonic ms).
+    /// When the pairing ended.
     since_ms: MonoMs,
     /// The id of the last client that had connected to this node by then.
     last_client: u64,

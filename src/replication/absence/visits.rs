@@ -49,7 +49,7 @@ struct Visit {
     boot_id: BootId,
     /// When the member began to dial.
     dialled_s: u64,
-    /// When it was admitted (monotonic ms).
+    /// When it was admitted.
     began_ms: MonoMs,
     /// For how long it has been up to date.
     up_to_date_s: u64,

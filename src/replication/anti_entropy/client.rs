@@ -18,8 +18,7 @@ use std::collections::BTreeSet;
 pub(super) struct SyncClient {
     pub(super) round: u64,
     pub(super) began_ms: MonoMs,
-    /// When the round last made progress, or the peer sent something that the answer has to follow
-    /// (monotonic ms).
+    /// When the round last made progress, or the peer sent something that the answer has to follow.
     pub(super) stepped_ms: MonoMs,
     /// What the peer held when the round began. This node holds it when the round ends.
     pub(super) held: VersionVector,

@@ -34,7 +34,7 @@ pub(crate) struct PeerSync {
     client: Option<SyncClient>,
     /// What this node remembers of the peer's round.
     server: SyncServer,
-    /// When the peer last asked anything (monotonic ms).
+    /// When the peer last asked anything.
     asked_ms: MonoMs,
     /// A round that continues when the peer is connected again.
     suspended: Option<SyncClient>,
@@ -49,9 +49,9 @@ pub(crate) struct PeerSync {
     missing: VersionVector,
     /// The large collections whose members have to be compared.
     large: BTreeSet<LargeCollection>,
-    /// When a round last began or ended (monotonic ms).
+    /// When a round last began or ended.
     last_round_ms: MonoMs,
-    /// When the last completed round began (monotonic ms).
+    /// When the last completed round began.
     compared_ms: Option<MonoMs>,
     /// What the peer held in the last completed round, as far as that did not raise this node's own
     /// `holds`.

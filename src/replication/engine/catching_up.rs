@@ -22,7 +22,7 @@ pub(super) struct Staleness {
     pub(super) old_since_ms: Option<UnixMs>,
     /// The age of the data on disk when this node started.
     pub(super) downtime_ms: u64,
-    /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
+    /// Since when a peer is known to hold more of a batch log that has ended.
     lacks_ended_since_ms: Option<MonoMs>,
 }
 

@@ -144,11 +144,8 @@ impl ReplicationEngine {
         let restored = ReplicationEngine::restored(settings, replica_state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
         (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
-        self.moves.take_table_of(
-            before.moves,
-            self.view.slot_map(),
-            &self.identity.settings().group,
-        );
+        let group = &self.identity.settings().group;
+        self.moves.take_table_of(before.moves, self.view.slot_map(), group);
         self.identity.continue_count(&before.identity);
         (self.notices, self.roles.succession) =
             (before.notices.unconnected(), before.roles.succession);

@@ -95,7 +95,7 @@ const REPLACED_AFTER_MS: u64 = 60_000;
 pub struct ReplicationEngine {
     rng: SmallRng,
     ticks: Ticks,
-    /// When this boot began (monotonic ms).
+    /// When this boot began.
     started_ms: MonoMs,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     progress: Arc<DrainProgress>,
@@ -128,7 +128,7 @@ pub struct ReplicationEngine {
     staleness: Staleness,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
-    /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
+    /// When the last step of FLUSHDB or FLUSHALL was taken.
     deleted_ms: MonoMs,
     notices: ServiceNotices,
     roles: Roles,

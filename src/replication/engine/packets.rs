@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, Now};
-use crate::wire::{Packet, Service};
+use crate::wire::{Notice, Packet, Service};
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
@@ -17,24 +17,7 @@ impl ReplicationEngine {
     ) -> Affected {
         let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
         match packet {
-            Packet::Notice(notice) => {
-                if peer.service() == Service::Loading {
-                    self.second_round = SecondRound::AfterFirstRounds;
-                    if matches!(notice.service, Service::Since(_))
-                        && !self.gate.is_open()
-                        && self.view.is_in_my_group(node)
-                    {
-                        peer.note_loaded(now);
-                    }
-                }
-                let yields =
-                    self.view.is_in_my_group(node) && self.notices.is_falsely_senior(&notice, now);
-                self.peers.noticed(node, notice);
-                if yields {
-                    self.notices.rank_last(self.last_seniority(now), now);
-                }
-                self.review_soon(now);
-            }
+            Packet::Notice(notice) => self.receive_notice(node, notice, now),
             Packet::Quorum(it) => return self.receive_for_quorum(keyspace, node, it, now),
             Packet::Appointment(()) => self.accept_appointment(now),
             Packet::Marks(marks) => {
@@ -68,6 +51,25 @@ impl ReplicationEngine {
             }
         }
         Affected::Sender
+    }
+
+    fn receive_notice(&mut self, node: NodeId, notice: Notice, now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        if peer.service() == Service::Loading {
+            self.second_round = SecondRound::AfterFirstRounds;
+            if matches!(notice.service, Service::Since(_))
+                && !self.gate.is_open()
+                && self.view.is_in_my_group(node)
+            {
+                peer.note_loaded(now);
+            }
+        }
+        let yields = self.view.is_in_my_group(node) && self.notices.is_falsely_senior(&notice, now);
+        self.peers.noticed(node, notice);
+        if yields {
+            self.notices.rank_last(self.last_seniority(now), now);
+        }
+        self.review_soon(now);
     }
 
     fn receive_ack_request(&mut self, node: NodeId, now: Now) {

@@ -20,7 +20,7 @@ pub(super) struct Review {
     pub(super) is_due: bool,
     /// Whether this node was stalled for so long that another may have replaced it.
     pub(super) was_frozen: bool,
-    /// When a script last kept the engine from the keys (monotonic ms).
+    /// When a script last kept the engine from the keys.
     pub(super) script_ms: MonoMs,
     last_ms: MonoMs,
     has_silent_peer: bool,

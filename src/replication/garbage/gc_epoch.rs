@@ -32,7 +32,7 @@ pub(super) enum GcPhase {
 /// What is known of some garbage, in whichever GC epoch it is listed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct GarbageMarks {
-    /// When the oldest of it was first listed (monotonic ms).
+    /// When the oldest of it was first listed.
     pub(super) since_ms: Option<MonoMs>,
     /// Whether a peer may lack the tombstones although it holds their batches.
     pub(super) is_doubted: bool,

@@ -9,7 +9,7 @@ use headcount_base::MonoMs;
 /// The wait for the writes that the new groups have made.
 #[derive(Debug, Default)]
 pub(super) struct HandBack {
-    /// When the wait began (monotonic ms).
+    /// When the wait began.
     since_ms: Option<MonoMs>,
     /// This node's last batch at that time.
     pub(super) last_batch: u64,

@@ -89,7 +89,7 @@ pub(crate) struct Moves {
     undelivered: Option<SlotSet>,
     /// The groups from which both kinds of slots come.
     old_groups: BTreeSet<String>,
-    /// The time until which this node lets no hand-over begin (monotonic ms).
+    /// The time until which this node lets no hand-over begin.
     postponed_until_ms: MonoMs,
 }
 

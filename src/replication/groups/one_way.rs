@@ -45,7 +45,7 @@ impl SlotCopy {
 #[derive(Debug, Default)]
 pub(crate) struct OneWayHandOver {
     pub(super) stage: OneWayStage,
-    /// When this node learned of the hand-over (monotonic ms).
+    /// When this node learned of the hand-over.
     since_ms: Option<MonoMs>,
     /// When each connected peer's first release arrived (monotonic ms), and the batches it names.
     releases: BTreeMap<NodeId, (MonoMs, Option<ReleasedBatches>)>,

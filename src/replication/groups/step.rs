@@ -27,7 +27,7 @@ pub(super) enum MoveStep {
 pub(super) struct SlotExchange {
     /// The hash of the membership view, which identifies the step.
     pub(crate) view: u64,
-    /// When this node learned that all members know of the step (monotonic ms).
+    /// When this node learned that all members know of the step.
     pub(crate) since_ms: MonoMs,
     /// This node's last batch at that time, which it has to deliver to all members.
     pub(crate) last_batch: u64,

@@ -85,7 +85,7 @@ pub(crate) struct FailureDetector {
     timer_count: u64,
     /// The duration of the shortest timer, which is the wait for the answer to a probe.
     shortest_ms: u64,
-    /// When an idle detector announces this node next (monotonic ms).
+    /// When an idle detector announces this node next.
     announce_ms: Option<MonoMs>,
     events: PendingEvents,
 }

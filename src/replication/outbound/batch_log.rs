@@ -111,7 +111,7 @@ pub(crate) struct Unconfirmed {
     pub(crate) batches: u64,
     /// Number of deltas in the batches.
     pub(crate) deltas: u64,
-    /// When the oldest of the batches was drained (monotonic ms).
+    /// When the oldest of the batches was drained.
     pub(crate) since_ms: Option<MonoMs>,
 }
 

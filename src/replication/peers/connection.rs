@@ -35,7 +35,7 @@ pub(crate) struct OutgoingConnection {
     /// Number of the last batch that was sent, 0 for none.
     sent: u64,
     queue: VecDeque<QueuedFrame>,
-    /// When the next acknowledgement and the next version report are due (monotonic ms);
+    /// When the next acknowledgement and the next version report are due;
     /// `u64::MAX` if they are not.
     ack_due_ms: MonoMs,
     report_due_ms: MonoMs,
@@ -46,7 +46,7 @@ pub(crate) struct OutgoingConnection {
     /// Identifies the histories that the last version report had.
     sent_histories: u128,
     backlog: Backlog,
-    /// When the connection was opened (monotonic ms).
+    /// When the connection was opened.
     since_ms: MonoMs,
 }
 
@@ -55,14 +55,14 @@ pub(crate) struct OutgoingConnection {
 pub(crate) struct IncomingConnection {
     connection: ConnectionId,
     replica: Replica,
-    /// When the connection was accepted (monotonic ms).
+    /// When the connection was accepted.
     since_ms: MonoMs,
     /// Whether a frame has arrived. Before that, the peer may not know that it was admitted, and
     /// cannot answer.
     is_used: bool,
     /// Number of reads from the socket since the last complete frame.
     pieces: u32,
-    /// When another process first tried to connect as the same node (monotonic ms).
+    /// When another process first tried to connect as the same node.
     duplicate_ms: Option<MonoMs>,
     /// The marks that have arrived for the next batch or answer.
     marks: Option<Marks>,
@@ -70,7 +70,7 @@ pub(crate) struct IncomingConnection {
     /// Whether a version report has arrived.
     pub(super) has_reported: bool,
     pub(super) histories: Box<Histories>,
-    /// When a batch or a part of a frame last arrived (monotonic ms).
+    /// When a batch or a part of a frame last arrived.
     pub(super) data_ms: Option<MonoMs>,
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct HeldFrames {
     pub(crate) needs: VersionVector,
     frames: VecDeque<HeldFrame>,
     bytes: usize,
-    /// When a frame was last added or taken (monotonic ms).
+    /// When a frame was last added or taken.
     pub(crate) changed_ms: MonoMs,
     /// Whether a version report has been held, which follows the backlog of the sender.
     pub(crate) has_report: bool,

@@ -45,7 +45,7 @@ pub(crate) struct PeerTable {
     dials: DialScheduler,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
     closings: Vec<(ConnectionId, String)>,
-    /// No round begins before this time (monotonic ms).
+    /// No round begins before this time.
     rounds_from_ms: MonoMs,
     counts: PeerCounts,
     capabilities: Arc<MemberCapabilities>,

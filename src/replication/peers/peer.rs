@@ -37,7 +37,7 @@ pub(crate) struct PeerState {
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
     candidacy: Option<Candidacy>,
-    /// When the peer was last heard with both connections open, unless it is lost (monotonic ms).
+    /// When the peer was last heard with both connections open, unless it is lost.
     reached_ms: Option<MonoMs>,
     pub(super) capabilities: Capabilities,
     pub(crate) owed: OwedReports,
@@ -65,18 +65,18 @@ pub(crate) struct PeerState {
     /// Upper bound of the peer's state at the first report of its current boot, or since
     /// `loaded_ms`.
     first_bound: Option<VersionVector>,
-    /// When the peer began to serve clients while this node was loading (monotonic ms).
+    /// When the peer began to serve clients while this node was loading.
     loaded_ms: MonoMs,
     pub(crate) freshness: Freshness,
     /// Whether the peer has reported what it had collected, under this node's membership view. From
     /// then on it collects only what this node has confirmed.
     has_reported_collected: bool,
     pub(crate) clock: PeerClock,
-    /// When the peer was last heard (monotonic ms).
+    /// When the peer was last heard.
     heard_ms: Option<MonoMs>,
-    /// When its last keepalive arrived (monotonic ms). That brings no data and no answers.
+    /// When its last keepalive arrived. That brings no data and no answers.
     keepalive_ms: Option<MonoMs>,
-    /// When this node first knew of the peer (monotonic ms). The absence of a peer that was never
+    /// When this node first knew of the peer. The absence of a peer that was never
     /// heard is counted from then.
     known_ms: MonoMs,
     /// Anti-entropy with the peer.
@@ -89,7 +89,7 @@ pub(crate) struct PeerState {
 #[derive(Debug)]
 pub(crate) struct ArrivedReport {
     pub(crate) report: VersionReport,
-    /// When the report arrived (monotonic ms).
+    /// When the report arrived.
     pub(crate) at_ms: MonoMs,
     /// This node's batch log, and its entry in the report's `holds`, which each tick reads.
     held: (Replica, u64),

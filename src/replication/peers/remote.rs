@@ -17,7 +17,7 @@ const REMOTE_REPORTS_MAX: usize = 16;
 /// Which version reports a peer in another group still has to get.
 #[derive(Debug, Default)]
 pub(crate) struct OwedReports {
-    /// Since when a regular report waits for its turn (monotonic ms).
+    /// Since when a regular report waits for its turn.
     since_ms: Option<MonoMs>,
     /// The peer's last batch at its latest request for an acknowledgement, until that is durable.
     requested: Option<u64>,

@@ -14,7 +14,7 @@ pub(crate) struct Barrier {
     may: VersionVector,
     /// Whether the peer may have data that no batch number describes.
     needs_round: bool,
-    /// When the peer's message arrived, and when a round is due (monotonic ms).
+    /// When the peer's message arrived, and when a round is due.
     since_ms: MonoMs,
     round_ms: MonoMs,
 }

@@ -31,7 +31,7 @@ pub(crate) struct Quorum {
     pub(crate) stored_by: u64,
     /// The first drain after the directives were last set.
     pub(crate) configured_drain: u64,
-    /// When the next probe stops waiting for more clients (monotonic ms).
+    /// When the next probe stops waiting for more clients.
     pub(crate) probe_ms: Option<MonoMs>,
     /// The drain that has to be on disk before this node lets a hand-over end. A restart would
     /// otherwise bring back a slot map by which the old group serves.

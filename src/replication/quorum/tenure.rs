@@ -38,9 +38,9 @@ pub(crate) struct Tenure {
     active_clients: u64,
     /// Whether this tenure follows one that ended because no majority confirmed its probes.
     pub(crate) is_retry: bool,
-    /// When the tenure began, or a probe was last confirmed (monotonic ms).
+    /// When the tenure began, or a probe was last confirmed.
     confirmed_ms: MonoMs,
-    /// When the next probe for all supporters is due (monotonic ms).
+    /// When the next probe for all supporters is due.
     regular_ms: MonoMs,
     /// Whether the next probe names something that this node has to store, too.
     needs_disk: bool,
@@ -49,7 +49,7 @@ pub(crate) struct Tenure {
     step_drain: u64,
     /// The hash of a slot map, and the drain whose confirmation shows that a majority stores it.
     slot_map: Option<(u64, u64)>,
-    /// When this node stopped executing commands, to hand over (monotonic ms).
+    /// When this node stopped executing commands, to hand over.
     pub(crate) released_ms: Option<MonoMs>,
 }
 

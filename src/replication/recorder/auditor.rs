@@ -20,7 +20,7 @@ pub(super) struct Auditor {
     horizon: Option<Horizon>,
     /// The audits that are not complete. Only the first one advances.
     audits: VecDeque<Audit>,
-    /// When the first audit asked another group for the page that it awaits (monotonic ms).
+    /// When the first audit asked another group for the page that it awaits.
     asked_ms: Option<MonoMs>,
     /// The latest query of each node, which is answered after the next poll.
     queries: BTreeMap<NodeId, FeedQuery>,

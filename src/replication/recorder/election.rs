@@ -14,9 +14,9 @@ const DEFER_MS: u64 = 3_000;
 #[derive(Debug, Default)]
 pub(super) struct Election {
     own: Fitness,
-    /// When that last changed (monotonic ms).
+    /// When that last changed.
     changed_ms: MonoMs,
-    /// When the peers were last told (monotonic ms).
+    /// When the peers were last told.
     told_ms: MonoMs,
     /// What each peer has said, and when (monotonic ms).
     heard: BTreeMap<NodeId, (Fitness, MonoMs)>,

@@ -42,7 +42,7 @@ pub(crate) struct GroupPeer {
     pub(crate) replica: Option<Replica>,
     /// The peer's wall clock now, if it is known.
     pub(crate) wall_ms: Option<UnixMs>,
-    /// When the last completed anti-entropy round with the peer began (monotonic ms).
+    /// When the last completed anti-entropy round with the peer began.
     pub(crate) compared_ms: Option<MonoMs>,
 }
 

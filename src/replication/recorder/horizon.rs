@@ -32,7 +32,7 @@ pub(super) struct Restores {
     /// When each node last restored events (Unix ms).
     ended_ms: BTreeMap<NodeId, UnixMs>,
     count: u64,
-    /// When the members were last told of this node's restore (monotonic ms).
+    /// When the members were last told of this node's restore.
     told_ms: MonoMs,
 }
 

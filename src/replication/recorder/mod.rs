@@ -48,7 +48,7 @@ pub struct EventRecorder {
     step: u64,
     /// What the memory limit allowed events at the last step.
     allowance: Allowance,
-    /// Since when this node has reached no recorder (monotonic ms).
+    /// Since when this node has reached no recorder.
     vacant_since_ms: Option<MonoMs>,
     due_ms: Option<MonoMs>,
 }

@@ -116,7 +116,7 @@ pub(super) struct Fetch {
     reached: VersionVector,
     /// The bound for which a comparison is awaited, and since when (monotonic ms).
     awaited: Option<(VersionVector, MonoMs)>,
-    /// The earliest time of the next request (monotonic ms).
+    /// The earliest time of the next request.
     next_ms: MonoMs,
 }
 

@@ -37,9 +37,9 @@ struct Outgoing {
     parcel: Parcel,
     /// The keys whose outboxes have the events, and their ids there.
     sources: Vec<(DbKey, Vec<EntryId>)>,
-    /// When the parcel has to be posted (monotonic ms).
+    /// When the parcel has to be posted.
     due_ms: MonoMs,
-    /// When it was packed (monotonic ms).
+    /// When it was packed.
     packed_ms: MonoMs,
     /// The batch up to which the group has to have the outboxes. The next poll names it.
     last_batch: Option<BatchId>,

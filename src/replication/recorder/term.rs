@@ -21,7 +21,7 @@ const FOLLOWS_MS: u64 = 2 * POLL_EVERY_MS;
 pub(super) struct Term {
     rules: RecordingRules,
     slot_map_hash: u64,
-    /// Since when some slots have waited for the last writes of their old group (monotonic ms).
+    /// Since when some slots have waited for the last writes of their old group.
     undelivered_ms: Option<MonoMs>,
     backlog: Backlog,
     pub(super) relay: Relay,
@@ -30,10 +30,10 @@ pub(super) struct Term {
     poll: Option<(Poll, Noted)>,
     /// Whether that poll only catches up, for another one that follows at once.
     is_preliminary: bool,
-    /// When the last poll succeeded (monotonic ms).
+    /// When the last poll succeeded.
     succeeded_ms: Option<MonoMs>,
     fetches: Fetches,
-    /// When the next poll may begin (monotonic ms).
+    /// When the next poll may begin.
     next_poll_ms: MonoMs,
     /// Whether the poll in progress only waits for batches, whose arrival causes no tick.
     awaits_batches: bool,

@@ -42,7 +42,7 @@ pub(crate) struct Rejoining {
     sent: VersionVector,
     /// The members that have to be back before this node can rejoin.
     awaited: Vec<NodeId>,
-    /// When the members first refused this incarnation (monotonic ms).
+    /// When the members first refused this incarnation.
     refused_since_ms: Option<MonoMs>,
     /// The members of other groups that were asked for keys, each with its boot id.
     asked: BTreeMap<NodeId, BootId>,

@@ -12,7 +12,7 @@ pub(crate) struct Election {
     is_incumbent: bool,
     is_cut_off: bool,
     appointment: u64,
-    /// When an appointment lapses unless this node is the primary (monotonic ms).
+    /// When an appointment lapses unless this node is the primary.
     appointed_until_ms: MonoMs,
     /// The last node that was known to be the primary.
     primary: Option<NodeId>,

@@ -12,7 +12,7 @@ const SAME_AGE_MS: u64 = 1_000;
 pub struct ServiceNotices {
     notice: Notice,
     is_due: bool,
-    /// When this node took its seniority (monotonic ms).
+    /// When this node took its seniority.
     senior_since_ms: MonoMs,
 }
 

@@ -57,7 +57,7 @@ pub(crate) enum LocalData {
 #[derive(Debug)]
 struct Wait {
     data: LocalData,
-    /// When the wait began, or last made progress (monotonic ms).
+    /// When the wait began, or last made progress.
     progress_ms: MonoMs,
     /// Whether anything has answered at the address of a peer.
     has_contact: bool,

@@ -78,7 +78,7 @@ pub(crate) struct Succession {
     role: Role,
     /// The number of this node's last bid.
     bid: u64,
-    /// When a bid was last seen to get the data that it waits for (monotonic ms).
+    /// When a bid was last seen to get the data that it waits for.
     fetched_ms: MonoMs,
     last_served: u64,
     /// Whether another node may have become the primary without this one's consent.
