@@ -1,7 +1,7 @@
 //! The context in which a command function runs.
 
 use super::{Args, CommandError, Session};
-use headcount_node::{Node, Recorder};
+use headcount_node::{Node, ThreadStats};
 use headcount_resp::ReplyWriter;
 use headcount_store::{KeyRef, Keys};
 
@@ -12,7 +12,7 @@ use headcount_store::{KeyRef, Keys};
 pub(crate) struct Call<'c, 'k> {
     /// The state that all connections share: configuration, registry of clients, statistics.
     pub(crate) node: &'k Node,
-    pub(crate) recorder: &'k Recorder,
+    pub(crate) thread_stats: &'k ThreadStats,
     pub(crate) session: &'c mut Session,
     pub(crate) args: Args<'c>,
     /// The command's only key, already hashed, and its argument index. `None` if the command may

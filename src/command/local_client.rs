@@ -13,7 +13,9 @@ use headcount_base::Replica;
 use headcount_client::{Reply, read_reply};
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
-use headcount_node::{Access, CachedConfig, ClientHandle, NewClient, Node, Recorder, client_flag};
+use headcount_node::{
+    Access, CachedConfig, ClientHandle, NewClient, Node, ThreadStats, client_flag,
+};
 use headcount_resp::{Limits, Protocol, ReplyWriter, RequestParser, Words};
 use headcount_store::allocator::used_bytes;
 use headcount_store::{ChangeHistory, KeyRef, Keys, Keyspace, Mode};
@@ -35,7 +37,7 @@ pub struct LocalClient {
     /// Whether the clock runs. It is frozen in a scratch node.
     has_clock: bool,
     pub session: Session,
-    recorder: Recorder,
+    thread_stats: ThreadStats,
     config: CachedConfig,
     plan: Plan,
     /// Maximum memory of the process, beyond which [`LocalClient::execute_all`] fails.
@@ -69,7 +71,7 @@ impl LocalClient {
         // This makes blocking commands return immediately.
         (session.execution.in_exec, session.execution.is_importer) = (true, true);
         LocalClient {
-            recorder: node.stats.recorder(),
+            thread_stats: node.stats.for_thread(),
             node,
             has_clock,
             session,
@@ -171,7 +173,7 @@ impl LocalClient {
             self.received = 0;
         }
         let now_ms = if self.has_clock { unix_ms() } else { FROZEN_MS };
-        let mut batch = Batch::new(&self.node, &self.recorder, &mut self.config, now_ms);
+        let mut batch = Batch::new(&self.node, &self.thread_stats, &mut self.config, now_ms);
         batch.plan(&self.session, std::iter::once(args), &mut self.plan);
         batch.execute(self.plan.take(), &mut self.session, args, &mut self.replies);
         batch.finish();

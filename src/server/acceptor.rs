@@ -14,7 +14,7 @@ use headcount_config::Config;
 use headcount_net::Stream;
 use headcount_node::clients::flag;
 use headcount_node::clock::unix_ms;
-use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, Recorder};
+use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, ThreadStats};
 use headcount_replication::handshake::Forwarder;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -32,7 +32,7 @@ pub(crate) struct Acceptor {
     pub(crate) workers: Workers,
     listening: Arc<Listening>,
     internal: mpsc::Receiver<InternalClient>,
-    recorder: Recorder,
+    thread_stats: ThreadStats,
     config: CachedConfig,
 }
 
@@ -43,8 +43,15 @@ impl Acceptor {
         internal: mpsc::Receiver<InternalClient>,
         workers: Workers,
     ) -> Acceptor {
-        let recorder = node.stats.recorder();
-        Acceptor { node, workers, listening, internal, recorder, config: CachedConfig::default() }
+        let thread_stats = node.stats.for_thread();
+        Acceptor {
+            node,
+            workers,
+            listening,
+            internal,
+            thread_stats,
+            config: CachedConfig::default(),
+        }
     }
 
     pub(crate) async fn accept_next(&mut self) {
@@ -97,10 +104,10 @@ impl Acceptor {
         let client = NewClient { addr, laddr, unix_socket, created_ms: unix_ms() };
         let max_clients = usize::try_from(self.node.config().maxclients).unwrap_or(usize::MAX);
         let Some(client) = self.node.clients.register(client, max_clients) else {
-            self.recorder.refused_connection();
+            self.thread_stats.refused_connection();
             return None;
         };
-        self.recorder.accepted_connection();
+        self.thread_stats.accepted_connection();
         tracing::debug!("Accepted {}", client.addr);
         Some(ClientRegistration { node: self.node.clone(), client })
     }

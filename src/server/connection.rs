@@ -265,7 +265,7 @@ impl Connection<'_> {
     #[inline(never)] // benches/instructions counts the calls of this function.
     fn execute_fresh(&mut self, count: usize) -> Stop {
         add(&self.session.client.activity.read_bytes, count);
-        self.shared.recorder.read(count);
+        self.shared.thread_stats.read(count);
         self.take_context();
         self.fresh_bytes = if self.input.is_empty() { count } else { 0 };
         let shared = self.shared;
@@ -343,7 +343,7 @@ impl Connection<'_> {
         let now_ms = unix_ms();
         let activity = &self.session.client.activity;
         activity.last_interaction_ms.store(now_ms, Relaxed);
-        let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, now_ms);
+        let mut batch = Batch::new(&shared.node, &shared.thread_stats, &mut config, now_ms);
         let before = requests.len();
         let mut stop = self.execute_batch(&mut batch, input, requests, replies);
         if matches!(self.session.after, After::AwaitLinearizable(_)) {

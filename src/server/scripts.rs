@@ -145,7 +145,7 @@ fn drain(node: &Node) {
 }
 
 fn work(node: &Node, mut jobs: mpsc::Receiver<Job>) {
-    let recorder = node.stats.recorder();
+    let thread_stats = node.stats.for_thread();
     let mut config = CachedConfig::default();
     let mut drained = Instant::now();
     while let Some(Job { request, turn, done }) = jobs.blocking_recv() {
@@ -156,7 +156,7 @@ fn work(node: &Node, mut jobs: mpsc::Receiver<Job>) {
             drain(node);
             drained = Instant::now();
         }
-        let mut batch = Batch::new(node, &recorder, &mut config, unix_ms());
+        let mut batch = Batch::new(node, &thread_stats, &mut config, unix_ms());
         let ran = batch.execute_handed_over(request);
         batch.finish();
         // Sending fails if the client has disconnected.

@@ -10,7 +10,7 @@ use super::unused_memory;
 use headcount_base::NodeId;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
-use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, Recorder};
+use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, ThreadStats};
 use rustls::ServerConfig;
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -100,7 +100,7 @@ struct Worker {
 /// `RefCell` borrow across an `await`.
 pub(crate) struct WorkerState {
     pub(crate) node: Arc<Node>,
-    pub(crate) recorder: Recorder,
+    pub(crate) thread_stats: ThreadStats,
     pub(crate) config: RefCell<CachedConfig>,
     pub(crate) io_buffers: RefCell<IoBuffers>,
     pub(crate) scripts: ScriptRunner,
@@ -112,12 +112,12 @@ pub(crate) struct WorkerState {
 impl WorkerState {
     fn new(node: Arc<Node>, scripts: ScriptRunner) -> Rc<WorkerState> {
         Rc::new_cyclic(|shared| {
-            let (recorder, links) =
-                (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
+            let (thread_stats, links) =
+                (node.stats.for_thread(), Links::new(node.clone(), executor(shared)));
             let (config, io_buffers, outcomes, stopping_since) = Default::default();
             WorkerState {
                 node,
-                recorder,
+                thread_stats,
                 config,
                 io_buffers,
                 scripts,

@@ -86,7 +86,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     for (name, state) in states {
         call.node.keyspace.restore_tokens(name, state, call.now_ms());
     }
-    call.recorder.changed();
+    call.thread_stats.changed();
     call.reply.ok();
     Ok(())
 }

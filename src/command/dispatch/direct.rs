@@ -128,9 +128,9 @@ impl Batch<'_, '_> {
             return false;
         }
         self.note_last(entry, session);
-        self.stopwatch.before(entry, false, self.recorder);
-        self.stopwatch.after(entry, false, false, self.recorder);
-        self.recorder.looked_up(hits, keys.len() as u32 - hits);
+        self.stopwatch.before(entry, false, self.thread_stats);
+        self.stopwatch.after(entry, false, false, self.thread_stats);
+        self.thread_stats.looked_up(hits, keys.len() as u32 - hits);
         true
     }
 
@@ -219,12 +219,12 @@ impl Batch<'_, '_> {
                 return false;
             }
             self.note_last(entry, session);
-            self.stopwatch.before(entry, false, self.recorder);
+            self.stopwatch.before(entry, false, self.thread_stats);
             let reply = ReplyWriter::new(out, session.protocol);
             let Ok(effect) = run(&mut DirectCall { key, args, reply }) else { return false };
             (done, end) = (done + 1, out.len());
             has_written |= entry.command.flags.has(Flags::WRITE);
-            self.stopwatch.after(entry, false, false, self.recorder);
+            self.stopwatch.after(entry, false, false, self.thread_stats);
             self.count(effect);
             true
         };
@@ -242,10 +242,10 @@ impl Batch<'_, '_> {
     #[inline]
     fn count(&self, effect: DirectEffect) {
         match effect {
-            DirectEffect::Changed => self.recorder.changed(),
+            DirectEffect::Changed => self.thread_stats.changed(),
             DirectEffect::Unchanged => {}
-            DirectEffect::Hit => self.recorder.looked_up(1, 0),
-            DirectEffect::Miss => self.recorder.looked_up(0, 1),
+            DirectEffect::Hit => self.thread_stats.looked_up(1, 0),
+            DirectEffect::Miss => self.thread_stats.looked_up(0, 1),
         }
     }
 }

@@ -120,8 +120,8 @@ impl<'b> Batch<'b, '_> {
         };
         session.end_transaction(spare);
         session.unwatch(&self.node.keyspace);
-        self.stopwatch.before(exec, true, self.recorder);
-        self.stopwatch.after(exec, true, is_doomed, self.recorder);
+        self.stopwatch.before(exec, true, self.thread_stats);
+        self.stopwatch.after(exec, true, is_doomed, self.thread_stats);
         if self.node.monitors.any() {
             self.feed_monitors(exec, session, request.args);
         }

@@ -34,7 +34,7 @@ impl Batch<'_, '_> {
         out: &mut Vec<u8>,
     ) {
         let ResolvedRequest { entry, args, .. } = *request;
-        self.stopwatch.before(entry, false, self.recorder);
+        self.stopwatch.before(entry, false, self.thread_stats);
         let silent = take_silence(session);
         let now_ms = headcount_node::clock::unix_ms();
         // Another node may have to run the command.
@@ -49,7 +49,7 @@ impl Batch<'_, '_> {
             ReplyWriter::new(out, session.protocol).error(text);
             self.node.stats.error(text);
         }
-        self.stopwatch.after(entry, false, asked.is_err(), self.recorder);
+        self.stopwatch.after(entry, false, asked.is_err(), self.thread_stats);
         if self.node.monitors.any() && !showing::hidden_from_monitors(entry) {
             self.feed_monitors(entry, session, args);
         }

@@ -9,7 +9,7 @@ use super::shared::script_refusals::busy;
 use super::table::{Flags, Reach};
 use super::{After, Args, Call, CommandError, ReplyMode, ResolvedRequest, Session};
 use headcount_base::hash::hash_name;
-use headcount_node::{CachedConfig, Node, Recorder, clock};
+use headcount_node::{CachedConfig, Node, ThreadStats, clock};
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::{KeyRef, Keys, Mode, Room};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -25,7 +25,7 @@ const INTERNAL: &str =
 /// connection brought.
 pub struct Batch<'b, 'c> {
     node: &'b Node,
-    recorder: &'b Recorder,
+    thread_stats: &'b ThreadStats,
     config: &'c mut CachedConfig,
     now_ms: u64,
     stopwatch: Stopwatch,
@@ -64,18 +64,18 @@ pub struct Planned {
 }
 
 impl<'b, 'c> Batch<'b, 'c> {
-    /// Creates a batch. `recorder` and `config` belong to the serving thread; `now_ms` is the time
-    /// in Unix milliseconds that all requests of the batch see.
+    /// Creates a batch. `thread_stats` and `config` belong to the serving thread; `now_ms` is the
+    /// time in Unix milliseconds that all requests of the batch see.
     pub fn new(
         node: &'b Node,
-        recorder: &'b Recorder,
+        thread_stats: &'b ThreadStats,
         config: &'c mut CachedConfig,
         now_ms: u64,
     ) -> Batch<'b, 'c> {
         if let Some(cluster) = &node.cluster {
             node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms.get());
         }
-        Batch { node, recorder, config, now_ms, stopwatch: Stopwatch::start(), last: None }
+        Batch { node, thread_stats, config, now_ms, stopwatch: Stopwatch::start(), last: None }
     }
 
     /// Runs one request of `session` and appends its reply to `out`.
@@ -204,7 +204,7 @@ impl<'b, 'c> Batch<'b, 'c> {
 
     /// Records the time of the last commands. The caller must call this after the last request.
     pub fn finish(mut self) {
-        self.stopwatch.settle(self.recorder);
+        self.stopwatch.settle(self.thread_stats);
     }
 
     fn refuse(
@@ -217,7 +217,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         // If this was a request of SYNCED, its share of a wait must not go to a later one.
         session.synced = None;
         if let Some(entry) = entry {
-            self.recorder.rejected(entry.index);
+            self.thread_stats.rejected(entry.index);
         }
         match self.refuse_after_multi(entry, session, refusal) {
             Refusal::Error(text) => {
@@ -261,7 +261,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         if !entry.command.flags.has(Flags::FAST) {
             session.client.activity.set_request(args.iter().map(<[u8]>::len));
         }
-        self.stopwatch.before(entry, alone, self.recorder);
+        self.stopwatch.before(entry, alone, self.thread_stats);
         self.show_script(entry, session, args);
         let start = out.len();
         // If a command panics, unwinding releases its locks and only its own connection is closed.
@@ -289,7 +289,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         if let After::SleepMs(ms) = session.after {
             self.stopwatch.add(Duration::from_millis(ms));
         }
-        let elapsed = self.stopwatch.after(entry, alone, failed, self.recorder);
+        let elapsed = self.stopwatch.after(entry, alone, failed, self.thread_stats);
         if let Some(elapsed) = elapsed {
             self.note_if_slow(entry, session, args, elapsed);
             if is_tracked {
@@ -374,15 +374,15 @@ impl<'b, 'c> Batch<'b, 'c> {
         let (command, args) = (request.entry.command, request.args);
         (keys.no_touch, keys.by) = (session.modes.no_touch, session.client.tracking_id());
         let reply = ReplyWriter::new(out, session.protocol);
-        let (node, recorder) = (self.node, self.recorder);
-        let mut call = Call { node, recorder, session, args, only_key, keys, reply };
+        let (node, thread_stats) = (self.node, self.thread_stats);
+        let mut call = Call { node, thread_stats, session, args, only_key, keys, reply };
         let result = (command.run)(&mut call);
         let (hits, misses) = call.keys.take_lookups();
         // As in Redis, only reads count as hits and misses of the keyspace.
         let was_read =
             command.flags.has(Flags::READONLY) && result != Err(CommandError::NeedsExclusive);
         if was_read {
-            self.recorder.looked_up(hits, misses);
+            self.thread_stats.looked_up(hits, misses);
         }
         // Keys are registered only now, so that an expiry that this command has discovered does
         // not invalidate them.
@@ -392,7 +392,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         }
         call.keys.notify_missed(was_read);
         if call.keys.take_changed() && command.flags.has(Flags::WRITE) {
-            self.recorder.changed();
+            self.thread_stats.changed();
         }
         result
     }

@@ -254,7 +254,7 @@ impl<'b> Batch<'b, '_> {
                 if !take_silence(session) {
                     ReplyWriter::new(out, session.protocol).error(&text);
                 }
-                self.recorder.rejected(entry.index);
+                self.thread_stats.rejected(entry.index);
                 return self.node.stats.error(&text);
             }
             Destination::Group(group) => self.add_whole(request, group, session),
@@ -267,8 +267,8 @@ impl<'b> Batch<'b, '_> {
         // The statistics count the command when this node executes its own piece.
         let is_own = |part: &usize| round.parts[*part].group == Owners::OWN_GROUP;
         if !matches!(&parts, Parts::Several(several) if several.0.iter().any(is_own)) {
-            self.stopwatch.before(entry, false, self.recorder);
-            self.stopwatch.after(entry, false, false, self.recorder);
+            self.stopwatch.before(entry, false, self.thread_stats);
+            self.stopwatch.after(entry, false, false, self.thread_stats);
         }
         round.requests.push(Forwarded { entry, position: out.len(), silent, parts });
         if self.node.monitors.any() && !entry.command.flags.has(Flags::ADMIN) {

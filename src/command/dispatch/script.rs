@@ -119,7 +119,7 @@ fn run_in(
     is_read_only: bool,
 ) -> Result<(), CommandError> {
     let node = call.node;
-    let mut batch = Batch::new(node, call.recorder, cached, call.keys.now_ms());
+    let mut batch = Batch::new(node, call.thread_stats, cached, call.keys.now_ms());
     let config = batch.config.get(&node.config);
     let is_out_of_memory = is_out_of_memory(node, config);
     refusals::before(node, config, flags, is_read_only, is_out_of_memory)?;
@@ -284,7 +284,7 @@ impl Calls<'_, '_, '_> {
 
     fn refused(&self, entry: Option<&CommandEntry>, text: &str) -> String {
         if let Some(entry) = entry {
-            self.batch.recorder.rejected(entry.index);
+            self.batch.thread_stats.rejected(entry.index);
         }
         self.batch.node.stats.error(text);
         text.to_owned()

@@ -4,7 +4,7 @@ use crate::Args;
 use crate::registry::CommandEntry;
 use crate::table::Flags;
 use headcount_config::Config;
-use headcount_node::Recorder;
+use headcount_node::ThreadStats;
 use std::time::{Duration, Instant};
 
 /// Maximum number of words in a short request. A longer one may be slow even if its command is
@@ -48,9 +48,9 @@ impl Stopwatch {
     }
 
     /// Must be called before each command. Records the current run if this command cannot join it.
-    pub(crate) fn before(&mut self, entry: &CommandEntry, alone: bool, recorder: &Recorder) {
+    pub(crate) fn before(&mut self, entry: &CommandEntry, alone: bool, thread_stats: &ThreadStats) {
         if self.run.is_some_and(|run| alone || run.index != entry.index) {
-            self.settle(recorder);
+            self.settle(thread_stats);
         }
     }
 
@@ -60,13 +60,13 @@ impl Stopwatch {
         entry: &CommandEntry,
         alone: bool,
         failed: bool,
-        recorder: &Recorder,
+        thread_stats: &ThreadStats,
     ) -> Option<Duration> {
         let first = Run { index: entry.index, calls: 0, failed: 0 };
         let run = self.run.get_or_insert(first);
         run.calls += 1;
         run.failed += u64::from(failed);
-        alone.then(|| self.settle(recorder))
+        alone.then(|| self.settle(thread_stats))
     }
 
     /// Counts a delay that follows the current command (DEBUG SLEEP) as part of its time. The
@@ -76,14 +76,14 @@ impl Stopwatch {
     }
 
     /// Records the commands since the last clock reading, and returns how long they took.
-    pub(crate) fn settle(&mut self, recorder: &Recorder) -> Duration {
+    pub(crate) fn settle(&mut self, thread_stats: &ThreadStats) -> Duration {
         let Some(run) = self.run.take() else { return Duration::ZERO };
         let now = Instant::now();
         let extra = std::mem::take(&mut self.extra);
         let elapsed = now.saturating_duration_since(self.boundary).saturating_add(extra);
         self.boundary = now;
         let elapsed_ns = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
-        recorder.ran(run.index, run.calls, run.failed, elapsed_ns);
+        thread_stats.ran(run.index, run.calls, run.failed, elapsed_ns);
         elapsed
     }
 }

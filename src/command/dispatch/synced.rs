@@ -37,8 +37,8 @@ impl Batch<'_, '_> {
             (Ok(()), After::Repeat) => return session.synced = outcome,
             (Ok(()), After::AwaitSynced(_)) => return,
             (Ok(()), _) => {
-                self.stopwatch.before(wrapper.entry, false, self.recorder);
-                self.stopwatch.after(wrapper.entry, false, false, self.recorder);
+                self.stopwatch.before(wrapper.entry, false, self.thread_stats);
+                self.stopwatch.after(wrapper.entry, false, false, self.thread_stats);
             }
         }
         session.synced = outcome.filter(|it| it.requests > 1).map(|mut it| {

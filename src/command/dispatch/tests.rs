@@ -55,9 +55,9 @@ fn run(node: &Node, session: &mut Session, lines: &[&str]) -> String {
 }
 
 fn run_at(now_ms: u64, node: &Node, session: &mut Session, lines: &[&str]) -> String {
-    let (recorder, mut config) = (node.stats.recorder(), CachedConfig::default());
+    let (thread_stats, mut config) = (node.stats.for_thread(), CachedConfig::default());
     let mut out = Vec::new();
-    let mut batch = Batch::new(node, &recorder, &mut config, now_ms);
+    let mut batch = Batch::new(node, &thread_stats, &mut config, now_ms);
     for line in lines {
         let request = Request::new(line.split(' ').collect::<Vec<_>>().iter());
         let mut plan = Plan::default();

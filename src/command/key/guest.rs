@@ -104,7 +104,7 @@ fn run_in_place(
     let mut reply = Vec::new();
     let mut nested = Call {
         node: call.node,
-        recorder: call.recorder,
+        thread_stats: call.thread_stats,
         session: &mut *call.session,
         args,
         only_key: None,

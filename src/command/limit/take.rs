@@ -28,7 +28,7 @@ pub(crate) fn limit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.keys.refuse_from_limit(key, &request, &usage, Some(request.amount))?
     };
     if request.amount > 0 {
-        call.recorder.asked_limit(request.passes(&usage));
+        call.thread_stats.asked_limit(request.passes(&usage));
     }
     write(&mut call.reply, &answer);
     Ok(())
@@ -67,7 +67,7 @@ pub(crate) fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         });
     }
     if takes_any {
-        call.recorder.asked_limit(pass);
+        call.thread_stats.asked_limit(pass);
     }
     call.reply.array(answers.len());
     answers.iter().for_each(|answer| write(&mut call.reply, answer));

@@ -31,7 +31,7 @@ pub(crate) fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         store(call, known, bucket)?;
     }
     if request.quantity > 0 {
-        call.recorder.asked_limit(verdict.bucket.is_some());
+        call.thread_stats.asked_limit(verdict.bucket.is_some());
     }
     call.reply.array(verdict.numbers.len());
     verdict.numbers.iter().for_each(|number| call.reply.integer(*number));

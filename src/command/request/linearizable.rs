@@ -11,7 +11,7 @@ use crate::shared::linearizable_command::{
 use crate::table::Reach;
 use crate::{After, Args, CommandError, ResolvedRequest};
 use headcount_base::Name;
-use headcount_node::{Consensus, Node, Recorder};
+use headcount_node::{Consensus, Node, ThreadStats};
 use headcount_paxos::Outcome;
 use headcount_paxos::operation::{Operation, Request};
 use headcount_resp::{KnownError, ReplyWriter};
@@ -86,7 +86,7 @@ impl PendingRequests {
         self,
         outcomes: &[Outcome],
         node: &Node,
-        recorder: &Recorder,
+        thread_stats: &ThreadStats,
         reply: &mut ReplyWriter<'_>,
     ) {
         let mut outcomes = outcomes.iter().cloned();
@@ -97,7 +97,7 @@ impl PendingRequests {
                     let next = || outcomes.next().unwrap_or(Outcome::NoQuorum);
                     let mine: Vec<Outcome> = std::iter::repeat_with(next).take(count).collect();
                     if let Some(is_allowed) = refusal_at.and_then(|at| is_allowed(&mine, at)) {
-                        recorder.asked_limit(is_allowed);
+                        thread_stats.asked_limit(is_allowed);
                     }
                     let error = if silent { None } else { shape.write(&mine, reply) };
                     if let Some(error) = error {

@@ -80,7 +80,7 @@ struct Block {
 }
 
 /// The counters of one thread, which is their only writer.
-pub struct Recorder {
+pub struct ThreadStats {
     block: Arc<CachePadded<Block>>,
     /// See [`Stats::track_latencies`].
     tracks_latencies: Arc<AtomicBool>,
@@ -88,7 +88,7 @@ pub struct Recorder {
     single_writer: PhantomData<Cell<()>>,
 }
 
-impl Recorder {
+impl ThreadStats {
     pub fn accepted_connection(&self) {
         self.block.connections.add(1);
     }
@@ -125,8 +125,8 @@ impl Recorder {
         }
     }
 
-    /// Counts an error reply of a command that [`Recorder::ran`] has already counted as successful.
-    /// A blocked command gets such a reply from CLIENT UNBLOCK … ERROR.
+    /// Counts an error reply of a command that [`ThreadStats::ran`] has already counted as
+    /// successful. A blocked command gets such a reply from CLIENT UNBLOCK … ERROR.
     pub fn failed(&self, command: usize) {
         if let Some(block) = self.block.commands.get(command) {
             block.failed.add(1);
@@ -292,12 +292,12 @@ impl Stats {
     }
 
     /// Creates the counters for one more thread. They exist as long as the node.
-    pub fn recorder(&self) -> Recorder {
+    pub fn for_thread(&self) -> ThreadStats {
         let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
         let block = Arc::new(CachePadded::new(Block { commands, ..Block::default() }));
         self.blocks.lock().push(block.clone());
         let tracks_latencies = self.tracks_latencies.clone();
-        Recorder { block, tracks_latencies, single_writer: PhantomData }
+        ThreadStats { block, tracks_latencies, single_writer: PhantomData }
     }
 
     /// Counts an error reply by its code, which is the first word of `text`.
@@ -392,19 +392,19 @@ mod tests {
     #[test]
     fn totals_cover_all_threads_since_the_last_reset() {
         let stats = Stats::new(3);
-        let recorders = [stats.recorder(), stats.recorder()];
-        for recorder in &recorders {
-            recorder.ran(1, 1, 0, 1_500);
-            recorder.ran(1, 1, 1, 500);
-            recorder.rejected(2);
-            recorder.read(10);
+        let threads = [stats.for_thread(), stats.for_thread()];
+        for thread_stats in &threads {
+            thread_stats.ran(1, 1, 0, 1_500);
+            thread_stats.ran(1, 1, 1, 500);
+            thread_stats.rejected(2);
+            thread_stats.read(10);
         }
         let (totals, commands) = (stats.totals(), stats.commands());
         assert_eq!((totals.calls, totals.reads, totals.read_bytes), (4, 2, 20));
         assert_eq!((commands[1].failed, commands[1].duration_ns), (2, 4_000));
         assert_eq!(commands[2].rejected, 2);
         stats.reset();
-        recorders[0].ran(1, 1, 0, 7);
+        threads[0].ran(1, 1, 0, 7);
         let (totals, commands) = (stats.totals(), stats.commands());
         assert_eq!((totals.calls, commands[1].duration_ns), (1, 7));
         assert_eq!((commands[1].failed, totals.read_bytes), (0, 0));
@@ -413,7 +413,7 @@ mod tests {
     #[test]
     fn totals_do_not_underflow_during_a_reset() {
         let stats = Stats::new(500);
-        let recorder = stats.recorder();
+        let thread_stats = stats.for_thread();
         std::thread::scope(|scope| {
             let reader = scope.spawn(|| {
                 for _ in 0..2_000 {
@@ -422,7 +422,7 @@ mod tests {
                 }
             });
             while !reader.is_finished() {
-                (0..500).for_each(|command| recorder.ran(command, 1, 0, 7));
+                (0..500).for_each(|command| thread_stats.ran(command, 1, 0, 7));
                 stats.reset();
             }
         });

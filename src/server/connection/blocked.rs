@@ -134,7 +134,7 @@ impl Connection<'_> {
 
     fn note_failure(&self) {
         if let Some(command) = self.session.client.activity.last_command() {
-            self.shared.recorder.failed(command);
+            self.shared.thread_stats.failed(command);
         }
     }
 }

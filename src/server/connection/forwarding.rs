@@ -322,7 +322,7 @@ impl Connection<'_> {
     fn count_error(&self, request: &Forwarded, reply: &[u8], is_counted: bool) {
         if !is_counted {
             self.shared.node.stats.error(&error_text(reply));
-            self.shared.recorder.failed(request.entry.index);
+            self.shared.thread_stats.failed(request.entry.index);
         }
     }
 
@@ -341,7 +341,8 @@ impl Connection<'_> {
             {
                 let (shared, remote) = (self.shared, flight.out.split_off(start));
                 let mut config = shared.config.borrow_mut();
-                let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, unix_ms());
+                let mut batch =
+                    Batch::new(&shared.node, &shared.thread_stats, &mut config, unix_ms());
                 self.session.after = After::Nothing;
                 batch.finish_transaction(queue, &remote, &mut self.session, &mut flight.out);
                 batch.finish();

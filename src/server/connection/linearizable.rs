@@ -26,7 +26,7 @@ impl Connection<'_> {
         let second = self.agree_on(pending.second_phase(&outcomes)).await?;
         pending.conclude(&mut outcomes, second);
         self.reply(|reply| {
-            pending.write(&outcomes, &self.shared.node, &self.shared.recorder, reply)
+            pending.write(&outcomes, &self.shared.node, &self.shared.thread_stats, reply)
         });
         self.send().await
     }

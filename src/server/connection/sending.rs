@@ -47,7 +47,7 @@ impl Connection<'_> {
                 replies.bytes = Vec::new();
                 return Err(End::OutputBuffer);
             }
-            shared.recorder.wrote(count);
+            shared.thread_stats.wrote(count);
             add(&self.session.client.activity.written_bytes, count);
             if !self.has_unsent() {
                 let sent = match self.stream.try_write(&replies.bytes) {

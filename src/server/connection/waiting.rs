@@ -333,7 +333,7 @@ impl Connection<'_> {
     /// Appends the first `count` bytes of the thread's input buffer to the connection's own.
     pub(super) fn keep(&mut self, count: usize) {
         add(&self.session.client.activity.read_bytes, count);
-        self.shared.recorder.read(count);
+        self.shared.thread_stats.read(count);
         let input = &self.shared.io_buffers.borrow().input;
         append_input(&mut self.input, input.get(..count).unwrap_or_default(), 0);
     }

@@ -110,9 +110,9 @@ impl Watched {
             .iter()
             .map(|line| Request::new(line.split(' ').collect::<Vec<_>>().iter()))
             .collect();
-        let (recorder, mut config, mut out) =
-            (node.stats.recorder(), CachedConfig::default(), Vec::new());
-        let mut batch = Batch::new(node, &recorder, &mut config, now_ms);
+        let (thread_stats, mut config, mut out) =
+            (node.stats.for_thread(), CachedConfig::default(), Vec::new());
+        let mut batch = Batch::new(node, &thread_stats, &mut config, now_ms);
         let (mut plan, mut next) = (Plan::default(), 0);
         batch.plan(session, requests.iter().map(Request::args), &mut plan);
         while let Some(request) = requests.get(next) {

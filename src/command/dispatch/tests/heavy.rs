@@ -14,8 +14,8 @@ fn serve(connected: &mut Connected, line: &str) -> (String, bool) {
         return (reply, false);
     };
     assert_eq!((&*reply, silent), ("", false), "{line}");
-    let (recorder, mut config) = (node.stats.recorder(), CachedConfig::default());
-    let mut batch = Batch::new(node, &recorder, &mut config, NOW_MS);
+    let (thread_stats, mut config) = (node.stats.for_thread(), CachedConfig::default());
+    let mut batch = Batch::new(node, &thread_stats, &mut config, NOW_MS);
     let done = batch.execute_handed_over(*request);
     batch.finish();
     (String::from_utf8_lossy(&done.reply).replace("\r\n", "|"), true)

@@ -114,7 +114,7 @@ fn run(
     let in_exec = std::mem::replace(&mut call.session.execution.in_exec, true);
     let mut nested = Call {
         node: call.node,
-        recorder: call.recorder,
+        thread_stats: call.thread_stats,
         session: &mut *call.session,
         args: request,
         only_key: None,
