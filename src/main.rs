@@ -111,7 +111,7 @@ fn run_node(
     let cluster = headcount_peer::make_cluster(&config, has_data)?;
     let keyspace = match &cluster {
         Some(cluster) => {
-            let me = cluster.engine.lock().me();
+            let me = cluster.engine.lock().identity().replica();
             let has_peers = config.cluster_port != 0;
             let history = if has_peers { ChangeHistory::Replicated } else { ChangeHistory::Logged };
             Keyspace::new(databases, me, history, unix_ms())
@@ -130,7 +130,7 @@ fn run_node(
         }
         // Without peers, only the disk uses the replication engine.
         node.cluster = (node.config().cluster_port != 0).then_some(cluster);
-        node.configure_view();
+        node.configure_single_server();
     }
     node.consensus = headcount_server::make_consensus(&node.config())?;
     node.config_file = file;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `clients` | connected clients, their users and inboxes, and the limits that apply to them |
 //! | `pubsub`, `tracking` | messages to clients: channels, keyspace events, invalidations |
-//! | `view` | extends these and the script cache to the cluster, for `single-server-view` |
+//! | `single_server` | `single-server-view`: extends these and the script cache to the cluster |
 //! | `scripts` | cached scripts and functions, and the one that is running |
 //! | `cluster`, `disk` | what clients share with the threads of peers, consensus and the disk |
 //! | `stats` | statistics for INFO, SLOWLOG, LATENCY and HOTKEYS |
@@ -20,9 +20,9 @@ pub mod health;
 mod lifecycle;
 mod pubsub;
 pub mod scripts;
+mod single_server;
 pub mod stats;
 mod tracking;
-mod view;
 
 pub use clients::access::{Access, Account};
 pub use clients::flag as client_flag;
@@ -58,8 +58,9 @@ pub use pubsub::Space;
 pub(crate) use pubsub::{PubSub, Subscriptions};
 pub(crate) use scripts::ScriptKind;
 pub use scripts::{NotKilled, Scripts};
-pub use stats::Recorder;
+pub use single_server::{Receipts, SingleServerView};
 pub(crate) use stats::Stats;
+pub use stats::ThreadStats;
 pub(crate) use stats::hot_keys::HotKeys;
 pub use stats::hot_keys::{Cost, HotKeysOptions, HotKeysReport};
 pub(crate) use stats::latency::LatencyMonitor;
@@ -68,8 +69,8 @@ pub(crate) use stats::slowlog::SlowLog;
 pub(crate) use stats::timers::TimerStats;
 pub(crate) use tracking::Tracking;
 pub use tracking::{Overlap, Remember, TrackingOptions};
-pub use view::{Receipts, View};
 
+use headcount_base::UnixMs;
 use headcount_config::Config;
 use headcount_net::Tls;
 use headcount_replication::DrainProgress;
@@ -123,7 +124,7 @@ pub struct Node {
     /// Client-side caching.
     pub tracking: Arc<Tracking>,
     /// The state of `single-server-view`.
-    pub view: Arc<View>,
+    pub single_server: Arc<SingleServerView>,
     /// Held by the thread that serves blocked clients, so that keys are served in the order in
     /// which they have changed. It is taken after the script lock, and before any key.
     pub serving_blocked: parking_lot::Mutex<()>,
@@ -159,11 +160,17 @@ pub struct Node {
     /// When the server started, on the monotonic clock.
     pub(crate) started: Instant,
     /// When the server started, in Unix milliseconds.
-    pub started_ms: u64,
+    pub started_ms: UnixMs,
     /// Allocated bytes before the first client connected.
     startup_bytes: u64,
     /// A random id of 40 hexadecimal digits, new at every start.
     pub run_id: String,
+}
+
+fn configure_new_keyspace(keyspace: &Keyspace, config: &Config) {
+    keyspace.observed.select_events(config.notify_keyspace_events);
+    keyspace.recording.configure(config);
+    keyspace.access_clock.configure(config);
 }
 
 impl Node {
@@ -172,19 +179,18 @@ impl Node {
     pub fn new(config: Config, keyspace: Keyspace, commands: usize) -> Node {
         let scripts = Scripts::new(keyspace.locks.overrun());
         let access = Access::new(config.requirepass.as_deref());
-        keyspace.observed.select_events(config.notify_keyspace_events);
-        keyspace.recording.configure(&config);
-        keyspace.access_clock.configure(&config);
+        configure_new_keyspace(&keyspace, &config);
         let (config, pubsub) = (Arc::new(ConfigCell::new(config)), Arc::new(PubSub::default()));
         let stats = Stats::new(commands);
         stats.track_latencies(config.get().latency.tracking);
-        let (clients, view) = (Arc::new(Clients::default()), Arc::new(View::default()));
-        let tracking = Arc::new(Tracking::new(config.clone(), clients.clone(), view.clone()));
+        let (clients, single_server) = <(Arc<Clients>, Arc<SingleServerView>)>::default();
+        let tracking =
+            Arc::new(Tracking::new(config.clone(), clients.clone(), single_server.clone()));
         keyspace.observed.set_observer(Notifier {
             config: config.clone(),
             pubsub: pubsub.clone(),
             tracking: tracking.clone(),
-            view: view.clone(),
+            single_server: single_server.clone(),
         });
         Node {
             access,
@@ -207,7 +213,7 @@ impl Node {
             monitors: Monitors::default(),
             pubsub,
             tracking,
-            view,
+            single_server,
             serving_blocked: parking_lot::Mutex::default(),
             pops: ForwardedPops::default(),
             pause: Pause::default(),
@@ -224,7 +230,7 @@ impl Node {
             is_importing: AtomicBool::new(false),
             are_timers_paused: AtomicBool::new(false),
             started: Instant::now(),
-            started_ms: clock::unix_ms(),
+            started_ms: clock::wall_ms(),
             startup_bytes: headcount_store::allocator::used_bytes(),
             run_id: random_hex_40(),
         }

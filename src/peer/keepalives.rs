@@ -83,7 +83,8 @@ async fn send_during_stalls(node: &Arc<Node>) {
 /// Sends keepalives until the task is cancelled. A peer that is stalled too answers a later dial.
 async fn send_to(node: Arc<Node>, address: String) {
     loop {
-        if let Ok(mut stream) = open(&node, &address, BusyNode(node.keyspace.me().node)).await {
+        if let Ok(mut stream) = open(&node, &address, BusyNode(node.keyspace.me().node_id())).await
+        {
             while stream.write_all(&[0]).await.is_ok() && stream.flush().await.is_ok() {
                 sleep(INTERVAL).await;
             }
@@ -95,7 +96,7 @@ async fn send_to(node: Arc<Node>, address: String) {
 /// Reports a peer's keepalives to the engine until they end. The handshake is the first of them.
 pub(crate) async fn receive(shared: &PeerContext, BusyNode(peer): BusyNode, mut stream: Stream) {
     loop {
-        shared.engine(|engine, now| engine.receive_keepalive(peer, now));
+        shared.engine(|engine, now| engine.traffic().receive_keepalive(peer, now));
         if !matches!(timeout(IDLE, stream.read(&mut [0; 256])).await, Ok(Ok(1..))) {
             return;
         }

@@ -6,6 +6,7 @@ use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
 use super::shared::{PeerContext, SECRET_CHANGED};
+use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::{Dial, PrimarySettings};
@@ -18,8 +19,8 @@ use tokio::time::sleep_until;
 /// Calls the replication engine when something is due, and carries out what it decides.
 pub(crate) struct Ticker {
     shared: Rc<PeerContext>,
-    /// When the directory of peers has to be updated, if no tick comes before (monotonic ms).
-    directory_due_ms: u64,
+    /// When the directory of peers has to be updated, if no tick comes before.
+    directory_due_ms: MonoMs,
     config: CachedConfig,
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
@@ -34,7 +35,7 @@ impl Ticker {
         let ticker = Ticker {
             _keepalives: KeepaliveThread::start(shared.node.clone()),
             shared,
-            directory_due_ms: 0,
+            directory_due_ms: MonoMs::ZERO,
             config: CachedConfig::default(),
             identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
             applied,
@@ -75,22 +76,26 @@ impl Ticker {
 
     /// Runs a tick, and returns the addresses to dial.
     pub(crate) fn tick(&mut self) -> Vec<Dial> {
-        self.shared.planned_ms.set(0);
+        self.shared.planned_ms.set(MonoMs::ZERO);
         self.shared.node.keyspace.written.lower();
         self.follow_configuration();
         let shared = &self.shared;
         if let Some(disk) = shared.node.disk() {
             let is_failing = disk.refuses_writes(&self.applied);
-            shared.engine(|engine, _| engine.set_disk_failing(is_failing));
+            shared.engine(|engine, _| engine.failover().set_disk_failing(is_failing));
         }
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
             self.directory_due_ms = shared.cluster.directory.update_if_stale(engine, now);
-            (engine.dials(now), engine.take_closings(), StoredIdentity::of(engine.settings()))
+            (
+                engine.handshakes().dials(now),
+                engine.traffic().take_closings(),
+                StoredIdentity::of(engine.settings()),
+            )
         });
-        closings.into_iter().for_each(|(link, reason)| shared.close(link, reason));
-        if shared.node.view.is_on() {
-            shared.node.tick_view();
+        closings.into_iter().for_each(|(connection, reason)| shared.close(connection, reason));
+        if shared.node.single_server.is_on() {
+            shared.node.tick_single_server();
         }
         shared.follow_up();
         self.keep(identity);
@@ -109,15 +114,16 @@ impl Ticker {
             self.shared.engine(|engine, _| {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
-                engine.serve_clients_at(clients);
+                engine.notices_mut().set_clients(clients);
             });
             self.follow_needed_roles();
         }
     }
 
     fn follow_needed_roles(&self) {
-        self.shared
-            .engine(|engine, _| engine.configure_primary(PrimarySettings::of(&self.applied)));
+        self.shared.engine(|engine, _| {
+            engine.failover().configure_primary(PrimarySettings::of(&self.applied))
+        });
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node

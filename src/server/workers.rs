@@ -7,9 +7,10 @@ use super::link::{Executor, Links, ServedChannel, send_last_verdicts, settle_pop
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
+use headcount_base::NodeId;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
-use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, Recorder};
+use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, ThreadStats};
 use rustls::ServerConfig;
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -50,7 +51,7 @@ pub(crate) enum ConnectionKind {
         tls: Option<Arc<ServerConfig>>,
     },
     /// The node with this id, as a link for the clients of one of its threads.
-    Link(u32),
+    Link(NodeId),
 }
 
 /// The registration of a client with its node: in the list of clients, and for pub/sub, MONITOR and
@@ -99,7 +100,7 @@ struct Worker {
 /// `RefCell` borrow across an `await`.
 pub(crate) struct WorkerState {
     pub(crate) node: Arc<Node>,
-    pub(crate) recorder: Recorder,
+    pub(crate) thread_stats: ThreadStats,
     pub(crate) config: RefCell<CachedConfig>,
     pub(crate) io_buffers: RefCell<IoBuffers>,
     pub(crate) scripts: ScriptRunner,
@@ -111,12 +112,12 @@ pub(crate) struct WorkerState {
 impl WorkerState {
     fn new(node: Arc<Node>, scripts: ScriptRunner) -> Rc<WorkerState> {
         Rc::new_cyclic(|shared| {
-            let (recorder, links) =
-                (node.stats.recorder(), Links::new(node.clone(), executor(shared)));
+            let (thread_stats, links) =
+                (node.stats.for_thread(), Links::new(node.clone(), executor(shared)));
             let (config, io_buffers, outcomes, stopping_since) = Default::default();
             WorkerState {
                 node,
-                recorder,
+                thread_stats,
                 config,
                 io_buffers,
                 scripts,

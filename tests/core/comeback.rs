@@ -3,10 +3,10 @@
 //! own.
 
 use crate::seeds::effort;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
 use headcount_replication::{
-    FrameReader, KnownBatchLog, LinkId, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
+    ConnectionId, FrameReader, KnownBatchLog, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
     ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -18,12 +18,12 @@ const DATABASES: u16 = 16;
 const WINDOW_BYTES: usize = 64 << 20;
 
 fn at(ms: u64) -> Now {
-    Now::new(1_000_000 + ms, ms)
+    Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
 fn node(node: u32) -> (ReplicationEngine, Keyspace) {
     let settings = ReplicationSettings {
-        node,
+        node: NodeId::new(node),
         epoch: 1,
         incarnation: 1,
         address: format!("n{node}:1"),
@@ -47,42 +47,47 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         databases: 1,
     };
     let me = Replica { node, epoch: 1 };
-    let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, at(0).wall_ms);
+    let keyspace = Keyspace::new(DATABASES, me, ChangeHistory::Replicated, at(0).wall_ms.get());
     (ReplicationEngine::new(settings, u64::from(node), at(0)), keyspace)
 }
 
 fn count(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) {
     let key = KeyRef::new(db, name);
-    let counted = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms).add(key, 1);
+    let counted = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()).add(key, 1);
     counted.expect("it is a counter");
 }
 
 fn value(keyspace: &Keyspace, db: u16, name: &[u8], ms: u64) -> u64 {
     let key = KeyRef::new(db, name);
-    let scope = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+    let scope = keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
     let text = scope.string(key).expect("it is a counter");
     text.map_or(0, |text| String::from_utf8_lossy(&text).parse().expect("a number"))
 }
 
-fn dial(from: &mut ReplicationEngine, to: &mut ReplicationEngine, link: LinkId, ms: u64) {
-    let greeting = from.greeting();
-    let resume = to.accept(link, greeting, at(ms)).expect("it may come");
-    let (address, greeting) = (to.settings().address.clone(), to.greeting());
-    from.opened(link, &address, greeting, resume, at(ms)).expect("it is wanted");
+fn dial(
+    from: &mut ReplicationEngine,
+    to: &mut ReplicationEngine,
+    connection: ConnectionId,
+    ms: u64,
+) {
+    let greeting = from.handshakes().greeting();
+    let resume = to.handshakes().accept(connection, greeting, at(ms)).expect("it may come");
+    let (address, greeting) = (to.settings().address.clone(), to.handshakes().greeting());
+    from.handshakes().opened(connection, &address, greeting, resume, at(ms)).expect("it is wanted");
 }
 
 fn hand_over(
     from: &mut ReplicationEngine,
     to: &mut ReplicationEngine,
     keyspace: &Keyspace,
-    link: LinkId,
+    connection: ConnectionId,
     ms: u64,
 ) {
-    while let Some(frame) = from.next_frame(link) {
+    while let Some(frame) = from.traffic().next_frame(connection) {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-        let received = to.receive(keyspace, link, frame.kind, &frame.payload, at(ms));
+        let received = to.receive(keyspace, connection, frame.kind, &frame.payload, at(ms));
         received.expect("it is understood");
     }
 }
@@ -93,7 +98,12 @@ fn come_back(engine: &mut ReplicationEngine, keyspace: &Keyspace, upto: u64, ms:
     let incarnation = engine.settings().incarnation;
     let batch_logs = vec![KnownBatchLog { epoch: engine.settings().epoch, held: upto, upto }];
     let told = RemovalNotice { incarnation, settled: true, batch_logs, ..RemovalNotice::default() };
-    engine.refused(keyspace, "n2:1", Some(PeerRefusal::Removed(Box::new(told))), at(ms));
+    engine.handshakes().refused(
+        keyspace,
+        "n2:1",
+        Some(PeerRefusal::Removed(Box::new(told))),
+        at(ms),
+    );
     // The refusal names no member, so the next housekeeping merges the undelivered writes.
     engine.tick(keyspace, at(ms + 1_000));
 }
@@ -167,7 +177,7 @@ fn nothing_counted_in_new_databases_meanwhile_is_lost() {
 #[test]
 fn nothing_counted_after_reset_was_answered_is_lost() {
     let (mut engine, keyspace) = node(1);
-    engine.reset(&keyspace, false, at(5));
+    engine.administration().reset(&keyspace, false, at(5));
     let counted = while_counting(
         &keyspace,
         |_| (0, b"a".to_vec()),
@@ -180,7 +190,7 @@ fn nothing_counted_after_reset_was_answered_is_lost() {
             }
         },
     );
-    assert_eq!(engine.settings().incarnation, at(1_200).wall_ms);
+    assert_eq!(engine.settings().incarnation, at(1_200).wall_ms.get());
     assert_eq!(value(&keyspace, 0, b"a", 1_300), counted);
 }
 
@@ -192,7 +202,7 @@ fn what_is_counted_when_reset_is_answered_stays() {
     count(&keyspace, 0, b"early", 1);
     engine.tick(&keyspace, at(5));
     count(&keyspace, 0, b"a", 6);
-    engine.reset(&keyspace, false, at(7));
+    engine.administration().reset(&keyspace, false, at(7));
     engine.tick(&keyspace, at(400));
     assert_eq!([&b"early"[..], b"a"].map(|name| value(&keyspace, 0, name, 500)), [0, 1]);
 }
@@ -202,15 +212,15 @@ fn what_is_counted_when_reset_is_answered_stays() {
 fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() {
     let ((mut engine, keyspace), (_, theirs)) = (node(1), node(2));
     let key = KeyRef::new(0, b"a");
-    engine.reset(&keyspace, false, at(5));
+    engine.administration().reset(&keyspace, false, at(5));
     let bits = [(0, true)].into_iter();
-    let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms).put_bits(key, bits);
+    let put = keyspace.open(key, Mode::Exclusive, at(10).wall_ms.get()).put_bits(key, bits);
     put.expect("there is nothing else");
     engine.tick(&keyspace, at(1_200));
-    theirs.open(key, Mode::Exclusive, at(3).wall_ms).set_string(key, b"abc", Deadline::Clear);
+    theirs.open(key, Mode::Exclusive, at(3).wall_ms.get()).set_string(key, b"abc", Deadline::Clear);
     let state = keyspace.state(0, b"a").expect("the bit stays");
-    theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms);
-    let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms);
+    theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms.get());
+    let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms.get());
     let text = keys.string(key).expect("it is a text").map(|text| text.to_vec());
     assert_eq!(text.as_deref(), Some(&b"\xe1bc"[..]));
 }
@@ -235,8 +245,8 @@ fn what_is_born_during_a_drain_is_told_once() {
                 hand_over(&mut a, &mut b, &theirs, 1, ms);
                 wait_for_one(counted);
             }
-            assert!(b.forget(1));
-            let refused = b.accept(2, a.greeting(), at(110));
+            assert!(b.administration().forget(NodeId::new(1)));
+            let refused = b.handshakes().accept(2, a.handshakes().greeting(), at(110));
             let Err(PeerRefusal::Removed(told)) = refused else { panic!("it was forgotten") };
             upto = told.batch_logs[0].upto;
             wait_for_one(counted);
@@ -247,7 +257,7 @@ fn what_is_born_during_a_drain_is_told_once() {
         come_back(&mut a, &keyspace, upto, 200);
         for name in names() {
             if let Some(state) = keyspace.state(0, &name) {
-                theirs.merge_delta(0, &name, &state, at(300).wall_ms);
+                theirs.merge_delta(0, &name, &state, at(300).wall_ms.get());
             }
             assert_eq!(value(&theirs, 0, &name, 300), 2, "{}", String::from_utf8_lossy(&name));
         }
@@ -259,7 +269,7 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     let ((mut a, keyspace), (mut b, theirs)) = (node(1), node(2));
     a.tick(&keyspace, at(5));
     count(&keyspace, 0, b"x", 6);
-    let ticket = a.progress().ticket();
+    let ticket = a.handles().progress.ticket();
     a.tick(&keyspace, at(10));
     come_back(&mut a, &keyspace, 0, 12);
     dial(&mut a, &mut b, 1, 1_016);
@@ -268,9 +278,9 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     b.tick(&theirs, at(1_017));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_017);
     a.tick(&keyspace, at(1_020));
-    assert_eq!((value(&theirs, 0, b"x", 1_030), a.progress().confirmed_by(ticket)), (0, 0));
+    assert_eq!((value(&theirs, 0, b"x", 1_030), a.handles().progress.confirmed_by(ticket)), (0, 0));
     hand_over(&mut a, &mut b, &theirs, 1, 1_030);
     b.tick(&theirs, at(1_035));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_035);
-    assert_eq!((value(&theirs, 0, b"x", 1_040), a.progress().confirmed_by(ticket)), (1, 1));
+    assert_eq!((value(&theirs, 0, b"x", 1_040), a.handles().progress.confirmed_by(ticket)), (1, 1));
 }

@@ -44,11 +44,12 @@ fn run(mesh: &mut Mesh, times_ms: Range<u64>, act: impl Fn(&Mesh, u64)) -> usize
 fn count_in_hash(mesh: &Mesh, ms: u64) {
     let turn = ms as usize / 5;
     let name = format!("hash:{}", turn * 7 % 300).into_bytes();
-    let serves = |node: &&Node| node.engine.slot_table().answers(key_slot(&name), Sender::Client);
+    let serves =
+        |node: &&Node| node.engine.handles().slot_table.answers(key_slot(&name), Sender::Client);
     let mut nodes = mesh.nodes.iter().cycle().skip(turn % 11).take(mesh.nodes.len());
     if let Some(node) = nodes.find(serves) {
         let key = KeyRef::new(0, &name);
-        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let field = [(turn % 13) as u8];
         keys.edit_hash(key, Missing::Create, |hash| hash.add(&field, 1).is_ok()).expect("a hash");
     }
@@ -56,7 +57,7 @@ fn count_in_hash(mesh: &Mesh, ms: u64) {
 
 fn count_pair(node: &Node, ms: u64) {
     let pair = PAIR.map(|name| KeyRef::new(0, name));
-    let mut keys = node.keyspace.open(Scope::Keys(&pair), Mode::Exclusive, at(ms).wall_ms);
+    let mut keys = node.keyspace.open(Scope::Keys(&pair), Mode::Exclusive, at(ms).wall_ms.get());
     pair.into_iter().for_each(|key| assert!(keys.add(key, 1).is_ok()));
 }
 
@@ -69,9 +70,12 @@ fn keys_that_were_only_pulled_together_are_not_forwarded() {
     for (group, first) in [("b", 0), ("c", 1)] {
         let slots: SlotSet = (0..KEY_SLOTS as u16).filter(|slot| slot / 8_192 == first).collect();
         let node = &mut mesh.nodes[0];
-        node.engine.assign_slots(&node.keyspace, &slots, group, at(ms)).expect("no move");
+        node.engine
+            .administration()
+            .assign_slots(&node.keyspace, &slots, group, at(ms))
+            .expect("no move");
         moving += run(&mut mesh, ms..ms + 1_000, count_in_hash);
-        assert!(mesh.nodes.iter().all(|node| !node.engine.slot_map().is_moving()));
+        assert!(mesh.nodes.iter().all(|node| !node.engine.inspection().slot_map().is_moving()));
         ms += 1_000;
     }
     assert!(moving < 5 * resting, "{moving} bytes with moves, {resting} without");
@@ -127,7 +131,7 @@ fn count_with_token(node: &Node, names: &[u8], count: Count, ms: u64) {
     let token = format!("token:{names:?}:{ms}");
     let all = names.chunks(1).chain([token.as_bytes()]).map(|name| KeyRef::new(0, name));
     let all: Vec<_> = all.collect();
-    let mut keys = node.keyspace.open(Scope::Keys(&all), Mode::Exclusive, at(ms).wall_ms);
+    let mut keys = node.keyspace.open(Scope::Keys(&all), Mode::Exclusive, at(ms).wall_ms.get());
     all.iter().for_each(|key| assert!(count(&mut keys, *key, ms)));
 }
 

@@ -9,7 +9,7 @@ use headcount_crdt::MemberDeadline;
 use headcount_replication::batch::{Deltas, EncodedStates};
 use headcount_replication::replay::merge;
 use headcount_replication::{
-    JournalRecord, JournalReplay, LinkId, ReplicationEngine, ReplicationSettings, Saving,
+    ConnectionId, JournalRecord, JournalReplay, ReplicationEngine, ReplicationSettings, Saving,
     StateBlock,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, Missing, Mode};
@@ -46,9 +46,9 @@ impl Machine {
         let settings =
             ReplicationSettings { survives: true, seeds, incarnation, ..settings(node, epoch) };
         let me = Replica { node, epoch };
-        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms);
+        let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get());
         let mut engine = ReplicationEngine::new(settings, u64::from(epoch), at(ms));
-        engine.keep_journal();
+        engine.persistence().keep_journal();
         let (mut replay, now_ms) = (JournalReplay::default(), at(ms).wall_ms);
         let apply = |replay: &mut JournalReplay, records: &[JournalRecord]| {
             for JournalRecord { kind, payload } in records {
@@ -65,7 +65,7 @@ impl Machine {
         if let Some(memory) = replay.into_replica_state() {
             engine.resume(&keyspace, memory, at(ms)).expect("the last memory");
         }
-        keyspace.rewrite_as(engine.writes_as(), now_ms);
+        keyspace.rewrite_as(engine.identity().writes_as(), now_ms.get());
         let Disk { snapshot, states, log } = disk;
         let mut machine = Machine { node: Node { engine, keyspace }, snapshot, states, log };
         machine.keep(ms);
@@ -82,9 +82,9 @@ impl Machine {
     fn keep(&mut self, ms: u64) {
         let Node { engine, keyspace } = &mut self.node;
         engine.flush(keyspace, at(ms));
-        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
+        while let Some(group) = engine.persistence().take_record_group(keyspace, at(ms)) {
             self.log.extend(group.records);
-            engine.note_durable(group.number);
+            engine.persistence().note_durable(group.number);
         }
     }
 
@@ -99,7 +99,8 @@ impl Machine {
             };
             keyspace.save(0, part, save).expect("a small state");
         }
-        (self.states, self.snapshot) = (Some(saving.take()), vec![engine.replica_state_record()]);
+        (self.states, self.snapshot) =
+            (Some(saving.take()), vec![engine.durability().replica_state_record()]);
         self.log.clear();
     }
 
@@ -110,7 +111,7 @@ impl Machine {
 
     fn meet(&self, round: u64, ms: u64) {
         let key = KeyRef::new(0, SET);
-        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let edited = keys.edit_set(key, Missing::Create, |set| {
             set.insert(&[(round % MEMBERS) as u8], MemberDeadline::Keep);
             set.remove(&[((round + 3) % MEMBERS) as u8]);
@@ -119,7 +120,7 @@ impl Machine {
     }
 
     fn is_ready(&self) -> bool {
-        self.node.engine.readiness().is_ready()
+        self.node.engine.handles().readiness.is_ready()
     }
 
     /// The size of both keys' states and of the `ReplicaState` in bytes, and the counter's number
@@ -130,7 +131,7 @@ impl Machine {
         let slots = state(COUNTER).incarnations()[0].counter().cells().len();
         deltas.push(0, COUNTER, &state(COUNTER));
         deltas.push(0, SET, &state(SET));
-        [deltas.bytes(), self.node.engine.replica_state_record().payload.len(), slots]
+        [deltas.bytes(), self.node.engine.durability().replica_state_record().payload.len(), slots]
     }
 }
 
@@ -142,26 +143,28 @@ struct Disk {
 
 struct Three {
     machines: [Machine; 3],
-    links: Vec<(usize, usize, LinkId)>,
-    last_link: LinkId,
+    connections: Vec<(usize, usize, ConnectionId)>,
+    last_connection_id: ConnectionId,
 }
 
 impl Three {
     fn connect(&mut self, a: usize, b: usize, ms: u64) {
         for (from, to) in [(a, b), (b, a)] {
-            self.last_link += 1;
+            self.last_connection_id += 1;
             let [dialler, acceptor] = self.machines.get_disjoint_mut([from, to]).expect("two");
-            let link = self.last_link;
-            dial(&mut dialler.node, &mut acceptor.node, link, ms).expect("it may come");
-            self.links.push((from, to, link));
+            let connection_id = self.last_connection_id;
+            dial(&mut dialler.node, &mut acceptor.node, connection_id, ms).expect("it may come");
+            self.connections.push((from, to, connection_id));
         }
     }
 
-    /// Closes all links of a node.
+    /// Closes all connections of a node.
     fn cut(&mut self, node: usize, ms: u64) {
-        for (from, to, link) in self.links.extract_if(.., |(a, b, _)| *a == node || *b == node) {
-            self.machines[from].node.closed(&[link], ms);
-            self.machines[to].node.closed(&[link], ms);
+        for (from, to, connection_id) in
+            self.connections.extract_if(.., |(a, b, _)| *a == node || *b == node)
+        {
+            self.machines[from].node.closed(&[connection_id], ms);
+            self.machines[to].node.closed(&[connection_id], ms);
         }
     }
 
@@ -169,9 +172,11 @@ impl Three {
         let mut handed = 1;
         while handed > 0 {
             handed = 0;
-            for (from, to, link) in self.links.iter().filter(|(a, b, _)| is_on(*a, *b)) {
+            for (from, to, connection_id) in
+                self.connections.iter().filter(|(a, b, _)| is_on(*a, *b))
+            {
                 let [a, b] = self.machines.get_disjoint_mut([*from, *to]).expect("two");
-                handed += hand_over(&mut a.node, &mut b.node, *link, ms);
+                handed += hand_over(&mut a.node, &mut b.node, *connection_id, ms);
             }
         }
     }
@@ -200,8 +205,11 @@ fn start_alone(disk: Disk, start: u64, ms: u64) -> (Disk, u64) {
 
 #[test]
 fn trap_2_a_node_that_starts_a_thousand_times_keeps_no_more_than_one_that_started_a_few_times() {
-    let mut three =
-        Three { machines: [1, 2, 3].map(Machine::new), links: Vec::new(), last_link: 0 };
+    let mut three = Three {
+        machines: [1, 2, 3].map(Machine::new),
+        connections: Vec::new(),
+        last_connection_id: 0,
+    };
     let (mut counted, mut start) = (0, 0);
     let mut early = None;
     [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(a, b)| three.connect(a, b, 0));
@@ -211,7 +219,7 @@ fn trap_2_a_node_that_starts_a_thousand_times_keeps_no_more_than_one_that_starte
         for machine in &three.machines {
             assert!(machine.is_ready(), "round {round}");
             counted += machine.count(ms);
-            machine.meet(round + u64::from(machine.node.engine.settings().node), ms);
+            machine.meet(round + u64::from(machine.node.engine.settings().node.get()), ms);
         }
         three.machines.iter_mut().for_each(|machine| machine.node.tick(ms));
         // The first node's writes have reached one or both of the others, and the node has not made

@@ -3,6 +3,7 @@
 use super::{ADMINISTRATION, BASE, cluster, status};
 use crate::table::{Command, Flags};
 use crate::{After, Args, Call, CommandError, subcommand_refused};
+use headcount_base::NodeId;
 use headcount_base::number::parse_i64;
 use headcount_config::peer_address;
 
@@ -47,7 +48,8 @@ fn meet(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let address = address_to_dial(call.args)?;
     let outcome = cluster.meetings.wait_for(&address);
-    let is_dialled = cluster.change(&call.node.keyspace, |engine, _| engine.meet(address));
+    let is_dialled =
+        cluster.change(&call.node.keyspace, |engine, _| engine.administration().meet(address));
     if !is_dialled || call.session.execution.in_exec {
         call.reply.ok();
         return Ok(());
@@ -88,7 +90,7 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if node == status(call)?.node {
         return Err(CommandError::fixed("ERR I tried hard but I can't forget myself..."));
     }
-    if !cluster.change(&call.node.keyspace, |engine, _| engine.forget(node)) {
+    if !cluster.change(&call.node.keyspace, |engine, _| engine.administration().forget(node)) {
         return Err(unknown());
     }
     call.reply.ok();
@@ -96,10 +98,10 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 /// Parses a node id, either in the 40 digits of CLUSTER NODES or in the 8 of INFO.
-pub(crate) fn node_id(word: &[u8]) -> Option<u32> {
+pub(crate) fn node_id(word: &[u8]) -> Option<NodeId> {
     let digits = std::str::from_utf8(word).ok()?;
     let fits = digits.len() <= MAX_ID_DIGITS && digits.bytes().all(|it| it.is_ascii_hexdigit());
-    u32::from_str_radix(digits, 16).ok().filter(|_| fits)
+    u32::from_str_radix(digits, 16).ok().filter(|_| fits).map(NodeId::new)
 }
 
 /// Implements CLUSTER RESET: the node leaves the cluster and continues without peers. As in Redis,
@@ -112,7 +114,7 @@ fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::fixed(text));
     }
     let keyspace = &call.node.keyspace;
-    cluster.change(keyspace, |engine, now| engine.reset(keyspace, hard, now));
+    cluster.change(keyspace, |engine, now| engine.administration().reset(keyspace, hard, now));
     call.reply.ok();
     Ok(())
 }
@@ -170,7 +172,7 @@ mod tests {
     #[test]
     fn node_ids_may_have_8_or_40_digits() {
         for word in ["ab", "000000AB", "00000000000000000000000000000000000000ab"] {
-            assert_eq!(node_id(word.as_bytes()), Some(0xab), "{word}");
+            assert_eq!(node_id(word.as_bytes()), Some(NodeId::new(0xab)), "{word}");
         }
         for word in ["", "x", "+1", "100000000", "6e03803ed4a0a07f3b41cf84c9d76ae53e6aa972"] {
             assert_eq!(node_id(word.as_bytes()), None, "{word}");

@@ -37,7 +37,7 @@ impl<'b> Batch<'b, '_> {
         } else if entry.is_exec() {
             return self.exec(request, session, out);
         } else if session.forwarding.round.is_some() {
-            // RESET would change the context in which the round is executed.
+            // RESET would change the context in which the forwarding round is executed.
             return session.after = After::Repeat;
         } else {
             self.run(request, session, out, None);
@@ -120,8 +120,8 @@ impl<'b> Batch<'b, '_> {
         };
         session.end_transaction(spare);
         session.unwatch(&self.node.keyspace);
-        self.stopwatch.before(exec, true, self.recorder);
-        self.stopwatch.after(exec, true, is_doomed, self.recorder);
+        self.stopwatch.before(exec, true, self.thread_stats);
+        self.stopwatch.after(exec, true, is_doomed, self.thread_stats);
         if self.node.monitors.any() {
             self.feed_monitors(exec, session, request.args);
         }

@@ -72,20 +72,20 @@ impl Batch<'_, '_> {
         let command = request.entry.command;
         if session.remembers()
             && (command.flags.has(Flags::READONLY) || command.script.is_some())
-            && !self.node.view.is_on()
+            && !self.node.single_server.is_on()
         {
             request.keys().for_each(|key| self.node.tracking.reads(&session.client, key));
         }
     }
 }
 
-/// Ends the session's round after a request that the primary executes on keys of both kinds. The
-/// client's next request may use one of them on this node.
+/// Ends the session's forwarding round after a request that the primary executes on keys of both
+/// kinds. The client's next request may use one of them on this node.
 pub(super) fn end_round_if_mixed(placement: Placement, session: &mut Session) {
     if let Some(round) = session.forwarding.round.as_mut().filter(|_| placement.is_mixed())
         && round.has_part_for(Owners::OWN_PRIMARY)
     {
         round.part_for(Owners::OWN_PRIMARY).1.is_mixed = true;
-        session.after = After::AwaitRound;
+        session.after = After::AwaitForwarding;
     }
 }

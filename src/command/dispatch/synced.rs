@@ -6,7 +6,7 @@
 
 use super::routing::may_block;
 use super::*;
-use crate::request::round::{Parts, may_write};
+use crate::request::forwarding::{Parts, may_write};
 use crate::request::synced::{AwaitSynced, SyncedOutcome, WRAPPER_WORDS, timeout_ms};
 use crate::table::CommandGroup;
 
@@ -37,8 +37,8 @@ impl Batch<'_, '_> {
             (Ok(()), After::Repeat) => return session.synced = outcome,
             (Ok(()), After::AwaitSynced(_)) => return,
             (Ok(()), _) => {
-                self.stopwatch.before(wrapper.entry, false, self.recorder);
-                self.stopwatch.after(wrapper.entry, false, false, self.recorder);
+                self.stopwatch.before(wrapper.entry, false, self.thread_stats);
+                self.stopwatch.after(wrapper.entry, false, false, self.thread_stats);
             }
         }
         session.synced = outcome.filter(|it| it.requests > 1).map(|mut it| {

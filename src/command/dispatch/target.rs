@@ -1,6 +1,8 @@
-//! Gathers the [`RoutingFacts`] of a request, and prepares the session's round for its target.
+//! Gathers the [`RoutingFacts`] of a request, and prepares the session's forwarding round for its
+//! target.
 
 use super::*;
+use headcount_base::MonoMs;
 use headcount_replication::forwarding::{RoutingFacts, Target};
 use headcount_replication::{Owner, Owners};
 
@@ -42,7 +44,7 @@ impl Batch<'_, '_> {
         let followers_min = if used == PrimaryUse::Write { rules.followers_min() } else { 0 };
         let role = Some(match session.execution.in_exec {
             // A script or transaction that has begun may outlast the lease.
-            true => cluster.primary.route(followers_min, 0),
+            true => cluster.primary.route(followers_min, MonoMs::ZERO),
             false => cluster.primary_route(followers_min),
         });
         let round = session.forwarding.round.as_ref().filter(|_| !session.execution.in_exec);
@@ -74,7 +76,7 @@ impl Batch<'_, '_> {
                 session.forwarding.round(table);
                 Destination::Group(Owners::OWN_PRIMARY)
             }
-            Target::AfterRound => Destination::Later,
+            Target::AfterForwarding => Destination::Later,
             Target::AfterHandover => {
                 session.forwarding.round(table).awaits_move = true;
                 Destination::Later

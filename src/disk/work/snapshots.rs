@@ -8,7 +8,7 @@ use super::{LogWriterLoop, SCRIPT, SECOND};
 use crate::snapshot::{self, SnapshotPlan};
 use headcount_config::SavePoint;
 use headcount_log::WriteFault;
-use headcount_node::clock::unix_ms;
+use headcount_node::clock::wall_ms;
 use headcount_replication::without_states;
 use headcount_store::ScriptsBlocked;
 use std::sync::atomic::Ordering::Relaxed;
@@ -49,14 +49,15 @@ impl LogWriterLoop {
 
     /// Stops logging the states of keys. While a script is running, this is postponed.
     fn suspend(&mut self) {
-        let (cluster, now_ms) = (self.disk.cluster.clone(), unix_ms());
+        let (cluster, now_ms) = (self.disk.cluster.clone(), wall_ms());
         self.is_suspension_due = true;
         let record_group = {
             let Some(_beside) = self.node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
-            engine.suspend_journal(now_ms);
+            let record_group =
+                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            engine.persistence().suspend_journal(now_ms);
             record_group
         };
         self.accept(record_group);
@@ -73,7 +74,7 @@ impl LogWriterLoop {
     /// Handles the end of a snapshot, if one has ended since the last call.
     pub(super) fn end_snapshot(&mut self) {
         let Some(written) = self.disk.snapshots.take_report() else { return };
-        self.disk.cluster.engine.lock().end_snapshot(written.is_some());
+        self.disk.cluster.engine.lock().persistence().end_snapshot(written.is_some());
         if written.is_some() {
             self.disk.set_logging(true);
         }
@@ -119,7 +120,7 @@ impl LogWriterLoop {
         }
         self.next_save = now + SECOND;
         let changes = self.node.changes().saturating_sub(last.changes);
-        let since_s = (unix_ms() / 1000).saturating_sub(last.saved_s);
+        let since_s = wall_ms().seconds().saturating_sub(last.saved_s);
         let save = match self.config.get(&self.node.config).save_points() {
             [] if !self.disk.is_logging() && self.node.cluster.is_some() => &PEERS_WAIT[..],
             save => save,
@@ -138,6 +139,7 @@ impl LogWriterLoop {
                 .cluster
                 .engine
                 .lock()
+                .persistence()
                 .garbage_needs_snapshot(&self.node.keyspace, last.bytes / 4)
             && self.disk.snapshots.request().is_some()
         {
@@ -151,9 +153,10 @@ impl LogWriterLoop {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            engine.begin_snapshot();
-            let record_group = engine.take_record_group(&self.node.keyspace, cluster.now());
-            (record_group, engine.replica_state_record())
+            engine.persistence().begin_snapshot();
+            let record_group =
+                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            (record_group, engine.durability().replica_state_record())
         };
         self.accept(record_group);
         if !self.unappended.is_empty() {

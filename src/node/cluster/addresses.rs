@@ -8,7 +8,8 @@
 //! name has led to the same process elsewhere. Forwarding links and keepalives cannot tell which
 //! node answers, and use only a source that a replication connection has *confirmed*.
 
-use headcount_replication::{BootId, Greeting, LinkId};
+use headcount_base::NodeId;
+use headcount_replication::{BootId, ConnectionId, Greeting};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -24,7 +25,7 @@ pub struct AddressBook {
 /// An address at which a peer may be reached if its name fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerSource {
-    pub node: u32,
+    pub node: NodeId,
     pub socket: SocketAddr,
     /// Whether the peer's latest process has answered there.
     pub is_confirmed: bool,
@@ -32,7 +33,7 @@ pub struct PeerSource {
 
 #[derive(Default)]
 struct NamedPeer {
-    node: u32,
+    node: NodeId,
     /// The process that the other fields describe.
     boot_id: BootId,
     source: Option<SocketAddr>,
@@ -41,7 +42,7 @@ struct NamedPeer {
     /// Whether `reached` was dialled for the peer's own name, rather than for a `cluster-peer`.
     is_reached_by_name: bool,
     /// The connection to `reached`, while it is open.
-    link: Option<LinkId>,
+    connection: Option<ConnectionId>,
 }
 
 impl NamedPeer {
@@ -52,7 +53,7 @@ impl NamedPeer {
     }
 
     fn connected_source(&self) -> Option<SocketAddr> {
-        self.source.filter(|_| self.link.is_some() && self.source == self.reached)
+        self.source.filter(|_| self.connection.is_some() && self.source == self.reached)
     }
 }
 
@@ -76,20 +77,22 @@ impl AddressBook {
         greeting: &Greeting,
         dialled: &str,
         socket: SocketAddr,
-        link: LinkId,
+        connection: ConnectionId,
     ) {
         let was_source = self.source(&greeting.address).is_some_and(|it| it.socket == socket);
         if let Some(peer) = self.entry(greeting) {
             peer.source = peer.source.or(was_source.then_some(socket));
-            (peer.reached, peer.link) = (Some(socket), Some(link));
+            (peer.reached, peer.connection) = (Some(socket), Some(connection));
             peer.is_reached_by_name = dialled == greeting.address;
         }
     }
 
     /// Records that a connection which this node has dialled is closed.
-    pub fn note_closed(&mut self, link: LinkId) {
+    pub fn note_closed(&mut self, connection: ConnectionId) {
         let peers = self.peers.values_mut();
-        peers.filter(|peer| peer.link == Some(link)).for_each(|peer| peer.link = None);
+        peers
+            .filter(|peer| peer.connection == Some(connection))
+            .for_each(|peer| peer.connection = None);
     }
 
     /// Discards a source at which another node has answered.
@@ -100,7 +103,7 @@ impl AddressBook {
     }
 
     /// Adds a source that this node knew before its restart.
-    pub fn restore(&mut self, address: &str, node: u32, socket: SocketAddr) {
+    pub fn restore(&mut self, address: &str, node: NodeId, socket: SocketAddr) {
         if self.peers.len() < PEERS_MAX {
             let peer = NamedPeer { node, source: Some(socket), ..NamedPeer::default() };
             self.peers.insert(address.to_owned(), peer);
@@ -135,7 +138,7 @@ impl AddressBook {
         let is_full = self.peers.len() >= PEERS_MAX;
         self.peers.retain(|known, peer| match known == address {
             true => (peer.node, peer.boot_id) == (node, boot_id),
-            false => peer.node != node && (!is_full || peer.link.is_some()),
+            false => peer.node != node && (!is_full || peer.connection.is_some()),
         });
         if address.parse::<SocketAddr>().is_ok() || self.peers.len() >= PEERS_MAX {
             return self.peers.get_mut(address);

@@ -15,6 +15,7 @@ pub(crate) mod synced;
 use crate::clock::{checked_ms, system_ms};
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
+use headcount_base::{MonoMs, NodeId};
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
     PrimaryRoute, Readiness, ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
@@ -85,26 +86,24 @@ pub struct Cluster {
     /// The latest status that was read, for clients that ask while the engine is busy, and when its
     /// numbers of keys were read (monotonic ms). `None` until the engine runs. It is written under
     /// the engine's lock, so no client gets an older status than any client has had before.
-    noted: Mutex<Option<(Status, u64)>>,
+    noted: Mutex<Option<(Status, MonoMs)>>,
     /// The origin of the monotonic clock in [`Cluster::now`].
     started: Instant,
 }
 
 impl Cluster {
     pub fn new(engine: ReplicationEngine) -> Cluster {
-        let (progress, readiness) = (engine.progress(), engine.readiness());
-        let (collected, capabilities) = (engine.collected(), engine.member_capabilities());
-        let (slot_table, primary) = (engine.slot_table(), engine.primary_role().clone());
+        let handles = engine.handles();
         Cluster {
-            stalls: engine.stalls(),
-            synced: engine.synced_calls(),
+            primary: engine.roles().primary_role().clone(),
             engine: Mutex::new(engine),
-            progress,
-            readiness,
-            capabilities,
-            collected,
-            slot_table,
-            primary,
+            progress: handles.progress,
+            readiness: handles.readiness,
+            capabilities: handles.capabilities,
+            collected: handles.collected,
+            slot_table: handles.slot_table,
+            stalls: handles.stalls,
+            synced: handles.synced_calls,
             directory: PeerDirectory::default(),
             functions_drain: AtomicU64::new(0),
             cross_slot: CrossSlotCommands::default(),
@@ -120,12 +119,12 @@ impl Cluster {
         }
     }
 
-    /// The engine's view of this node and its peers. The caller must hold no key of `keyspace`, and
-    /// must hold the script lock. While the engine is busy, this is the view that was last read.
+    /// The status of this node and its peers. The caller must hold no key of `keyspace`, and
+    /// must hold the script lock. While the engine is busy, this is the status that was last read.
     pub fn status(&self, keyspace: &Keyspace) -> Status {
         self.read_status(|engine| {
             let now = self.now();
-            let status = engine.status(keyspace, now);
+            let status = engine.inspection().status(keyspace, now);
             *self.noted.lock() = Some((status.clone(), now.mono_ms));
             status
         })
@@ -135,7 +134,7 @@ impl Cluster {
     /// caller that must not wait for a script can use it.
     pub fn status_without_keys(&self) -> Status {
         self.read_status(|engine| {
-            let status = engine.status_without_keys(self.now());
+            let status = engine.inspection().status_without_keys(self.now());
             if let Some((noted, _)) = &mut *self.noted.lock() {
                 let Status { keys_waiting, tombstones_waiting, .. } = *noted;
                 *noted = Status { keys_waiting, tombstones_waiting, ..status.clone() };
@@ -151,7 +150,7 @@ impl Cluster {
         let noted = self.noted.lock().as_ref().map(|(status, at_ms)| {
             // A busy engine merges nothing.
             let busy_ms =
-                if status.peers.is_empty() { 0 } else { self.now().mono_ms.saturating_sub(*at_ms) };
+                if status.peers.is_empty() { 0 } else { self.now().mono_ms.since(*at_ms) };
             Status { data_age_ms: status.data_age_ms + busy_ms, ..status.clone() }
         });
         noted.unwrap_or_else(|| read(&self.engine.lock()))
@@ -174,12 +173,12 @@ impl Cluster {
     /// redirected asks for the map next. The peers' thread calls this.
     pub fn note_status(&self, engine: &ReplicationEngine, keyspace: &Keyspace, now: Now) {
         let mut noted = self.noted.lock();
-        let is_outdated = |(status, at_ms): &(Status, u64)| {
-            at_ms + STATUS_NOTED_MS <= now.mono_ms
-                || status.slot_map.hash() != engine.slot_map().hash()
+        let is_outdated = |(status, at_ms): &(Status, MonoMs)| {
+            *at_ms + STATUS_NOTED_MS <= now.mono_ms
+                || status.slot_map.hash() != engine.inspection().slot_map().hash()
         };
         if noted.as_ref().is_none_or(is_outdated) {
-            *noted = Some((engine.status(keyspace, now), now.mono_ms));
+            *noted = Some((engine.inspection().status(keyspace, now), now.mono_ms));
         }
     }
 
@@ -192,7 +191,7 @@ impl Cluster {
     ) -> R {
         let (mut engine, now) = (self.engine.lock(), self.now());
         let changed = change(&mut engine, now);
-        *self.noted.lock() = Some((engine.status(keyspace, now), now.mono_ms));
+        *self.noted.lock() = Some((engine.inspection().status(keyspace, now), now.mono_ms));
         self.wake.notify_one();
         changed
     }
@@ -200,19 +199,19 @@ impl Cluster {
     /// Sends this node's health report to all connected peers, with the next heartbeat at the
     /// latest.
     pub(crate) fn send_health_report(&self, report: &HealthReport) {
-        self.engine.lock().send_health_report(report);
+        self.engine.lock().traffic().send_health_report(report);
     }
 
     /// Sends this node's claims to its group, unless the engine is busy.
     pub(crate) fn send_claims(&self, keyspace: &Keyspace) {
         if let Some(mut engine) = self.engine.try_lock_for(STATUS_WAIT) {
-            engine.send_claims(keyspace);
+            engine.traffic().send_claims(keyspace);
         }
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
-    pub(crate) fn health_reports(&self) -> Option<BTreeMap<u32, HealthReport>> {
-        Some(self.engine.try_lock_for(STATUS_WAIT)?.health_reports(self.now()))
+    pub(crate) fn health_reports(&self) -> Option<BTreeMap<NodeId, HealthReport>> {
+        Some(self.engine.try_lock_for(STATUS_WAIT)?.inspection().health_reports(self.now()))
     }
 
     /// Records why the node at `address` could not be joined; `None` clears the record.
@@ -244,10 +243,10 @@ impl Cluster {
         requests: &[(SlotSet, &str)],
     ) -> Result<(), HandingOver> {
         self.change(keyspace, |engine, now| {
-            let check = |(slots, _): &(SlotSet, &str)| engine.slot_map().check(slots);
+            let check = |(slots, _): &(SlotSet, &str)| engine.inspection().slot_map().check(slots);
             requests.iter().try_for_each(check)?;
             for (slots, group) in requests {
-                engine.assign_slots(keyspace, slots, group, now)?;
+                engine.administration().assign_slots(keyspace, slots, group, now)?;
             }
             Ok(())
         })
@@ -256,7 +255,7 @@ impl Cluster {
     /// Announces to all peers that this node stops serving clients. Peers then stop redirecting
     /// clients to this node.
     pub fn end_service(&self) {
-        self.engine.lock().end_service();
+        self.engine.lock().notices_mut().end_service();
         self.wake.notify_one();
     }
 
@@ -267,8 +266,8 @@ impl Cluster {
     }
 
     /// Converts a time of the engine's monotonic clock.
-    pub fn instant(&self, mono_ms: u64) -> Instant {
-        self.started + Duration::from_millis(mono_ms)
+    pub fn instant(&self, mono_ms: MonoMs) -> Instant {
+        self.started + Duration::from_millis(mono_ms.get())
     }
 
     /// The current time on the clocks that the engine needs.
@@ -296,7 +295,7 @@ impl Cluster {
         }
     }
 
-    fn mono_ms(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    fn mono_ms(&self) -> MonoMs {
+        MonoMs::new(u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 }

@@ -37,12 +37,15 @@ pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
 /// The directives that have to be the same on all nodes, with their values as arguments of CONFIG
 /// SET.
 fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
-    let view = if settings.single_server_view { "yes" } else { "no" };
+    let single_server = if settings.single_server_view { "yes" } else { "no" };
     let recording = NAMED_DEFAULTS.iter().map(|(name, default)| {
         (*name, format!("\"{}\"", settings.recording.0.get(*name).unwrap_or(default)))
     });
     let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));
-    [primary, ("single-server-view", view.to_owned())].into_iter().chain(recording).collect()
+    [primary, ("single-server-view", single_server.to_owned())]
+        .into_iter()
+        .chain(recording)
+        .collect()
 }
 
 /// A node, and its settings if it reports them.
@@ -173,6 +176,7 @@ fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
 mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
+    use headcount_base::NodeId;
     use headcount_replication::HealthReport;
 
     #[test]
@@ -182,8 +186,10 @@ mod tests {
             let users = Some(UserDigests { named, ..UserDigests::default() });
             let settings = Some(SharedSettings { single_server_view, users, ..Default::default() });
             let mut facts = facts(vec![peer(1)]);
-            facts.reports.insert(0, HealthReport { settings, ..HealthReport::default() });
-            facts.reports.insert(1, HealthReport::default());
+            facts
+                .reports
+                .insert(NodeId::new(0), HealthReport { settings, ..HealthReport::default() });
+            facts.reports.insert(NodeId::new(1), HealthReport::default());
             CHECKS.iter().filter_map(|check| check(&facts, &Rises::default())).collect::<Vec<_>>()
         };
         assert!(found(false).is_empty());

@@ -5,7 +5,8 @@
 
 use super::invalidation::{Invalidation, broken};
 use super::{Tracking, TrackingOptions, flag};
-use headcount_replication::ViewMessage;
+use headcount_base::NodeId;
+use headcount_replication::SingleServerMessage;
 use headcount_resp::Protocol;
 
 /// A client that has tracking on.
@@ -13,7 +14,7 @@ use headcount_resp::Protocol;
 pub(super) struct Tracker {
     pub(super) id: u64,
     /// The client's node; `None` if it is this one.
-    pub(super) node: Option<u32>,
+    pub(super) node: Option<NodeId>,
     pub(super) options: TrackingOptions,
 }
 
@@ -21,7 +22,7 @@ impl Tracking {
     /// Like [`Tracking::begin`], for a client of another node.
     pub(crate) fn begin_remote(
         &self,
-        node: u32,
+        node: NodeId,
         id: u64,
         options: TrackingOptions,
         prefixes: &[&[u8]],
@@ -44,9 +45,9 @@ impl Tracking {
         self.stop_if_unused(*count, set_active);
     }
 
-    /// Drops the clients of a node that has left the view. Its invalidations may be lost, so all
-    /// caches whose invalidations arrive on this node are dropped.
-    pub(crate) fn lose_node(&self, node: u32, set_active: impl Fn(bool)) {
+    /// Drops the clients of a node that has left the single-server view. Its invalidations may be
+    /// lost, so all caches whose invalidations arrive on this node are dropped.
+    pub(crate) fn lose_node(&self, node: NodeId, set_active: impl Fn(bool)) {
         for tracker in self.remote_trackers() {
             if let Some(recipient) = self.clients.get(tracker.options.redirect) {
                 self.deliver(&recipient, true, &Invalidation::of_all());
@@ -69,7 +70,7 @@ impl Tracking {
         self.clients.all().iter().for_each(|client| self.invalidate_client(client.id));
     }
 
-    pub(crate) fn invalidate_broadcast_clients_of(&self, node: u32) {
+    pub(crate) fn invalidate_broadcast_clients_of(&self, node: NodeId) {
         for tracker in self.remote_trackers() {
             if tracker.node == Some(node) && tracker.options.is_broadcast {
                 self.notify(&tracker, &Invalidation::of_all());
@@ -80,7 +81,8 @@ impl Tracking {
     /// Drops the caches whose invalidations could not be redirected to a node that is back now.
     pub(crate) fn restore_redirects(&self) {
         for client in self.clients.all().iter().filter(|it| it.has(flag::TRACKING_BROKEN)) {
-            if client.tracking().is_some_and(|it| self.view.is_remote_client(it.redirect)) {
+            if client.tracking().is_some_and(|it| self.single_server.is_remote_client(it.redirect))
+            {
                 client.set_flag(flag::TRACKING_BROKEN, false);
                 self.invalidate_client(client.id);
             }
@@ -93,9 +95,10 @@ impl Tracking {
 
     /// Sends an invalidation to a recipient that is not connected to this node.
     pub(super) fn notify_remote(&self, id: u64, recipient: u64, invalidation: &Invalidation<'_>) {
-        let (client, keys) = (self.view.cluster_id(id), invalidation.keys.map(<[_]>::to_vec));
-        let message = ViewMessage::Invalidate { client, recipient, keys };
-        if !self.view.send_to_node_of(recipient, &message) {
+        let (client, keys) =
+            (self.single_server.cluster_id(id), invalidation.keys.map(<[_]>::to_vec));
+        let message = SingleServerMessage::Invalidate { client, recipient, keys };
+        if !self.single_server.send_to_node_of(recipient, &message) {
             self.report_missing(id, recipient);
         }
     }
@@ -117,8 +120,8 @@ impl Tracking {
 
     /// Tells a client of any node that the recipient of its invalidations cannot be reached.
     fn report_missing(&self, client: u64, recipient: u64) {
-        let message = ViewMessage::RedirectBroken { client, recipient };
-        if client != recipient && !self.view.send_to_node_of(client, &message) {
+        let message = SingleServerMessage::RedirectBroken { client, recipient };
+        if client != recipient && !self.single_server.send_to_node_of(client, &message) {
             self.break_redirect(client, recipient);
         }
     }

@@ -3,8 +3,9 @@
 //! The store computes fingerprints on demand, and millions may have become stale since the last
 //! round. They are computed in steps, so that the node goes on sending batches and heartbeats.
 
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ const STEPS_PER_GROWTH: usize = if cfg!(debug_assertions) { 8 } else { 1_024 };
 pub(crate) struct DeferredRoots {
     /// For each peer its latest question (true) and its latest answer (false), with the connection
     /// on which they came.
-    messages: BTreeMap<(u32, bool), (LinkId, ControlMessage)>,
+    messages: BTreeMap<(NodeId, bool), (ConnectionId, ControlMessage)>,
     steps: usize,
 }
 
@@ -28,8 +29,8 @@ impl DeferredRoots {
     /// Keeps a message that needs the digests of all databases, and returns any other.
     pub(crate) fn defer(
         &mut self,
-        node: u32,
-        link: LinkId,
+        node: NodeId,
+        connection: ConnectionId,
         message: ControlMessage,
     ) -> Option<ControlMessage> {
         let is_question = match message {
@@ -37,7 +38,7 @@ impl DeferredRoots {
             ControlMessage::Answer(SyncResponse { what: SyncReply::Roots { .. }, .. }) => false,
             other => return Some(other),
         };
-        self.messages.insert((node, is_question), (link, message));
+        self.messages.insert((node, is_question), (connection, message));
         None
     }
 
@@ -47,13 +48,16 @@ impl DeferredRoots {
 
     /// Computes some stale fingerprints if messages wait. Once none is left, returns the messages,
     /// each with its sender and its connection.
-    pub(crate) fn step(&mut self, keyspace: &Keyspace) -> Vec<(u32, LinkId, ControlMessage)> {
+    pub(crate) fn step(
+        &mut self,
+        keyspace: &Keyspace,
+    ) -> Vec<(NodeId, ConnectionId, ControlMessage)> {
         let budget = STEP * (1 + self.steps / STEPS_PER_GROWTH);
         if self.is_waiting() && !keyspace.refresh_fingerprints(budget) {
             self.steps += 1;
             return Vec::new();
         }
         let messages = std::mem::take(self).messages.into_iter();
-        messages.map(|((node, _), (link, message))| (node, link, message)).collect()
+        messages.map(|((node, _), (connection, message))| (node, connection, message)).collect()
     }
 }

@@ -2,13 +2,19 @@
 //! what the others have found out, and tells the caller what to send, dial, close and write. The
 //! rules of replication are in the parts.
 //!
-//! The caller holds a lock around the engine, as several threads call it:
+//! The caller holds a lock around the engine, as several threads call it. The engine's own methods
+//! advance time, drain the store and receive frames. Each other job has a type of its own:
 //!
-//! | thread | calls | purpose |
+//! | job | type | used by |
 //! |---|---|---|
-//! | peer thread | `tick`, and the methods in `links` and `incoming` | runs the protocol |
-//! | disk thread | `flush`, and the methods in `disk` | takes records, reports them as durable |
-//! | serving threads | the methods in `commands` | CLUSTER, INFO, DUMP |
+//! | begin and end connections | [`Handshakes`] | the peer thread |
+//! | send frames | [`Traffic`] | the peer thread |
+//! | write the journal | [`Persistence`], [`Durability`] | the disk thread |
+//! | change members and slots | [`Administration`] | CLUSTER, the shutdown |
+//! | choose the primary | [`Failover`], [`Roles`] | the peer thread, FAILOVER |
+//! | announce the service | [`ServiceNotices`] | the start, the shutdown |
+//! | report | [`Inspection`], [`ReplicaIdentity`] | INFO, CLUSTER, health checks |
+//! | read without the lock | [`Handles`] | the serving threads |
 //!
 //! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
 //! disk would also wait for the peer thread, which may be busy with a large merge. On a node
@@ -24,16 +30,17 @@ mod held_frames;
 mod housekeeping;
 mod identity;
 mod incoming;
-mod links;
+mod interfaces;
+mod members;
 mod moves;
 mod packets;
-mod pops;
 mod primary;
 mod quorum;
 mod recording;
 mod releases;
 mod reports;
 mod retirement;
+mod roles;
 mod roster;
 mod rounds;
 mod rules;
@@ -42,37 +49,40 @@ mod synced;
 mod ticks;
 mod votes;
 
+pub use interfaces::{
+    Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence, Traffic,
+};
+pub use roles::Roles;
+
 use super::absence::{Absence, Side, window_bytes};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
-use super::capabilities::{Capabilities, Capability};
+use super::capabilities::Capability;
 use super::folding::Folding;
-use super::garbage::{Collector, GcRecord};
-use super::groups::{Moves, SlotTable};
+use super::garbage::Collector;
+use super::groups::Moves;
 use super::identity::ReplicaIdentity;
 use super::journal::Journal;
 use super::members::{FailureDetector, MembershipView};
 use super::merging::Merger;
 use super::outbound::{BatchContext, Outbound};
-use super::peers::{MemberCapabilities, PeerTable};
+use super::peers::PeerTable;
 use super::progress::DrainProgress;
-use super::quorum::Quorum;
 use super::recorder::EventRecorder;
 use super::rejoin::Rejoining;
-use super::roster::{Election, Roster};
-use super::service::{Gate, Readiness, ServiceNotices, Stalls, Succession};
-use super::settings::{PrimarySettings, ReplicationSettings};
+use super::service::{Gate, ServiceNotices, Stalls};
+use super::settings::ReplicationSettings;
 use super::synced::Synced;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
 use super::wire::{EncodedFrame, Service};
 use crate::wire::VersionVector;
-use headcount_base::Replica;
+use catching_up::Staleness;
+use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::{DrainExtent, Keyspace};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use reports::Reported;
-use roster::Review;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use ticks::Ticks;
@@ -85,8 +95,8 @@ const REPLACED_AFTER_MS: u64 = 60_000;
 pub struct ReplicationEngine {
     rng: SmallRng,
     ticks: Ticks,
-    /// When this boot began (monotonic ms).
-    started_ms: u64,
+    /// When this boot began.
+    started_ms: MonoMs,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     progress: Arc<DrainProgress>,
     /// Set when this node is leaving the cluster. It then dials no other node and does not rejoin.
@@ -100,7 +110,7 @@ pub struct ReplicationEngine {
     ended_logs: EndedBatchLogs,
     merger: Merger,
     /// The peers of which frames may be held.
-    holding: BTreeSet<u32>,
+    holding: BTreeSet<NodeId>,
     recent_merges: RecentMerges,
     deferred_roots: DeferredRoots,
     second_round: SecondRound,
@@ -115,25 +125,13 @@ pub struct ReplicationEngine {
     moves: Moves,
     /// Decides whether clients are served.
     gate: Gate,
-    /// The members that may have the rest, if this node has fetched only a part of the data.
-    partial_sources: Vec<u32>,
-    /// The Unix time in milliseconds since which writes may be missing, while the data is old.
-    old_since_ms: Option<u64>,
-    /// The age of the data on disk when this node started.
-    downtime_ms: u64,
-    /// Since when a peer is known to hold more of a batch log that has ended (monotonic ms).
-    lacks_ended_since_ms: Option<u64>,
+    staleness: Staleness,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
-    /// When the last step of FLUSHDB or FLUSHALL was taken (monotonic ms).
-    deleted_ms: u64,
+    /// When the last step of FLUSHDB or FLUSHALL was taken.
+    deleted_ms: MonoMs,
     notices: ServiceNotices,
-    primary: PrimarySettings,
-    roster: Roster,
-    review: Review,
-    election: Election,
-    succession: Succession,
-    quorum: Quorum,
+    roles: Roles,
     recorder: EventRecorder,
     synced: Synced,
     stalls: Arc<Stalls>,
@@ -147,7 +145,7 @@ enum Departure {
     /// CLUSTER RESET takes effect at `due_ms` (monotonic). Only what is written after batch `since`
     /// survives it. With `hard` the node also gets a new id.
     Reset {
-        due_ms: u64,
+        due_ms: MonoMs,
         hard: bool,
         since: u64,
     },
@@ -188,19 +186,11 @@ impl ReplicationEngine {
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
-            partial_sources: Vec::new(),
-            old_since_ms: None,
-            downtime_ms: 0,
-            lacks_ended_since_ms: None,
+            staleness: Staleness::default(),
             is_archiving: false,
-            deleted_ms: 0,
+            deleted_ms: MonoMs::ZERO,
             notices: ServiceNotices::default(),
-            primary: PrimarySettings::default(),
-            roster: Roster::default(),
-            review: Review::default(),
-            election: Election::default(),
-            succession: Succession::default(),
-            quorum: Quorum::default(),
+            roles: Roles::default(),
             recorder: EventRecorder::default(),
             synced: Synced::default(),
             stalls: Arc::default(),
@@ -216,34 +206,19 @@ impl ReplicationEngine {
         self.identity.settings()
     }
 
-    /// Returns the progress that WAIT reads without locking the engine.
-    pub fn progress(&self) -> Arc<DrainProgress> {
-        self.progress.clone()
+    /// Who this node is, and in which epoch it writes.
+    pub fn identity(&self) -> &ReplicaIdentity {
+        &self.identity
     }
 
-    /// Returns the record of garbage collection that DUMP and RESTORE consult.
-    pub fn collected(&self) -> Arc<GcRecord> {
-        self.collector.record().clone()
+    /// Which node is the primary, and whether this one votes.
+    pub fn roles(&self) -> &Roles {
+        &self.roles
     }
 
-    /// Returns a handle by which commands learn what all members know.
-    pub fn member_capabilities(&self) -> Arc<MemberCapabilities> {
-        self.peers.capabilities()
-    }
-
-    /// Whether a peer has a capability, or knows a data type.
-    pub fn peer_knows(&self, node: u32, needed: impl Into<Capabilities>) -> bool {
-        self.peers.get(&node).is_some_and(|peer| peer.knows(needed))
-    }
-
-    /// Returns a handle by which commands learn which slots this node serves.
-    pub fn slot_table(&self) -> Arc<SlotTable> {
-        self.moves.table().clone()
-    }
-
-    /// Returns a handle by which other threads learn whether clients are served.
-    pub fn readiness(&self) -> Arc<Readiness> {
-        self.gate.published()
+    /// What this node announces about its service. The next tick sends a change to the peers.
+    pub fn notices_mut(&mut self) -> &mut ServiceNotices {
+        &mut self.notices
     }
 
     /// Does everything that is due: drains the store, compares with peers, collects garbage, probes
@@ -259,7 +234,7 @@ impl ReplicationEngine {
         keyspace.set_peers_read_pages(
             self.peers.capabilities().lacking(Capability::TokenPages).is_none(),
         );
-        keyspace.cancel_repeats(now.wall_ms);
+        keyspace.cancel_repeats(now.wall_ms.get());
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.record_repeats(keyspace, now);
@@ -270,7 +245,7 @@ impl ReplicationEngine {
             self.detector.run_ahead(heartbeat_ms, now);
         }
         self.follow_detector(now);
-        self.close_silent_links(now);
+        self.close_silent_connections(now);
         self.go_on_deleting(keyspace, now);
         self.flush_and_request_acks(keyspace, now);
         if self.outbound.batch_log().is_freeing() {
@@ -292,7 +267,7 @@ impl ReplicationEngine {
         self.build_fence(keyspace, now);
         self.advance_folding(keyspace, now);
         self.review_voters();
-        self.is_archiving = keyspace.write_archives(now.wall_ms);
+        self.is_archiving = keyspace.write_archives(now.wall_ms.get());
         self.begin_round(now);
         self.review_gate(now);
         self.advance_moves(keyspace, now);
@@ -311,7 +286,8 @@ impl ReplicationEngine {
 
     fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
         // A client that begins to wait later may have written after the drain.
-        let is_awaited = !self.is_under_back_pressure() && self.progress.take_awaited();
+        let is_awaited =
+            !self.durability().is_under_back_pressure() && self.progress.take_awaited();
         self.flush(keyspace, now);
         if is_awaited && self.notices.latest().service == Service::Ending {
             // Other groups would otherwise find a gap at the end of this node's batch log.
@@ -327,12 +303,12 @@ impl ReplicationEngine {
         self.begin_tick(keyspace, now);
         self.detector.tick(now);
         self.follow_detector(now);
-        self.close_silent_links(now);
+        self.close_silent_connections(now);
         self.flush_beside_script(keyspace, now);
         self.review_service(now);
         self.send_notice(now);
-        self.review.script_ms = now.mono_ms;
-        self.succession.renew(now.mono_ms, self.lease_ms());
+        self.roles.review.script_ms = now.mono_ms;
+        self.roles.succession.renew(now.mono_ms, self.lease_ms());
         self.send_acks(now);
         self.report_progress();
         self.end_tick(now.mono_ms);
@@ -340,24 +316,24 @@ impl ReplicationEngine {
 
     /// Returns the monotonic time at which to call [`ReplicationEngine::tick`] next if nothing is
     /// written. Any other call may make it earlier.
-    pub fn next_wake_ms(&self) -> u64 {
-        self.ticks.due_ms().min(self.quorum.probe_ms.unwrap_or(u64::MAX))
+    pub fn next_wake_ms(&self) -> MonoMs {
+        self.ticks.due_ms().min(self.roles.quorum.probe_ms.unwrap_or(MonoMs::NEVER))
     }
 
     /// Returns the monotonic time from which a local write makes a tick due. On an idle node that
     /// time is in the past. On a busy one, the writes until then share a batch.
-    pub fn next_drain_ms(&self) -> u64 {
+    pub fn next_drain_ms(&self) -> MonoMs {
         self.ticks.drain_ms()
     }
 
     /// Returns the first deadline of any part. It is 0 while work is in progress that each tick
     /// takes a step further.
-    fn deadline_ms(&self, keyspace: &Keyspace) -> u64 {
+    fn deadline_ms(&self, keyspace: &Keyspace) -> MonoMs {
         let is_busy = !self.gate.is_open()
             || self.identity.is_asking()
             || self.departure.is_some()
-            || self.succession.is_bidding()
-            || self.quorum.is_busy()
+            || self.roles.succession.is_bidding()
+            || self.roles.quorum.is_busy()
             || self.has_rounds()
             || self.has_synced_calls()
             || self.is_archiving
@@ -369,17 +345,22 @@ impl ReplicationEngine {
             || !self.holding.is_empty()
             || self.deferred_roots.is_waiting()
             || self.moves.is_busy(self.view.slot_map())
-            || self.is_under_back_pressure()
+            || self.durability().is_under_back_pressure()
             || keyspace.is_flushing()
             || keyspace.has_dirty();
         let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
-        let roles_ms = self.recorder.due_ms().unwrap_or(u64::MAX).min(self.review.deadline_ms());
-        if is_busy { 0 } else { of_peers().min(self.detector.deadline_ms()).min(roles_ms) }
+        let roles_ms =
+            self.recorder.due_ms().unwrap_or(MonoMs::NEVER).min(self.roles.review.deadline_ms());
+        if is_busy {
+            MonoMs::ZERO
+        } else {
+            of_peers().min(self.detector.deadline_ms()).min(roles_ms)
+        }
     }
 
     /// Drains local writes immediately, unless the journal is full.
     pub fn flush(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_under_back_pressure() {
+        if !self.durability().is_under_back_pressure() {
             self.drain(keyspace, now);
         }
     }
@@ -387,7 +368,7 @@ impl ReplicationEngine {
     /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
     /// script does not hold.
     pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.is_under_back_pressure() {
+        if !self.durability().is_under_back_pressure() {
             // This drain is never marked as finished, as dirty keys may be left. Clients wait for
             // the next one.
             self.progress.begin();
@@ -396,11 +377,11 @@ impl ReplicationEngine {
     }
 
     /// The replica as which this node writes.
-    pub fn me(&self) -> Replica {
+    fn me(&self) -> Replica {
         self.identity.replica()
     }
 
-    /// Returns a view of the members' version reports and this node's own versions.
+    /// Borrows the members' version reports and this node's own versions.
     fn reports(&self) -> VersionReports<'_> {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         VersionReports { identity, versions, view, peers }
@@ -411,11 +392,11 @@ impl ReplicationEngine {
     fn begin_tick(&mut self, keyspace: &Keyspace, now: Now) {
         let stalled_ms = self.ticks.since_last_ms(now);
         if stalled_ms >= self.lease_ms() {
-            let unannounced_ms = now.mono_ms.saturating_sub(self.stalls.last_keepalive_ms());
-            self.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
-            self.succession.note_stall();
+            let unannounced_ms = now.mono_ms.since(self.stalls.last_keepalive_ms());
+            self.roles.review.was_frozen |= stalled_ms.min(unannounced_ms) >= self.lease_ms();
+            self.roles.succession.note_stall();
         }
-        self.quorum.probe_ms = None;
+        self.roles.quorum.probe_ms = None;
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);
         }
@@ -424,7 +405,7 @@ impl ReplicationEngine {
         }
     }
 
-    fn end_tick(&mut self, deadline_ms: u64) {
+    fn end_tick(&mut self, deadline_ms: MonoMs) {
         self.ticks.plan(deadline_ms, self.identity.settings());
         let timeout_ms = self.settings().node_timeout_ms;
         self.stalls.expect_tick(self.ticks.due_ms(), self.lease_ms(), timeout_ms);
@@ -474,7 +455,7 @@ impl ReplicationEngine {
         self.progress
             .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());
         // The journal may also have grown by batches of peers.
-        self.progress.set_journal_bytes(self.journal_bytes() as u64);
+        self.progress.set_journal_bytes(self.durability().journal_bytes() as u64);
     }
 
     /// Records new batches of this node in the journal and in its version vectors.

@@ -2,7 +2,7 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::groups::{HandingOver, MoveEffect, MoveFacts, SlotMap};
+use crate::groups::{MoveEffect, MoveFacts, SlotMap};
 use crate::journal::Journal;
 use crate::peers::{PeerState, QueuedKind};
 use crate::rejoin::Rejoining;
@@ -10,33 +10,10 @@ use crate::settings::ReplicationSettings;
 use crate::versions::VersionReports;
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, VersionVector};
+use headcount_base::{MonoMs, NodeId};
 use headcount_store::{Keyspace, SlotSet};
 
 impl ReplicationEngine {
-    /// The slot map, which assigns key slots to groups.
-    pub fn slot_map(&self) -> &SlotMap {
-        self.view.slot_map()
-    }
-
-    /// Moves key slots to a group, and returns how many were not there yet.
-    ///
-    /// # Errors
-    /// One of the slots is being handed over.
-    pub fn assign_slots(
-        &mut self,
-        keyspace: &Keyspace,
-        slots: &SlotSet,
-        to: &str,
-        now: Now,
-    ) -> Result<usize, HandingOver> {
-        let mut slot_map = self.view.slot_map().clone();
-        let requested = (keyspace.stamp(now.wall_ms), self.me());
-        let count = slot_map.assign(slots, to, requested)?;
-        self.learn_slot_map(keyspace, &slot_map);
-        self.ticks.wake_soon();
-        Ok(count)
-    }
-
     /// Merges a slot map. If this node's map changes, it is sent to all peers, ahead of any frame
     /// that depends on it.
     pub(super) fn learn_slot_map(&mut self, keyspace: &Keyspace, slot_map: &SlotMap) {
@@ -65,7 +42,7 @@ impl ReplicationEngine {
     }
 
     fn is_hand_over_stored(&self) -> bool {
-        self.stored_drain() >= self.quorum.hand_over_drain
+        self.stored_drain() >= self.roles.quorum.hand_over_drain
     }
 
     /// Advances the move protocol, and carries out its effects.
@@ -92,7 +69,7 @@ impl ReplicationEngine {
                     keyspace.await_commands();
                     self.drain(keyspace, now);
                     if self.moves.one_way().is_some() {
-                        self.quorum.hand_over_drain = self.progress.begun();
+                        self.roles.quorum.hand_over_drain = self.progress.begun();
                     }
                     self.outbound.request_all_acks();
                     self.moves.note_drained(self.outbound.batch_log().last());
@@ -148,7 +125,7 @@ impl MoveFacts for EngineFacts<'_> {
         self.reports.view.slot_map()
     }
 
-    fn others(&self) -> impl Iterator<Item = u32> {
+    fn others(&self) -> impl Iterator<Item = NodeId> {
         self.reports.view.others().map(|entry| entry.node)
     }
 
@@ -166,38 +143,38 @@ impl MoveFacts for EngineFacts<'_> {
         has_met && self.reports.settled()
     }
 
-    fn is_up(&self, node: u32) -> bool {
+    fn is_up(&self, node: NodeId) -> bool {
         self.reports.peers.get(&node).is_some_and(PeerState::is_up)
     }
 
-    fn has_batch(&self, node: u32, seq: u64) -> bool {
+    fn has_batch(&self, node: NodeId, seq: u64) -> bool {
         let me = self.reports.identity.replica();
         self.reports.peers.get(&node).is_some_and(|peer| peer.has(me) >= seq)
     }
 
-    fn has_received(&self, node: u32, seq: u64) -> bool {
+    fn has_received(&self, node: NodeId, seq: u64) -> bool {
         let VersionReports { peers, versions, .. } = self.reports;
         let writer = peers.get(&node).and_then(PeerState::replica);
         writer.is_some_and(|it| versions.held(it).min(versions.delivered(it)) >= seq)
     }
 
-    fn has_writes_of(&self, node: u32, until_ms: u64) -> bool {
+    fn has_writes_of(&self, node: NodeId, until_ms: MonoMs) -> bool {
         let complete_ms = |peer: &PeerState| {
             peer.freshness.complete_ms(self.reports.versions.held(peer.replica()?))
         };
         self.reports.peers.get(&node).and_then(complete_ms) > Some(until_ms)
     }
 
-    fn is_copying(&self, node: u32) -> bool {
+    fn is_copying(&self, node: NodeId) -> bool {
         let arrived = self.reports.peers.get(&node).and_then(PeerState::version_report);
         arrived.is_some_and(|it| it.report.is_copying.0)
     }
 
-    fn has_compared(&self, node: u32, since_ms: u64) -> bool {
+    fn has_compared(&self, node: NodeId, since_ms: MonoMs) -> bool {
         self.reports.has_compared_with(node, since_ms)
     }
 
-    fn has_reached(&self, node: u32, progress: MoveProgress) -> bool {
+    fn has_reached(&self, node: NodeId, progress: MoveProgress) -> bool {
         self.reports.has_moved(node, progress)
     }
 

@@ -5,7 +5,8 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{Packet, RecorderMessage, RoundAnswer, Service, VersionVector, vector};
+use crate::wire::{Packet, PollAnswer, RecorderMessage, Service, VersionVector, vector};
+use headcount_base::{NodeId, UnixMs};
 use headcount_store::{Keyspace, Kind};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -35,7 +36,8 @@ impl ReplicationEngine {
                 }
                 RecorderEffect::Post(group, parcel) => {
                     let members = self.view.members().map(|entry| entry.node);
-                    let nodes = members.filter(|node| self.slot_map().group_of(*node) == group);
+                    let nodes =
+                        members.filter(|node| self.view.slot_map().group_of(*node) == group);
                     for node in nodes.collect::<Vec<_>>() {
                         let parcel = RecorderMessage::Parcel(parcel.clone());
                         self.send_to_recorder(keyspace, node, parcel, now);
@@ -49,13 +51,13 @@ impl ReplicationEngine {
     pub(super) fn receive_for_recorder(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: RecorderMessage,
         now: Now,
     ) {
         match message {
-            RecorderMessage::Question(round) => {
-                return self.answer_round(keyspace, node, round, now);
+            RecorderMessage::Question(poll) => {
+                return self.answer_poll(keyspace, node, poll, now);
             }
             RecorderMessage::Answer(_)
             | RecorderMessage::Parcel(_)
@@ -68,9 +70,9 @@ impl ReplicationEngine {
         self.with_recorder(now, |recorder, facts| recorder.receive(keyspace, node, message, facts));
     }
 
-    /// Answers the question of a round, after all writes so far (E4).
-    fn answer_round(&mut self, keyspace: &Keyspace, node: u32, round: u64, now: Now) {
-        if self.is_under_back_pressure() {
+    /// Answers the question of a poll, after all writes so far (E4).
+    fn answer_poll(&mut self, keyspace: &Keyspace, node: NodeId, poll: u64, now: Now) {
+        if self.durability().is_under_back_pressure() {
             return;
         }
         let is_yes = self.with_recorder(now, |recorder, facts| recorder.vote(node, facts));
@@ -79,19 +81,19 @@ impl ReplicationEngine {
             // The recorder has the batch logs that have ended as far as it has reported them.
             let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
             let mut vector = vector::beyond(vector, &held.take_history());
-            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node));
+            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node_id()));
             vector
         };
         let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
-        let is_restoring = keyspace.recording.is_restoring(now.wall_ms);
-        let answer = RoundAnswer { round, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
+        let is_restoring = keyspace.recording.is_restoring(now.wall_ms.get());
+        let answer = PollAnswer { poll, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
         self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
     }
 
     fn send_to_recorder(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
+        node: NodeId,
         message: RecorderMessage,
         now: Now,
     ) {
@@ -116,7 +118,7 @@ impl ReplicationEngine {
         now: Now,
         call: impl FnOnce(&mut EventRecorder, &RecorderFacts<'_>) -> R,
     ) -> R {
-        let facts_of = |(node, peer): (u32, &PeerState)| GroupPeer {
+        let facts_of = |(node, peer): (NodeId, &PeerState)| GroupPeer {
             node,
             is_up: peer.is_up(),
             replica: peer.replica(),
@@ -124,13 +126,16 @@ impl ReplicationEngine {
             compared_ms: peer.sync.compared_ms(),
         };
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let hold = match self.member_capabilities().lacking(Kind::Stream) {
+        let hold = match self.peers.capabilities().lacking(Kind::Stream) {
             Some(node) => Some(format!("node {node:08x} runs a release without streams")),
-            None => self.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
+            None => self
+                .durability()
+                .is_under_back_pressure()
+                .then(|| "the disk is too slow".to_owned()),
         };
         let undelivered_slots = self.moves.undelivered_slots();
         let old_groups = self.moves.old_groups().iter().map(|group| {
-            let is_member = |(node, _): &(u32, _)| self.slot_map().group_of(*node) == group;
+            let is_member = |(node, _): &(NodeId, _)| self.view.slot_map().group_of(*node) == group;
             self.other_members().filter(is_member).map(facts_of).collect()
         });
         let joined_ms = self.view.members().map(|entry| entry.incarnation).max();
@@ -140,11 +145,11 @@ impl ReplicationEngine {
             service: self.departure.map_or(self.notices.latest().service, |_| Service::Ending),
             group: &settings.group,
             peers: members.map(facts_of).collect(),
-            roster: &self.roster,
+            roster: &self.roles.roster,
             slot_map: self.view.slot_map(),
             undelivered_slots,
             old_groups: old_groups.collect(),
-            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()),
+            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()).map(UnixMs::new),
             holds: self.versions.holds(),
             hold,
             clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),

@@ -4,7 +4,7 @@ use super::ReplicationEngine;
 use super::quorum::latest_fence_ms;
 use crate::caller::Now;
 use crate::wire::{Packet, QuorumMessage, ReleasedBatches};
-use headcount_base::Stamp;
+use headcount_base::{NodeId, Stamp, UnixMs};
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
@@ -16,22 +16,26 @@ impl ReplicationEngine {
         let (slot_map, settings) = (self.view.slot_map(), self.identity.settings());
         let gives = slot_map.hand_overs().any(|(from, _)| from == settings.group);
         let mut is_released = false;
-        if let Some(tenure) = self.quorum.tenure.as_mut().filter(|_| gives) {
+        if let Some(tenure) = self.roles.quorum.tenure.as_mut().filter(|_| gives) {
             if tenure.store_slot_map(slot_map.hash(), self.progress.ticket()) {
                 keyspace.await_commands();
             }
             is_released = tenure.is_slot_map_stored();
         }
         let has_fetched = hand_over.has_fetched();
-        let state =
-            (slot_map.hash(), is_released, has_fetched, now.mono_ms / settings.heartbeat_ms());
-        if self.quorum.last_releases.replace(state) == Some(state) {
+        let state = (
+            slot_map.hash(),
+            is_released,
+            has_fetched,
+            now.mono_ms.get() / settings.heartbeat_ms(),
+        );
+        if self.roles.quorum.last_releases.replace(state) == Some(state) {
             return;
         }
         let seq = self.outbound.batch_log().last();
         let release = |to: &str| QuorumMessage::Release {
             slot_map: slot_map.hash(),
-            fence_ms: keyspace.last_stamp().ms(),
+            fence_ms: keyspace.last_stamp().time(),
             batches: copied_in
                 .filter(|_| to != settings.group)
                 .map(|copied_in| ReleasedBatches { copied_in, seq }),
@@ -51,14 +55,14 @@ impl ReplicationEngine {
     pub(super) fn receive_release(
         &mut self,
         keyspace: &Keyspace,
-        node: u32,
-        fence_ms: u64,
+        node: NodeId,
+        fence_ms: UnixMs,
         batches: Option<ReleasedBatches>,
         now: Now,
     ) {
         if let Some(hand_over) = self.moves.one_way().filter(|it| !it.has_fetched()) {
             hand_over.note_release(node, batches, now);
-            let stamp = Stamp::at_ms(fence_ms.min(latest_fence_ms(keyspace, now)) + 1);
+            let stamp = Stamp::at(fence_ms.min(latest_fence_ms(keyspace, now)) + 1);
             self.keep_below_ceiling(keyspace, stamp);
             keyspace.observe(stamp);
             self.ticks.wake_now(now);

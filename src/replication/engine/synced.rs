@@ -7,24 +7,20 @@ use crate::capabilities::Capability;
 use crate::groups::MoveFacts;
 use crate::peers::PeerState;
 use crate::slot_map::SlotPhase;
-use crate::synced::{Lack, Links, MissingNode, Sources, SyncedCalls};
+use crate::synced::{ConnectionPair, Lack, MissingNode, Sources};
 use crate::wire::message::MoveProgress;
 use crate::wire::{Packet, Service, SyncedAnswer, SyncedMessage, vector};
-use headcount_base::{Replica, Stamp, is_planted};
+use headcount_base::{NodeId, Replica, Stamp, is_planted};
 use headcount_store::Keyspace;
-use std::sync::Arc;
 
 impl ReplicationEngine {
-    /// Returns a handle by which commands wait until this node has all acknowledged writes.
-    pub fn synced_calls(&self) -> Arc<SyncedCalls> {
-        self.synced.calls.clone()
-    }
-
-    pub(super) fn receive_for_synced(&mut self, node: u32, message: SyncedMessage, now: Now) {
+    pub(super) fn receive_for_synced(&mut self, node: NodeId, message: SyncedMessage, now: Now) {
         match message {
             SyncedMessage::Question(call) => {
-                let link = self.peers.get(&node).and_then(PeerState::link_in);
-                self.synced.questions.extend(link.map(|link| (node, (call, link))));
+                let connection = self.peers.get(&node).and_then(PeerState::incoming_id);
+                self.synced
+                    .questions
+                    .extend(connection.map(|connection| (node, (call, connection))));
             }
             SyncedMessage::Answer(answer) => {
                 if answer.are_moves_over && answer.view == self.view.hash() {
@@ -73,17 +69,19 @@ impl ReplicationEngine {
     }
 
     fn answer_questions(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.is_under_back_pressure() {
+        if self.durability().is_under_back_pressure() {
             return;
         }
         self.drain(keyspace, now);
         let (view, are_moves_over) = (self.view.hash(), self.are_moves_over());
-        for (node, (call, link)) in std::mem::take(&mut self.synced.questions) {
+        for (node, (call, connection)) in std::mem::take(&mut self.synced.questions) {
             let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
             let may = vector::beyond(self.versions.may(), &held.take_history());
             let answer = SyncedMessage::Answer(SyncedAnswer { call, view, are_moves_over, may });
             // Another boot of the peer would take the answer for that to a call of its own.
-            if let Some(peer) = self.peers.get_mut(&node).filter(|it| it.link_in() == Some(link)) {
+            if let Some(peer) =
+                self.peers.get_mut(&node).filter(|it| it.incoming_id() == Some(connection))
+            {
                 peer.send_after(
                     self.outbound.batch_log().last(),
                     Packet::Synced(answer).to_frame(),
@@ -93,12 +91,12 @@ impl ReplicationEngine {
     }
 
     /// Turns a peer's answer into a barrier (S2).
-    fn examine_answer(&mut self, node: u32, now: Now) {
+    fn examine_answer(&mut self, node: NodeId, now: Now) {
         let Some(inquiry) = self.synced.inquiries.get_mut(&node) else { return };
         let is_first = inquiry.passed() == 0;
         let Some(mut answer) = inquiry.take_answer(self.view.hash(), now.mono_ms) else { return };
-        let (sources, me) = (self.synced.sources(), self.me().node);
-        let is_needed = |batch_log: &Replica| match batch_log.node {
+        let (sources, me) = (self.synced.sources(), self.me().node_id());
+        let is_needed = |batch_log: &Replica| match batch_log.node_id() {
             writer if writer == node => true,
             _ if is_planted!(SyncedWithoutEndedLogs) => false,
             writer if writer == me || sources.writers.contains_key(&writer) => {
@@ -116,20 +114,20 @@ impl ReplicationEngine {
     }
 
     /// Fetches what a peer's last answer names, and then asks it for the calls up to `last`.
-    fn inquire(&mut self, node: u32, last: u64, now: Now) {
+    fn inquire(&mut self, node: NodeId, last: u64, now: Now) {
         let ReplicationEngine { synced, peers, versions, .. } = self;
         let Some(inquiry) = synced.inquiries.get_mut(&node) else { return };
         inquiry.pass(last, |barrier| has_fetched(peers, versions, node, barrier, now));
         let can_answer = |peer: &&mut PeerState| peer.is_up() && peer.knows(Capability::Synced);
         let Some(peer) = peers.get_mut(&node).filter(can_answer) else { return };
-        let links: Links = [peer.link_out(), peer.link_in()];
-        if inquiry.take_question(last, links, now.mono_ms) {
+        let connections: ConnectionPair = [peer.outgoing_id(), peer.incoming_id()];
+        if inquiry.take_question(last, connections, now.mono_ms) {
             peer.send(Packet::Synced(SyncedMessage::Question(last)).to_frame());
         }
     }
 
     /// Describes a peer that the call `last` waits for. Also returns the last call that does not.
-    fn lack_of(&self, node: u32, last: u64, now: Now) -> Option<(u64, MissingNode)> {
+    fn lack_of(&self, node: NodeId, last: u64, now: Now) -> Option<(u64, MissingNode)> {
         let inquiry = self.synced.inquiries.get(&node).filter(|it| it.passed() < last)?;
         let peer = self.peers.get(&node);
         let lack = match peer.filter(|peer| peer.is_up()) {
@@ -145,19 +143,20 @@ impl ReplicationEngine {
 
     /// Describes this node, if no call can pass whatever its peers answer.
     fn own_lack(&self, now: Now) -> Option<MissingNode> {
-        let (node, address) = (self.me().node, &self.settings().address);
+        let (node, address) = (self.me().node_id(), &self.settings().address);
         let lack = if self.view.count_known() == 1 && !self.peers.has_met_most(address) {
             Lack::Unmet
         } else {
             (!self.has_own_writes()).then_some(Lack::Loading)?
         };
-        let age_ms = now.mono_ms.saturating_sub(self.started_ms);
+        let age_ms = now.mono_ms.since(self.started_ms);
         Some(MissingNode { node, address: address.clone(), lack, age_ms })
     }
 
     /// Whether only this node's group can have writes to the keys that it serves (S4).
     fn are_moves_over(&self) -> bool {
-        !self.slot_map().is_divided() || self.synced.exchanged_hand_overs == Some(self.hand_overs())
+        !self.view.slot_map().is_divided()
+            || self.synced.exchanged_hand_overs == Some(self.hand_overs())
     }
 
     fn hand_overs(&self) -> u64 {
@@ -170,7 +169,7 @@ impl ReplicationEngine {
             return;
         }
         let is_over = {
-            let (facts, slot_map) = (self.move_facts(), self.slot_map());
+            let (facts, slot_map) = (self.move_facts(), self.view.slot_map());
             slot_map.latest() == Stamp::NEVER
                 || slot_map.ranges().all(|it| it.assignment.phase() != SlotPhase::HandingOver)
                     && self.moves.progress(&facts) >= MoveProgress::Exchanged

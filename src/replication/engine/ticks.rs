@@ -3,12 +3,13 @@
 //! The engine has no regular tick. It sleeps until a deadline, or until something happens. Events
 //! that come in quick succession share a tick, so that a busy node ticks once in `tick_ms`.
 //!
-//! Heartbeats and housekeeping are due at round times of the wall clock. So the heartbeats of all
+//! Heartbeats and housekeeping are aligned with the wall clock. So the heartbeats of all
 //! peers arrive together, and wake an idle node once instead of once for each peer. The monotonic
 //! clock measures the wait, which is never longer than the interval, whatever the wall clock does.
 
 use crate::caller::Now;
 use crate::settings::ReplicationSettings;
+use headcount_base::MonoMs;
 
 /// Interval of housekeeping: collecting garbage, removing absent members, planning rounds, and
 /// reporting versions.
@@ -22,33 +23,33 @@ const LATE_MS: u64 = 400;
 /// times often come close together even if there are few.
 const DRAINS_AT_ONCE: u64 = 8;
 
-/// A tick that is at most this much ahead of a round time counts as being on it. The two clocks are
-/// rounded separately, and drift.
+/// A tick that is at most this much ahead of an aligned time counts as being on it. The two clocks
+/// are rounded separately, and drift.
 const AHEAD_MS: u64 = 10;
 
 /// Returns the monotonic time at which the wall clock next shows a whole second, or a multiple of
 /// the interval after one.
-fn next_round_ms(interval_ms: u64, now: Now) -> u64 {
-    let left_ms = interval_ms - now.wall_ms % HOUSEKEEPING_MS % interval_ms;
+fn next_aligned_ms(interval_ms: u64, now: Now) -> MonoMs {
+    let left_ms = interval_ms - now.wall_ms.get() % HOUSEKEEPING_MS % interval_ms;
     now.mono_ms + if left_ms <= AHEAD_MS { interval_ms } else { left_ms }
 }
 
 /// Times of ticks, on the monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticks {
-    last_ms: u64,
+    last_ms: MonoMs,
     /// When the next tick is due if nothing happens.
-    planned_ms: u64,
+    planned_ms: MonoMs,
     /// When the next tick is due if nothing is written.
-    due_ms: u64,
+    due_ms: MonoMs,
     /// The earliest time of the next tick for an event that is not urgent.
-    soon_ms: u64,
+    soon_ms: MonoMs,
     /// The earliest time of the next tick for a local write.
-    drain_ms: u64,
+    drain_ms: MonoMs,
     /// Time of the last tick that came late.
-    woke_ms: u64,
+    woke_ms: MonoMs,
     /// When the next housekeeping is due.
-    housekeeping_ms: u64,
+    housekeeping_ms: MonoMs,
     /// When the last heartbeat was sent.
     heartbeat: Now,
 }
@@ -70,7 +71,7 @@ impl Ticks {
 
     /// Records a tick. Returns true if it is late, which means that this node was stalled.
     pub(crate) fn begin(&mut self, now: Now) -> bool {
-        let is_late = now.mono_ms.saturating_sub(self.planned_ms) > LATE_MS;
+        let is_late = now.mono_ms.since(self.planned_ms) > LATE_MS;
         if is_late {
             self.woke_ms = now.mono_ms;
         }
@@ -81,12 +82,12 @@ impl Ticks {
     /// How long a peer whose last sign of life is `away_ms` old was silent while this node ran. The
     /// time since the last tick does not count, because it may turn out to be a stall.
     pub(crate) fn silence_ms(&self, away_ms: u64, now: Now) -> u64 {
-        self.last_ms.saturating_sub(now.mono_ms.saturating_sub(away_ms).max(self.woke_ms))
+        self.last_ms.since(now.mono_ms.saturating_sub(away_ms).max(self.woke_ms))
     }
 
     /// The time since the last tick began.
     pub(crate) fn since_last_ms(&self, now: Now) -> u64 {
-        now.mono_ms.saturating_sub(self.last_ms)
+        now.mono_ms.since(self.last_ms)
     }
 
     /// Records that the current tick has found writes. On average such ticks are `tick_ms` apart.
@@ -96,8 +97,8 @@ impl Ticks {
     }
 
     /// Ends a tick. The next one is due at `deadline_ms`, or for a heartbeat or housekeeping.
-    pub(crate) fn plan(&mut self, deadline_ms: u64, settings: &ReplicationSettings) {
-        let heartbeat_ms = next_round_ms(settings.heartbeat_ms(), self.heartbeat);
+    pub(crate) fn plan(&mut self, deadline_ms: MonoMs, settings: &ReplicationSettings) {
+        let heartbeat_ms = next_aligned_ms(settings.heartbeat_ms(), self.heartbeat);
         let first_ms = deadline_ms.min(heartbeat_ms).min(self.housekeeping_ms);
         // What is due a rounding error ahead of housekeeping shares its tick.
         let first_ms = if first_ms + 1 == self.housekeeping_ms { first_ms + 1 } else { first_ms };
@@ -108,11 +109,11 @@ impl Ticks {
 
     /// Makes a tick due at once, unless the last one was less than `tick_ms` ago.
     pub(crate) fn wake_soon(&mut self) {
-        self.wake_by(0);
+        self.wake_by(MonoMs::ZERO);
     }
 
     /// Makes a tick due at this time at the latest, but not within `tick_ms` of the last one.
-    pub(crate) fn wake_by(&mut self, at_ms: u64) {
+    pub(crate) fn wake_by(&mut self, at_ms: MonoMs) {
         self.due_ms = self.due_ms.min(at_ms.max(self.soon_ms));
     }
 
@@ -122,28 +123,28 @@ impl Ticks {
     }
 
     /// When the next tick is due if nothing is written.
-    pub(crate) fn due_ms(&self) -> u64 {
+    pub(crate) fn due_ms(&self) -> MonoMs {
         self.due_ms
     }
 
     /// The earliest time of the next tick for a local write.
-    pub(crate) fn drain_ms(&self) -> u64 {
+    pub(crate) fn drain_ms(&self) -> MonoMs {
         self.drain_ms
     }
 
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
-    pub(crate) fn woke_ms(&self) -> u64 {
+    pub(crate) fn woke_ms(&self) -> MonoMs {
         self.woke_ms
     }
 
     /// Whether a heartbeat is due, by itself or with housekeeping.
     pub(crate) fn is_heartbeat_due(&self, interval_ms: u64, now: Now) -> bool {
-        now.mono_ms >= next_round_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)
+        now.mono_ms >= next_aligned_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)
     }
 
     /// Whether a heartbeat is due. If so, the next one is due within an interval.
     pub(crate) fn take_heartbeat(&mut self, interval_ms: u64, now: Now) -> bool {
-        let is_due = now.mono_ms >= next_round_ms(interval_ms, self.heartbeat);
+        let is_due = now.mono_ms >= next_aligned_ms(interval_ms, self.heartbeat);
         if is_due {
             self.heartbeat = now;
         }
@@ -155,7 +156,7 @@ impl Ticks {
     pub(crate) fn take_housekeeping(&mut self, now: Now) -> bool {
         let is_due = now.mono_ms >= self.housekeeping_ms;
         if is_due {
-            (self.housekeeping_ms, self.heartbeat) = (next_round_ms(HOUSEKEEPING_MS, now), now);
+            (self.housekeeping_ms, self.heartbeat) = (next_aligned_ms(HOUSEKEEPING_MS, now), now);
         }
         is_due
     }
@@ -169,13 +170,14 @@ impl Ticks {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::UnixMs;
 
     /// Returns the pauses before the drains of a node on which something is always written.
-    fn pauses_ms(ticks: &mut Ticks, mut now_ms: u64) -> Vec<u64> {
+    fn pauses_ms(ticks: &mut Ticks, mut now_ms: MonoMs) -> Vec<u64> {
         let mut drain = || {
-            let pause_ms = ticks.drain_ms().saturating_sub(now_ms);
+            let pause_ms = ticks.drain_ms().since(now_ms);
             now_ms += pause_ms;
-            ticks.begin(Now::new(0, now_ms));
+            ticks.begin(Now::new(UnixMs::ZERO, now_ms));
             ticks.pace_drain(5);
             pause_ms
         };
@@ -186,19 +188,24 @@ mod tests {
     fn heartbeats_meet_the_wall_clock_and_are_never_late() {
         for wall_ms in 7_000..9_000 {
             for interval_ms in [200, 300, 500, HOUSEKEEPING_MS] {
-                let wait_ms = next_round_ms(interval_ms, Now::new(wall_ms, 0));
+                let now = Now::new(UnixMs::new(wall_ms), MonoMs::ZERO);
+                let wait_ms = next_aligned_ms(interval_ms, now) - now.mono_ms;
                 assert!((AHEAD_MS + 1..=interval_ms).contains(&wait_ms));
             }
         }
-        let next_ms = |wall_ms| next_round_ms(500, Now::new(wall_ms, 40));
+        let next_ms =
+            |wall_ms| next_aligned_ms(500, Now::new(UnixMs::new(wall_ms), MonoMs::new(40))).get();
         assert_eq!([7_000, 7_003, 7_320, 7_499].map(next_ms), [540, 537, 220, 540]);
     }
 
     #[test]
     fn an_idle_node_drains_at_once_and_a_busy_one_pauses() {
-        let mut ticks = Ticks::new(Now::new(0, 0));
+        let mut ticks = Ticks::new(Now::new(UnixMs::ZERO, MonoMs::ZERO));
         for rested_ms in [1_000, 2_000] {
-            assert_eq!(pauses_ms(&mut ticks, rested_ms), [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]);
+            assert_eq!(
+                pauses_ms(&mut ticks, MonoMs::new(rested_ms)),
+                [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]
+            );
         }
     }
 }

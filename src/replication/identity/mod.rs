@@ -11,7 +11,7 @@ use super::caller::Now;
 use super::outbound::ConfirmedPrefix;
 use super::settings::ReplicationSettings;
 use super::wire::{BootId, ClientAddress, Greeting, ViewEntry};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 
 pub(crate) use epochs::Epochs;
 
@@ -29,7 +29,7 @@ const WITNESS_FIRST_MS: u64 = 20_000;
 const TOLD_EPOCHS_MAX: usize = 256;
 
 /// The identity of this node.
-pub(crate) struct ReplicaIdentity {
+pub struct ReplicaIdentity {
     settings: ReplicationSettings,
     boot_id: BootId,
     /// The epochs of this node's current incarnation.
@@ -42,9 +42,9 @@ pub(crate) struct ReplicaIdentity {
     is_outdated: bool,
     /// The address of the peer that has found this node to be outdated, and the time (monotonic ms)
     /// until which no other is dialled.
-    witness: Option<(String, u64)>,
+    witness: Option<(String, MonoMs)>,
     /// Number of greetings, one for each connection that was dialled.
-    connections: u64,
+    connection_count: u64,
 }
 
 /// A closed epoch that this node is about to write in again, unless a member has met a later boot.
@@ -52,7 +52,7 @@ pub(crate) struct ReplicaIdentity {
 struct EpochProposal {
     /// The epoch to write in instead if the members do not answer in time.
     fresh: u32,
-    until_ms: u64,
+    until_ms: MonoMs,
 }
 
 /// The outcome of a proposal to reuse an epoch.
@@ -78,7 +78,7 @@ impl ReplicaIdentity {
             record_groups_at_start: 0,
             is_outdated: false,
             witness: None,
-            connections: 0,
+            connection_count: 0,
             settings,
         }
     }
@@ -99,13 +99,13 @@ impl ReplicaIdentity {
     }
 
     /// The replica as which this node writes.
-    pub(crate) fn replica(&self) -> Replica {
-        Replica { node: self.settings.node, epoch: self.settings.epoch }
+    pub fn replica(&self) -> Replica {
+        self.settings.node.in_epoch(self.settings.epoch)
     }
 
     /// The replica id under which the store has to write. While the members are asked whether an
     /// epoch may be reused, this has the fresh epoch, and the node writes nothing.
-    pub(crate) fn writes_as(&self) -> Replica {
+    pub fn writes_as(&self) -> Replica {
         let fresh = self.proposal.map(|proposal| proposal.fresh);
         Replica { epoch: fresh.unwrap_or(self.settings.epoch), ..self.replica() }
     }
@@ -127,8 +127,8 @@ impl ReplicaIdentity {
 
     /// The greeting for the handshake of the next connection. `met` has the incarnations of other
     /// nodes that this one has met.
-    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(u32, u64)>) -> Greeting {
-        self.connections += 1;
+    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(NodeId, u64)>) -> Greeting {
+        self.connection_count += 1;
         let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
             node,
@@ -140,7 +140,7 @@ impl ReplicaIdentity {
             is_outdated: self.is_outdated,
             address: self.settings.address.clone(),
             clients,
-            connection: self.connections,
+            connection_number: self.connection_count,
             databases,
             met,
         }
@@ -148,12 +148,12 @@ impl ReplicaIdentity {
 
     /// Whether this node has greeted any other.
     pub(crate) fn has_greeted(&self) -> bool {
-        self.connections > 0
+        self.connection_count > 0
     }
 
     /// Takes over the number of connections from the identity that this one replaces.
     pub(crate) fn continue_count(&mut self, before: &ReplicaIdentity) {
-        self.connections = before.connections;
+        self.connection_count = before.connection_count;
     }
 }
 
@@ -308,7 +308,7 @@ impl ReplicaIdentity {
     /// Whether this node may dial an address. At first an outdated node dials only the peer that
     /// has later data. Other peers may run on old copies too. If those removed this node, they
     /// would refuse the members that have joined since, which would then drop their data.
-    pub(crate) fn may_dial(&self, address: &str, now: Now) -> bool {
+    pub fn may_dial(&self, address: &str, now: Now) -> bool {
         let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
         witness.is_none_or(|(witness, _)| witness == address)
     }
@@ -329,7 +329,7 @@ impl ReplicaIdentity {
 
     /// Continues as a new incarnation that is at least `latest`, and writes as `replica`.
     pub(crate) fn renew(&mut self, replica: Replica, latest: u64) {
-        (self.settings.node, self.settings.epoch) = (replica.node, replica.epoch);
+        (self.settings.node, self.settings.epoch) = (replica.node_id(), replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);
         self.epochs = Epochs::begin(replica.epoch, !self.settings.is_alone(), self.epochs.starts);
         (self.proposal, self.is_outdated, self.witness) = (None, false, None);

@@ -3,11 +3,11 @@
 
 use super::HeldFrames;
 use super::backlog::Backlog;
-use crate::caller::{LinkId, Now};
+use crate::caller::{ConnectionId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
 use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
-use headcount_base::{Replica, is_planted};
+use headcount_base::{MonoMs, Replica, is_planted};
 use std::collections::VecDeque;
 
 /// Length of the queue at which packets of the failure detector are dropped. Later packets make up
@@ -21,8 +21,8 @@ const DUPLICATE_MS: u64 = 2_000;
 
 /// A connection that this node dialled. The node sends on it.
 #[derive(Debug)]
-pub(crate) struct OutgoingLink {
-    link: LinkId,
+pub(crate) struct OutgoingConnection {
+    connection: ConnectionId,
     /// The address that was dialled.
     address: String,
     /// Number of the next batch to send.
@@ -35,10 +35,10 @@ pub(crate) struct OutgoingLink {
     /// Number of the last batch that was sent, 0 for none.
     sent: u64,
     queue: VecDeque<QueuedFrame>,
-    /// When the next acknowledgement and the next version report are due (monotonic ms);
+    /// When the next acknowledgement and the next version report are due;
     /// `u64::MAX` if they are not.
-    ack_due_ms: u64,
-    report_due_ms: u64,
+    ack_due_ms: MonoMs,
+    report_due_ms: MonoMs,
     /// The last batch for which the peer was asked for an acknowledgement.
     requested: u64,
     /// The number of the last atomic write that the peer was sent on its request.
@@ -46,32 +46,32 @@ pub(crate) struct OutgoingLink {
     /// Identifies the histories that the last version report had.
     sent_histories: u128,
     backlog: Backlog,
-    /// When the connection was opened (monotonic ms).
-    since_ms: u64,
+    /// When the connection was opened.
+    since_ms: MonoMs,
 }
 
 /// A connection that the peer dialled. The peer sends on it.
 #[derive(Clone, Debug)]
-pub(crate) struct IncomingLink {
-    link: LinkId,
+pub(crate) struct IncomingConnection {
+    connection: ConnectionId,
     replica: Replica,
-    /// When the connection was accepted (monotonic ms).
-    since_ms: u64,
+    /// When the connection was accepted.
+    since_ms: MonoMs,
     /// Whether a frame has arrived. Before that, the peer may not know that it was admitted, and
     /// cannot answer.
     is_used: bool,
     /// Number of reads from the socket since the last complete frame.
     pieces: u32,
-    /// When another process first tried to connect as the same node (monotonic ms).
-    duplicate_ms: Option<u64>,
+    /// When another process first tried to connect as the same node.
+    duplicate_ms: Option<MonoMs>,
     /// The marks that have arrived for the next batch or answer.
     marks: Option<Marks>,
     pub(super) held: HeldFrames,
     /// Whether a version report has arrived.
     pub(super) has_reported: bool,
     pub(super) histories: Box<Histories>,
-    /// When a batch or a part of a frame last arrived (monotonic ms).
-    pub(super) data_ms: Option<u64>,
+    /// When a batch or a part of a frame last arrived.
+    pub(super) data_ms: Option<MonoMs>,
 }
 
 /// A queued frame, which is sent after the batches up to `after_seq`.
@@ -95,11 +95,11 @@ pub(crate) enum QueuedKind {
     Other,
 }
 
-impl IncomingLink {
-    pub(crate) fn new(link: LinkId, replica: Replica, now: Now) -> IncomingLink {
+impl IncomingConnection {
+    pub(crate) fn new(connection: ConnectionId, replica: Replica, now: Now) -> IncomingConnection {
         let since_ms = now.mono_ms;
-        IncomingLink {
-            link,
+        IncomingConnection {
+            connection,
             replica,
             since_ms,
             is_used: false,
@@ -113,8 +113,8 @@ impl IncomingLink {
         }
     }
 
-    pub(crate) fn link(&self) -> LinkId {
-        self.link
+    pub(crate) fn connection(&self) -> ConnectionId {
+        self.connection
     }
 
     /// The replica that the peer writes as on this connection.
@@ -122,7 +122,7 @@ impl IncomingLink {
         self.replica
     }
 
-    pub(crate) fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> MonoMs {
         self.since_ms
     }
 
@@ -156,25 +156,30 @@ impl IncomingLink {
 
     /// Refuses another process that tries to connect as the same node. `heard_ms` is when the peer
     /// was last heard.
-    pub(crate) fn refuse_duplicate(&mut self, heard_ms: Option<u64>, now: Now) -> PeerRefusal {
+    pub(crate) fn refuse_duplicate(&mut self, heard_ms: Option<MonoMs>, now: Now) -> PeerRefusal {
         let since_ms = *self.duplicate_ms.get_or_insert(now.mono_ms);
         let is_alive = heard_ms.is_some_and(|heard_ms| heard_ms > since_ms + DUPLICATE_MS);
         if is_alive { PeerRefusal::SameId } else { PeerRefusal::Superseded }
     }
 }
 
-impl OutgoingLink {
-    pub(crate) fn new(link: LinkId, address: &str, next_seq: u64, now: Now) -> OutgoingLink {
-        OutgoingLink {
-            link,
+impl OutgoingConnection {
+    pub(crate) fn new(
+        connection: ConnectionId,
+        address: &str,
+        next_seq: u64,
+        now: Now,
+    ) -> OutgoingConnection {
+        OutgoingConnection {
+            connection,
             address: address.to_owned(),
             next_seq,
             flushed_seq: 0,
             is_marked: false,
             sent: 0,
             queue: VecDeque::new(),
-            ack_due_ms: 0,
-            report_due_ms: 0,
+            ack_due_ms: MonoMs::ZERO,
+            report_due_ms: MonoMs::ZERO,
             requested: 0,
             sent_commands: 0,
             sent_histories: 0,
@@ -183,11 +188,11 @@ impl OutgoingLink {
         }
     }
 
-    pub(crate) fn link(&self) -> LinkId {
-        self.link
+    pub(crate) fn connection(&self) -> ConnectionId {
+        self.connection
     }
 
-    pub(crate) fn since_ms(&self) -> u64 {
+    pub(crate) fn since_ms(&self) -> MonoMs {
         self.since_ms
     }
 
@@ -307,7 +312,7 @@ impl OutgoingLink {
         (self.requested + 1..self.next_seq).contains(&batch_log.awaited(reader))
     }
 
-    /// Whether [`OutgoingLink::next_frame`] may have a frame.
+    /// Whether [`OutgoingConnection::next_frame`] may have a frame.
     pub(crate) fn has_frames(&self, batch_log: &BatchLog, reader: BatchAudience) -> bool {
         !self.queue.is_empty()
             || self.next_seq <= self.last_due(batch_log, reader)
@@ -315,18 +320,18 @@ impl OutgoingLink {
     }
 
     /// Makes an acknowledgement and a version report due at this time at the latest.
-    pub(crate) fn report_by(&mut self, at_ms: u64) {
+    pub(crate) fn report_by(&mut self, at_ms: MonoMs) {
         self.ack_due_ms = self.ack_due_ms.min(at_ms);
         self.report_due_ms = self.report_due_ms.min(at_ms);
     }
 
     /// Makes an acknowledgement due at this time at the latest. It also serves as a heartbeat.
-    pub(crate) fn ack_by(&mut self, at_ms: u64) {
+    pub(crate) fn ack_by(&mut self, at_ms: MonoMs) {
         self.ack_due_ms = self.ack_due_ms.min(at_ms);
     }
 
     /// When an acknowledgement or a version report is due (monotonic ms).
-    pub(crate) fn due_ms(&self) -> u64 {
+    pub(crate) fn due_ms(&self) -> MonoMs {
         self.ack_due_ms.min(self.report_due_ms)
     }
 
@@ -335,7 +340,7 @@ impl OutgoingLink {
     pub(crate) fn push_ack(&mut self, ack: impl FnOnce() -> Ack, last: u64, now: Now) {
         if now.mono_ms >= self.ack_due_ms && !self.has_queued(QueuedKind::Ack) {
             self.flush(last);
-            self.ack_due_ms = u64::MAX;
+            self.ack_due_ms = MonoMs::NEVER;
             let frame = ControlMessage::Ack(ack()).to_frame();
             self.queue.push_back(QueuedFrame { after_seq: 0, frame, kind: QueuedKind::Ack });
         }
@@ -356,7 +361,7 @@ impl OutgoingLink {
         now: Now,
     ) {
         if self.is_report_due(now) {
-            self.report_due_ms = u64::MAX;
+            self.report_due_ms = MonoMs::NEVER;
             self.flush(after_seq);
             let frame = report.next_for(keeps_histories.then_some(&mut self.sent_histories));
             let kind = QueuedKind::VersionReport;

@@ -24,11 +24,11 @@ pub(crate) use held_frames::{HeldFrame, HeldFrames};
 pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 
-use super::caller::{LinkId, Now};
+use super::caller::{ConnectionId, Now};
 use super::wire::message::Parted;
 use super::wire::{EncodedFrame, HealthReport, Notice, ViewEntry};
 use dial_scheduler::DialScheduler;
-use headcount_base::{Name, Replica};
+use headcount_base::{MonoMs, Name, NodeId, Replica};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,16 +37,16 @@ const SILENT: &str = "the peer is silent";
 /// All peers, by node id.
 #[derive(Debug, Default)]
 pub(crate) struct PeerTable {
-    of_nodes: BTreeMap<u32, PeerState>,
+    of_nodes: BTreeMap<NodeId, PeerState>,
     /// The node id for each connection, from its admission until its owner reports it as closed.
     /// The peer may have detached the connection before that.
-    nodes_of_links: BTreeMap<LinkId, u32>,
+    nodes_of_connections: BTreeMap<ConnectionId, NodeId>,
     /// The addresses to dial.
     dials: DialScheduler,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
-    closings: Vec<(LinkId, String)>,
-    /// No round begins before this time (monotonic ms).
-    rounds_from_ms: u64,
+    closings: Vec<(ConnectionId, String)>,
+    /// No round begins before this time.
+    rounds_from_ms: MonoMs,
     counts: PeerCounts,
     capabilities: Arc<MemberCapabilities>,
 }
@@ -65,35 +65,35 @@ pub(crate) struct PeerCounts {
 }
 
 impl PeerTable {
-    pub(crate) fn get(&self, node: &u32) -> Option<&PeerState> {
+    pub(crate) fn get(&self, node: &NodeId) -> Option<&PeerState> {
         self.of_nodes.get(node)
     }
 
-    pub(crate) fn get_mut(&mut self, node: &u32) -> Option<&mut PeerState> {
+    pub(crate) fn get_mut(&mut self, node: &NodeId) -> Option<&mut PeerState> {
         self.of_nodes.get_mut(node)
     }
 
     /// The peer for which a connection was admitted, with its node id.
-    pub(crate) fn of_link(&self, link: LinkId) -> Option<(u32, &PeerState)> {
-        let node = *self.nodes_of_links.get(&link)?;
+    pub(crate) fn of_connection(&self, connection: ConnectionId) -> Option<(NodeId, &PeerState)> {
+        let node = *self.nodes_of_connections.get(&connection)?;
         Some((node, self.get(&node)?))
     }
 
-    fn of_link_mut(&mut self, link: LinkId) -> Option<(u32, &mut PeerState)> {
-        let node = *self.nodes_of_links.get(&link)?;
+    fn of_connection_mut(&mut self, connection: ConnectionId) -> Option<(NodeId, &mut PeerState)> {
+        let node = *self.nodes_of_connections.get(&connection)?;
         Some((node, self.get_mut(&node)?))
     }
 
     /// Returns the peer with this node id, and adds it if it was not known.
-    fn get_or_add(&mut self, node: u32, address: &str, now: Now) -> &mut PeerState {
+    fn get_or_add(&mut self, node: NodeId, address: &str, now: Now) -> &mut PeerState {
         self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&u32, &PeerState)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> {
         self.of_nodes.iter()
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&u32, &mut PeerState)> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&NodeId, &mut PeerState)> {
         self.of_nodes.iter_mut()
     }
 
@@ -106,18 +106,18 @@ impl PeerTable {
     }
 
     /// The node ids of all peers.
-    pub(crate) fn nodes(&self) -> Vec<u32> {
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.of_nodes.keys().copied().collect()
     }
 
     /// Iterates over the connections on which this node sends, each with the node id of its peer.
-    pub(crate) fn links_out(&self) -> impl Iterator<Item = (u32, LinkId)> {
-        self.iter().filter_map(|(node, peer)| Some((*node, peer.link_out()?)))
+    pub(crate) fn outgoing_ids(&self) -> impl Iterator<Item = (NodeId, ConnectionId)> {
+        self.iter().filter_map(|(node, peer)| Some((*node, peer.outgoing_id()?)))
     }
 
     /// The peers that have a connection to this node, each with the random mark of its boot.
-    pub(crate) fn met(&self) -> Vec<(u32, u64)> {
-        let connected = self.iter().filter(|(_, peer)| peer.link_in().is_some());
+    pub(crate) fn met(&self) -> Vec<(NodeId, u64)> {
+        let connected = self.iter().filter(|(_, peer)| peer.incoming_id().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
     }
 
@@ -125,16 +125,16 @@ impl PeerTable {
     pub(crate) fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
         let parted = members.filter_map(|entry| {
             let peer = self.get(&entry.node)?;
-            let connection = peer.connection_of(entry.boot_id);
-            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection };
-            peer.link_in().is_none().then_some(parted)
+            let connection_number = peer.connection_number_of(entry.boot_id);
+            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection_number };
+            peer.incoming_id().is_none().then_some(parted)
         });
         parted.collect()
     }
 
     /// Whether a connection that this node has dialled to the peer is open.
-    pub(crate) fn is_dialled(&self, node: u32) -> bool {
-        self.get(&node).is_some_and(|peer| peer.link_out().is_some())
+    pub(crate) fn is_dialled(&self, node: NodeId) -> bool {
+        self.get(&node).is_some_and(|peer| peer.outgoing_id().is_some())
     }
 
     /// A handle by which commands learn what all members know.
@@ -161,7 +161,7 @@ impl PeerTable {
     }
 
     /// Handles a peer's notice.
-    pub(crate) fn noticed(&mut self, node: u32, notice: Notice) {
+    pub(crate) fn noticed(&mut self, node: NodeId, notice: Notice) {
         if let Some(peer) = self.get_mut(&node) {
             peer.noticed(notice);
             self.publish_capabilities();
@@ -169,9 +169,9 @@ impl PeerTable {
     }
 
     /// The peers' recent health reports, by node id.
-    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<u32, HealthReport> {
+    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<NodeId, HealthReport> {
         let health_report =
-            |(node, peer): (&u32, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
+            |(node, peer): (&NodeId, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
         self.iter().filter_map(health_report).collect()
     }
 
@@ -203,10 +203,12 @@ impl PeerTable {
 
     /// When the next acknowledgement, dial or closing of a silent connection is due (monotonic ms).
     /// The arguments are those of [`PeerTable::close_silent`].
-    pub(crate) fn deadline_ms(&self, silent_ms: u64, woke_ms: u64) -> u64 {
+    pub(crate) fn deadline_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
         let of_peer =
             |peer: &PeerState| peer.ack_due_ms().min(peer.silent_at_ms(silent_ms, woke_ms));
-        self.values().map(of_peer).fold(self.dials.next_ms(|node| self.is_dialled(node)), u64::min)
+        self.values()
+            .map(of_peer)
+            .fold(self.dials.next_ms(|node| self.is_dialled(node)), MonoMs::min)
     }
 
     /// Schedules an anti-entropy round with every peer.
@@ -225,32 +227,33 @@ impl PeerTable {
     }
 
     /// Asks the owner of the sockets to close these connections.
-    pub(crate) fn close(&mut self, links: impl IntoIterator<Item = LinkId>, why: &str) {
-        self.closings.extend(links.into_iter().map(|link| (link, why.to_owned())));
+    pub(crate) fn close(&mut self, connections: impl IntoIterator<Item = ConnectionId>, why: &str) {
+        self.closings
+            .extend(connections.into_iter().map(|connection| (connection, why.to_owned())));
     }
 
     /// Closes the connection on which a node sends.
-    pub(crate) fn close_incoming(&mut self, node: u32, why: &str) {
+    pub(crate) fn close_incoming(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.get_mut(&node) else { return };
-        let link = peer.link_in().inspect(|link| _ = peer.closed(*link));
-        self.close(link, why);
+        let connection = peer.incoming_id().inspect(|connection| _ = peer.closed(*connection));
+        self.close(connection, why);
     }
 
     /// Returns the connections to close, each with the reason for the log.
-    pub(crate) fn take_closings(&mut self) -> Vec<(LinkId, String)> {
+    pub(crate) fn take_closings(&mut self) -> Vec<(ConnectionId, String)> {
         std::mem::take(&mut self.closings)
     }
 
     /// Closes the connections with a node and discards its version report.
-    pub(crate) fn hang_up(&mut self, node: u32, why: &str) {
+    pub(crate) fn hang_up(&mut self, node: NodeId, why: &str) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         peer.discard_report();
-        let links = peer.hang_up();
-        self.close(links, why);
+        let connections = peer.hang_up();
+        self.close(connections, why);
     }
 
     /// Closes the connections with a node that is no longer a member, and discards its state.
-    pub(crate) fn remove(&mut self, node: u32, why: &str) {
+    pub(crate) fn remove(&mut self, node: NodeId, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
         self.publish_capabilities();
@@ -291,28 +294,28 @@ impl PeerTable {
 
     /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
     /// `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: u64, now: Now) {
-        let links: Vec<LinkId> =
+    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) {
+        let connections: Vec<ConnectionId> =
             self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();
-        self.close(links, SILENT);
+        self.close(connections, SILENT);
     }
 
     /// Records that a whole frame has arrived on a connection that a peer has dialled. Returns the
     /// peer's node id and the replica that it writes as; `None` if the connection was replaced.
     pub(crate) fn heard(
         &mut self,
-        link: LinkId,
+        connection: ConnectionId,
         is_for_engine: bool,
         now: Now,
-    ) -> Option<(u32, Replica)> {
-        let (node, peer) = self.of_link_mut(link)?;
-        Some((node, peer.heard(link, is_for_engine, now)?))
+    ) -> Option<(NodeId, Replica)> {
+        let (node, peer) = self.of_connection_mut(connection)?;
+        Some((node, peer.heard(connection, is_for_engine, now)?))
     }
 
     /// Counts bytes that were sent or received on a connection.
-    pub(crate) fn transferred(&mut self, link: LinkId, bytes: u64, now: Now) {
-        if let Some((_, peer)) = self.of_link_mut(link) {
-            peer.transferred(link, bytes, now);
+    pub(crate) fn transferred(&mut self, connection: ConnectionId, bytes: u64, now: Now) {
+        if let Some((_, peer)) = self.of_connection_mut(connection) {
+            peer.transferred(connection, bytes, now);
         }
     }
 }

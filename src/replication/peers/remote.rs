@@ -9,6 +9,7 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::outbound::BatchAudience;
 use crate::wire::VersionVector;
+use headcount_base::{MonoMs, NodeId};
 
 /// Maximum number of peers in other groups that get a regular version report in one second.
 const REMOTE_REPORTS_MAX: usize = 16;
@@ -16,8 +17,8 @@ const REMOTE_REPORTS_MAX: usize = 16;
 /// Which version reports a peer in another group still has to get.
 #[derive(Debug, Default)]
 pub(crate) struct OwedReports {
-    /// Since when a regular report waits for its turn (monotonic ms).
-    since_ms: Option<u64>,
+    /// Since when a regular report waits for its turn.
+    since_ms: Option<MonoMs>,
     /// The peer's last batch at its latest request for an acknowledgement, until that is durable.
     requested: Option<u64>,
 }
@@ -51,7 +52,7 @@ impl PeerTable {
     pub(crate) fn report_regularly(
         &mut self,
         has_changed: bool,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
         now: Now,
     ) {
         let mut waiting = Vec::new();
@@ -60,7 +61,8 @@ impl PeerTable {
             let is_at_rest = peer.version_report().is_some_and(|it| it.report.is_at_rest.0);
             let is_wanted = has_changed || !is_at_rest;
             // A new connection begins with a report.
-            let is_owed = peer.link_out().is_some() && (is_wanted || peer.owed.since_ms.is_some());
+            let is_owed =
+                peer.outgoing_id().is_some() && (is_wanted || peer.owed.since_ms.is_some());
             if is_owed && peer.is_remote(is_in_my_group(*node)) {
                 waiting.push((*peer.owed.since_ms.get_or_insert(now.mono_ms), peer));
             } else if is_owed {
@@ -82,7 +84,7 @@ impl PeerTable {
         &mut self,
         certain: &VersionVector,
         exchange: bool,
-        is_in_my_group: impl Fn(u32) -> bool,
+        is_in_my_group: impl Fn(NodeId) -> bool,
     ) {
         for (node, peer) in self.iter_mut() {
             let held = peer.replica().and_then(|it| certain.get(&it)).copied().unwrap_or(0);

@@ -6,8 +6,8 @@ use super::facts::{RecorderEffect, RecorderFacts};
 use super::horizon::Horizon;
 use super::relay::Relay;
 use crate::wire::{FeedCursor, FeedPage, FeedQuery, RecorderMessage};
-use headcount_base::EntryId;
 use headcount_base::derived_key::FEED;
+use headcount_base::{EntryId, MonoMs, NodeId, UnixMs};
 use headcount_store::{KeyRef, RecordedKeys};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,10 +20,10 @@ pub(super) struct Auditor {
     horizon: Option<Horizon>,
     /// The audits that are not complete. Only the first one advances.
     audits: VecDeque<Audit>,
-    /// When the first audit asked another group for the page that it awaits (monotonic ms).
-    asked_ms: Option<u64>,
-    /// The latest query of each node, which is answered after the next round.
-    queries: BTreeMap<u32, FeedQuery>,
+    /// When the first audit asked another group for the page that it awaits.
+    asked_ms: Option<MonoMs>,
+    /// The latest query of each node, which is answered after the next poll.
+    queries: BTreeMap<NodeId, FeedQuery>,
 }
 
 impl Auditor {
@@ -39,15 +39,15 @@ impl Auditor {
             return;
         }
         let Some(lost_ms) = horizon.latest_ms() else { return };
-        let exposed_ms =
-            keys.oldest_ms()..lost_ms.saturating_add(facts.clock_slack_ms).min(keys.now_ms);
+        let until_ms = lost_ms.saturating_add(facts.clock_slack_ms).min(UnixMs::new(keys.now_ms));
+        let exposed_ms = UnixMs::new(keys.oldest_ms())..until_ms;
         let prefixes = keys.rules.events.iter().filter(|_| !exposed_ms.is_empty());
         let audit =
             |prefix: &Vec<u8>| Audit::new(number, [FEED, prefix].concat(), exposed_ms.clone());
         (self.audits, self.asked_ms) = (prefixes.map(audit).collect(), None);
     }
 
-    pub(super) fn needs_round(&self) -> bool {
+    pub(super) fn needs_poll(&self) -> bool {
         self.is_awaited() || !self.audits.is_empty() && self.asked_ms.is_none()
     }
 
@@ -74,7 +74,7 @@ impl Auditor {
         }
     }
 
-    /// Answers the queries and takes a step in an audit, after a round has succeeded.
+    /// Answers the queries and takes a step in an audit, after a poll has succeeded.
     pub(super) fn advance(
         &mut self,
         keys: &RecordedKeys<'_>,
@@ -96,7 +96,7 @@ impl Auditor {
 
     pub(super) fn receive_query(
         &mut self,
-        node: u32,
+        node: NodeId,
         query: FeedQuery,
         keys: &RecordedKeys<'_>,
         facts: &RecorderFacts<'_>,
@@ -125,5 +125,5 @@ fn read(query: FeedQuery, keys: &RecordedKeys<'_>) -> FeedPage {
         Some(id) => Some(FeedCursor::at(db, id)),
         None => next_db().map(|db| FeedCursor::at(db, EntryId::MAX)),
     };
-    FeedPage { query, bodies: excerpt.bodies, trimmed_ms: excerpt.trimmed_ms, next }
+    FeedPage { query, bodies: excerpt.bodies, trimmed_ms: UnixMs::new(excerpt.trimmed_ms), next }
 }

@@ -2,17 +2,18 @@
 
 use crate::caller::Now;
 use crate::wire::{Candidacy, ClientAddress, EncodedFrame, Notice, Packet, Service};
+use headcount_base::MonoMs;
 
 /// Nodes whose times of service differ by less than this, plus 1 % for drift, are equally old.
 const SAME_AGE_MS: u64 = 1_000;
 
 /// This node's notice, and whether it still has to be sent to the peers.
 #[derive(Debug, Default)]
-pub(crate) struct ServiceNotices {
+pub struct ServiceNotices {
     notice: Notice,
     is_due: bool,
-    /// When this node took its seniority (monotonic ms).
-    senior_since_ms: u64,
+    /// When this node took its seniority.
+    senior_since_ms: MonoMs,
 }
 
 impl ServiceNotices {
@@ -28,13 +29,13 @@ impl ServiceNotices {
     }
 
     /// Records that clients reach this node at `address`.
-    pub(crate) fn set_clients(&mut self, address: ClientAddress) {
+    pub fn set_clients(&mut self, address: ClientAddress) {
         self.is_due |= self.notice.clients != address;
         self.notice.clients = address;
     }
 
     /// Records that the node is about to stop serving clients because it shuts down.
-    pub(crate) fn end_service(&mut self) {
+    pub fn end_service(&mut self) {
         self.notice.service = Service::Ending;
         self.is_due = true;
     }
@@ -53,7 +54,7 @@ impl ServiceNotices {
     /// Whether this node ranks before a peer that has served for longer. That happens if they
     /// began apart, and a wall clock was wrong.
     pub(crate) fn is_falsely_senior(&self, peer: &Notice, now: Now) -> bool {
-        let own_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let own_ms = now.mono_ms.since(self.senior_since_ms);
         let both = (self.notice.service, peer.service);
         matches!(both, (Service::Since(own), Service::Since(its)) if own <= its)
             && peer.candidacy.is_some_and(|it| it.served_ms > own_ms + own_ms / 100 + SAME_AGE_MS)
@@ -72,7 +73,7 @@ impl ServiceNotices {
     }
 
     pub(crate) fn to_frame(&self, now: Now) -> EncodedFrame {
-        let served_ms = now.mono_ms.saturating_sub(self.senior_since_ms);
+        let served_ms = now.mono_ms.since(self.senior_since_ms);
         let candidacy = Some(Candidacy { served_ms, ..self.notice.candidacy.unwrap_or_default() });
         Packet::Notice(Notice { candidacy, ..self.notice.clone() }).to_frame()
     }

@@ -2,16 +2,16 @@
 //! the next.
 
 use super::Lack;
-use crate::caller::LinkId;
+use crate::caller::ConnectionId;
 use crate::quorum::Barrier;
 use crate::wire::{SyncedAnswer, VersionVector, vector};
-use headcount_base::is_planted;
+use headcount_base::{MonoMs, is_planted};
 
 /// The pause before a peer with another membership view is asked again.
 const OTHER_VIEW_MS: u64 = 20;
 
 /// Both connections with a peer. If one is replaced, the question or its answer may be lost.
-pub(crate) type Links = [Option<LinkId>; 2];
+pub(crate) type ConnectionPair = [Option<ConnectionId>; 2];
 
 /// What this node has found out about the writes of one peer.
 #[derive(Debug, Default)]
@@ -30,13 +30,13 @@ enum Stage {
     Idle,
     Asked {
         call: u64,
-        links: Links,
+        connections: ConnectionPair,
     },
     /// The next tick examines the answer, after it has reviewed the sources.
     Answered(SyncedAnswer),
     /// The answer was given under another view. The peer is asked again at this time (monotonic
     /// ms).
-    Paused(u64),
+    Paused(MonoMs),
     Fetching {
         call: u64,
         may: VersionVector,
@@ -51,15 +51,20 @@ impl Inquiry {
     }
 
     /// Whether to ask the peer now, on behalf of the calls up to `call`.
-    pub(crate) fn take_question(&mut self, call: u64, links: Links, now_ms: u64) -> bool {
+    pub(crate) fn take_question(
+        &mut self,
+        call: u64,
+        connections: ConnectionPair,
+        now_ms: MonoMs,
+    ) -> bool {
         let is_due = match &self.stage {
             Stage::Idle => self.passed < call,
-            Stage::Asked { links: used, .. } => *used != links,
+            Stage::Asked { connections: used, .. } => *used != connections,
             Stage::Paused(until_ms) => now_ms >= *until_ms,
             Stage::Answered(_) | Stage::Fetching { .. } => false,
         };
         if is_due {
-            self.stage = Stage::Asked { call, links };
+            self.stage = Stage::Asked { call, connections };
         }
         is_due
     }
@@ -71,7 +76,7 @@ impl Inquiry {
     }
 
     /// Takes the answer that has arrived, if it was given under this `view`.
-    pub(crate) fn take_answer(&mut self, view: u64, now_ms: u64) -> Option<SyncedAnswer> {
+    pub(crate) fn take_answer(&mut self, view: u64, now_ms: MonoMs) -> Option<SyncedAnswer> {
         let Stage::Answered(answer) = &self.stage else { return None };
         let answer = Some(answer.clone()).filter(|it| it.view == view);
         self.stage = Stage::Paused(now_ms + OTHER_VIEW_MS);
@@ -80,7 +85,7 @@ impl Inquiry {
 
     /// Begins to wait for the batches that an answer names or, if it `needs_round`, for an
     /// anti-entropy round.
-    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, needs_round: bool, now_ms: u64) {
+    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, needs_round: bool, now_ms: MonoMs) {
         let SyncedAnswer { call, may, .. } = answer;
         let barrier = match needs_round {
             true => Barrier::of_round(now_ms),

@@ -21,11 +21,11 @@ mod quorum_message;
 mod recorder_message;
 mod shared_settings;
 mod short_frames;
+mod single_server_packet;
 mod standing;
 mod synced_message;
 pub mod transfer;
 pub(crate) mod vector;
-mod view_packet;
 
 pub use candidacy::Contact;
 pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
@@ -49,11 +49,11 @@ pub use post::Post;
 pub use quorum_message::QuorumMessage;
 pub(crate) use quorum_message::{Probe, ReleasedBatches, Vote, VoterRecord};
 pub(crate) use recorder_message::{
-    FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, RecorderMessage, RoundAnswer,
+    FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, PollAnswer, RecorderMessage,
 };
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use short_frames::FrameWriter;
+pub use single_server_packet::{SingleServerMessage, SingleServerPacket};
 pub(crate) use standing::{Consent, Standing};
 pub(crate) use synced_message::{SyncedAnswer, SyncedMessage};
 pub(crate) use vector::VersionVector;
-pub use view_packet::{ViewMessage, ViewPacket};

@@ -2,7 +2,7 @@
 
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
-use headcount_base::EntryId;
+use headcount_base::{EntryId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// What the recorder of a group and the other nodes tell each other.
@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 pub enum RecorderMessage {
     /// Tells the sender's group whether it could record.
     Fitness(Fitness),
-    /// Begins the round with this number. It follows the sender's batches.
+    /// Begins the poll with this number. It follows the sender's batches.
     Question(u64),
     /// It follows the sender's batches too.
-    Answer(RoundAnswer),
+    Answer(PollAnswer),
     Parcel(Parcel),
     /// Says that a majority of the sender's group has the events of the parcel with this number.
     Receipt(u64),
     /// Says when the sender last restored events from a backup (Unix ms).
-    Restored(u64),
+    Restored(UnixMs),
     FeedQuery(FeedQuery),
     FeedPage(FeedPage),
 }
@@ -33,15 +33,15 @@ pub enum Fitness {
     Unfit,
 }
 
-/// A node's answer to the question of a round.
+/// A node's answer to the question of a poll.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoundAnswer {
-    pub(crate) round: u64,
+pub struct PollAnswer {
+    pub(crate) poll: u64,
     /// Whether the sender has chosen the receiver as the recorder.
     pub(crate) is_yes: bool,
     /// Whether a client is restoring keys on the sender.
     pub(crate) is_restoring: bool,
-    pub(crate) wall_ms: u64,
+    pub(crate) wall_ms: UnixMs,
     /// The lower and the upper bound of what the sender has of its group's batch logs.
     pub(crate) holds: VersionVector,
     pub(crate) may: VersionVector,
@@ -92,7 +92,7 @@ pub struct FeedPage {
     /// The encoded entries, the newest first.
     pub(crate) bodies: Vec<Vec<u8>>,
     /// The time up to which entries may have been trimmed or deleted (Unix ms).
-    pub(crate) trimmed_ms: u64,
+    pub(crate) trimmed_ms: UnixMs,
     /// `None` after the oldest entry of the last database.
     pub(crate) next: Option<FeedCursor>,
 }

@@ -3,6 +3,7 @@
 use super::blocked::encode;
 use super::{Connection, End};
 use crate::link::{Channel, ChannelEvent, TARGET_TIMEOUT};
+use headcount_base::NodeId;
 use headcount_command::OtherNodes;
 use headcount_command::request::merge::{error_text, is_error};
 use headcount_node::clients::flag;
@@ -27,10 +28,12 @@ impl Connection<'_> {
         }
     }
 
-    /// Adds the replies of the other nodes of the view to this node's. One that fails is left out.
+    /// Adds the replies of the other nodes of the single-server view to this node's. One that fails
+    /// is left out.
     pub(super) async fn await_others(&mut self, others: OtherNodes) -> Result<(), End> {
-        let (OtherNodes { request, own, closes, silent }, view) = (others, &self.shared.node.view);
-        let outcomes = self.ask_nodes(&request, |node| view.includes(node)).await?;
+        let (OtherNodes { request, own, closes, silent }, single_server) =
+            (others, &self.shared.node.single_server);
+        let outcomes = self.ask_nodes(&request, |node| single_server.includes(node)).await?;
         let replies = outcomes.into_iter().filter_map(|(_, outcome)| outcome.ok());
         let replies: Vec<Vec<u8>> = std::iter::once(own).chain(replies).collect();
         if !silent {
@@ -44,8 +47,8 @@ impl Connection<'_> {
     async fn ask_nodes(
         &mut self,
         request: &Words,
-        is_meant: impl Fn(u32) -> bool,
-    ) -> Result<Vec<(u32, Outcome)>, End> {
+        is_meant: impl Fn(NodeId) -> bool,
+    ) -> Result<Vec<(NodeId, Outcome)>, End> {
         let (shared, request, context) = (self.shared, encode(request), self.context(false));
         let account = self.session.account.clone();
         // All links are opened first, because the request may change the secret that they need.
@@ -103,8 +106,8 @@ fn join(replies: &[Vec<u8>], out: &mut ReplyWriter<'_>) {
 }
 
 /// Derives the reply from the outcomes on all nodes, of which this one is the first.
-fn summary(outcomes: Vec<(u32, Outcome)>) -> Outcome {
-    let failure = |(node, outcome): &(u32, Outcome)| {
+fn summary(outcomes: Vec<(NodeId, Outcome)>) -> Outcome {
+    let failure = |(node, outcome): &(NodeId, Outcome)| {
         outcome.as_ref().err().map(|why| format!("node {node:08x}: {why}"))
     };
     let failures: Vec<String> = outcomes.iter().filter_map(failure).collect();

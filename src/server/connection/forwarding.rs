@@ -7,8 +7,10 @@ use super::blocked::UNBLOCKED;
 use super::exchange::{Exchange, ExchangeFailure, UNKNOWN};
 use super::{Connection, End, WRITE_BYTES};
 use crate::link::ChannelEvent;
+use headcount_command::request::forwarding::{
+    Forwarded, ForwardingRound, Holder, Last, Parts, may_write,
+};
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
-use headcount_command::request::round::{Forwarded, Holder, Last, Parts, Round, may_write};
 use headcount_command::request::undo::is_blocking_pop;
 use headcount_command::table::{Needs, Route};
 use headcount_command::{ABORTED_BECAUSE, After, Batch};
@@ -54,7 +56,7 @@ impl Connection<'_> {
     /// Sends the session's round, and leaves the last replies of the batch in the thread's buffer.
     pub(super) async fn forward_round(&mut self) -> Result<(), End> {
         let Some(round) = self.session.forwarding.round.take() else { return Ok(()) };
-        let Round { owners, requests, parts, last, awaits_move, .. } = *round;
+        let ForwardingRound { owners, requests, parts, last, awaits_move, .. } = *round;
         // Replies are sent while the round is in progress, among them the batch's own.
         self.await_disk().await?;
         let own = self.shared.io_buffers.borrow_mut().replies.bytes.split_off(0);
@@ -306,7 +308,7 @@ impl Connection<'_> {
     async fn close_if_unknown(&mut self, out: &mut Vec<u8>, start: usize) -> Result<(), End> {
         // Other nodes and the HTTP thread have no local address, and handle the error.
         let is_application = !self.session.client.laddr.is_empty();
-        if !(self.shared.node.view.is_on()
+        if !(self.shared.node.single_server.is_on()
             && is_application
             && error_text(&out[start..]) == UNKNOWN)
         {
@@ -320,7 +322,7 @@ impl Connection<'_> {
     fn count_error(&self, request: &Forwarded, reply: &[u8], is_counted: bool) {
         if !is_counted {
             self.shared.node.stats.error(&error_text(reply));
-            self.shared.recorder.failed(request.entry.index);
+            self.shared.thread_stats.failed(request.entry.index);
         }
     }
 
@@ -339,7 +341,8 @@ impl Connection<'_> {
             {
                 let (shared, remote) = (self.shared, flight.out.split_off(start));
                 let mut config = shared.config.borrow_mut();
-                let mut batch = Batch::new(&shared.node, &shared.recorder, &mut config, unix_ms());
+                let mut batch =
+                    Batch::new(&shared.node, &shared.thread_stats, &mut config, unix_ms());
                 self.session.after = After::Nothing;
                 batch.finish_transaction(queue, &remote, &mut self.session, &mut flight.out);
                 batch.finish();

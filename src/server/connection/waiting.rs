@@ -35,7 +35,7 @@ impl Connection<'_> {
     pub(super) async fn finish_command(&mut self) -> Result<(), End> {
         match std::mem::take(&mut self.session.after) {
             // `forward_round` has run already, and needs nothing more.
-            After::Nothing | After::Repeat | After::AwaitRound => Ok(()),
+            After::Nothing | After::Repeat | After::AwaitForwarding => Ok(()),
             // Connections do not ask for the values of INFO.
             After::TakeInfo(_) => Ok(()),
             After::Close | After::Shutdown => Err(self.close().await),
@@ -149,7 +149,7 @@ impl Connection<'_> {
             return Ok(());
         }
         self.await_receipts(done.receipts).await;
-        if self.session.forwarding.origin.is_some() || self.shared.node.view.is_on() {
+        if self.session.forwarding.origin.is_some() || self.shared.node.single_server.is_on() {
             // The script thread does not say whether a transaction has changed a library.
             self.spread_libraries().await?;
         }
@@ -333,7 +333,7 @@ impl Connection<'_> {
     /// Appends the first `count` bytes of the thread's input buffer to the connection's own.
     pub(super) fn keep(&mut self, count: usize) {
         add(&self.session.client.activity.read_bytes, count);
-        self.shared.recorder.read(count);
+        self.shared.thread_stats.read(count);
         let input = &self.shared.io_buffers.borrow().input;
         append_input(&mut self.input, input.get(..count).unwrap_or_default(), 0);
     }

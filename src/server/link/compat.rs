@@ -4,8 +4,9 @@
 //! with all permissions. So each channel gets a session, and a round's context becomes commands
 //! that precede its requests.
 
-use super::frame::RoundContext;
+use super::frame::ForwardingContext;
 use super::target::{Executor, ServedChannel};
+use headcount_base::NodeId;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_command::request::permission;
 use headcount_command::shared::script_lookup::find_by_digest;
@@ -33,7 +34,7 @@ const REFUSAL: &[u8] =
 const READ_BYTES: usize = 16 << 10;
 
 /// Says why a node of f80affc or 7d72417, which accept not even sessions, cannot be a target.
-pub(super) fn lacks_forwarding(node: u32, group: &str) -> String {
+pub(super) fn lacks_forwarding(node: NodeId, group: &str) -> String {
     format!(
         "node {node:08x} of group '{group}', which has the keys, runs a release without groups \
          and has to be upgraded"
@@ -78,7 +79,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
         }
         let (context, _) = channel.take_context().unwrap_or_default();
         let account = client.account().ok_or(io::ErrorKind::InvalidData)?;
-        let round = SessionRound::new(node, &context, &account, &mut requests)?;
+        let round = SessionRequests::new(node, &context, &account, &mut requests)?;
         channel.is_clean = false;
         tokio::select! {
             done = round.exchange(&mut session, channel, &account) => done?,
@@ -90,7 +91,7 @@ async fn relay(node: &Node, address: &str, channel: &mut ServedChannel) -> io::R
 
 /// A round, translated into the commands that a node without links understands.
 #[derive(Default)]
-struct SessionRound {
+struct SessionRequests {
     /// The commands that set up the context, and their number.
     prefix: Vec<u8>,
     prefix_count: usize,
@@ -100,14 +101,14 @@ struct SessionRound {
     may_wait: bool,
 }
 
-impl SessionRound {
+impl SessionRequests {
     fn new(
         node: &Node,
-        context: &RoundContext,
+        context: &ForwardingContext,
         account: &Account,
         requests: &mut [u8],
-    ) -> io::Result<SessionRound> {
-        let mut round = SessionRound::default();
+    ) -> io::Result<SessionRequests> {
+        let mut round = SessionRequests::default();
         round.prepare("hello", &[if context.is_resp3 { b"3" } else { b"2" }]);
         round.prepare("select", &[context.db.to_string().as_bytes()]);
         if !context.keeps_watch {

@@ -2,11 +2,12 @@
 //! a client, by a task of its own.
 
 use super::frame::{
-    ChannelTracking, KEEPS_POPS, LinkFrame, Permissions, RoundContext, WINDOW_BYTES, kind,
+    ChannelTracking, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, UnknownNames, User};
+use headcount_base::NodeId;
 use headcount_command::Args;
 use headcount_command::request::permission::catalog;
 use headcount_command::request::undo::undo_pop;
@@ -33,7 +34,7 @@ pub(crate) type Executor = Rc<dyn Fn(ServedChannel) -> Pin<Box<dyn Future<Output
 pub(super) struct LinkTarget {
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node, whose clients are registered already.
-    origin: Option<u32>,
+    origin: Option<NodeId>,
     executor: Executor,
     pipe: Rc<Pipe>,
     channels: RefCell<HashMap<u64, Rc<ChannelState>, foldhash::fast::FixedState>>,
@@ -47,7 +48,7 @@ struct ChannelState {
     input: RefCell<Vec<u8>>,
     read: Cell<usize>,
     /// The context of the current round, until it is taken.
-    context: Cell<Option<RoundContext>>,
+    context: Cell<Option<ForwardingContext>>,
     /// The client's user, if it has changed since it was last taken.
     account: Cell<Option<Arc<Account>>>,
     /// Whether the keys that the client reads are remembered for CLIENT TRACKING.
@@ -68,14 +69,14 @@ pub(crate) struct ServedChannel {
     pipe: Rc<Pipe>,
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node.
-    pub(crate) origin: Option<u32>,
+    pub(crate) origin: Option<NodeId>,
     /// Whether everything that was executed has been answered. The executor sets this before it
     /// drops the channel.
     pub(crate) is_clean: bool,
 }
 
 impl LinkTarget {
-    pub(crate) fn new(node: Arc<Node>, origin: Option<u32>, executor: Executor) -> LinkTarget {
+    pub(crate) fn new(node: Arc<Node>, origin: Option<NodeId>, executor: Executor) -> LinkTarget {
         let (pipe, channels, tasks) = Default::default();
         LinkTarget { node, origin, executor, pipe, channels, tasks }
     }
@@ -132,7 +133,7 @@ impl LinkTarget {
             }
             kind::TRACKING => {
                 let ChannelTracking { client, remembers } = frame.decode()?.0;
-                state.client.track_for(self.node.view.local_id(client));
+                state.client.track_for(self.node.single_server.local_id(client));
                 state.remembers.set(remembers);
             }
             kind::TICKET => state.next_ticket.set(Some(frame.decode()?.0)),
@@ -168,7 +169,7 @@ impl LinkTarget {
         let (node, tasks) = (self.node.clone(), &mut *self.tasks.borrow_mut());
         let client = match self.origin {
             Some(origin) => node.clients.register_forwarded(origin),
-            None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node)),
+            None => Arc::new(ClientHandle::forwarded(0, node.keyspace.me().node_id())),
         };
         let (input, read, context, account, credit, is_cancelled, waker) = Default::default();
         let state = ChannelState {
@@ -195,7 +196,7 @@ impl LinkTarget {
     }
 
     fn begin_round(&self, frame: &LinkFrame<'_>, state: &ChannelState) -> io::Result<()> {
-        let ((context, digests), requests) = frame.decode::<(RoundContext, &[u8])>()?;
+        let ((context, digests), requests) = frame.decode::<(ForwardingContext, &[u8])>()?;
         let (digests, _): (&[Digest], _) = digests.as_chunks();
         state.ticket.set(state.next_ticket.take());
         if digests.iter().any(|digest| self.node.scripts.find(digest).is_none()) {
@@ -233,7 +234,7 @@ impl ServedChannel {
 
     /// Takes the context of a round whose first bytes have just been read, and the client's user if
     /// that has changed.
-    pub(crate) fn take_context(&self) -> Option<(RoundContext, Option<Arc<Account>>)> {
+    pub(crate) fn take_context(&self) -> Option<(ForwardingContext, Option<Arc<Account>>)> {
         Some((self.state.context.take()?, self.state.account.take()))
     }
 

@@ -5,8 +5,8 @@ mod rdb_writer;
 use crate::cli::ExportOptions;
 use crate::compat;
 use crate::remote::{
-    AllKeys, CommandBatch, KeyPage, Link, ProgressMeter, RemoteError, grouped, keys, libraries,
-    receive, unexpected,
+    AllKeys, CommandBatch, CommandRunner, KeyPage, ProgressMeter, RemoteError, grouped, keys,
+    libraries, receive, unexpected,
 };
 use crate::transfer::{is_abandoned, is_checkpoint, remove_files, write_atomically};
 use headcount_client::Reply;
@@ -91,7 +91,7 @@ fn write_rdb<W: Write>(
     field_deadlines: bool,
     progress: impl FnMut(u64, u64),
 ) -> Result<String, ExportError> {
-    let libraries = libraries(all.link())?;
+    let libraries = libraries(all.runner())?;
     let version = match (field_deadlines, libraries.is_empty()) {
         (true, _) => RdbVersion::WithFieldDeadlines,
         (false, false) => RdbVersion::WithFunctionsOrStreams,
@@ -168,7 +168,11 @@ impl<W: Write> Export<W> {
         Ok(())
     }
 
-    fn page(&mut self, client: &mut dyn Link, names: &[Vec<u8>]) -> Result<(), ExportError> {
+    fn page(
+        &mut self,
+        client: &mut dyn CommandRunner,
+        names: &[Vec<u8>],
+    ) -> Result<(), ExportError> {
         let commands = names.iter().flat_map(|name| [[b"PEXPIRETIME", &name[..]], [b"DUMP", name]]);
         CommandBatch::from_iter(commands).send(client)?;
         for name in names {
@@ -194,7 +198,7 @@ impl<W: Write> Export<W> {
         let Some((encoded, state)) = value_and_state(payload) else {
             // Only what Redis does not have stands alone. Older servers do so with all types.
             let state = Payload::decode(payload).map_err(|_| ExportError::OldServer)?;
-            return match state.state.kind(state.read_ms) {
+            return match state.state.kind(state.read_ms.get()) {
                 Some(Kind::Limit) | None => {
                     self.limits += 1;
                     Ok(())
@@ -226,7 +230,7 @@ impl<W: Write> Export<W> {
             return None;
         }
         let Payload { state, read_ms, .. } = Payload::decode(state).ok()?;
-        let value = Value::of_state(name, state, read_ms)?;
+        let value = Value::of_state(name, state, read_ms.get())?;
         let expiring = value.rdb_elements().filter(|it| it.deadline_ms().is_some()).count() as u64;
         let is_kept =
             matches!(value, Value::Hash(_)) && self.version == RdbVersion::WithFieldDeadlines;

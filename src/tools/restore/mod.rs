@@ -211,11 +211,11 @@ impl Restore {
 
     fn send_waiting(&mut self) -> Result<(), BackupError> {
         let entries = std::mem::take(&mut self.waiting);
-        let (link, summary) = (&mut self.client, &mut self.summary);
+        let (runner, summary) = (&mut self.client, &mut self.summary);
         match self.section {
             _ if entries.is_empty() => Ok(()),
-            Section::Tokens => tokens::restore(link, &entries, summary),
-            _ => self.linearizable.restore(link, &entries, summary),
+            Section::Tokens => tokens::restore(runner, &entries, summary),
+            _ => self.linearizable.restore(runner, &entries, summary),
         }
     }
 
@@ -244,7 +244,7 @@ impl Restore {
             Ok(payload) => payload,
             Err(error) => return self.summary.refuse(key.name, &error.to_string()),
         };
-        let expires_at_ms = payload.state.deadline_ms(payload.read_ms);
+        let expires_at_ms = payload.state.deadline_ms(payload.read_ms.get());
         if expires_at_ms.is_some_and(|expires_at_ms| expires_at_ms <= now_ms) {
             self.summary.expired += 1;
             return;
@@ -310,8 +310,8 @@ impl Restore {
 
     fn read_replies(&mut self, batch: &RestoreBatch) -> Result<(), BackupError> {
         for (_, restore) in batch.iter().skip(1).step_by(3) {
-            let (name, payload, link) = (restore[1], restore[3], &mut self.client);
-            let (before, restored, after) = (receive(link)?, receive(link)?, receive(link)?);
+            let (name, payload, runner) = (restore[1], restore[3], &mut self.client);
+            let (before, restored, after) = (receive(runner)?, receive(runner)?, receive(runner)?);
             match (restored, after) {
                 (Reply::Error(text), _) if self.is_temporary(&text) => {
                     push_key(&mut self.retries, &restore, text)

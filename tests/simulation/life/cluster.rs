@@ -4,9 +4,9 @@ use super::clock::Clock;
 use super::commands::execute;
 use super::network::{BYTES_PER_MS, Connection};
 use super::process::{Process, address_of, default_settings};
-use headcount_base::Replica;
 use headcount_base::clock::CheckedClock;
-use headcount_replication::{InputFault, JournalRecord, LinkId, Now, Status};
+use headcount_base::{NodeId, Replica, UnixMs};
+use headcount_replication::{ConnectionId, InputFault, JournalRecord, Now, Status};
 use headcount_store::{KeyRef, Keys, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
@@ -67,13 +67,13 @@ struct Machine {
     /// When the latest merge ends, in microseconds.
     busy_until_us: u64,
     /// The connections that have closed since the process last ran.
-    closed: Vec<LinkId>,
+    closed: Vec<ConnectionId>,
 }
 
 impl Machine {
     fn serving(&mut self) -> Option<&mut Process> {
         let process = self.process.as_mut().filter(|_| self.state == State::Running);
-        process.filter(|it| it.engine().readiness().is_ready())
+        process.filter(|it| it.engine().handles().readiness.is_ready())
     }
 
     fn awake(&mut self) -> Option<&mut Process> {
@@ -86,8 +86,8 @@ pub struct SimulatedCluster {
     pub conditions: Conditions,
     now_ms: u64,
     machines: [Machine; NODES],
-    connections: BTreeMap<LinkId, Connection>,
-    last_link: LinkId,
+    connections: BTreeMap<ConnectionId, Connection>,
+    last_connection_id: ConnectionId,
     cut_off: Option<usize>,
     /// Draws ids and epochs, which thus take as many bytes as real ones.
     random: Random,
@@ -105,7 +105,7 @@ impl SimulatedCluster {
             now_ms: 0,
             machines: std::array::from_fn(machine),
             connections: BTreeMap::new(),
-            last_link: 0,
+            last_connection_id: 0,
             cut_off: None,
             random,
             totals: Usage::default(),
@@ -118,8 +118,9 @@ impl SimulatedCluster {
 
     fn now(&self, node: usize) -> Now {
         let Now { wall_ms, mono_ms, .. } = self.clock.now(self.now_ms);
-        let system_ms = wall_ms.saturating_add_signed(self.conditions.offsets_ms[node]);
-        Now { wall_ms: self.machines[node].checked.check(system_ms, mono_ms), system_ms, mono_ms }
+        let system_ms = wall_ms.get().saturating_add_signed(self.conditions.offsets_ms[node]);
+        let wall_ms = UnixMs::new(self.machines[node].checked.check(system_ms, mono_ms.get()));
+        Now { wall_ms, system_ms: UnixMs::new(system_ms), mono_ms }
     }
 
     /// Runs a command on a key. Returns `None` if the node does not serve clients.
@@ -131,8 +132,8 @@ impl SimulatedCluster {
     ) -> Option<R> {
         let (now, key) = (self.now(node), KeyRef::new(0, name.as_bytes()));
         Some(self.machines[node].serving()?.run(|_, keyspace| {
-            keyspace.extend_stamp_limit(now.wall_ms, || now.mono_ms);
-            command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms), key)
+            keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
+            command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms.get()), key)
         }))
     }
 
@@ -143,7 +144,7 @@ impl SimulatedCluster {
 
     pub fn status(&self, node: usize) -> Status {
         let process = self.machines[node].process.as_ref().expect("a running node");
-        process.engine().status_without_keys(self.now(node))
+        process.engine().inspection().status_without_keys(self.now(node))
     }
 
     pub fn tombstones_waiting(&mut self, node: usize) -> usize {
@@ -180,15 +181,17 @@ impl SimulatedCluster {
     }
 
     fn disconnect(&mut self, node: usize) {
-        let links = self.connections.iter().filter(|(_, it)| it.from == node || it.to == node);
-        let links: Vec<LinkId> = links.map(|(link, _)| *link).collect();
-        links.into_iter().for_each(|link| self.close(link));
+        let connection_ids =
+            self.connections.iter().filter(|(_, it)| it.from == node || it.to == node);
+        let connection_ids: Vec<ConnectionId> =
+            connection_ids.map(|(connection_id, _)| *connection_id).collect();
+        connection_ids.into_iter().for_each(|connection_id| self.close(connection_id));
     }
 
-    fn close(&mut self, link: LinkId) {
-        if let Some(Connection { from, to, .. }) = self.connections.remove(&link) {
-            self.machines[from].closed.push(link);
-            self.machines[to].closed.push(link);
+    fn close(&mut self, connection_id: ConnectionId) {
+        if let Some(Connection { from, to, .. }) = self.connections.remove(&connection_id) {
+            self.machines[from].closed.push(connection_id);
+            self.machines[to].closed.push(connection_id);
         }
     }
 
@@ -222,7 +225,10 @@ impl SimulatedCluster {
     fn run_node(&mut self, node: usize) -> io::Result<()> {
         match self.machines[node].state {
             State::StopsAt(at_ms) if at_ms <= self.now_ms => {
-                self.machines[node].awake().expect("a node").run(|engine, _| engine.close_epoch());
+                self.machines[node]
+                    .awake()
+                    .expect("a node")
+                    .run(|engine, _| engine.persistence().close_epoch());
                 self.sync(node);
                 self.end_process(node);
                 self.machines[node].state = State::StartsAt(at_ms + RESTART_MS);
@@ -234,7 +240,10 @@ impl SimulatedCluster {
         self.tick(node);
         let machine = &mut self.machines[node];
         let is_sync_due = machine.next_sync_ms <= self.now_ms;
-        if machine.awake().is_some_and(|process| is_sync_due || process.engine().wants_sync()) {
+        if machine
+            .awake()
+            .is_some_and(|process| is_sync_due || process.engine().durability().wants_sync())
+        {
             self.sync(node);
         }
         self.send(node);
@@ -245,17 +254,21 @@ impl SimulatedCluster {
         let (now, closed) = (self.now(node), take(&mut self.machines[node].closed));
         let mut busy_until_us = self.machines[node].busy_until_us.max(1_000 * self.now_ms);
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
-        process.run(|engine, _| closed.iter().for_each(|link| engine.closed(*link, now)));
+        process.run(|engine, _| {
+            closed.iter().for_each(|connection_id| engine.handshakes().closed(*connection_id, now))
+        });
         let mut blocked_senders = Vec::new();
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.to == node) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.to == node)
+        {
             blocked_senders.extend((!connection.has_room()).then_some(connection.from));
             if !take(&mut connection.has_unread) {
                 let bytes @ 1.. = connection.arrive(self.now_ms) as u64 else { continue };
-                process.run(|engine, _| engine.transferred(*link, bytes, now));
+                process.run(|engine, _| engine.traffic().transferred(*connection_id, bytes, now));
             }
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
                 let received = process.run(|engine, keyspace| {
-                    engine.receive(keyspace, *link, frame.kind, &frame.payload, now)
+                    engine.receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
                 });
                 // The engine has asked to close a connection that it calls superseded.
                 if received != Err(InputFault::Superseded) {
@@ -278,7 +291,7 @@ impl SimulatedCluster {
     fn tick(&mut self, node: usize) {
         let now = self.now(node);
         let Some(process) = self.machines[node].awake() else { return };
-        let is_due = process.due_ms() <= now.mono_ms;
+        let is_due = process.due_ms() <= now.mono_ms.get();
         let memory = self
             .conditions
             .max_bytes
@@ -288,57 +301,73 @@ impl SimulatedCluster {
             let dials = is_due.then(|| {
                 engine.tick(keyspace, now);
                 keyspace.deferred_frees.free_all();
-                engine.dials(now)
+                engine.handshakes().dials(now)
             });
-            (dials, engine.take_closings())
+            (dials, engine.traffic().take_closings())
         });
         if is_due {
-            let (median, slack_ms) = process
-                .run(|engine, _| (engine.median_clock(now), engine.settings().clock_slack_ms()));
-            self.machines[node].checked.follow(median, slack_ms, now.mono_ms);
+            let (median, slack_ms) = process.run(|engine, _| {
+                (engine.inspection().median_clock(now), engine.settings().clock_slack_ms())
+            });
+            self.machines[node].checked.follow(median, slack_ms, now.mono_ms.get());
         }
-        closings.into_iter().for_each(|(link, _)| self.close(link));
+        closings.into_iter().for_each(|(connection_id, _)| self.close(connection_id));
         dials.iter().flatten().for_each(|dial| self.dial(node, &dial.address));
     }
 
     /// Connects to an address. The handshake takes no time.
     fn dial(&mut self, from: usize, address: &str) {
-        self.last_link += 1;
-        let (now, link) = (self.now(from), self.last_link);
+        self.last_connection_id += 1;
+        let (now, connection_id) = (self.now(from), self.last_connection_id);
         let Some(dialler) = self.machines[from].awake() else { return };
-        let greeting = dialler.run(|engine, _| engine.greeting());
+        let greeting = dialler.run(|engine, _| engine.handshakes().greeting());
         let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
         let to = to.filter(|to| self.cut_off.is_none_or(|node| node != from && node != *to));
         let then = self.now(to.unwrap_or(from));
         let answer = to.and_then(|to| self.machines[to].awake()).map(|acceptor| {
-            acceptor
-                .run(|engine, _| (engine.greeting(), engine.accept(link, greeting.clone(), then)))
+            acceptor.run(|engine, _| {
+                (
+                    engine.handshakes().greeting(),
+                    engine.handshakes().accept(connection_id, greeting.clone(), then),
+                )
+            })
         });
         if let (Some(to), Some((_, Ok(_)))) = (to, &answer) {
             let Conditions { delays_ms, bytes_per_ms, .. } = self.conditions;
             let rate = bytes_per_ms.unwrap_or(BYTES_PER_MS);
-            self.connections.insert(link, Connection::new(from, to, 1 + delays_ms[from][to], rate));
+            self.connections
+                .insert(connection_id, Connection::new(from, to, 1 + delays_ms[from][to], rate));
         }
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, keyspace| match answer.clone() {
-            Some((peer, Ok(resume))) => engine.opened(link, address, peer, resume, now).is_ok(),
+            Some((peer, Ok(resume))) => {
+                engine.handshakes().opened(connection_id, address, peer, resume, now).is_ok()
+            }
             other => {
-                engine.refused(keyspace, address, other.and_then(|(_, it)| it.err()), now);
+                engine.handshakes().refused(
+                    keyspace,
+                    address,
+                    other.and_then(|(_, it)| it.err()),
+                    now,
+                );
                 false
             }
         });
         if !is_open {
-            self.close(link);
+            self.close(connection_id);
         }
     }
 
     fn send(&mut self, node: usize) {
         let Some(process) = self.machines[node].awake() else { return };
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == node) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.from == node)
+        {
             while connection.has_room() {
                 // The first copy of a frame allocates its reference count.
-                let frame = process
-                    .run(|engine, _| engine.next_frame(*link).inspect(|it| drop(it.clone())));
+                let frame = process.run(|engine, _| {
+                    engine.traffic().next_frame(*connection_id).inspect(|it| drop(it.clone()))
+                });
                 let Some(frame) = frame else { break };
                 connection.writer.shortens = true;
                 let bytes = connection.writer.write(&frame).concat();
@@ -354,7 +383,10 @@ impl SimulatedCluster {
     pub fn forget(&mut self, node: usize) {
         let lost = self.machines[node].id;
         let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
-        assert!(awake.any(|it| it.run(|engine, _| engine.forget(lost))), "the node was a member");
+        assert!(
+            awake.any(|it| it.run(|engine, _| engine.administration().forget(NodeId::new(lost)))),
+            "the node was a member"
+        );
     }
 
     /// Starts a new machine, with another address, in place of one that is not running.
@@ -413,7 +445,10 @@ impl Cluster for SimulatedCluster {
             }
             Fault::Heal => self.cut_off = None,
             Fault::Restart => {
-                machine.awake().expect("a running node").run(|engine, _| engine.end_service());
+                machine
+                    .awake()
+                    .expect("a running node")
+                    .run(|engine, _| engine.notices_mut().end_service());
                 machine.state = State::StopsAt(self.now_ms + SHUTDOWN_MS);
             }
             Fault::Replace => {

@@ -1,7 +1,7 @@
 //! One boot of a node: its engine, its store, and the memory that they hold.
 
 use super::memory::Account;
-use headcount_base::Replica;
+use headcount_base::{MonoMs, Replica};
 use headcount_config::Config;
 use headcount_replication::{
     JournalRecord, JournalReplay, Now, ReplicationEngine, ReplicationSettings,
@@ -26,22 +26,22 @@ impl Process {
 
     /// Like [`Process::start`], without an account of its memory.
     pub fn load(settings: &ReplicationSettings, log: &[JournalRecord], now: Now) -> Node {
-        let replica = Replica { node: settings.node, epoch: settings.epoch };
-        let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms);
+        let replica = settings.node.in_epoch(settings.epoch);
+        let keyspace = Keyspace::new(1, replica, ChangeHistory::Replicated, now.wall_ms.get());
         let mut replay = JournalReplay::default();
         for JournalRecord { kind, payload } in log {
             replay.apply(&keyspace, *kind, payload, now.wall_ms).expect("a valid record");
         }
         let state = replay.into_replica_state();
-        let incarnation = if state.is_some() { 0 } else { now.wall_ms };
+        let incarnation = if state.is_some() { 0 } else { now.wall_ms.get() };
         let settings = ReplicationSettings { incarnation, ..settings.clone() };
         let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
-        engine.keep_journal();
+        engine.persistence().keep_journal();
         if let Some(state) = state {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
-        engine.resume_journal();
-        keyspace.rewrite_as(engine.writes_as(), now.wall_ms);
+        engine.persistence().resume_journal();
+        keyspace.rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 
@@ -54,7 +54,7 @@ impl Process {
 
     /// The memory that counts towards `maxmemory`.
     pub fn counted_bytes(&self) -> u64 {
-        let progress = self.engine().progress();
+        let progress = self.engine().handles().progress;
         (self.memory.bytes as u64).saturating_sub(progress.window_bytes() + progress.buffer_bytes())
     }
 
@@ -77,16 +77,18 @@ impl Process {
     /// Returns the monotonic time at which the engine wants its next tick.
     pub fn due_ms(&self) -> u64 {
         let Node { engine, keyspace } = &self.node;
-        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { u64::MAX };
-        drain_ms.min(engine.next_wake_ms())
+        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { MonoMs::NEVER };
+        drain_ms.min(engine.next_wake_ms()).get()
     }
 
     /// Takes the records for the log, which are durable at once.
     pub fn sync(&mut self, now: Now) -> Vec<JournalRecord> {
         self.run(|engine, keyspace| {
             engine.flush(keyspace, now);
-            let Some(group) = engine.take_record_group(keyspace, now) else { return Vec::new() };
-            engine.note_durable(group.number);
+            let Some(group) = engine.persistence().take_record_group(keyspace, now) else {
+                return Vec::new();
+            };
+            engine.persistence().note_durable(group.number);
             group.records
         })
     }

@@ -19,7 +19,9 @@ fn a_node_that_has_started_alone_makes_no_majority_of_a_minority() {
         run.pass(8_000);
         assert_eq!(run.call(new, "id", Command::Get), Outcome::Answered(None));
         let address = address_of(run.world.machines[to].id);
-        assert!(run.world.machines[from].awake().expect("a node").engine.meet(address));
+        assert!(
+            run.world.machines[from].awake().expect("a node").engine.administration().meet(address)
+        );
         run.pass(15_000);
         assert_eq!(run.call(0, "lock", Command::Lock(1)), Outcome::Answered(Some(1)));
         for at in [2, new] {
@@ -98,7 +100,7 @@ fn a_removed_node_brings_back_its_counts_under_a_prefix_that_was_added_meanwhile
         let count = |run: &mut super::run::Run, at: usize, command| {
             let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
             let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
-            execute(keyspace, "new:count", command, now_ms)
+            execute(keyspace, "new:count", command, now_ms.get())
         };
         run.suffer(Fault::Isolate(Way::Silent), at, 7_000);
         assert_eq!(count(&mut run, at, Command::Incr), Ok(Some(1)));

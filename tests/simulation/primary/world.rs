@@ -4,12 +4,12 @@ use super::commands::PREFIX;
 use super::machine::{Machine, State};
 use crate::life::network::Connection;
 use crate::life::process::address_of;
-use headcount_base::key_slot;
+use headcount_base::{MonoMs, NodeId, key_slot};
 use headcount_config::Config;
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, is_of_round,
 };
-use headcount_replication::{LinkId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
+use headcount_replication::{ConnectionId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
 use headcount_testkit::engines::Node;
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -42,18 +42,18 @@ pub struct World {
     /// Whether the messages of anti-entropy are lost.
     pub drops_rounds: bool,
     ways: BTreeMap<(usize, usize), Way>,
-    connections: BTreeMap<LinkId, Connection>,
+    connections: BTreeMap<ConnectionId, Connection>,
     /// Connections that one machine has closed, and another has not heard of that.
-    half_closed: Vec<(LinkId, usize, usize)>,
+    half_closed: Vec<(ConnectionId, usize, usize)>,
     /// Dials without an answer: when they end, who dials, and the address.
     dials: Vec<(u64, usize, String)>,
-    last_link: LinkId,
+    last_connection_id: ConnectionId,
 }
 
 impl World {
     pub fn new(seed: u64, config: Config) -> World {
         let (machines, ways, connections, half_closed, dials) = Default::default();
-        let (random, now_ms, delay_max_ms, last_link) = (Random::new(seed, 1), 0, 1, 0);
+        let (random, now_ms, delay_max_ms, last_connection_id) = (Random::new(seed, 1), 0, 1, 0);
         World {
             now_ms,
             executions: 0,
@@ -67,7 +67,7 @@ impl World {
             connections,
             half_closed,
             dials,
-            last_link,
+            last_connection_id,
         }
     }
 
@@ -100,22 +100,23 @@ impl World {
     /// The group to which a running machine sends requests for the primary's keys.
     pub fn group_of_keys(&self, at: usize) -> String {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
+        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
     }
 
     /// Whether a machine knows that the primary's keys are changing hands.
     pub fn is_handing_over(&self, at: usize) -> bool {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.slot_map().assignment(key_slot(PREFIX.as_bytes())).phase() == SlotPhase::HandingOver
+        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).phase()
+            == SlotPhase::HandingOver
     }
 
     pub fn roster(&self, at: usize) -> Option<&Roster> {
-        self.machines[at].node.as_ref().map(|node| node.engine.roster())
+        self.machines[at].node.as_ref().map(|node| node.engine.roles().roster())
     }
 
     /// The machine that another takes for the primary of its group.
     pub fn primary_at(&self, at: usize) -> Option<usize> {
-        self.roster(at)?.primary_of(&self.machines[at].group).map(|id| id as usize - 1)
+        self.roster(at)?.primary_of(&self.machines[at].group).map(|id| id.get() as usize - 1)
     }
 
     pub fn way(&self, one: usize, other: usize) -> Way {
@@ -138,14 +139,21 @@ impl World {
     fn close_all(&mut self, at: usize, is_meant: impl Fn(usize) -> bool) {
         let is_closed =
             |it: &Connection| it.from == at && is_meant(it.to) || it.to == at && is_meant(it.from);
-        let links = self.connections.iter().filter(|(_, it)| is_closed(it)).map(|(link, _)| *link);
-        links.collect::<Vec<_>>().into_iter().for_each(|link| self.close(at, link));
+        let connection_ids = self
+            .connections
+            .iter()
+            .filter(|(_, it)| is_closed(it))
+            .map(|(connection_id, _)| *connection_id);
+        connection_ids
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|connection_id| self.close(at, connection_id));
     }
 
-    fn close(&mut self, by: usize, link: LinkId) {
-        self.machines[by].closed.push(link);
-        if let Some(Connection { from, to, .. }) = self.connections.remove(&link) {
-            self.half_closed.push((link, by, from + to - by));
+    fn close(&mut self, by: usize, connection_id: ConnectionId) {
+        self.machines[by].closed.push(connection_id);
+        if let Some(Connection { from, to, .. }) = self.connections.remove(&connection_id) {
+            self.half_closed.push((connection_id, by, from + to - by));
         }
     }
 
@@ -166,10 +174,10 @@ impl World {
 
     /// Advances to the next event, but not beyond `until_ms`.
     pub fn step(&mut self, until_ms: u64) {
-        for (link, by, other) in std::mem::take(&mut self.half_closed) {
+        for (connection_id, by, other) in std::mem::take(&mut self.half_closed) {
             match self.way(by, other) {
-                Way::Silent => self.half_closed.push((link, by, other)),
-                Way::Open | Way::Reset => self.machines[other].closed.push(link),
+                Way::Silent => self.half_closed.push((connection_id, by, other)),
+                Way::Open | Way::Reset => self.machines[other].closed.push(connection_id),
             }
         }
         let due_ms: Vec<u64> = (0..self.machines.len()).map(|at| self.due_ms(at)).collect();
@@ -184,7 +192,10 @@ impl World {
         match state {
             State::Busy => return self.send_keepalives(at),
             State::StopsAt(end_ms) if end_ms <= now_ms && self.machines[at].may_stop(now_ms) => {
-                self.machines[at].node.iter_mut().for_each(|node| node.engine.close_epoch());
+                self.machines[at]
+                    .node
+                    .iter_mut()
+                    .for_each(|node| node.engine.persistence().close_epoch());
                 self.machines[at].sync(now_ms);
                 return self.kill(at);
             }
@@ -194,27 +205,33 @@ impl World {
         let now = self.machines[at].now(now_ms);
         let Some(Node { engine, .. }) = self.machines[at].awake() else { return };
         for (.., address) in self.dials.extract_if(.., |it| it.1 == at && it.0 <= now_ms) {
-            engine.not_reached(&address, now);
+            engine.handshakes().not_reached(&address, now);
         }
-        for (link, connection) in self.connections.iter_mut().filter(|(_, it)| it.from == at) {
-            while let Some(frame) = engine.next_frame(*link) {
+        for (connection_id, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.from == at)
+        {
+            while let Some(frame) = engine.traffic().next_frame(*connection_id) {
                 let bytes = connection.writer.write(&frame).concat();
                 connection.send(&bytes, now_ms);
             }
         }
-        engine.take_closings().into_iter().for_each(|(link, _)| self.close(at, link));
+        engine
+            .traffic()
+            .take_closings()
+            .into_iter()
+            .for_each(|(connection_id, _)| self.close(at, connection_id));
     }
 
     fn send_keepalives(&mut self, from: usize) {
         let (id, stalls) = (
             self.machines[from].id,
-            self.machines[from].node.as_ref().map(|it| it.engine.stalls()),
+            self.machines[from].node.as_ref().map(|it| it.engine.handles().stalls),
         );
-        if stalls.is_some_and(|stalls| stalls.take_keepalive(self.now_ms)) {
+        if stalls.is_some_and(|stalls| stalls.take_keepalive(MonoMs::new(self.now_ms))) {
             for to in 0..self.machines.len() {
                 let (now, way) = (self.machines[to].now(self.now_ms), self.way(from, to));
                 if let Some(node) = self.machines[to].awake().filter(|_| way == Way::Open) {
-                    node.engine.receive_keepalive(id, now);
+                    node.engine.traffic().receive_keepalive(NodeId::new(id), now);
                 }
             }
         }
@@ -225,8 +242,8 @@ impl World {
         let (now, mut faulty) = (self.machines[at].now(self.now_ms), Vec::new());
         let closed = std::mem::take(&mut self.machines[at].closed);
         let Some(Node { engine, keyspace }) = self.machines[at].awake() else { return };
-        closed.into_iter().for_each(|link| engine.closed(link, now));
-        for (link, it) in self.connections.iter_mut() {
+        closed.into_iter().for_each(|connection_id| engine.handshakes().closed(connection_id, now));
+        for (connection_id, it) in self.connections.iter_mut() {
             if it.to != at || ways[it.from] != Way::Open || it.arrive(self.now_ms) == 0 {
                 continue;
             }
@@ -240,45 +257,57 @@ impl World {
                 if self.drops_rounds && is_of_round(&frame) {
                     continue;
                 }
-                if engine.receive(keyspace, *link, frame.kind, &frame.payload, now).is_err() {
-                    faulty.push(*link);
+                if engine
+                    .receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
+                    .is_err()
+                {
+                    faulty.push(*connection_id);
                     break;
                 }
             }
         }
-        faulty.into_iter().for_each(|link| self.close(at, link));
+        faulty.into_iter().for_each(|connection_id| self.close(at, connection_id));
     }
 
     /// Connects to an address. The handshake takes no time.
     fn dial(&mut self, from: usize, address: String) {
-        self.last_link += 1;
+        self.last_connection_id += 1;
         let to = self.machines.iter().position(|it| address_of(it.id) == address).expect("a node");
-        let link = self.last_link;
+        let connection_id = self.last_connection_id;
         let way = if self.machines[from].cannot_dial { Way::Silent } else { self.way(from, to) };
         let [now, then] = [from, to].map(|at| self.machines[at].now(self.now_ms));
         let is_vacant = way == Way::Reset || way == Way::Open && self.machines[to].node.is_none();
         if !is_vacant && (way == Way::Silent || !self.machines[to].is_awake()) {
             return self.dials.push((self.now_ms + CONNECT_TIMEOUT_MS, from, address));
         }
-        let Some(greeting) = self.machines[from].awake().map(|it| it.engine.greeting()) else {
+        let Some(greeting) =
+            self.machines[from].awake().map(|it| it.engine.handshakes().greeting())
+        else {
             return;
         };
         let acceptor = self.machines[to].awake().filter(|_| !is_vacant);
-        let answer =
-            acceptor.map(|it| (it.engine.greeting(), it.engine.accept(link, greeting, then)));
+        let answer = acceptor.map(|it| {
+            (
+                it.engine.handshakes().greeting(),
+                it.engine.handshakes().accept(connection_id, greeting, then),
+            )
+        });
         let Some(Node { engine, keyspace }) = self.machines[from].awake() else { return };
         match answer {
             Some((peer, Ok(resume))) => {
                 let delay_ms = self.random.between(1, self.delay_max_ms);
-                self.connections.insert(link, Connection::new(from, to, delay_ms, 100_000));
-                if engine.opened(link, &address, peer, resume, now).is_err() {
-                    self.close(from, link);
+                self.connections
+                    .insert(connection_id, Connection::new(from, to, delay_ms, 100_000));
+                if engine.handshakes().opened(connection_id, &address, peer, resume, now).is_err() {
+                    self.close(from, connection_id);
                 }
             }
-            Some((_, Err(refusal))) => engine.refused(keyspace, &address, Some(refusal), now),
+            Some((_, Err(refusal))) => {
+                engine.handshakes().refused(keyspace, &address, Some(refusal), now)
+            }
             None => {
-                engine.note_vacant(&address, now);
-                engine.not_reached(&address, now);
+                engine.failover().note_vacant(&address, now);
+                engine.handshakes().not_reached(&address, now);
             }
         }
     }

@@ -11,7 +11,7 @@ use headcount_config::RecordingRules;
 use headcount_store::{Aggregation, MINUTE_MS, Resolution};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A leave may describe a gap in the heartbeats that has ended this long ago, when its round began.
+/// A leave may describe a gap in the heartbeats that has ended this long ago, when its poll began.
 const ROUND_MS: u64 = 1_020;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -124,8 +124,8 @@ impl Checks {
     /// Checks what has to hold some time after a fault.
     pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {
-            require!(process.engine.readiness().is_ready(), "a node is loading");
-            require!(!process.engine.slot_map().is_moving(), "slots are moving");
+            require!(process.engine.handles().readiness.is_ready(), "a node is loading");
+            require!(!process.engine.inspection().slot_map().is_moving(), "slots are moving");
         }
         // The simulator's disks may fail at a shutdown, too.
         let has_stopped = world.boots.iter().any(|boot| boot.kept_drain.is_some());
@@ -156,7 +156,7 @@ impl Checks {
                 .set(key(CROWD))
                 .expect("a set")
                 .map(|it| it.len() as i64);
-            let peak = peaks.get(&(world.now(node).wall_ms / MINUTE_MS * MINUTE_MS)).copied();
+            let peak = peaks.get(&(world.now(node).wall_ms.get() / MINUTE_MS * MINUTE_MS)).copied();
             require!(peak >= size, "the peak is {peak:?}, and the size {size:?}");
         }
         Ok(())

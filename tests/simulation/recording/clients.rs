@@ -52,8 +52,8 @@ pub fn room_of(user: usize) -> &'static str {
 pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
     let serves = |node: &NodeIndex| {
         world.nodes[*node].process.as_ref().is_some_and(|it| {
-            it.engine.readiness().is_ready()
-                && it.engine.slot_table().answers(key_slot(name.as_bytes()), Sender::Client)
+            it.engine.handles().readiness.is_ready()
+                && it.engine.handles().slot_table.answers(key_slot(name.as_bytes()), Sender::Client)
         })
     };
     (0..world.nodes.len()).filter(|node| !world.is_paused(*node)).filter(serves).collect()
@@ -62,7 +62,7 @@ pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
 /// Locks a key on a running node.
 pub fn open<'w>(world: &'w World<'_>, node: NodeIndex, key: KeyRef<'_>) -> Keys<'w> {
     let process = world.nodes[node].process.as_ref().expect("it runs");
-    process.keyspace.open(key, Mode::Exclusive, world.now(node).wall_ms)
+    process.keyspace.open(key, Mode::Exclusive, world.now(node).wall_ms.get())
 }
 
 impl Clients {

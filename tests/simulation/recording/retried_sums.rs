@@ -115,11 +115,18 @@ impl Run<'_> {
     fn move_slots(&mut self) {
         let now = self.world.now(0);
         let process = self.world.nodes[0].process.as_mut();
-        let Some(process) = process.filter(|it| !it.engine.slot_map().is_moving()) else { return };
+        let Some(process) = process.filter(|it| !it.engine.inspection().slot_map().is_moving())
+        else {
+            return;
+        };
         for name in COUNTERS {
             let slot = [key_slot(name.as_bytes())].into_iter().collect();
             let to = self.random.pick(&["main", "b"]);
-            process.engine.assign_slots(&process.keyspace, &slot, to, now).expect("nothing moves");
+            process
+                .engine
+                .administration()
+                .assign_slots(&process.keyspace, &slot, to, now)
+                .expect("nothing moves");
         }
     }
 
@@ -134,7 +141,7 @@ impl Run<'_> {
         let (token, now_ms) = (token.map(|it| it.to_string()), self.world.now(node).wall_ms);
         let token = token.as_ref().map(String::as_bytes);
         let held: Vec<_> = token.into_iter().flat_map(once_tokens::to_lock).chain([key]).collect();
-        let mut keys = keyspace.open(Scope::Keys(&held), Mode::Exclusive, now_ms);
+        let mut keys = keyspace.open(Scope::Keys(&held), Mode::Exclusive, now_ms.get());
         if token.is_some_and(|it| !keys.find_token(it).is_empty()) {
             return false;
         }
@@ -147,7 +154,7 @@ impl Run<'_> {
                 token,
                 record,
                 Some(Counted::new(key, Increment::String(by))),
-                expires_at_ms,
+                expires_at_ms.get(),
             );
         }
         true

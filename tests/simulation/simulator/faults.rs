@@ -8,6 +8,7 @@ use super::plan::{Fault, NodeIndex};
 use super::snapshot::{Snapshot, Stage};
 use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
 use crate::faulty_storage::Faults;
+use headcount_base::NodeId;
 use std::collections::BTreeMap;
 
 /// Time that a leaving node has to hand over its data.
@@ -31,8 +32,8 @@ impl World<'_> {
             Fault::Split { side } => self.split(side),
             Fault::Heal => self.network.heal(),
             Fault::Reset { a, b } => {
-                for link in self.network.links_between(a, b) {
-                    self.reset(link);
+                for connection_id in self.network.connections_between(a, b) {
+                    self.reset(connection_id);
                 }
             }
             Fault::Slow { from, to, bytes_per_ms } => self.network.slow(from, to, bytes_per_ms),
@@ -94,7 +95,7 @@ impl World<'_> {
             node.memory = self.memories.len();
         }
         let Some(process) = &node.process else { return };
-        let progress = process.engine.progress();
+        let progress = process.engine.handles().progress;
         let first_event = self.history.len();
         self.boots.push(Boot {
             node: index,
@@ -143,10 +144,12 @@ impl World<'_> {
             self.memories[node.memory - 1].is_lost = true;
             self.survival.lost(index, self.now_ms);
         }
-        for link in self.network.links_of(number) {
-            let Some(connection) = self.network.connections.get_mut(&link) else { continue };
+        for connection_id in self.network.connections_of(number) {
+            let Some(connection) = self.network.connections.get_mut(&connection_id) else {
+                continue;
+            };
             let is_dialler = connection.dialler_process == number;
-            self.close(link, if is_dialler { Side::Dialler } else { Side::Acceptor });
+            self.close(connection_id, if is_dialler { Side::Dialler } else { Side::Acceptor });
         }
         Ok(())
     }
@@ -159,7 +162,7 @@ impl World<'_> {
             return Ok(());
         };
         if process.log.is_none() {
-            process.engine.leave(&process.keyspace, now);
+            process.engine.administration().leave(&process.keyspace, now);
             self.nodes[index].is_gone = true;
             self.follow_up(index);
             self.at(self.now_ms + STOP_MS, Event::Stopped(index));
@@ -175,7 +178,7 @@ impl World<'_> {
         self.nodes[index].commit();
         self.follow_up(index);
         if let Some(process) = &mut self.nodes[index].process {
-            process.engine.close_epoch();
+            process.engine.persistence().close_epoch();
             process.take(now);
         }
         self.nodes[index].commit();
@@ -279,9 +282,9 @@ impl World<'_> {
         process.engine.tick(&process.keyspace, now);
         process.engine.flush(&process.keyspace, now);
         self.boots.iter_mut().filter(|it| it.node == index).for_each(|it| it.was_saved = true);
-        process.engine.begin_snapshot();
+        process.engine.persistence().begin_snapshot();
         process.take(now);
-        let memory = process.engine.replica_state_record();
+        let memory = process.engine.durability().replica_state_record();
         let is_durable = self.nodes[index].commit();
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -306,7 +309,7 @@ impl World<'_> {
         let Some(process) = &mut self.nodes[index].process else { return };
         let Some(log) = process.log.as_mut().filter(|_| process.number == number) else { return };
         let Some(snapshot) = &mut log.snapshot else { return };
-        let stage = snapshot.step(&process.keyspace, &process.engine.progress());
+        let stage = snapshot.step(&process.keyspace, &process.engine.handles().progress);
         if stage == Stage::Over {
             let snapshot = log.snapshot.take().filter(Snapshot::is_whole);
             let exists = snapshot.is_some_and(|snapshot| snapshot.finish(&log.storage));
@@ -323,11 +326,11 @@ impl World<'_> {
     fn end_snapshot(&mut self, index: NodeIndex, exists: bool) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.end_snapshot(exists);
+        process.engine.persistence().end_snapshot(exists);
         if !process.keeps_log {
             process.engine.flush(&process.keyspace, now);
             process.take(now);
-            process.engine.suspend_journal(now.wall_ms);
+            process.engine.persistence().suspend_journal(now.wall_ms);
         }
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -336,7 +339,7 @@ impl World<'_> {
     fn leave(&mut self, index: NodeIndex) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.leave(&process.keyspace, now);
+        process.engine.administration().leave(&process.keyspace, now);
         self.nodes[index].is_gone = true;
         self.follow_up(index);
         self.at(self.now_ms + LEAVE_MS, Event::Left(index));
@@ -352,7 +355,7 @@ impl World<'_> {
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
         let id = self.nodes[node].id();
         let Some(process) = &mut self.nodes[on].process else { return };
-        process.engine.forget(id);
+        process.engine.administration().forget(NodeId::new(id));
         self.follow_up(on);
     }
 
@@ -388,7 +391,7 @@ impl World<'_> {
         }
         for index in running {
             if let Some(process) = &mut self.nodes[index].process {
-                process.engine.meet(address_of(on));
+                process.engine.administration().meet(address_of(on));
             }
         }
     }
@@ -403,7 +406,9 @@ impl World<'_> {
         if processes.iter().any(|process| self.boots[process.number].is_refused) {
             self.tolerance.count_once(Allowance::Introduced);
             for process in processes {
-                addresses.iter().for_each(|address| _ = process.engine.meet(address.clone()));
+                addresses
+                    .iter()
+                    .for_each(|address| _ = process.engine.administration().meet(address.clone()));
             }
         }
     }

@@ -44,7 +44,7 @@ impl World<'_> {
         let mut events = self.history.of(PAIR_KEY_IDS[0]);
         let has_written = events.any(|(_, event)| event.origin.process == writer.number);
         let met = self.survival.met_by(writer.number).filter(|boot| self.boots[*boot].node == to);
-        let is_late = met.count() == 1 || reader.engine.readiness().is_ready();
+        let is_late = met.count() == 1 || reader.engine.handles().readiness.is_ready();
         self.is_pair_split |= has_written && is_late || self.boots[writer.number].has_touched_pair;
     }
 
@@ -54,8 +54,9 @@ impl World<'_> {
         let nodes = self.nodes.iter().filter(|node| node.memory != 0 && !node.is_gone);
         let states = nodes.map(|node| {
             let (process, wall_ms) = (node.process.as_ref()?, self.now(node.index).wall_ms);
-            let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, wall_ms));
-            (a == b).then(|| PAIR_KEY_IDS.map(|key_id| state(&process.keyspace, key_id, wall_ms)))
+            let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, wall_ms.get()));
+            (a == b)
+                .then(|| PAIR_KEY_IDS.map(|key_id| state(&process.keyspace, key_id, wall_ms.get())))
         });
         let states: Option<Vec<_>> = states.collect();
         states.is_some_and(|states| states.windows(2).all(|pair| pair[0] == pair[1]))
@@ -79,13 +80,13 @@ impl World<'_> {
         let now = self.now(index);
         let process = self.nodes[index].process.as_mut();
         let is_complete = |engine: &ReplicationEngine| {
-            engine.readiness().is_ready() && !engine.awaits_comparison()
+            engine.handles().readiness.is_ready() && !engine.inspection().awaits_comparison()
         };
         let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
         if process.compared_as != Some(process.incarnation) {
-            let peers = process.engine.status_without_keys(now).peers;
+            let peers = process.engine.inspection().status_without_keys(now).peers;
             if !peers.iter().any(|peer| peer.out_up() && matches!(peer.service, Service::Since(_)))
             {
                 return Ok(());
@@ -97,7 +98,7 @@ impl World<'_> {
         if is_unwritten {
             return Ok(());
         }
-        let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms));
+        let [a, b] = PAIR_KEY_IDS.map(|key_id| look(&process.keyspace, key_id, now.wall_ms.get()));
         let (a, b) = (a?, b?);
         if a != b {
             let error = || format!("node {index} shows half of what was written: {a:?} and {b:?}");

@@ -15,9 +15,9 @@ use super::reading::state;
 use super::room::LARGE_WINDOW_BYTES;
 use super::survival::Survival;
 use super::types::visible_value;
-use headcount_base::{Replica, Tag};
+use headcount_base::{NodeId, Tag};
 use headcount_crdt::Key;
-use headcount_replication::{DrainProgress, LinkId, Now};
+use headcount_replication::{ConnectionId, DrainProgress, Now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -37,11 +37,11 @@ pub enum Event {
     Wake(NodeIndex),
     /// A connection attempt reaches the acceptor. `Answer` is the moment at which the reply reaches
     /// the dialler.
-    Knock(LinkId),
-    Answer(LinkId),
-    Arrive(LinkId),
+    Knock(ConnectionId),
+    Answer(ConnectionId),
+    Arrive(ConnectionId),
     /// One side of a connection learns that the other side has closed it.
-    HangUp(LinkId, Side),
+    HangUp(ConnectionId, Side),
     /// A process finishes a write to its disk.
     Written(usize),
     /// A process continues its snapshot.
@@ -185,9 +185,11 @@ impl<'p> World<'p> {
                 let wall_ms = self.now(index).wall_ms;
                 let Some(process) = &self.nodes[index].process else { continue };
                 let known = match is_typed(key_id) {
-                    _ if shows_states => format!("{:?}", state(&process.keyspace, key_id, wall_ms)),
-                    true => visible_value(&process.keyspace, key_of(key_id), wall_ms),
-                    false => brief(&state(&process.keyspace, key_id, wall_ms)),
+                    _ if shows_states => {
+                        format!("{:?}", state(&process.keyspace, key_id, wall_ms.get()))
+                    }
+                    true => visible_value(&process.keyspace, key_of(key_id), wall_ms.get()),
+                    false => brief(&state(&process.keyspace, key_id, wall_ms.get())),
                 };
                 if self.known.get(&(index, key_id)) != Some(&known) {
                     self.note(|| format!("node {index} knows of {}: {known}", show(key_id)));
@@ -207,7 +209,7 @@ impl<'p> World<'p> {
             let ((at_ms, _), event) = entry.remove_entry();
             self.now_ms = at_ms;
             let clocks = (0..NODES_MAX).map(|index| self.now(index).wall_ms);
-            self.latest_ms = clocks.max().unwrap_or_default().max(self.latest_ms);
+            self.latest_ms = clocks.max().unwrap_or_default().get().max(self.latest_ms);
             if let Some(node) = self.paused_node_of(&event) {
                 self.postpone(node, event);
                 continue;
@@ -223,7 +225,7 @@ impl<'p> World<'p> {
 
     /// Returns the node that an event concerns, if its process is paused.
     fn paused_node_of(&self, event: &Event) -> Option<NodeIndex> {
-        let connection = |link: &LinkId| self.network.connections.get(link);
+        let connection = |connection_id: &ConnectionId| self.network.connections.get(connection_id);
         let node = match event {
             Event::Step(index) => match self.plan.steps[*index].action {
                 Action::Command(node, _)
@@ -232,9 +234,11 @@ impl<'p> World<'p> {
             },
             Event::Wake(node) | Event::Left(node) | Event::Stopped(node) => *node,
             Event::Start(_) => return None,
-            Event::Knock(link) | Event::Arrive(link) => connection(link)?.acceptor,
-            Event::Answer(link) => connection(link)?.dialler,
-            Event::HangUp(link, side) => connection(link)?.node(*side),
+            Event::Knock(connection_id) | Event::Arrive(connection_id) => {
+                connection(connection_id)?.acceptor
+            }
+            Event::Answer(connection_id) => connection(connection_id)?.dialler,
+            Event::HangUp(connection_id, side) => connection(connection_id)?.node(*side),
             Event::Written(process) | Event::Save(process) => self.boots[*process].node,
         };
         self.is_paused(node).then_some(node)
@@ -265,10 +269,10 @@ impl<'p> World<'p> {
                 }
             }
             Event::Wake(node) => self.wake(node),
-            Event::Knock(link) => self.knock(link),
-            Event::Answer(link) => self.answer(link),
-            Event::Arrive(link) => return self.arrive(link),
-            Event::HangUp(link, side) => self.hang_up(link, side),
+            Event::Knock(connection_id) => self.knock(connection_id),
+            Event::Answer(connection_id) => self.answer(connection_id),
+            Event::Arrive(connection_id) => return self.arrive(connection_id),
+            Event::HangUp(connection_id, side) => self.hang_up(connection_id, side),
             Event::Written(process) => self.written(process),
             Event::Save(process) => self.go_on_saving(process),
             Event::Left(node) => return self.left(node),
@@ -294,11 +298,11 @@ impl<'p> World<'p> {
         let is_due = now_ms >= process.expired_ms + EXPIRE_EVERY_MS;
         if is_due {
             process.expired_ms = now_ms;
-            process.keyspace.expire(now.wall_ms, EXPIRE_BUDGET);
-            process.keyspace.measure_tokens(now.wall_ms);
+            process.keyspace.expire(now.wall_ms.get(), EXPIRE_BUDGET);
+            process.keyspace.measure_tokens(now.wall_ms.get());
         }
         process.engine.tick(&process.keyspace, now);
-        let dials = process.engine.dials(now);
+        let dials = process.engine.handshakes().dials(now);
         for dial in dials {
             self.dial(index, &dial.address);
         }
@@ -331,11 +335,12 @@ impl<'p> World<'p> {
         let Some(process) = node.process.as_ref().filter(|_| !self.is_paused(index)) else {
             return;
         };
-        let mut wake_ms = node.virtual_ms(process.engine.next_wake_ms());
+        let mut wake_ms = node.virtual_ms(process.engine.next_wake_ms().get());
         if process.keyspace.has_dirty() {
             let step_ms = if self.plan.seed % 5 == 4 { 1 } else { self.plan.setting.tick_ms };
             let noticed_ms = (self.now_ms + 1).next_multiple_of(step_ms);
-            wake_ms = wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms())));
+            wake_ms =
+                wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms().get())));
         }
         let wake_ms = wake_ms.max(self.now_ms + 1);
         if let Some(process) = self.nodes[index].process.as_mut().filter(|it| wake_ms < it.wake_ms)
@@ -359,36 +364,36 @@ impl<'p> World<'p> {
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
             return Ok(());
         };
-        if !process.engine.readiness().is_ready() {
+        if !process.engine.handles().readiness.is_ready() {
             // The server refuses commands until the node is ready.
             return Ok(());
         }
-        let is_alone = process.engine.status_without_keys(now).peers.is_empty();
+        let is_alone = process.engine.inspection().status_without_keys(now).peers.is_empty();
         let is_restarted =
             boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });
         let settings = process.engine.settings();
-        let replica = Replica { node: settings.node, epoch: settings.epoch };
-        let drain = process.engine.progress().ticket();
+        let replica = settings.node.in_epoch(settings.epoch);
+        let drain = process.engine.handles().progress.ticket();
         let origin = Origin { process: process.number, epoch: replica.epoch, drain };
         if let Command::Delivery { dice } = *command {
             return self.deliver(index, origin, dice);
         }
         let first_incarnation = |history: &History, key_id: KeyId| {
-            first_incarnation(history, key_id, origin, now_ms, boots, &members)
+            first_incarnation(history, key_id, origin, now_ms.get(), boots, &members)
         };
         let delivers_in_order = self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES
             && !self.survival.has_emptied_a_group;
         let mut client = Client {
             delivers_in_order,
-            latest_ms: now_ms.max(jumped_from_ms),
+            latest_ms: now_ms.get().max(jumped_from_ms),
             keyspace: &process.keyspace,
             history: &mut self.history,
             tolerance: &self.tolerance,
             author: Author {
                 origin,
                 replica,
-                now_ms,
+                now_ms: now_ms.get(),
                 first: FirstIncarnation::default(),
                 is_alone,
             },
@@ -469,7 +474,7 @@ fn first_incarnation(
     // The count alone is not enough, because it includes nodes that have left since.
     let progress = &boots[origin.process].progress;
     let is_confirmed = progress.confirmed_by(origin.drain) + 1 >= members.len()
-        && !members.iter().any(|member| progress.lacks(*member, origin.drain));
+        && !members.iter().any(|member| progress.lacks(NodeId::new(*member), origin.drain));
     if is_cleared || !has_passed(&deadline) {
         // Members that lack the latest deadline may have dropped the incarnation by an earlier one.
         return FirstIncarnation { is_loose: has_any_passed && !is_confirmed, ..open };

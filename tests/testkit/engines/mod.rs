@@ -2,10 +2,10 @@
 
 pub mod mesh;
 
-use headcount_base::Replica;
+use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
-    EncodedFrame, FrameReader, LinkId, Now, PeerRefusal, ReplicaState, ReplicationEngine,
+    ConnectionId, EncodedFrame, FrameReader, Now, PeerRefusal, ReplicaState, ReplicationEngine,
     ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -25,11 +25,11 @@ impl Node {
 
     /// Creates a node that starts at the given time.
     pub fn with(settings: ReplicationSettings, ms: u64) -> Node {
-        let me = Replica { node: settings.node, epoch: settings.epoch };
-        let seed = u64::from(settings.node);
+        let me = settings.node.in_epoch(settings.epoch);
+        let seed = u64::from(settings.node.get());
         Node {
             engine: ReplicationEngine::new(settings, seed, at(ms)),
-            keyspace: Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms),
+            keyspace: Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get()),
         }
     }
 
@@ -37,7 +37,7 @@ impl Node {
     pub fn restore(settings: ReplicationSettings, disk: &Disk, ms: u64) -> Node {
         let mut node = Node::with(settings.clone(), ms);
         for (name, state) in &disk.states {
-            node.keyspace.merge_delta(0, name, state, at(ms).wall_ms);
+            node.keyspace.merge_delta(0, name, state, at(ms).wall_ms.get());
         }
         node.engine = ReplicationEngine::restore(settings, disk.memory.clone(), 1, at(ms));
         node
@@ -45,8 +45,8 @@ impl Node {
 
     /// Makes the node's state and the named keys durable. To be called after a tick.
     pub fn persist(&mut self, names: &[&[u8]]) -> Disk {
-        let memory = self.engine.replica_state();
-        self.engine.persisted(&memory);
+        let memory = self.engine.durability().replica_state();
+        self.engine.persistence().persisted(&memory);
         let state = |name: &&[u8]| Some((name.to_vec(), self.keyspace.state(0, name)?));
         Disk { memory, states: names.iter().filter_map(state).collect() }
     }
@@ -57,41 +57,43 @@ impl Node {
 
     /// Whether the engine asks for a tick.
     pub fn is_due(&self, ms: u64) -> bool {
-        self.engine.next_wake_ms() <= ms
-            || self.keyspace.has_dirty() && self.engine.next_drain_ms() <= ms
+        self.engine.next_wake_ms() <= at(ms).mono_ms
+            || self.keyspace.has_dirty() && self.engine.next_drain_ms() <= at(ms).mono_ms
     }
 
     pub fn count(&self, name: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         keys.add(key, 1).expect("a counter");
     }
 
     pub fn delete(&self, name: &[u8], ms: u64) {
         let key = KeyRef::new(0, name);
-        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms).delete(key);
+        self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get()).delete(key);
     }
 
     /// Has a key expire `in_ms` milliseconds later.
     pub fn expire(&self, name: &[u8], ms: u64, in_ms: u64) {
         let key = KeyRef::new(0, name);
-        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
-        keys.set_deadline(key, Some(at(ms).wall_ms + in_ms));
+        let mut keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
+        keys.set_deadline(key, Some((at(ms).wall_ms + in_ms).get()));
     }
 
     pub fn value(&self, name: &[u8], ms: u64) -> String {
         let key = KeyRef::new(0, name);
-        let keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms);
+        let keys = self.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
         let text = keys.string(key).expect("a string");
         text.map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default()
     }
 
     pub fn tombstones(&self, ms: u64) -> u64 {
-        self.engine.status(&self.keyspace, at(ms)).tombstones_waiting
+        self.engine.inspection().status(&self.keyspace, at(ms)).tombstones_waiting
     }
 
-    pub fn closed(&mut self, links: &[LinkId], ms: u64) {
-        links.iter().for_each(|link| self.engine.closed(*link, at(ms)));
+    pub fn closed(&mut self, connections: &[ConnectionId], ms: u64) {
+        connections
+            .iter()
+            .for_each(|connection| self.engine.handshakes().closed(*connection, at(ms)));
     }
 }
 
@@ -104,7 +106,7 @@ pub struct Disk {
 /// Settings of a node that knows no seed addresses. `memory` is its epoch and its node incarnation.
 pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
     ReplicationSettings {
-        node,
+        node: NodeId::new(node),
         epoch: memory,
         incarnation: memory.into(),
         address: format!("node-{node}:7000"),
@@ -130,47 +132,62 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
 }
 
 pub fn at(ms: u64) -> Now {
-    Now::new(1_000_000 + ms, ms)
+    Now::new(UnixMs::new(1_000_000 + ms), MonoMs::new(ms))
 }
 
-pub fn dial(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> Result<(), PeerRefusal> {
+pub fn dial(
+    from: &mut Node,
+    to: &mut Node,
+    connection: ConnectionId,
+    ms: u64,
+) -> Result<(), PeerRefusal> {
     let address = to.engine.settings().address.clone();
-    let (mine, theirs) = (from.engine.greeting(), to.engine.greeting());
-    match to.engine.accept(link, mine, at(ms)) {
-        Ok(resume) => from.engine.opened(link, &address, theirs, resume, at(ms)),
+    let (mine, theirs) = (from.engine.handshakes().greeting(), to.engine.handshakes().greeting());
+    match to.engine.handshakes().accept(connection, mine, at(ms)) {
+        Ok(resume) => from.engine.handshakes().opened(connection, &address, theirs, resume, at(ms)),
         Err(refusal) => {
-            from.engine.refused(&from.keyspace, &address, Some(refusal.clone()), at(ms));
+            from.engine.handshakes().refused(
+                &from.keyspace,
+                &address,
+                Some(refusal.clone()),
+                at(ms),
+            );
             Err(refusal)
         }
     }
 }
 
 /// Delivers everything that `from` has to send, and returns the number of frames.
-pub fn hand_over(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> usize {
-    std::iter::from_fn(|| hand_over_one(from, to, link, ms).then_some(())).count()
+pub fn hand_over(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u64) -> usize {
+    std::iter::from_fn(|| hand_over_one(from, to, connection, ms).then_some(())).count()
 }
 
 /// Delivers the next frame that `from` has to send. Returns whether there was one.
-pub fn hand_over_one(from: &mut Node, to: &mut Node, link: LinkId, ms: u64) -> bool {
-    let frame = from.engine.next_frame(link);
-    frame.iter().for_each(|frame| deliver(frame, to, link, ms));
+pub fn hand_over_one(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u64) -> bool {
+    let frame = from.engine.traffic().next_frame(connection);
+    frame.iter().for_each(|frame| deliver(frame, to, connection, ms));
     frame.is_some()
 }
 
-/// Delivers a frame that was sent on `link`.
-pub fn deliver(frame: &EncodedFrame, to: &mut Node, link: LinkId, ms: u64) {
+/// Delivers a frame that was sent on `connection`.
+pub fn deliver(frame: &EncodedFrame, to: &mut Node, connection: ConnectionId, ms: u64) {
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-    let received = to.engine.receive(&to.keyspace, link, frame.kind, &frame.payload, at(ms));
+    let received = to.engine.receive(&to.keyspace, connection, frame.kind, &frame.payload, at(ms));
     received.expect("it is understood");
 }
 
-/// Runs two nodes that are connected by `links` over a range of time.
-pub fn run(a: &mut Node, b: &mut Node, links: [LinkId; 2], times_ms: std::ops::Range<u64>) {
+/// Runs two nodes that are connected by `connections` over a range of time.
+pub fn run(
+    a: &mut Node,
+    b: &mut Node,
+    connections: [ConnectionId; 2],
+    times_ms: std::ops::Range<u64>,
+) {
     for ms in times_ms.step_by(50) {
         a.tick(ms);
         b.tick(ms);
-        while hand_over(a, b, links[0], ms) + hand_over(b, a, links[1], ms) > 0 {}
+        while hand_over(a, b, connections[0], ms) + hand_over(b, a, connections[1], ms) > 0 {}
     }
 }

@@ -4,6 +4,7 @@ use super::PeerState;
 use crate::caller::Now;
 use crate::peers::HeldFrames;
 use crate::wire::{Service, VersionVector, vector};
+use headcount_base::MonoMs;
 
 /// How long after one peer has connected the others may still be on their way. It exceeds the
 /// longest pause between two dials.
@@ -19,23 +20,23 @@ impl PeerState {
     }
 
     /// When the peer's current connection was accepted (monotonic ms).
-    pub(crate) fn link_since_ms(&self) -> Option<u64> {
+    pub(crate) fn connected_since_ms(&self) -> Option<MonoMs> {
         self.incoming.as_ref().map(|incoming| incoming.since_ms())
     }
 
     /// Whether the peer has connected just now.
-    pub(crate) fn is_new_link(&self, now: Now) -> bool {
-        self.link_since_ms().is_some_and(|since_ms| now.mono_ms < since_ms + RECONNECTING_MS)
+    pub(crate) fn is_new_connection(&self, now: Now) -> bool {
+        self.connected_since_ms().is_some_and(|since_ms| now.mono_ms < since_ms + RECONNECTING_MS)
     }
 
     /// Whether a version report has arrived on the current connection. It follows the batches that
     /// the peer had kept for this node.
-    pub(crate) fn has_reported_on_link(&self) -> bool {
+    pub(crate) fn has_reported_on_connection(&self) -> bool {
         self.incoming.as_ref().is_some_and(|incoming| incoming.has_reported)
     }
 
     /// When a part of these kept batches last arrived (monotonic ms), unless all have.
-    pub(crate) fn replayed_ms(&self) -> Option<u64> {
+    pub(crate) fn replayed_ms(&self) -> Option<MonoMs> {
         self.incoming.as_ref().filter(|incoming| !incoming.has_reported)?.data_ms
     }
 

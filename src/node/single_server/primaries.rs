@@ -2,19 +2,19 @@
 //!
 //! That is the group's primary or, if that is not paired with this node, the next in the roster.
 
-use super::{State, View};
+use super::{SingleServerView, State};
 use crate::Node;
-use headcount_base::{KEY_SLOTS, key_slot};
-use headcount_replication::{Sender, Service, SlotMap, ViewMessage};
+use headcount_base::{KEY_SLOTS, NodeId, UnixMs, key_slot};
+use headcount_replication::{Sender, Service, SingleServerMessage, SlotMap};
 use std::sync::Arc;
 
 /// The facts about a node that decide whether it is a primary.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Placement {
-    pub(super) node: u32,
+    pub(super) node: NodeId,
     pub(super) group: String,
     /// Since when the node has served clients, if it does (Unix ms).
-    pub(super) since_ms: Option<u64>,
+    pub(super) since_ms: Option<UnixMs>,
 }
 
 impl State {
@@ -38,7 +38,7 @@ impl State {
             };
             if read != member.pairing.read_there {
                 let prefixes = read.iter().map(Vec::as_slice).collect();
-                member.send(&ViewMessage::ReadsFrom { prefixes });
+                member.send(&SingleServerMessage::ReadsFrom { prefixes });
                 (member.pairing.read_there, has_changed) = (read, true);
             }
         }
@@ -46,7 +46,7 @@ impl State {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups
     /// have its keys.
     pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
@@ -71,7 +71,7 @@ impl View {
     }
 
     /// Keeps those keys of this node that the clients of `node` read here. `None` is this node.
-    pub(crate) fn retain_read_here(&self, node: Option<u32>, keys: &mut Vec<&[u8]>) {
+    pub(crate) fn retain_read_here(&self, node: Option<NodeId>, keys: &mut Vec<&[u8]>) {
         let state = self.state.lock();
         let has = |prefixes: &[Vec<u8>], key: &[u8]| prefixes.iter().any(|it| key.starts_with(it));
         match node.map(|node| state.members.get(&node)) {
@@ -81,41 +81,41 @@ impl View {
         }
     }
 
-    pub(super) fn identity<'p>(&self, own: &'p Placement) -> ViewMessage<'p> {
+    pub(super) fn identity<'p>(&self, own: &'p Placement) -> SingleServerMessage<'p> {
         let id_base = self.ids.get().map_or(0, |ids| ids.base);
-        ViewMessage::Identity { id_base, group: &own.group, since_ms: own.since_ms }
+        SingleServerMessage::Identity { id_base, group: &own.group, since_ms: own.since_ms }
     }
 }
 
 impl Node {
     /// Follows the state of the engine, whose lock the caller must not hold. The peers' thread
     /// calls this after each tick while the view is on.
-    pub fn tick_view(&self) {
-        let (Some(cluster), view) = (&self.cluster, &self.view) else { return };
+    pub fn tick_single_server(&self) {
+        let (Some(cluster), single_server) = (&self.cluster, &self.single_server) else { return };
         self.check_losses(cluster);
         let (own, roster) = {
             let engine = cluster.engine.lock();
-            let since_ms = match engine.own_service() {
-                Service::Since(since_ms) => Some(since_ms),
+            let since_ms = match engine.inspection().own_service() {
+                Service::Since(since_ms) => Some(UnixMs::new(since_ms)),
                 Service::Loading | Service::Ending => None,
             };
             let node = engine.settings().node;
             (
                 Placement { node, group: engine.settings().group.clone(), since_ms },
-                engine.roster().clone(),
+                engine.roles().roster().clone(),
             )
         };
-        let _changing = view.changing.lock();
-        if view.state.lock().own != own {
-            view.send_to_all(&view.identity(&own));
-            view.state.lock().own = own;
+        let _changing = single_server.changing.lock();
+        if single_server.state.lock().own != own {
+            single_server.send_to_all(&single_server.identity(&own));
+            single_server.state.lock().own = own;
             self.follow_primaries();
         }
-        if view.state.lock().roster != roster {
-            view.state.lock().roster = roster;
+        if single_server.state.lock().roster != roster {
+            single_server.state.lock().roster = roster;
             self.follow_primaries();
         }
-        if view.note_slot_map(&cluster.slot_table.slot_map()) {
+        if single_server.note_slot_map(&cluster.slot_table.slot_map()) {
             // The new group of a slot does not know who has read its keys.
             self.tracking.invalidate_own_clients();
         }
@@ -125,7 +125,7 @@ impl Node {
     /// Reacts to a change of the nodes or the prefixes. A change of a key can go unreported while
     /// one node takes the reporting over from another, so the caches are dropped then.
     pub(super) fn follow_primaries(&self) {
-        let has_changed = self.view.state.lock().choose_primaries();
+        let has_changed = self.single_server.state.lock().choose_primaries();
         if has_changed {
             self.tracking.invalidate_own_clients();
         }

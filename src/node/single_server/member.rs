@@ -4,7 +4,8 @@ use super::missed::Undelivered;
 use super::primaries::Placement;
 use super::receipts::Receipts;
 use super::subscribers::SubscriberCounts;
-use headcount_replication::{LinkId, Post, ViewMessage};
+use headcount_base::NodeId;
+use headcount_replication::{ConnectionId, Post, SingleServerMessage};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -12,9 +13,9 @@ use tokio::sync::Notify;
 const QUEUE_BYTES: usize = 16 << 20;
 
 pub(super) struct Member {
-    pub(super) node: u32,
+    pub(super) node: NodeId,
     /// The connection on which this node sends to the peer.
-    pub(super) link: LinkId,
+    pub(super) connection: ConnectionId,
     /// Wakes the task of that connection.
     wake: Arc<Notify>,
     /// Whether a packet has to be sent, even an empty one.
@@ -66,13 +67,13 @@ impl Tokens {
 
 impl Member {
     pub(super) fn new(
-        node: u32,
-        link: LinkId,
+        node: NodeId,
+        connection: ConnectionId,
         wake: Arc<Notify>,
         undelivered: Undelivered,
     ) -> Member {
         let (posts, pairing) = Default::default();
-        Member { node, link, wake, is_due: false, posts, pairing, undelivered }
+        Member { node, connection, wake, is_due: false, posts, pairing, undelivered }
     }
 
     /// Whether messages are sent to the peer.
@@ -86,7 +87,7 @@ impl Member {
     }
 
     /// Queues a message. No message may be skipped, so a full queue ends the pairing.
-    pub(super) fn send(&mut self, message: &ViewMessage<'_>) {
+    pub(super) fn send(&mut self, message: &SingleServerMessage<'_>) {
         let pairing = &mut self.pairing;
         pairing.is_broken |= pairing.messages.len() > pairing.snapshot_bytes + QUEUE_BYTES;
         if self.is_paired() {

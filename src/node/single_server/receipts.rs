@@ -3,8 +3,9 @@
 //! Messages are queued deep inside commands, also by the store's observer, which knows no session.
 //! So they are noted for the thread, whose connection takes them before it yields.
 
-use super::View;
+use super::SingleServerView;
 use super::member::{Member, Tokens};
+use headcount_base::NodeId;
 use std::cell::RefCell;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -21,7 +22,7 @@ thread_local! {
 pub struct Receipts(Vec<Receipt>);
 
 struct Receipt {
-    node: u32,
+    node: NodeId,
     tokens: Tokens,
     sequence: u64,
 }
@@ -62,7 +63,7 @@ impl Receipt {
     }
 }
 
-impl View {
+impl SingleServerView {
     /// Whether this thread has queued anything that its client has to wait for.
     #[inline]
     pub fn expects_receipts(&self) -> bool {
