@@ -49,11 +49,6 @@ fn ops() -> impl Strategy<Value = Vec<(u64, Op)>> {
 trait Edited: Value {
     fn edit(&mut self, tag: Tag, by: i8);
 
-    /// What an edit packs that leaves nothing of the previous value.
-    fn replacement(_by: i8) -> Option<&'static [u8]> {
-        None
-    }
-
     /// Makes the edit by [`Compact::count`]; returns false if that is not possible.
     fn count(_: &mut Compact<Self>, _: &Write, _name: &[u8], _by: i8) -> bool {
         false
@@ -62,10 +57,6 @@ trait Edited: Value {
 
 impl Edited for () {
     fn edit(&mut self, _: Tag, _: i8) {}
-
-    fn replacement(_: i8) -> Option<&'static [u8]> {
-        Some(b"")
-    }
 }
 
 impl Edited for StreamPart {
@@ -87,10 +78,7 @@ fn edit_member<V: Edited>(
     if deadline == MemberDeadline::Keep && V::count(members, write, name, by) {
         return false;
     }
-    match V::replacement(by) {
-        Some(bytes) => members.put(write, name, deadline, bytes, edit),
-        None => members.change(write, name, deadline, edit),
-    }
+    members.change(write, name, deadline, edit)
 }
 
 impl Edited for Field {
@@ -102,12 +90,8 @@ impl Edited for Field {
         }
     }
 
-    fn replacement(by: i8) -> Option<&'static [u8]> {
-        [&b"a text"[..], b"7"].get(usize::try_from(by).ok()?).copied()
-    }
-
     fn count(hash: &mut Compact<Field>, write: &Write, name: &[u8], by: i8) -> bool {
-        if Field::replacement(by).is_some() {
+        if matches!(by, 0 | 1) {
             return false;
         }
         let Some(sum) = hash.count(write, name, by.into()) else { return false };

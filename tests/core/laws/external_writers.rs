@@ -2,7 +2,7 @@
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    ExternalWrite, Field, Key, List, ListElement, ListWriter, MemberDeadline, Score, Value, Write,
+    ExternalWrite, Field, Key, List, ListElement, ListWriter, MemberDeadline, Score, Mergeable, Write,
 };
 use proptest::prelude::*;
 
