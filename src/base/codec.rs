@@ -10,7 +10,20 @@ pub struct Malformed(pub &'static str);
 
 /// Appends a LEB128 varint: 7 bits per byte, the lowest first.
 #[inline]
-pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
+pub fn put_varint(out: &mut Vec<u8>, value: u64) {
+    if value < 0x80 { out.push(value as u8) } else { put_long_varint(out, value) }
+}
+
+fn put_long_varint(out: &mut Vec<u8>, mut value: u64) {
+    // Up to four bytes are written as one word, of which the unused ones are then dropped.
+    if value < 1 << 28 && out.capacity() - out.len() >= 4 {
+        let (bits, end) = (value as u32, out.len() + varint_len(value));
+        let groups =
+            bits & 0x7f | bits << 1 & 0x7f00 | bits << 2 & 0x7f_0000 | bits << 3 & 0x7f00_0000;
+        let continued = 0x0080_8080 >> (8 * (4 - varint_len(value)));
+        out.extend_from_slice(&(groups | continued).to_le_bytes());
+        return out.truncate(end);
+    }
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -63,14 +76,17 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
+    #[inline]
     pub fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { rest: bytes }
     }
 
+    #[inline]
     pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.rest.is_empty()
     }
@@ -105,9 +121,21 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    /// Reads a varint of any length. It is not inlined, so that [`Reader::varint`] can be.
+    /// Reads a varint of more than two bytes. It is not inlined, so that [`Reader::varint`] can be.
     #[inline(never)]
     fn long_varint(&mut self) -> Result<u64, Malformed> {
+        let group = |byte: &u8, nth: u32| u64::from(*byte & 0x7f) << (7 * nth);
+        match self.rest {
+            [a, b, c @ 0..0x80, rest @ ..] => {
+                self.rest = rest;
+                return Ok(group(a, 0) | group(b, 1) | group(c, 2));
+            }
+            [a, b, c, d @ 0..0x80, rest @ ..] => {
+                self.rest = rest;
+                return Ok(group(a, 0) | group(b, 1) | group(c, 2) | group(d, 3));
+            }
+            _ => {}
+        }
         // Up to eight bytes are read as one word. The bytes after the first one without the high
         // bit are cleared, and the groups of 7 bits are joined in pairs, three times.
         if let Some(word) = self.rest.first_chunk().map(|bytes| u64::from_le_bytes(*bytes))
@@ -158,7 +186,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a zigzag varint.
-    #[inline]
+    #[inline(always)]
     pub fn signed(&mut self) -> Result<i64, Malformed> {
         let zigzag = self.varint()?;
         Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))

@@ -43,6 +43,7 @@ impl ReplicaIndex {
     }
 
     /// The index that [`ReplicaIndex::to_bytes`] has returned.
+    #[inline]
     pub fn from_bytes(bytes: [u8; 2]) -> Option<ReplicaIndex> {
         NonZeroU16::new(u16::from_le_bytes(bytes)).map(ReplicaIndex)
     }

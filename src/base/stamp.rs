@@ -83,6 +83,7 @@ impl ShortStamp {
         bits.to_le_bytes().first_chunk().map(|bytes| ShortStamp(*bytes))
     }
 
+    #[inline]
     pub const fn stamp(self) -> Stamp {
         let [a, b, c, d, e, f, g] = self.0;
         let bits = u64::from_le_bytes([a, b, c, d, e, f, g, 0]);

@@ -55,6 +55,9 @@ pub trait Members {
         0
     }
 
+    /// Prefetches the members with these names, if the collection is large.
+    fn load_members(&self, _names: &mut dyn Iterator<Item = &[u8]>) {}
+
     /// Whether any member is alive at `now_ms`, even if `purge_expired` has not run yet.
     fn has_live_member(&self, _now_ms: u64) -> bool {
         !self.is_empty()

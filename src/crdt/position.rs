@@ -11,6 +11,7 @@
 //! positions without them ([`shorten`]).
 
 use super::End;
+use headcount_base::codec::{Reader, put_varint};
 use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
@@ -119,6 +120,11 @@ const PUSHED_RIGHT: u8 = 1;
 const PUSHED_LEFT: u8 = 2;
 /// The number of an inserted element follows in four bytes, and then the prefix of its position.
 const INSERTED: u8 = 3;
+/// The element has replaced one that the same replica had pushed on the right, or else on the left.
+/// Three varints follow: by how many milliseconds that one is older, the count of its stamp, and
+/// its number.
+const REPLACED_RIGHT: u8 = 4;
+const REPLACED_LEFT: u8 = 5;
 /// A shortened position of one byte is the number of a pushed element, with this bit set if it was
 /// pushed on the left. An empty one is element 0 on the right.
 const SHORT_LEFT: u8 = 0x80;
@@ -139,6 +145,11 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
         out.extend([WHOLE, WHOLE]);
         return out.extend_from_slice(name);
     }
+    let prefix = &name[..name.len() - MARK_BYTES];
+    if let Some((kind, numbers)) = replacement(prefix, latest).filter(|_| nth == 0) {
+        out.push(kind);
+        return numbers.into_iter().for_each(|number| put_varint(out, number));
+    }
     match (kind, u8::try_from(nth)) {
         (PUSHED_RIGHT, Ok(0)) => {}
         (PUSHED_RIGHT, Ok(nth @ 0..SHORT_LEFT)) => out.push(nth),
@@ -147,10 +158,34 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
             out.push(kind);
             out.extend(nth.to_le_bytes());
             if kind == INSERTED {
-                out.extend_from_slice(&name[..name.len() - MARK_BYTES]);
+                out.extend_from_slice(prefix);
             }
         }
     }
+}
+
+/// The kind and the numbers that shorten a prefix, if it is the position of an element that the
+/// replica of `latest` has pushed before.
+fn replacement(prefix: &[u8], latest: Tag) -> Option<(u8, [u64; 3])> {
+    let (kind, end, flip) = match prefix {
+        [RIGHT, ..] => (REPLACED_RIGHT, End::Right, 0),
+        [LEFT, ..] => (REPLACED_LEFT, End::Left, u32::MAX),
+        _ => return None,
+    };
+    let (stamp, nth) = (position_stamp(prefix), u32::from_be_bytes(*prefix.last_chunk()?) ^ flip);
+    let old = pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth });
+    let age_ms = latest.stamp.ms().checked_sub(stamp.ms()).filter(|_| *old == *prefix)?;
+    Some((kind, [age_ms, stamp.count(), nth.into()]))
+}
+
+/// Restores the position of an element that has replaced one which was pushed at `end`.
+fn restore_replacement(end: End, numbers: &[u8], latest: Tag) -> Name {
+    let mut reader = Reader::new(numbers);
+    let [age_ms, count, nth] = [(); 3].map(|()| reader.varint().unwrap_or_default());
+    let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
+    let old =
+        pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth: nth as u32 });
+    marked(Bytes::from_slice(&old), ElementId { tag: latest, nth: 0 })
 }
 
 /// Restores the position that [`shorten`] has shortened.
@@ -160,6 +195,8 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
         [nth @ 0..SHORT_LEFT] => (PUSHED_RIGHT, u32::from(*nth), &[][..]),
         [nth] => (PUSHED_LEFT, u32::from(*nth & !SHORT_LEFT), &[][..]),
         [WHOLE, _, name @ ..] => return Name::from_slice(name),
+        [REPLACED_RIGHT, rest @ ..] => return restore_replacement(End::Right, rest, latest),
+        [REPLACED_LEFT, rest @ ..] => return restore_replacement(End::Left, rest, latest),
         [kind, rest @ ..] => {
             let (nth, prefix) = rest.split_first_chunk().unwrap_or((&[0; 4], &[]));
             (*kind, u32::from_le_bytes(*nth), prefix)
@@ -268,6 +305,16 @@ mod tests {
         for stamp in 4..10_000 {
             name = replaced(&name, left, right, mark(stamp, 1, 0));
             assert!(*names[0] < *name && *name < *names[2] && name.len() <= 41);
+        }
+    }
+
+    #[test]
+    fn a_replacement_of_a_pushed_element_is_shortened_to_a_few_bytes() {
+        for (end, node, most) in [(End::Right, 1, 5), (End::Left, 1, 5), (End::Left, 2, 26)] {
+            let (new, mut short) = (mark(9_000 << 16, 1, 0), Vec::new());
+            let name = replaced(&pushed(end, None, mark((7 << 16) + 3, node, 4)), None, None, new);
+            shorten(&name, new.tag, &mut short);
+            assert_eq!((restore(&short, new.tag), short.len()), (name, most));
         }
     }
 

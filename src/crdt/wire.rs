@@ -292,7 +292,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a stamp. Fails if the input is cut short or the stamp is out of range.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn stamp(&mut self) -> Result<Stamp, Malformed> {
         let Some(zigzag) = self.varint()?.checked_sub(1) else { return Ok(Stamp::NEVER) };
         let from_base = (zigzag >> 1) as i64 ^ -((zigzag & 1) as i64);

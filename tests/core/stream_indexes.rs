@@ -4,8 +4,8 @@
 use crate::store_replication::mesh::Mesh;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    ConsumerGroup, GroupProgress, Ledger, NodeLedger, PartName, PendingEntry, Stream, StreamPart,
-    Tombstones, Mergeable, Write, put_fields,
+    ConsumerGroup, GroupProgress, Ledger, Mergeable, NodeLedger, PartName, PendingEntry, Stream,
+    StreamPart, Tombstones, Write, put_fields,
 };
 use headcount_replication::Payload;
 use headcount_store::{EntryId, EntryIds, KeyRef, Missing, Mode, StreamEdit};

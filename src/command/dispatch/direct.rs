@@ -21,6 +21,13 @@ struct DirectRequest<'a> {
     args: Args<'a>,
 }
 
+impl DirectRequest<'_> {
+    /// The member that the request names, to be prefetched.
+    fn member(&self) -> Option<&[u8]> {
+        self.args.get(self.entry.command.direct_member?.into())
+    }
+}
+
 impl Plan {
     /// The next requests, up to the maximum of a group.
     #[inline]
@@ -231,7 +238,7 @@ impl Batch<'_, '_> {
         };
         // If a command panics, its request runs again by `Batch::execute`, which handles that.
         let attempt = || match is_exclusive {
-            true => node.keyspace.write_directly(access, group, run),
+            true => node.keyspace.write_directly(access, group, DirectRequest::member, run),
             false => node.keyspace.access_directly(access, group, run),
         };
         let _ = catch_unwind(AssertUnwindSafe(attempt));

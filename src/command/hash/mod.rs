@@ -142,6 +142,7 @@ pub(crate) const ROWS: &[Command] = &[
         name: "hincrby",
         direct: Some(count::hincrby_directly),
         direct_mode: Mode::Exclusive,
+        direct_member: Some(2),
         arity: 4,
         keys: READS_AND_UPDATES,
         summary: "Adds an integer to a hash field. A missing field counts as 0.",

@@ -10,6 +10,7 @@ use crate::table::Command;
 use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
 use headcount_store::{AccessError, EventClasses, MemberDeadline, Missing, Mode, SetEdit};
+use smallvec::SmallVec;
 
 pub(crate) const SADDEX: Command = Command {
     name: "saddex",
@@ -25,6 +26,7 @@ pub(crate) const SADDEX: Command = Command {
     run: saddex,
     direct: Some(renew_directly),
     direct_mode: Mode::Exclusive,
+    direct_member: Some(3),
     ..BASE
 };
 
@@ -60,7 +62,8 @@ fn renew_directly(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessE
     if at_ms <= now_ms {
         return Err(AccessError::NeedsExclusive);
     }
-    let added = call.key.add_members(&mut names.iter(), MemberDeadline::Set(Some(at_ms)))?;
+    let names: SmallVec<[&[u8]; 4]> = names.iter().collect();
+    let added = call.key.add_members(&names, MemberDeadline::Set(Some(at_ms)))?;
     if added > 0 || seconds.is_none() {
         call.key.notify(EventClasses::SET, "sadd");
     }

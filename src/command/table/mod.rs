@@ -62,6 +62,8 @@ pub struct Command {
     pub(crate) direct: Option<RunDirectly>,
     /// How the direct function needs its key locked.
     pub(crate) direct_mode: Mode,
+    /// The position of the member that the direct function usually changes.
+    pub(crate) direct_member: Option<u8>,
     /// The direct function of a command whose arguments are keys, and whose reply is an array with
     /// an element for each. The function is called once for each key.
     pub(crate) direct_each: Option<RunDirectly>,
@@ -94,6 +96,7 @@ impl Command {
             run: |_| Err(CommandError::SYNTAX),
             direct: None,
             direct_mode: Mode::Shared,
+            direct_member: None,
             direct_each: None,
         }
     }

@@ -204,6 +204,12 @@ impl<V: Value> Members for Compact<V> {
         either!(self, members => members.heap_bytes())
     }
 
+    fn load_members(&self, names: &mut dyn Iterator<Item = &[u8]>) {
+        if let Compact::Full(full) = self {
+            full.members.load_members(names);
+        }
+    }
+
     fn has_live_member(&self, now_ms: u64) -> bool {
         either!(self, members => members.has_live_member(now_ms))
     }

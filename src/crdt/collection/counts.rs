@@ -1,18 +1,16 @@
 //! Hash fields that several replicas only increment. One replica's count is written, sent and merged
 //! without unpacking those of the others.
 //!
-//! Each function that returns `None` has changed nothing. The caller then takes the general way,
-//! which has the same result.
+//! If a function returns `None`, the caller takes the general way, which has the same result.
 
-use super::dots::DotState;
 use super::member::Member;
 use super::tracking::DotRange;
 use super::wire::{CollectionHead, encode_member};
-use super::{Collection, CollectionDelta, Compact, Expiry};
+use super::{Collection, CollectionDelta, Compact, Packed};
 use crate::field::LoneCount;
 use crate::wire::Encoder;
 use crate::{Field, LocalContribution, PlainCell, Write};
-use headcount_base::{Stamp, Tag, prefetch};
+use headcount_base::{Replica, Stamp, Tag, prefetch};
 
 /// A hash with a busy field and more fields than this is not packed, because each batch would read
 /// all of them several times.
@@ -22,6 +20,12 @@ impl Member<Field> {
     /// A field that only one replica has incremented, the last time with this tag.
     pub(super) fn of_count(tag: Tag, count: LoneCount) -> Member<Field> {
         Member::written(tag, Field::of_count(tag.replica, count))
+    }
+
+    /// The tag and the count of a field that only this replica has incremented.
+    #[inline]
+    pub(super) fn only_count_of(&self, writer: Replica) -> Option<(Tag, LoneCount)> {
+        self.only_tag().filter(|tag| tag.replica == writer).zip(self.value.only_count_of(writer))
     }
 }
 
@@ -85,41 +89,38 @@ impl Compact<Field> {
         }
     }
 
-    /// Merges a delta with one later count of its sender, in a field that has an earlier one.
-    /// `is_busy` says that the field will get most of the next counts, as the minute of a history
+    /// Merges a delta that has only later counts of its sender, in fields that have earlier ones.
+    /// Returns `None` if that needs a general merge, which may find some of them merged already.
+    /// `is_busy` says that one field will get most of the next counts, as the minute of a history
     /// does. The fields of such a hash lose their order.
-    pub fn merge_count(&mut self, delta: &CollectionDelta<'_, Field>, is_busy: bool) -> Option<()> {
-        let ([(name, theirs)], Some(range)) = (&*delta.members, delta.dot_range) else {
-            return None;
-        };
-        let ([dot], Some(count)) = (theirs.dots(), theirs.value.only_count_of(range.replica))
-        else {
-            return None;
-        };
-        let is_count = dot.replica == range.replica && dot.state() == DotState::Live(Expiry::NONE);
-        (is_count && delta.reset_vector.is_empty() && delta.seen.is_empty()).then_some(())?;
-        match self {
-            Compact::Packed(packed) if delta.created <= packed.created() => {
-                packed.merge_count(name, range, (dot.stamp, count))?;
+    pub fn merge_counts(
+        &mut self,
+        delta: &CollectionDelta<'_, Field>,
+        is_busy: bool,
+        has_changed: &mut bool,
+    ) -> Option<()> {
+        let full = match self {
+            Compact::Packed(packed) => {
+                packed.merge_records(delta, has_changed, Packed::merge_count)?;
                 if is_busy {
                     self.unpack_if_long();
                 }
-                Some(())
+                return Some(());
             }
-            Compact::Full(full)
-                if is_busy && delta.created <= full.created && full.reset_vector.is_empty() =>
-            {
-                let Collection { members, tracking, .. } = &mut **full;
-                let tracking = tracking.as_mut().filter(|it| !it.has_gap())?;
-                (tracking.seen(range.replica) >= range.since).then_some(())?;
-                tracking.make_busy(members, name)?;
-                members.merge_count(name, dot.tag(), count)?;
-                tracking.raise_seen(range.replica, range.upto);
-                full.note_latest_dots(theirs);
-                Some(())
-            }
-            _ => None,
-        }
+            Compact::Full(full) => full,
+        };
+        let ([(name, theirs)], range) = (&*delta.members, delta.only_range()?) else { return None };
+        let (tag, count) = theirs.only_count_of(range.replica).filter(|_| is_busy)?;
+        (delta.created <= full.created && full.reset_vector.is_empty()).then_some(())?;
+        let Collection { members, tracking, .. } = &mut **full;
+        let tracking = tracking.as_mut().filter(|it| !it.has_gap())?;
+        (tracking.seen(range.replica) >= range.since).then_some(())?;
+        tracking.make_busy(members, name)?;
+        members.merge_count(name, tag, count)?;
+        tracking.raise_seen(range.replica, range.upto);
+        full.note_latest_dots(theirs);
+        *has_changed = true;
+        Some(())
     }
 
     /// Unpacks a hash in which a count has been rewritten, unless it has few fields.

@@ -63,6 +63,14 @@ impl<V: Value> CollectionDelta<'_, V> {
         self.encoded.as_ref().map_or(self.members.len(), |encoded| encoded.len)
     }
 
+    /// The range of dots of a short delta that has no other context, and no reset vector.
+    #[inline]
+    pub(super) fn only_range(&self) -> Option<DotRange> {
+        let is_plain =
+            self.reset_vector.is_empty() && self.seen.is_empty() && self.encoded.is_none();
+        self.dot_range.filter(|range| is_plain && range.upto > Stamp::NEVER)
+    }
+
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
         let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
         self.members.iter().any(|(_, member)| is_past(member.deadline_ms()))
@@ -121,10 +129,10 @@ impl<V: Value> Compact<V> {
         let before = live(full);
         let members = || delta.members.iter().map(|(name, it)| (Left(*name), Cow::Borrowed(it)));
         let is_contiguous = match &delta.encoded {
-            None => full.merge_parts(&delta.head(), members, tombstones),
+            None => full.merge_parts(&delta.head(), members, &delta.members, tombstones),
             Some(encoded) => {
                 let members = || encoded.iter().map(|(name, it)| (Left(name), Cow::Owned(it)));
-                full.merge_parts(&delta.head(), members, tombstones)
+                full.merge_parts(&delta.head(), members, &delta.members, tombstones)
             }
         };
         has_changed |= before.is_none() || live(full) != before;

@@ -8,6 +8,7 @@ use super::Series;
 use super::dots::Dot;
 use super::encoded_members::LONG_DELTA;
 use super::layout::packed::MEMBERS_MAX;
+use super::layout::table::LOADED_AT_ONCE;
 use super::location::NameRef;
 use super::member::Member;
 use super::renewal::UnsentResets;
@@ -104,8 +105,11 @@ impl<V: Value> Collection<V> {
         let find = |name: &[u8]| part_of(name, &range).map(Cow::Owned).or_else(|| self.find(name));
         // Most members of a long delta are looked up twice, so that they need not be copied.
         let (first, rest) = names.split_at(names.len().min(LONG_DELTA));
-        let changed = first.iter().filter_map(|name| Some((name, find(name)?)));
-        let changed: SmallVec<[_; 1]> = changed.collect();
+        let mut changed = SmallVec::<[_; 1]>::with_capacity(first.len());
+        for names in first.chunks(LOADED_AT_ONCE) {
+            self.members.load_members(names.iter().map(|name| &**name));
+            changed.extend(names.iter().filter_map(|name| Some((name, find(name)?))));
+        }
         let rest = || rest.iter().filter_map(|name| Some((name, find(name)?)));
         let dot_range = Some(range);
         let (created, reset_vector) =

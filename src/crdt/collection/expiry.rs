@@ -21,7 +21,7 @@ const OFFERED: Stamp = Stamp(u64::MAX);
 
 // Flags in the first varint of an encoded expiry.
 /// The deadline was set at the stamp of its dot.
-const SET_BY_DOT: u64 = 1;
+pub(super) const SET_BY_DOT: u64 = 1;
 /// Two more varints follow: the age of `set_at`, and the deadline. Otherwise the higher bits are
 /// the time to live.
 pub(super) const LONG: u8 = 2;

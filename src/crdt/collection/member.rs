@@ -19,6 +19,7 @@ impl<V: Value> Member<V> {
         Member { dots, value }
     }
 
+    #[inline(always)]
     pub(super) fn dots(&self) -> &[Dot] {
         &self.dots
     }
@@ -76,6 +77,12 @@ impl<V: Value> Member<V> {
 
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
         self.expiry().at_ms
+    }
+
+    /// Adds a dot whose replica comes after those of all others.
+    #[inline(always)]
+    pub(super) fn push(&mut self, dot: Dot) {
+        self.dots.push(dot);
     }
 
     /// Adds a dot, or replaces the dot of the same replica.

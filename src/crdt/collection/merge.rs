@@ -1,5 +1,6 @@
 //! Merging the state or a delta of another replica into a collection.
 
+use super::layout::table::LOADED_AT_ONCE;
 use super::location::NameRef;
 use super::member::Member;
 use super::wire::CollectionHead;
@@ -11,14 +12,16 @@ impl<V: Value> Collection<V> {
     /// Merges the state of another replica, or a delta. Returns false if the delta has a causal
     /// gap: an earlier delta was missed, and the whole collection must be pulled.
     pub fn merge(&mut self, other: &Collection<V>, tombstones: Tombstones) -> bool {
-        self.merge_parts(&other.head(), || other.known(), tombstones)
+        self.merge_parts(&other.head(), || other.known(), &[], tombstones)
     }
 
-    /// Merges a state that is given as its head and its members.
+    /// Merges a state that is given as its head and its members. Those that are also `listed` are
+    /// prefetched.
     pub(super) fn merge_parts<'m, M>(
         &mut self,
         head: &CollectionHead<'_>,
         members: impl Fn() -> M,
+        listed: &[(&[u8], Member<V>)],
         tombstones: Tombstones,
     ) -> bool
     where
@@ -33,7 +36,11 @@ impl<V: Value> Collection<V> {
         }
         self.begin_latest_dots(head.members);
         V::begin_merge(self);
-        for (name, theirs) in members() {
+        let mut ahead = listed.chunks(LOADED_AT_ONCE);
+        for (at, (name, theirs)) in members().enumerate() {
+            if let Some(next) = (at % LOADED_AT_ONCE == 0).then(|| ahead.next()).flatten() {
+                self.members.load_members(next.iter().map(|(name, _)| *name));
+            }
             self.merge_member(&name, &theirs, gc_epoch);
         }
         V::end_merge(&mut self.index, &self.series);

@@ -25,6 +25,7 @@ mod expiry;
 mod external;
 mod first_change;
 mod gaps;
+mod heartbeat;
 mod layout;
 mod location;
 mod member;

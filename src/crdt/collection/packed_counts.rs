@@ -3,6 +3,7 @@
 
 use super::layout::body::{self, PackedDot};
 use super::layout::counts::{PackedCount, ROOM};
+use super::layout::packed::Found;
 use super::layout::record;
 use super::layout::table::{MemberRef, MemberTable};
 use super::tracking::DotRange;
@@ -41,10 +42,8 @@ impl PackedCount {
 impl Packed<Field> {
     /// Adds to an integer that this replica has incremented before, and returns the new value.
     pub(super) fn add_to_count(&mut self, write: &Write, name: &[u8], by: i64) -> Option<i64> {
-        let me = self.known_index_of(write.replica()).filter(|_| self.takes(write))?;
-        // Only `Packed::change` starts the dot ranges of a replica.
-        (!self.is_tracked() || self.drained_by() == me).then_some(())?;
-        let (span, record) = self.locate(name).ok()?;
+        let me = self.known_writer(write)?;
+        let Found { record, span, position } = self.locate(name).ok()?;
         let body = record.body();
         let increment = Increment::of(body.value(), me as u8, by)?;
         let dot = PackedDot { by: me as u16, stamp: write.stamp(), expiry: self.expiry_of(record) };
@@ -58,25 +57,24 @@ impl Packed<Field> {
         })?;
         let sum = increment.sum;
         self.put_record(Ok(span), &changed);
-        self.note_written(me, write.stamp(), name);
+        self.note_written(me, write.stamp(), Some(position));
         Some(sum)
     }
 
-    /// Merges a delta with one later count of the range's replica.
+    /// Merges a field with only a later count of the replica with the index `by`.
+    #[inline]
     pub(super) fn merge_count(
         &mut self,
         name: &[u8],
-        range: DotRange,
-        (stamp, count): (Stamp, LoneCount),
+        theirs: &Member<Field>,
+        by: u16,
     ) -> Option<()> {
-        let by = self.known_index_of(range.replica).filter(|by| *by != self.drained_by())?;
-        (self.is_tracked() && self.seen(by) >= range.since).then_some(())?;
-        let ((span, record), base) = (self.locate(name).ok()?, self.created());
-        let (known, mut room) = (record.count_of(by as u16, base)?, ROOM);
-        let merged = (stamp, known.merged(stamp, count)?);
+        let (tag, count) = theirs.only_count_of(self.replica(by.into()))?;
+        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.created());
+        let (known, mut room) = (record.count_of(by, base)?, ROOM);
+        let merged = (tag.stamp, known.merged(tag.stamp, count)?);
         let changed = record.with_count(&known, merged, base, &mut room)?;
         self.put_record(Ok(span), changed);
-        self.raise_seen_at(by, range.upto);
         Some(())
     }
 
@@ -91,7 +89,7 @@ impl Packed<Field> {
     ) -> Option<(Stamp, LoneCount)> {
         let me = self.known_index_of(write.replica()).filter(|me| *me == self.drained_by())?;
         (self.takes(write) && self.reports_nothing()).then_some(())?;
-        let ((span, record), base) = (self.locate(name).ok()?, self.created());
+        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.created());
         let (known, mut room) = (record.count_of(me as u16, base)?, ROOM);
         let (since, added) = (self.drained().stamp, (write.stamp(), known.cell.plus(by)?));
         let changed = record.with_count(&known, added, base, &mut room)?;

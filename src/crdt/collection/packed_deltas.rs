@@ -26,7 +26,8 @@ impl<V: Value> Packed<V> {
     /// Visits the baselines: for each member that this node has incremented since the last delta,
     /// its contribution before these increments.
     pub(crate) fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
-        for record in self.marked().filter(|record| record.body().has_baseline()) {
+        let changed = V::COUNTS.then(|| self.maybe_changed()).into_iter().flatten();
+        for record in changed.filter(|record| record.body().has_baseline()) {
             let baseline = baseline_of::<V>(record, &self.header(), self.drained().replica);
             baseline.inspect(|baseline| visit(record.name(), baseline));
         }
@@ -75,8 +76,8 @@ impl<V: Value> Packed<V> {
         out: &mut Encoder,
         part_of: impl Fn(PackedRecord<'_>, &DotRange) -> Option<Member<V>>,
     ) {
-        let (mut header, is_all) = (None, self.is_rewritten());
-        let changed: SmallVec<[_; 4]> = self.changed(self.drained(), is_all).collect();
+        let (mut header, is_all, drained) = (None, self.is_rewritten(), self.drained());
+        let changed: SmallVec<[_; 4]> = self.changed(drained, is_all).collect();
         let tracking = if is_all { self.tracking() } else { None };
         let seen = tracking.as_ref().map(|tracking| &tracking.seen);
         let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());
@@ -96,13 +97,13 @@ impl<V: Value> Packed<V> {
 
     /// Marks all changes so far as sent.
     pub(crate) fn finish_delta(&mut self) {
-        let upto = self.dot_range().upto;
-        self.put_drained(self.drained_by(), upto);
+        let by = self.drained_by();
+        self.put_drained(by, self.seen(by).max(self.drained().stamp));
         self.lower_flags(REWRITTEN | REMOVALS);
         if V::COUNTS {
             self.drop_baselines();
         }
-        self.put_changed_mark(None);
+        self.put_only_changed(None);
     }
 
     /// Whether the next delta would be empty.

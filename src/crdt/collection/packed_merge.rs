@@ -58,7 +58,28 @@ impl<V: Value> Packed<V> {
             let stays = !is_ahead && !may_persist && !member.merge_and_check(theirs);
             (stays && member.is_live()).then(Upsert::default)
         });
-        upserted.ok()
+        upserted.ok().map(|position| position.is_some())
+    }
+
+    /// Merges a delta without a causal gap whose members `merge` can change in their records. It
+    /// gets each one with the index of the sender. Returns `None`, as [`Packed::merge`] does, if it
+    /// cannot.
+    #[inline(always)]
+    pub(super) fn merge_records(
+        &mut self,
+        delta: &CollectionDelta<'_, V>,
+        has_changed: &mut bool,
+        mut merge: impl FnMut(&mut Self, &[u8], &Member<V>, u16) -> Option<()>,
+    ) -> Option<()> {
+        let range = delta.only_range().filter(|_| delta.created <= self.created())?;
+        let by = self.known_index_of(range.replica).filter(|by| *by != self.drained_by())?;
+        (self.is_tracked() && self.seen(by) >= range.since).then_some(())?;
+        for (name, theirs) in &delta.members {
+            merge(self, name, theirs, by as u16)?;
+            *has_changed = true;
+        }
+        self.raise_seen_at(by, range.upto);
+        Some(())
     }
 
     /// Adds the dots of a replica up to a stamp to the causal context. Returns `None` if the header

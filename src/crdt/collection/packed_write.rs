@@ -1,7 +1,6 @@
 //! Local writes to a packed collection, in place.
 
 use super::layout::packed::{BLOCK_BYTES_MAX, LOGGED, ONE_REMOVAL, REMOVALS, REWRITTEN, Upsert};
-use super::layout::record;
 use super::packed_deltas::is_changed;
 use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Value};
 use crate::{LocalContribution, Tombstones, Write};
@@ -34,8 +33,8 @@ impl<V: Value> Packed<V> {
             is_new = member.write(write, deadline, is_known, edit);
             me.map(|_| Upsert { saves_baseline })
         });
-        upserted.map_err(|member| member.value)?;
-        me.inspect(|me| self.note_written(*me, write.stamp(), name));
+        let position = upserted.map_err(|member| member.value)?;
+        me.inspect(|me| self.note_written(*me, write.stamp(), position));
         Ok(is_new)
     }
 
@@ -49,14 +48,23 @@ impl<V: Value> Packed<V> {
         self.begin_dot_range(write.replica())
     }
 
-    /// Records that the replica with the index `me` has written a member.
-    pub(super) fn note_written(&mut self, me: usize, stamp: Stamp, name: &[u8]) {
+    /// Records that the replica with the index `me` has written the member at a position, if that
+    /// is known.
+    #[inline]
+    pub(super) fn note_written(&mut self, me: usize, stamp: Stamp, position: Option<usize>) {
         if self.is_tracked() {
-            let (seen, mark) = (self.seen(me), record::mark_of_name(name));
-            let is_only = seen <= self.drained().stamp || self.changed_mark() == Some(mark);
-            self.put_changed_mark((is_only && !V::IS_SEQUENCE).then_some(mark));
+            let seen = self.seen(me);
+            let is_only = seen <= self.drained().stamp || self.only_changed() == position;
+            self.put_only_changed(position.filter(|_| is_only && !V::IS_SEQUENCE));
             self.put_seen(me, seen.max(stamp));
         }
+    }
+
+    /// The index of the writing replica, if it can rewrite its dots without [`Packed::change`].
+    #[inline]
+    pub(super) fn known_writer(&self, write: &Write) -> Option<usize> {
+        let me = self.known_index_of(write.replica()).filter(|_| self.takes(write))?;
+        (!self.is_tracked() || self.drained_by() == me).then_some(me)
     }
 
     /// Whether the next delta needs the baselines of the members that this node increments.
@@ -95,6 +103,7 @@ impl<V: Value> Packed<V> {
         if self.is_tracked() && self.drained_by() != index {
             let drained = self.latest_of(me).max(self.seen(index));
             self.put_drained(index, drained);
+            self.put_only_changed(None);
         }
         Some(index)
     }
@@ -109,7 +118,7 @@ impl<V: Value> Sequence for Packed<V> {
         let Some(me) = self.begin_write(write) else { return false };
         let is_in = self.put_at(write.tag, index, name, bytes);
         if is_in {
-            self.note_written(me, write.stamp(), name);
+            self.note_written(me, write.stamp(), None);
         }
         is_in
     }

@@ -189,6 +189,7 @@ impl Encoder {
 
 impl<'a> Decoder<'a> {
     /// Reads the counter of a [`Count`]. Returns `None` if the counter has another shape.
+    #[inline]
     pub(crate) fn count(
         &mut self,
         id: Tag,
@@ -213,6 +214,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a cell without reset parts, after its replica and its `flags`.
+    #[inline(always)]
     fn plain_cell(&mut self, flags: u8, created: Stamp) -> Result<PlainCell, Malformed> {
         let opened = if flags & OPENED_AT_CREATION != 0 { created } else { self.stamp()? };
         let added = self.varint()?;

@@ -12,18 +12,20 @@ use crate::forms::{AccessError, Entry, PARTLY_DIRTY, StoredType};
 use crate::key::KeyRef;
 use crate::locks::WaitPolicy;
 use crate::scope::{ChangeOutcome, EntryWrite, LoggedRemovals, MemberHooks, Notice, Written};
-use crate::table::Keyspace;
-use headcount_crdt::{Deadline, Field, MemberDeadline, Write};
+use crate::table::{Keyspace, Shard};
+use headcount_crdt::{Compact, Deadline, Field, MemberDeadline, Write};
 use smallvec::SmallVec;
 
 const NEEDS_SCOPE: AccessError = AccessError::NeedsExclusive;
 
 impl Keyspace {
     /// As [`Keyspace::access_directly`], with each shard locked exclusively in its turn.
+    /// `member_of` names the member that a request will probably change.
     pub fn write_directly<T>(
         &self,
         access: DirectAccess,
         requests: &[(KeyRef<'_>, T)],
+        member_of: impl Fn(&T) -> Option<&[u8]>,
         mut run: impl FnMut(&T, &mut DirectKey<'_>) -> bool,
     ) -> usize {
         let Some((first, _)) = requests.first().filter(|(it, _)| self.is_in_use(it.db)) else {
@@ -41,6 +43,11 @@ impl Keyspace {
             let shard = self.shard(self.lock_of(of_key[0].0));
             let locked = self.locks.write(shard, WaitPolicy::Briefly);
             let Some(mut shard) = locked.filter(|_| !self.is_flushing()) else { break };
+            if let [(key, _), _, ..] = of_key
+                && let Some(members) = shard.probe(key.hash).and_then(|it| it.state.members())
+            {
+                members.load_members(&mut of_key.iter().filter_map(|(_, it)| member_of(it)));
+            }
             for (key, request) in of_key {
                 let shard = HeldShard::Exclusive(&mut shard);
                 if !run(request, &mut DirectKey { context, shard, key: *key }) {
@@ -57,10 +64,16 @@ impl DirectKey<'_> {
     /// SADDEX: adds members to a set, or renews them. Returns the number of new ones.
     pub fn add_members(
         &mut self,
-        members: &mut dyn Iterator<Item = &[u8]>,
+        members: &[&[u8]],
         deadline: MemberDeadline,
     ) -> Result<usize, AccessError> {
-        self.edit_members::<(), _>(|set| members.filter(|it| set.insert(it, deadline)).count())
+        let in_place = |set: &mut Compact<()>, write: &Write| {
+            let [member] = members else { return None };
+            set.renew(write, member, deadline).map(|()| 0)
+        };
+        self.edit_members(in_place, |set| {
+            members.iter().filter(|it| set.insert(it, deadline)).count()
+        })
     }
 
     /// HINCRBY on a hash without a history: returns the new value of the field.
@@ -68,7 +81,9 @@ impl DirectKey<'_> {
         if self.context.keyspace.recording.has_history(self.key.name) {
             return Err(NEEDS_SCOPE);
         }
-        self.edit_members::<Field, _>(|hash| hash.add(name, by))?
+        let in_place =
+            |hash: &mut Compact<Field>, write: &Write| hash.count(write, name, by).map(Ok);
+        self.edit_members(in_place, |hash| hash.add(name, by))?
     }
 
     /// EXPIRE: gives the key a deadline in the future.
@@ -92,28 +107,37 @@ impl DirectKey<'_> {
         })
     }
 
-    /// Runs an edit that removes no member, on a key that holds only a collection of its type.
+    /// Edits a key that holds only a collection of its type. `in_place` may change only values. If
+    /// it returns `None`, `edit` runs, which may add members too.
     #[inline]
     fn edit_members<V: StoredType, R>(
         &mut self,
+        in_place: impl FnOnce(&mut Compact<V>, &Write) -> Option<R>,
         edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<R, AccessError> {
+        fn members<V: StoredType>(entry: &mut Entry) -> Option<&mut Compact<V>> {
+            entry.state.in_place().and_then(V::of_mut)
+        }
         let (DirectContext { keyspace, access, .. }, key) = (self.context, self.key);
         let hooks = MemberHooks::of(keyspace, (&key, V::KIND), access.author).ok_or(NEEDS_SCOPE)?;
-        let applies = |entry: &Entry| V::of(&entry.state).is_some();
-        let edited = self.write(Written::Members, applies, |entry, write| {
-            let target = EditTarget::Members(entry.state.in_place().and_then(V::of_mut)?);
-            let mut removals = LoggedRemovals::default();
-            let edited = MembersEdit::new(target, write, &mut removals, Some(hooks)).run(edit);
+        let (write, shard) = self.begin(Written::Members, |it| V::of(&it.state).is_some())?;
+        if let Some(result) =
+            write.apply_to_values(shard, |it, write| in_place(members(it)?, write))
+        {
+            return Ok(result);
+        }
+        let applied = write.apply(shard, |entry, write| {
+            let (target, removals) =
+                (EditTarget::Members(members(entry)?), &mut LoggedRemovals::default());
+            let edited = MembersEdit::new(target, write, removals, Some(hooks)).run(edit);
             if !edited.has_only_counted {
                 entry.flags.lower(PARTLY_DIRTY);
             }
             Some(edited)
         });
-        Ok(edited?.ok_or(NEEDS_SCOPE)?.result)
+        Ok(applied.and_then(|it| it.result).ok_or(NEEDS_SCOPE)?.result)
     }
 
-    /// Changes the entry, if the write `applies` to it. No member may come or go unreported.
     #[inline]
     fn write<R: ChangeOutcome>(
         &mut self,
@@ -121,14 +145,26 @@ impl DirectKey<'_> {
         applies: impl FnOnce(&Entry) -> bool,
         edit: impl FnOnce(&mut Entry, &Write) -> R,
     ) -> Result<R, AccessError> {
+        let (write, shard) = self.begin(written, applies)?;
+        Ok(write.apply(shard, edit).ok_or(NEEDS_SCOPE)?.result)
+    }
+
+    /// Finds the entry, if the write `applies` to it. No member may come or go unreported.
+    #[inline]
+    fn begin(
+        &mut self,
+        written: Written,
+        applies: impl FnOnce(&Entry) -> bool,
+    ) -> Result<(EntryWrite<'_>, &mut Shard), AccessError> {
         let (&DirectContext { keyspace, access, .. }, key) = (self.context, self.key);
         let DirectAccess { author, now_ms, .. } = access;
         let HeldShard::Exclusive(shard) = &mut self.shard else { return Err(NEEDS_SCOPE) };
         let position = shard.position(key.hash, key.name).ok_or(NEEDS_SCOPE)?;
         shard.at(position).filter(|it| it.is_lasting(now_ms) && applies(it)).ok_or(NEEDS_SCOPE)?;
         let (notice, is_grouped) = (Notice { members: false, ..Notice::ALL }, false);
-        let write =
-            EntryWrite { keyspace, key, position, author, written, notice, is_grouped, now_ms };
-        Ok(write.apply(shard, edit).ok_or(NEEDS_SCOPE)?.result)
+        Ok((
+            EntryWrite { keyspace, key, position, author, written, notice, is_grouped, now_ms },
+            shard,
+        ))
     }
 }

@@ -54,7 +54,10 @@ impl SetEdit<'_> {
     /// Adds a member; returns whether it is new.
     pub fn insert(&mut self, member: &[u8], deadline: MemberDeadline) -> bool {
         let is_new = match &mut self.target {
-            EditTarget::Members(set) => set.change(&self.write, member, deadline, |()| {}),
+            EditTarget::Members(set) => {
+                set.renew(&self.write, member, deadline).is_none()
+                    && set.change(&self.write, member, deadline, |()| {})
+            }
             EditTarget::Whole(key) => key.insert(&self.write, member, deadline),
         };
         self.changed |= is_new || matches!(deadline, MemberDeadline::Set(_));

@@ -109,8 +109,8 @@ impl Keyspace {
         merged.flatten().unwrap_or_else(|| self.merge_key(key, &theirs.to_key(), readers, now_ms))
     }
 
-    /// Merges a state into a compact form, in a shard that the caller has locked. Returns `None`,
-    /// and changes nothing, if that needs the whole key.
+    /// Merges a state into a compact form, in a shard that the caller has locked. Returns `None`
+    /// if that needs the whole key.
     pub(super) fn merge_in_place(
         &self,
         shard: &mut Shard,
@@ -127,8 +127,9 @@ impl Keyspace {
             None => new.insert(Entry::new(key.name, State::NOTHING)),
         };
         let (me, cause) = (self.me(), Cause::Merge { fingerprint: None });
+        let mut has_changed = false;
         if let Some(position) = position
-            && let Some(has_changed) = entry.merge_values(theirs, me, now_ms)
+            && entry.merge_values(theirs, me, now_ms, &mut has_changed).is_some()
         {
             let change = Change { cause, before: None, is_seen: has_changed };
             self.conclude(shard, (key, position), change, now_ms);
@@ -143,8 +144,9 @@ impl Keyspace {
             MergeContext { me, now_ms, tombstones, has_peers, is_new: position.is_none() };
         let unused_deadline = if before.visible { Stamp::NEVER } else { entry.deadline_stamp() };
         let hooks = self.begin_merge_in_place(entry, &key, theirs, now_ms);
-        let Merged { is_contiguous, has_changed, needs_forwarding } =
+        let Merged { is_contiguous, has_changed: has_more, needs_forwarding } =
             entry.merge_in_place(theirs, &context)?;
+        has_changed |= has_more;
         let merged = MergeOutcome { whole: is_contiguous, has_changed, ..MergeOutcome::USUAL };
         hooks.finish(entry, &merged, now_ms);
         let has_old_deadline =

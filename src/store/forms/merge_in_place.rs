@@ -1,7 +1,8 @@
 //! Merges the common shapes of a key into the compact forms, without building a whole key.
 //!
 //! The result is the same as that of [`Key::merge`](headcount_crdt::Key::merge), which a test
-//! checks. Nothing in the entry may have expired. A merge that returns `None` has changed nothing.
+//! checks. Nothing in the entry may have expired. After a merge that returns `None`, the
+//! caller merges the whole key.
 
 use super::entry::Entry;
 use super::extras::{CompactId, DeadlineWriter};
@@ -51,14 +52,16 @@ impl Entry {
     }
 
     /// Merges a state that changes neither members, deadlines nor tombstones of a visible key: later
-    /// counts of a counter or of a field. Returns whether the entry has changed.
+    /// counts of a counter or of fields, and heartbeats. Sets `has_changed` if the entry changes,
+    /// which it may in part even if the result is `None`.
     #[inline]
     pub(crate) fn merge_values(
         &mut self,
         theirs: &DecodedState<'_>,
         me: Replica,
         now_ms: u64,
-    ) -> Option<bool> {
+        has_changed: &mut bool,
+    ) -> Option<()> {
         let is_same = |entry: &Entry, id: Tag, deadline: &DeadlineRegister| {
             entry.is_lasting(now_ms) && entry.has_id_and_deadline(id, deadline, me)
         };
@@ -66,11 +69,17 @@ impl Entry {
             DecodedState::Count(Count { id, deadline, created, cells }) => {
                 let known = self.state.created();
                 (*created <= known && is_same(self, *id, deadline)).then_some(())?;
-                match self.state.in_place()? {
-                    State::MergedRising { count, .. } => count.raise(known, cells, me),
-                    State::Merged { count, .. } => count.raise(known, cells, me),
-                    _ => None,
-                }
+                *has_changed = match self.state.in_place()? {
+                    State::MergedRising { count, .. } => count.raise(known, cells, me)?,
+                    State::Merged { count, .. } => count.raise(known, cells, me)?,
+                    _ => return None,
+                };
+                Some(())
+            }
+            DecodedState::Members(id, deadline, MembersDelta::Set(delta)) => {
+                is_same(self, *id, deadline).then_some(())?;
+                let State::Set(set) = self.state.in_place()? else { return None };
+                set.merge_renewals(delta, has_changed)
             }
             DecodedState::Members(id, deadline, MembersDelta::Hash(delta)) => {
                 // The values in the other derived keys matter to the recorder.
@@ -78,7 +87,7 @@ impl Entry {
                 let is_derived = self.name.starts_with(b"hc:");
                 (is_history == is_derived && is_same(self, *id, deadline)).then_some(())?;
                 let State::Hash(hash) = self.state.in_place()? else { return None };
-                hash.merge_count(delta, is_history).map(|()| true)
+                hash.merge_counts(delta, is_history, has_changed)
             }
             _ => None,
         }

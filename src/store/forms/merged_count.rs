@@ -133,22 +133,32 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
 
     /// The cells of the other replicas, and this replica's with its latest increments.
     fn cells(&self, created: Stamp) -> (PlainCells, Option<CounterCell>) {
+        let mut others = PlainCells::new();
+        let own = self.own_cell(created, |replica, cell| others.push((replica, cell)));
+        (others, own)
+    }
+
+    /// This replica's cell with its latest increments. `visit` gets those of the others.
+    #[inline(always)]
+    fn own_cell(
+        &self,
+        created: Stamp,
+        mut visit: impl FnMut(Replica, PlainCell),
+    ) -> Option<CounterCell> {
         let mut reader = Reader::new(self.contributions.bytes());
-        let opened = take_stamp(&mut reader, created).ok();
-        let (mut others, mut sum) = (PlainCells::new(), 0);
+        let (opened, mut sum) = (take_stamp(&mut reader, created).ok(), 0);
         while let Ok((replica, cell)) = take(&mut reader, created) {
-            others.push((replica, cell));
+            visit(replica, cell);
             sum += cell.value();
         }
-        let own = opened.map(|opened| {
+        opened.map(|opened| {
             let counter = self.atomic_counter.shared();
             // The decrements are read before the value: `AtomicCounter` explains why.
             let subtracted = counter.subtracted();
             let mut own = PlainCell { opened, added: 0, subtracted }.to_cell();
             own.add((i128::from(counter.value()) - sum + i128::from(subtracted)).max(0));
             own
-        });
-        (others, own)
+        })
     }
 }
 
@@ -178,10 +188,13 @@ impl<C: MergedAtomic, const INLINE: usize> Form for MergedCount<C, INLINE> {
     }
 
     fn own(&self, context: &FormContext) -> LocalContribution {
-        let (others, own) = self.cells(context.created);
+        if let Some(own) = self.own_cell(context.created, |_, _| {}) {
+            return own.contribution();
+        }
+        let (others, _) = self.cells(context.created);
         // A counter that was loaded before the epoch was decided has no cell of its own.
-        let loaded = || others.iter().find(|(by, _)| *by == context.me).map(|(_, it)| it.to_cell());
-        own.or_else(loaded).as_ref().map(CounterCell::contribution).unwrap_or_default()
+        let loaded = others.iter().find(|(by, _)| *by == context.me);
+        loaded.map(|(_, cell)| cell.to_cell().contribution()).unwrap_or_default()
     }
 
     fn heap_bytes(&self) -> usize {
@@ -228,7 +241,7 @@ fn put_stamp(bytes: &mut Vec<u8>, created: Stamp, stamp: Stamp) {
 }
 
 /// Reads a stamp that [`put_stamp`] has appended. Fails after reading a single byte 0.
-#[inline]
+#[inline(always)]
 fn take_stamp(reader: &mut Reader<'_>, created: Stamp) -> Result<Stamp, Malformed> {
     let count = reader.varint()?.checked_sub(1).ok_or(Malformed("no stamp"))?;
     let ms = created.ms().wrapping_add_signed(reader.signed()?);
@@ -247,7 +260,7 @@ fn put(bytes: &mut Vec<u8>, replica: ReplicaIndex, created: Stamp, cell: PlainCe
 }
 
 /// Reads a cell that [`put`] has appended; fails at the end of the input.
-#[inline]
+#[inline(always)]
 fn take(reader: &mut Reader<'_>, created: Stamp) -> Result<(Replica, PlainCell), Malformed> {
     let replica = ReplicaIndex::from_bytes(reader.array()?).ok_or(Malformed("no replica"))?;
     let opened = take_stamp(reader, created)?;

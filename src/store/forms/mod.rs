@@ -34,6 +34,7 @@ mod merged_count;
 mod own_count;
 mod packed_number;
 mod rising_counter;
+mod short_number;
 mod smallest_form;
 mod stamped_string;
 mod state;

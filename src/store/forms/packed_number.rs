@@ -106,6 +106,7 @@ impl Entry {
     ) -> bool {
         let is_past = self.is_past(now_ms);
         match self.state.in_place() {
+            Some(State::Short { number, .. }) if !is_past => number.move_to(formatted).is_some(),
             Some(State::Packed(number)) if !is_past => number.move_to(to, formatted),
             _ => false,
         }

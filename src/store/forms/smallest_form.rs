@@ -9,6 +9,7 @@ use super::merged_count::{MergedAny, MergedRising};
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
+use super::short_number::ShortNumber;
 use super::state::State;
 use super::updated_string::UpdatedString;
 use headcount_base::number::parse_i64;
@@ -143,7 +144,11 @@ impl State {
 
 fn compact_counter(counter: &Counter, writer: Replica) -> Option<State> {
     let mut cells = counter.cells();
-    if counter.has_floats() || counter.has_overlays() || cells.len() > 1 {
+    if counter.has_floats() {
+        let (number, created) = (ShortNumber::of(counter, writer)?, counter.created());
+        return Some(State::Short { number: Box::new(number), created: ShortStamp::new(created)? });
+    }
+    if counter.has_overlays() || cells.len() > 1 {
         return None;
     }
     let cell = match cells.next() {

@@ -11,6 +11,7 @@ use super::merged_count::{MergedAny, MergedRising};
 use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
+use super::short_number::ShortNumber;
 use super::stamped_string::StampedString;
 use super::updated_string::UpdatedString;
 use super::whole::Whole;
@@ -43,6 +44,7 @@ macro_rules! state {
             MergedRising { count: Box<MergedRising>, created: ShortStamp },
             Merged { count: Box<MergedAny>, created: ShortStamp },
             Based(Box<BasedCount>),
+            Short { number: Box<ShortNumber>, created: ShortStamp },
             Packed(PackedNumber),
             /// A string of ordinary length that was set and never incremented.
             String(StampedString),
@@ -68,6 +70,7 @@ macro_rules! state {
                     State::MergedRising { count: $form, .. } => $result,
                     State::Merged { count: $form, .. } => $result,
                     State::Based($form) => $result,
+                    State::Short { number: $form, .. } => $result,
                     State::Packed($form) => $result,
                     State::String($form) => $result,
                     State::Growing($form) => $result,
@@ -202,6 +205,7 @@ impl State {
         match self {
             State::Rising { created, .. }
             | State::MergedRising { created, .. }
+            | State::Short { created, .. }
             | State::Merged { created, .. } => created.stamp(),
             _ => Stamp::NEVER,
         }
@@ -245,6 +249,7 @@ impl State {
             State::Rising { .. }
                 | State::OwnCount(_)
                 | State::Based(_)
+                | State::Short { .. }
                 | State::String(_)
                 | State::Growing(_)
                 | State::Deleted(_)

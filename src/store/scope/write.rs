@@ -43,7 +43,9 @@ impl EntryWrite<'_> {
         edit: impl FnOnce(&mut Entry, &Write) -> R,
     ) -> Option<Applied<R>> {
         let EntryWrite { keyspace, key, author, notice, now_ms, .. } = self;
-        let (entry, before) = self.begin(shard)?;
+        let entry = self.begin(shard)?;
+        self.written.prepare(entry, keyspace, now_ms);
+        let before = EntrySummary::of(entry);
         let hooks = WriteHooks::begin(keyspace, &key, entry, (author, notice), now_ms);
         let result = edit(entry, &keyspace.write(now_ms));
         hooks.finish(entry, result.has_changed(), now_ms);
@@ -53,7 +55,26 @@ impl EntryWrite<'_> {
         Some(Applied { result, is_seen, has_remains })
     }
 
-    fn begin<'s>(&self, shard: &'s mut Shard) -> Option<(&'s mut Entry, EntrySummary)> {
+    /// As [`EntryWrite::apply`], for an edit that changes only values, as [`Change::before`] says.
+    /// If it returns `None`, it has changed nothing.
+    #[inline]
+    pub(crate) fn apply_to_values<R>(
+        &self,
+        shard: &mut Shard,
+        edit: impl FnOnce(&mut Entry, &Write) -> Option<R>,
+    ) -> Option<R> {
+        let result = edit(self.begin(shard)?, &self.keyspace.write(self.now_ms))?;
+        let change = Change { cause: self.cause(), before: None, is_seen: self.notice.watchers };
+        self.keyspace.conclude(shard, (self.key, self.position), change, self.now_ms);
+        Some(result)
+    }
+
+    fn cause(&self) -> Cause {
+        Cause::Command { client: self.author.client, is_access: !self.author.no_touch }
+    }
+
+    /// Marks the entry as dirty.
+    fn begin<'s>(&self, shard: &'s mut Shard) -> Option<&'s mut Entry> {
         let (keyspace, hash, lock) =
             (self.keyspace, self.key.hash, self.keyspace.lock_of(self.key));
         let (entry, dirty) = shard.at_to_change(self.position)?;
@@ -67,16 +88,13 @@ impl EntryWrite<'_> {
         if self.is_grouped {
             keyspace.group(lock, hash, entry);
         }
-        self.written.prepare(entry, keyspace, self.now_ms);
-        let before = EntrySummary::of(entry);
-        Some((entry, before))
+        Some(entry)
     }
 
     /// Returns [`Applied::has_remains`].
     fn end(&self, shard: &mut Shard, before: EntrySummary, is_seen: bool, is_gone: bool) -> bool {
-        let EntryWrite { keyspace, key, author, .. } = *self;
-        let cause = Cause::Command { client: author.client, is_access: !author.no_touch };
-        let change = Change { cause, before: Some(before), is_seen };
+        let EntryWrite { keyspace, key, .. } = *self;
+        let change = Change { cause: self.cause(), before: Some(before), is_seen };
         let is_visible = keyspace.conclude(shard, (key, self.position), change, self.now_ms);
         if is_gone {
             shard.remove(key.hash, key.name);

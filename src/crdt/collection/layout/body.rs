@@ -9,8 +9,8 @@
 //! | | further dots in the same way |
 //! | | the value ([`super::value`]) |
 //!
-//! A body of two zeros is stored as an empty one. It means that the first replica wrote a member
-//! without a value when it created the collection.
+//! A body that would begin with two zeros is *bare*: it has only its value. That means that the first
+//! replica wrote the member when it created the collection.
 //!
 //! If this node has incremented the value since the last delta, the body may also hold the earlier
 //! value, the baseline. The value is then preceded by its length, and followed by the kind and the
@@ -18,12 +18,13 @@
 
 use super::value::{PackedValue, Packer, Unpacker};
 use crate::collection::Value;
-use crate::collection::dots::{Dot, DotState, Dots};
+use crate::collection::dots::{Dot, DotState};
 use crate::collection::expiry::{self, Expiry};
 use crate::collection::member::Member;
 use headcount_base::codec::{Reader, put_varint, varint_len};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
+use std::ops::Range;
 
 const REPLICA_MASK: u8 = 0b111;
 /// The value of the replica bits that says that the index follows as a varint.
@@ -48,9 +49,9 @@ pub(crate) struct PackedHeader {
     pub(crate) order: Option<Box<[u16]>>,
 }
 
-/// The bytes of a record after its name.
+/// The bytes of a record after its name: the first slice, or the second one if they are bare.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordBody<'a>(pub(in crate::collection) &'a [u8]);
+pub(crate) struct RecordBody<'a>(pub(super) &'a [u8], pub(super) &'a [u8]);
 
 /// A live dot as a record stores it.
 #[derive(Clone, Copy, Debug)]
@@ -102,12 +103,13 @@ impl PackedDot {
         if self.by < FAR_REPLICA.into() { 1 } else { 1 + varint_len(self.by.into()) }
     }
 
+    #[inline(always)]
     fn tag(self, header: &PackedHeader) -> Tag {
         Tag::new(self.stamp, header.replica(self.by))
     }
 
     /// Appends the dot, with `flags` in its first byte.
-    #[inline]
+    #[inline(always)]
     fn append(self, out: &mut Vec<u8>, flags: u8, base: Stamp) {
         let has_deadline = if self.expiry != Expiry::NONE { HAS_DEADLINE } else { 0 };
         out.push(self.by.min(FAR_REPLICA.into()) as u8 | has_deadline | flags);
@@ -185,6 +187,7 @@ impl<'a> RecordBody<'a> {
         self.has_baseline().then(|| self.values(&self.0[self.dots_len()..]).1)?
     }
 
+    #[inline(always)]
     pub(in crate::collection) fn has_baseline(self) -> bool {
         self.first() & HAS_BASELINE != 0
     }
@@ -198,13 +201,13 @@ impl<'a> RecordBody<'a> {
         base: Stamp,
     ) -> Option<PackedDot> {
         let (at, first) = (self.find_dot(1 << new.by).ok()?, out.len());
-        let mut dots = RecordBody(&self.0[at..]).dots(base);
+        let mut dots = RecordBody(&self.0[at..], &[]).dots(base);
         let replaced = dots.next();
         out.extend_from_slice(&self.0[..at]);
         new.append(out, if dots.has_more { HAS_MORE_DOTS } else { 0 }, base);
         if dots.has_more {
             let later = dots.reader.rest();
-            out.extend_from_slice(&later[..RecordBody(later).dots_len()]);
+            out.extend_from_slice(&later[..RecordBody(later, &[]).dots_len()]);
         }
         // The other bits of the first dot describe the old value.
         out[first] &= REPLICA_MASK | HAS_DEADLINE | HAS_MORE_DOTS;
@@ -222,7 +225,7 @@ impl<'a> RecordBody<'a> {
     ) -> bool {
         while replicas != 0
             && let Ok(at) = self.find_dot(replicas)
-            && let Some(dot) = RecordBody(&self.0[at..]).dots(base).next()
+            && let Some(dot) = RecordBody(&self.0[at..], &[]).dots(base).next()
         {
             if dot.stamp > since {
                 return true;
@@ -244,18 +247,21 @@ impl<'a> RecordBody<'a> {
         Unpacker { value: self.value(), latest: self.latest(header), header }
     }
 
+    #[inline]
     pub(in crate::collection) fn member<V: Value>(self, header: &PackedHeader) -> Member<V> {
-        let mut all = Dots::new();
-        let (mut dots, mut latest) = (self.dots(header.base), Tag::default());
+        let (mut member, mut dots) = (Member::<V>::default(), self.dots(header.base));
         for dot in dots.by_ref() {
-            let tag = dot.tag(header);
-            latest = latest.max(tag);
-            all.push(Dot::new(tag.replica, tag.stamp, DotState::Live(dot.expiry)));
+            member.push(Dot::new(header.replica(dot.by), dot.stamp, DotState::Live(dot.expiry)));
         }
-        let (value, _) = self.values(dots.reader.rest());
-        Member::new(all, V::unpack(&Unpacker { value, latest, header }))
+        // The members of a set have nothing to read.
+        if size_of::<V>() > 0 {
+            let ((value, _), latest) = (self.values(dots.reader.rest()), tag_of(member.dots()));
+            member.value = V::unpack(&Unpacker { value, latest, header });
+        }
+        member
     }
 
+    #[inline(always)]
     fn first(self) -> u8 {
         self.0.first().copied().unwrap_or_default()
     }
@@ -277,15 +283,7 @@ impl<'a> RecordBody<'a> {
     /// As [`RecordBody::find_dot`], for a condition on a dot's first byte and its replica's index.
     #[inline(always)]
     fn find_head(self, is_wanted: impl Fn(u8, u8) -> bool) -> Result<usize, usize> {
-        let skip = |mut at: usize, varints: u8| {
-            for _ in 0..varints {
-                while self.0[at] >= 0x80 {
-                    at += 1;
-                }
-                at += 1;
-            }
-            at
-        };
+        let skip = |at: usize, varints: u8| self.skip(at, varints);
         let mut at = 0;
         while let Some(head) = self.0.get(at) {
             let is_far = head & REPLICA_MASK == FAR_REPLICA;
@@ -303,8 +301,54 @@ impl<'a> RecordBody<'a> {
                 return Err(at);
             }
         }
-        // An empty body has a dot of the first replica.
+        // A bare body has a dot of the first replica.
         if is_wanted(0, 0) { Ok(at) } else { Err(at) }
+    }
+
+    /// The offset after some varints that begin at `at`.
+    #[inline(always)]
+    fn skip(self, mut at: usize, varints: u8) -> usize {
+        for _ in 0..varints {
+            while self.0[at] >= 0x80 {
+                at += 1;
+            }
+            at += 1;
+        }
+        at
+    }
+
+    /// Appends what replaces the dot of `new`'s replica, and returns the byte range of that dot.
+    /// Returns `None` if there is none, or if another dot may have a say in the deadline once `new`
+    /// is the latest. `check` gets the replica of each dot, the bytes of its stamp, and whether it is the last.
+    #[inline(always)]
+    pub(in crate::collection) fn renew(
+        self,
+        out: &mut Vec<u8>,
+        (new, base): (PackedDot, Stamp),
+        mut check: impl FnMut(u16, &[u8], bool) -> Option<()>,
+    ) -> Option<Range<usize>> {
+        let refused =
+            expiry::LONG | if new.expiry.is_stamped() { 0 } else { expiry::SET_BY_DOT as u8 };
+        let (mut at, mut found) = (0, None);
+        loop {
+            let (start, head) = (at, *self.0.get(at)?);
+            let is_far = head & REPLICA_MASK == FAR_REPLICA;
+            let by = u16::from(if is_far { self.0[at + 1] } else { head & REPLICA_MASK });
+            at += 1 + usize::from(is_far);
+            check(by, &self.0[at..], head & HAS_MORE_DOTS == 0)?;
+            at = self.skip(at, if self.0[at] == 0 { 1 } else { 2 });
+            if head & HAS_DEADLINE != 0 {
+                (self.0[at] & refused == 0).then_some(())?;
+                at = self.skip(at, 1);
+            }
+            if by == new.by {
+                new.append(out, head & !(REPLICA_MASK | HAS_DEADLINE), base);
+                found = Some(start..at);
+            }
+            if head & HAS_MORE_DOTS == 0 {
+                return found;
+            }
+        }
     }
 
     /// Splits the bytes after the dots into the value and the baseline.
@@ -312,7 +356,8 @@ impl<'a> RecordBody<'a> {
     fn values(self, rest: &'a [u8]) -> (PackedValue<'a>, Option<PackedValue<'a>>) {
         let kind = self.first() >> KIND_SHIFT;
         if !self.has_baseline() {
-            return (PackedValue { kind, bytes: rest }, None);
+            let bytes = if self.0.is_empty() { self.1 } else { rest };
+            return (PackedValue { kind, bytes }, None);
         }
         let mut reader = Reader::new(rest);
         let bytes = reader.bytes().unwrap_or_default();

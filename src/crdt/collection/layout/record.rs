@@ -3,7 +3,7 @@
 //! | bytes | contents |
 //! |---|---|
 //! | 1, or 4 | length of what follows: one byte, or [`LONG`] and three bytes |
-//! | 1 or 4, then the name | length of the name, which [`Packable::pack_name`] may have shortened |
+//! | 1 or 4, then the name | length of the name, and the flag [`BARE`]; the name, which [`Packable::pack_name`] may have shortened |
 //! | | the dots and the value ([`body`]) |
 
 use super::body::{self, PackedHeader, RecordBody, tag_of};
@@ -16,6 +16,9 @@ use std::ops::Range;
 
 /// The first byte of a length that follows in three more bytes.
 pub(in crate::collection) const LONG: u8 = u8::MAX;
+/// The flag in the length of a short name that says that the record leaves out its only dot: the
+/// first replica wrote the member when it created the collection.
+const BARE: u8 = 0x80;
 /// The maximum length of a record of a type that sets [`Packable::PACKS_LONG_MEMBERS`].
 const LONG_MAX: usize = 15 << 20;
 /// The maximum length of a name in a record.
@@ -25,8 +28,8 @@ const NAME_MAX: usize = 1 << 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PackedRecord<'a>(pub(in crate::collection) &'a [u8]);
 
-/// The byte range of a record or a name whose length prefix is at `at`.
-#[inline]
+/// The byte range of a record whose length prefix is at `at`.
+#[inline(always)]
 pub(in crate::collection) fn part_at(bytes: &[u8], at: usize) -> Range<usize> {
     if bytes[at] != LONG {
         return at + 1..at + 1 + bytes[at] as usize;
@@ -34,10 +37,18 @@ pub(in crate::collection) fn part_at(bytes: &[u8], at: usize) -> Range<usize> {
     at + 4..at + 4 + u32::from_le_bytes([bytes[at + 1], bytes[at + 2], bytes[at + 3], 0]) as usize
 }
 
-/// Writes the length of all that follows `at`, where a byte is reserved for it.
-fn put_len(out: &mut Vec<u8>, at: usize) {
+/// The byte range of the name in a record.
+#[inline(always)]
+fn name_in(record: &[u8]) -> Range<usize> {
+    if record[0] == LONG { part_at(record, 0) } else { 1..1 + usize::from(record[0] & !BARE) }
+}
+
+/// Writes the length of all that follows `at`, where a byte is reserved for it. A length from
+/// `long` on takes four bytes.
+#[inline]
+fn put_len(out: &mut Vec<u8>, at: usize, long: u8) {
     let len = out.len() - at - 1;
-    out[at] = u8::try_from(len).unwrap_or(LONG);
+    out[at] = u8::try_from(len).ok().filter(|len| *len < long).unwrap_or(LONG);
     if out[at] == LONG {
         out.splice(at + 1..at + 1, len.to_le_bytes().into_iter().take(3));
     }
@@ -45,20 +56,36 @@ fn put_len(out: &mut Vec<u8>, at: usize) {
 
 impl<'a> PackedRecord<'a> {
     /// The record that begins at `at` in a block, and where it ends.
-    #[inline]
+    #[inline(always)]
     pub(in crate::collection) fn at(block: &'a [u8], at: usize) -> (PackedRecord<'a>, usize) {
         let Range { start, end } = part_at(block, at);
         (PackedRecord(&block[start..end]), end)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn name(&self) -> &'a [u8] {
-        &self.0[part_at(self.0, 0)]
+        &self.0[name_in(self.0)]
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn body(&self) -> RecordBody<'a> {
-        RecordBody(&self.0[part_at(self.0, 0).end..])
+        let body = &self.0[name_in(self.0).end..];
+        match (BARE..LONG).contains(&self.0[0]) {
+            true => RecordBody(&[], body),
+            false => RecordBody(body, &[]),
+        }
+    }
+
+    /// Whether the record has this name, as it is packed.
+    #[inline(always)]
+    pub(in crate::collection) fn is_named(&self, name: &[u8]) -> bool {
+        let known = self.name();
+        // Names mostly have a common prefix, and differ in their last bytes.
+        let is_alike = match (known.last_chunk::<8>(), name.last_chunk()) {
+            (Some(one), Some(other)) => one == other,
+            _ => known.last() == name.last(),
+        };
+        is_alike && known == name
     }
 
     /// The member's name, with the parts restored that [`Packable::pack_name`] has left out.
@@ -87,7 +114,7 @@ pub(in crate::collection) struct PackedRecords<'a> {
 impl<'a> Iterator for PackedRecords<'a> {
     type Item = PackedRecord<'a>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<PackedRecord<'a>> {
         self.left = self.left.checked_sub(1)?;
         let (record, end) = PackedRecord::at(self.block, self.at);
@@ -143,20 +170,13 @@ pub(in crate::collection) fn append_up_to<R>(
     let begin = (name.len() <= NAME_MAX).then_some(out.len())?;
     out.extend_from_slice(&[0, 0]);
     put_name(out);
-    put_len(out, begin + 1);
+    put_len(out, begin + 1, LONG - BARE);
     let body_at = out.len();
     let result = body(out)?;
-    // An empty body means the same as two zeros, so a member of a set may be just its name.
-    if out[body_at..] == [0, 0] {
-        out.truncate(body_at);
+    if out[body_at..].starts_with(&[0, 0]) && out[begin + 1] != LONG {
+        out[begin + 1] |= BARE;
+        out.drain(body_at..body_at + 2);
     }
-    (out.len() - begin - 1 <= max).then(|| put_len(out, begin))?;
+    (out.len() - begin - 1 <= max).then(|| put_len(out, begin, LONG))?;
     Some(result)
-}
-
-/// A quick hash of a name, which is never 0. Names with a common prefix mostly differ at their end.
-#[inline]
-pub(in crate::collection) fn mark_of_name(name: &[u8]) -> u8 {
-    let end = name.last_chunk().copied().unwrap_or([0, name.last().copied().unwrap_or(0)]);
-    end[0].wrapping_mul(29).wrapping_add(end[1]).max(1)
 }

@@ -162,6 +162,7 @@ impl State {
         match self {
             State::String(string) => Some(string.stamp()),
             State::Based(count) => Some(count.base_stamp),
+            State::Short { number, created } => number.has_base().then(|| created.stamp()),
             State::Packed(number) => number.base_stamp(),
             State::Deleted(deleted) => deleted.string_stamp(),
             _ => None,

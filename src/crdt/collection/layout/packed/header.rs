@@ -5,7 +5,7 @@
 //! | 2 | number of replicas; the index of the one whose changes go to this node's batch log; and |
 //! | | the length of the other stamps: 0 if no changes have to be reported, else 1, 4, 6 or 8 |
 //! | 8 | stamp at which the key became a collection of this type |
-//! | 0 or 1 | if changes are reported, the mark of the only changed member, or 0 |
+//! | 0 or 1 | if changes are reported, the position of the only changed member plus 1, or 0 |
 //! | 0–8 | stamp up to which the changes of that replica were drained |
 //! | 2–10 each | the replicas: a [`ReplicaIndex`], and the stamp up to which all dots are known |
 //! | 0 or 6 | with the flag [`DEADLINES`], a time before which no member expires |
@@ -26,10 +26,10 @@ pub(in crate::collection) const REPLICAS_MAX: usize = 63;
 const REPLICAS: usize = FLAGS + 1;
 const STAMP_BYTES: usize = REPLICAS + 1;
 const CREATED: usize = STAMP_BYTES + 1;
-/// The offset of the mark, or of the first replica if no changes are reported.
-const MARK: usize = CREATED + 8;
+/// The offset of the position of the changed member, or of the first replica if no changes are reported.
+const CHANGED: usize = CREATED + 8;
 /// The offset of the first stamp of variable length.
-const STAMPS: usize = MARK + 1;
+const STAMPS: usize = CHANGED + 1;
 
 /// The index of the local replica lies between the number of replicas and the length of the stamps.
 const COUNT_MASK: u8 = 0x3F;
@@ -53,25 +53,28 @@ fn layout(replicas: usize, by: usize, stamp_bytes: usize) -> [u8; 2] {
 impl<V: Value> Packed<V> {
     pub(in crate::collection) fn new(created: Stamp, is_tracked: bool) -> Packed<V> {
         let stamp_bytes = usize::from(is_tracked);
-        let mut block = SlimBytes::new(vec![0; MARK + 2 * stamp_bytes].into());
+        let mut block = SlimBytes::new(vec![0; CHANGED + 2 * stamp_bytes].into());
         block[REPLICAS..CREATED].copy_from_slice(&layout(0, NO_REPLICA, stamp_bytes));
-        block[CREATED..MARK].copy_from_slice(&created.0.to_le_bytes());
+        block[CREATED..CHANGED].copy_from_slice(&created.0.to_le_bytes());
         Packed { block, values: PhantomData }
     }
 
     /// The stamp at which the key became a collection of this type.
+    #[inline(always)]
     pub(crate) fn created(&self) -> Stamp {
         let bytes = self.block.get(CREATED..).and_then(|bytes| bytes.first_chunk());
         Stamp(bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes)))
     }
 
     /// Whether peers or the log have to receive changes.
+    #[inline(always)]
     pub(in crate::collection) fn is_tracked(&self) -> bool {
         self.stamp_bytes() > 0
     }
 
     /// The local replica, whose changes go to this node's batch log, and the stamp up to which they
     /// were drained.
+    #[inline]
     pub(in crate::collection) fn drained(&self) -> Tag {
         match self.drained_by() < self.replica_count() {
             true => Tag::new(self.stamp_at(STAMPS), self.replica(self.drained_by())),
@@ -80,6 +83,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// The index of the replica that [`Packed::drained`] returns.
+    #[inline(always)]
     pub(in crate::collection) fn drained_by(&self) -> usize {
         let layout = u16::from_le_bytes([self.byte_at(REPLICAS), self.byte_at(STAMP_BYTES)]);
         usize::from(layout >> BY_SHIFT) & usize::from(COUNT_MASK)
@@ -93,16 +97,19 @@ impl<V: Value> Packed<V> {
         self.put_stamp(|_| STAMPS, upto);
     }
 
-    /// The mark that the names of all changed members have, if that is known. It spares a drain the
-    /// dots of the other members.
-    #[inline]
-    pub(in crate::collection) fn changed_mark(&self) -> Option<u8> {
-        Some(self.byte_at(MARK)).filter(|mark| *mark != 0 && self.is_tracked())
+    /// The position of the only member that has changed since the last delta, if that is known. It
+    /// spares a drain the search.
+    #[inline(always)]
+    pub(in crate::collection) fn only_changed(&self) -> Option<usize> {
+        usize::from(self.byte_at(CHANGED)).checked_sub(1).filter(|_| self.is_tracked())
     }
 
-    /// Sets what [`Packed::changed_mark`] returns. The collection must be tracked.
-    pub(in crate::collection) fn put_changed_mark(&mut self, mark: Option<u8>) {
-        self.block[MARK] = mark.unwrap_or(0);
+    /// Sets what [`Packed::only_changed`] returns.
+    #[inline(always)]
+    pub(in crate::collection) fn put_only_changed(&mut self, position: Option<usize>) {
+        if self.is_tracked() {
+            self.block[CHANGED] = position.map_or(0, |position| position as u8 + 1);
+        }
     }
 
     /// The replicas, each with the stamp up to which all its dots are known.
@@ -110,12 +117,14 @@ impl<V: Value> Packed<V> {
         (0..self.replica_count()).map(|index| (self.replica(index), self.seen(index)))
     }
 
-    fn replica(&self, index: usize) -> Replica {
+    #[inline(always)]
+    pub(in crate::collection) fn replica(&self, index: usize) -> Replica {
         let known = self.block.get(self.replica_at(index)..).and_then(|bytes| bytes.first_chunk());
         let replica = known.and_then(|bytes| ReplicaIndex::from_bytes(*bytes));
         replica.map(ReplicaIndex::replica).unwrap_or_default()
     }
 
+    #[inline(always)]
     pub(in crate::collection) fn seen(&self, index: usize) -> Stamp {
         match index < self.replica_count() {
             true => self.stamp_at(self.replica_at(index) + 2),
@@ -124,6 +133,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// Records up to which stamp all dots of a replica are known. The collection must be tracked.
+    #[inline]
     pub(in crate::collection) fn put_seen(&mut self, index: usize, seen: Stamp) {
         self.put_stamp(|packed| packed.replica_at(index) + 2, seen);
     }
@@ -143,8 +153,18 @@ impl<V: Value> Packed<V> {
         Some(index)
     }
 
+    #[inline]
     pub(in crate::collection) fn known_index_of(&self, replica: Replica) -> Option<usize> {
-        (0..self.replica_count()).find(|index| self.replica(*index) == replica)
+        self.each_replica().position(|known| known == replica)
+    }
+
+    #[inline(always)]
+    fn each_replica(&self) -> impl Iterator<Item = Replica> {
+        let all = self.block.get(self.replica_at(0)..self.expiry_at()).unwrap_or_default();
+        all.chunks(2 + self.stamp_bytes()).map(|known| {
+            let index = known.first_chunk().and_then(|bytes| ReplicaIndex::from_bytes(*bytes));
+            index.map(ReplicaIndex::replica).unwrap_or_default()
+        })
     }
 
     /// Whether the header has the replica or has room for it.
@@ -159,12 +179,14 @@ impl<V: Value> Packed<V> {
     }
 
     pub(in crate::collection) fn header(&self) -> PackedHeader {
-        let replicas = (0..self.replica_count()).map(|index| self.replica(index)).collect();
+        let mut replicas = SmallVec::new();
+        self.each_replica().for_each(|replica| replicas.push(replica));
         PackedHeader { base: self.created(), replicas, order: None }
     }
 
     /// The earliest time at which a member may expire. It is too early after a deadline was
     /// extended, until [`Packed::renew_expiry`] is called.
+    #[inline(always)]
     pub fn next_expiry_ms(&self) -> Option<u64> {
         let at_ms = self.has_deadlines().then(|| self.number_at(self.expiry_at(), EXPIRY_BYTES));
         at_ms.filter(|at_ms| *at_ms != NO_EXPIRY)
@@ -197,35 +219,42 @@ impl<V: Value> Packed<V> {
         self.block[at..at + EXPIRY_BYTES].copy_from_slice(&bytes[..EXPIRY_BYTES]);
     }
 
+    #[inline(always)]
     pub(in crate::collection) fn has_deadlines(&self) -> bool {
         self.byte_at(FLAGS) & DEADLINES != 0
     }
 
     /// The offset of the first record in the block.
+    #[inline(always)]
     pub(in crate::collection) fn records_at(&self) -> usize {
         self.expiry_at() + if self.has_deadlines() { EXPIRY_BYTES } else { 0 }
     }
 
     /// The offset after the last replica.
+    #[inline(always)]
     fn expiry_at(&self) -> usize {
         self.replica_at(self.replica_count())
     }
 
+    #[inline(always)]
     fn replica_count(&self) -> usize {
         usize::from(self.byte_at(REPLICAS) & COUNT_MASK)
     }
 
+    #[inline(always)]
     fn stamp_bytes(&self) -> usize {
         (self.byte_at(STAMP_BYTES) >> LENGTH_SHIFT).into()
     }
 
     /// The offset in the block of the replica with this index.
+    #[inline(always)]
     fn replica_at(&self, index: usize) -> usize {
         let stamp_bytes = self.stamp_bytes();
-        MARK + stamp_bytes.min(1) + stamp_bytes + index * (2 + stamp_bytes)
+        CHANGED + stamp_bytes.min(1) + stamp_bytes + index * (2 + stamp_bytes)
     }
 
     /// Reads a number of `len` bytes, at most 8.
+    #[inline(always)]
     fn number_at(&self, at: usize, len: usize) -> u64 {
         let rest = self.block.get(at..).unwrap_or_default();
         match rest.first_chunk() {
@@ -234,6 +263,7 @@ impl<V: Value> Packed<V> {
         }
     }
 
+    #[inline(always)]
     fn stamp_at(&self, at: usize) -> Stamp {
         let len = self.stamp_bytes();
         match self.number_at(at, len) {
@@ -245,6 +275,7 @@ impl<V: Value> Packed<V> {
 
     /// Writes a stamp at the offset that `at` returns. All stamps are widened first if this one
     /// does not fit.
+    #[inline(always)]
     fn put_stamp(&mut self, at: impl Fn(&Packed<V>) -> usize, stamp: Stamp) {
         let created = self.created();
         let later = match stamp {
@@ -265,7 +296,12 @@ impl<V: Value> Packed<V> {
             ABSOLUTE => stamp.0.to_le_bytes(),
             _ => later.unwrap_or_default().to_le_bytes(),
         };
-        self.block[at..at + len].copy_from_slice(&bytes[..len]);
+        // A copy of a fixed length needs no call.
+        match len {
+            4 => self.block[at..at + 4].copy_from_slice(&bytes[..4]),
+            6 => self.block[at..at + 6].copy_from_slice(&bytes[..6]),
+            _ => self.block[at..at + len].copy_from_slice(&bytes[..len]),
+        }
     }
 
     /// Gives the stamps this length, or the next one that holds them all.

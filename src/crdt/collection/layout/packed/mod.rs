@@ -19,7 +19,7 @@ mod records;
 mod sequence;
 
 pub(in crate::collection) use header::REPLICAS_MAX;
-pub(in crate::collection) use records::Upsert;
+pub(in crate::collection) use records::{Found, Upsert};
 
 use super::PackedValue;
 use super::record::{PackedRecord, PackedRecords};
@@ -67,6 +67,7 @@ impl<V: Value> Packed<V> {
     pub const MAX_LEN: usize = MEMBERS_MAX;
 
     /// The number of live members, expired ones included.
+    #[inline(always)]
     pub fn len(&self) -> usize {
         self.byte_at(MEMBERS).into()
     }
@@ -207,9 +208,10 @@ impl<V: Value> Packed<V> {
     }
 
     fn find(&self, name: &[u8]) -> Option<PackedRecord<'_>> {
-        self.locate(name).ok().map(|(_, record)| record)
+        self.locate(name).ok().map(|it| it.record)
     }
 
+    #[inline(always)]
     fn byte_at(&self, at: usize) -> u8 {
         self.block.get(at).copied().unwrap_or_default()
     }

@@ -1,7 +1,9 @@
 //! Finds, writes and removes the records of a packed collection.
 
-use super::super::body::PackedHeader;
-use super::super::record::{self, PackedRecord};
+#[cfg(doc)]
+use super::super::body::RecordBody;
+use super::super::body::{PackedDot, PackedHeader};
+use super::super::record::{self, LONG, PackedRecord, PackedRecords};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
 use crate::collection::{Member, Value};
 use headcount_base::{Scratch, Tag};
@@ -12,6 +14,13 @@ use std::ops::Range;
 /// varies, so that a busy collection stays in its allocation.
 const SPARE_MAX: usize = 16;
 
+/// The record of a member, its byte range in the block, and its position among the records.
+pub(in crate::collection) struct Found<'a> {
+    pub(in crate::collection) record: PackedRecord<'a>,
+    pub(in crate::collection) span: Range<usize>,
+    pub(in crate::collection) position: usize,
+}
+
 /// How [`Packed::upsert`] stores a member.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::collection) struct Upsert {
@@ -20,7 +29,7 @@ pub(in crate::collection) struct Upsert {
 }
 
 impl<V: Value> Packed<V> {
-    /// Adds or changes a member, and returns whether its record has changed. `edit` gets the member
+    /// Adds or changes a member, and returns its position if its record has changed. `edit` gets the member
     /// and whether it exists. If `edit` returns `None` or the result cannot be packed, the error is
     /// the edited member, and the records are unchanged.
     #[inline]
@@ -28,10 +37,11 @@ impl<V: Value> Packed<V> {
         &mut self,
         name: &[u8],
         edit: impl FnOnce(&mut Member<V>, bool) -> Option<Upsert>,
-    ) -> Result<bool, Member<V>> {
+    ) -> Result<Option<usize>, Member<V>> {
         let (mut header, found) = (self.header(), self.locate(name));
-        let mut member = found.as_ref().map(|(_, it)| it.member(&header)).unwrap_or_default();
-        let mut span = found.map(|(span, _)| span);
+        let mut member = found.as_ref().map(|it| it.record.member(&header)).unwrap_or_default();
+        let position = found.as_ref().map_or(self.len(), |it| it.position);
+        let mut span = found.map(|it| it.span);
         let has_room = span.is_ok() || self.len() < V::PACKED_MAX;
         let Some(upsert) = edit(&mut member, span.is_ok()).filter(|_| has_room) else {
             return Err(member);
@@ -39,7 +49,7 @@ impl<V: Value> Packed<V> {
         if member.dots().iter().any(|dot| header.index_of(dot.replica).is_none()) {
             // If the header has no room for a replica, packing the member fails below.
             let _ = self.add_replicas_of(&member);
-            (header, span) = (self.header(), self.locate(name).map(|(span, _)| span));
+            (header, span) = (self.header(), self.locate(name).map(|it| it.span));
         }
         let known = span.as_ref().ok().map(|it| PackedRecord::at(&self.block, it.start).0.body());
         let baseline = known
@@ -49,19 +59,19 @@ impl<V: Value> Packed<V> {
             return Err(member);
         }
         if span.as_ref().is_ok_and(|span| self.block[span.clone()] == **record) {
-            return Ok(false);
+            return Ok(None);
         }
         if V::IS_SEQUENCE && self.block.len() + record.len() > BLOCK_BYTES_MAX {
             return Err(member);
         }
         self.put_record(span, &record);
         self.note_deadline(member.deadline_ms());
-        Ok(true)
+        Ok(Some(position))
     }
 
     /// Removes a member and leaves no tombstone; returns whether it existed.
     pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
-        let span = self.locate(name).ok().map(|(span, _)| span);
+        let span = self.locate(name).ok().map(|it| it.span);
         span.map(|span| self.remove_record(span)).is_some()
     }
 
@@ -93,6 +103,7 @@ impl<V: Value> Packed<V> {
         let last = if V::IS_SEQUENCE { None } else { self.records().last() };
         let (last, len) = (last.map_or(0, |record| record.len()), self.end());
         self.block[MEMBERS] -= 1;
+        self.put_only_changed(None);
         if span.end < len {
             self.block[span.start..len].rotate_right(last);
         }
@@ -100,29 +111,49 @@ impl<V: Value> Packed<V> {
         self.block.splice(span.start + moved..span.end + moved, &[]);
     }
 
-    /// The record of a member and its byte range in the block. If the member is absent, returns the
-    /// offset at which it belongs.
-    pub(in crate::collection) fn locate(
-        &self,
-        name: &[u8],
-    ) -> Result<(Range<usize>, PackedRecord<'_>), usize> {
+    /// The record of a member. If the member is absent, returns the offset at which it belongs.
+    #[inline]
+    pub(in crate::collection) fn locate(&self, name: &[u8]) -> Result<Found<'_>, usize> {
         let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
-        let (block, mut at) = (&self.block[..self.end()], self.records_at());
-        while at < block.len() {
+        let (block, mut at) = (&*self.block, self.records_at());
+        for position in 0..self.len() {
             let (record, end) = PackedRecord::at(block, at);
-            let order = match (V::IS_SEQUENCE, record.name()) {
-                (true, _) => (*record.full_name::<V>(&header)).cmp(name),
-                // Names with a common prefix mostly differ in their last byte.
-                (false, known) if known.last() == name.last() && known == name => Ordering::Equal,
-                (false, _) => Ordering::Less,
+            let order = match V::IS_SEQUENCE {
+                true => (*record.full_name::<V>(&header)).cmp(name),
+                false if record.is_named(name) => Ordering::Equal,
+                false => Ordering::Less,
             };
             match order {
                 Ordering::Less => at = end,
-                Ordering::Equal => return Ok((at..end, record)),
-                Ordering::Greater => return Err(at),
+                Ordering::Equal => return Ok(Found { record, span: at..end, position }),
+                Ordering::Greater => break,
             }
         }
         Err(at)
+    }
+
+    /// Gives a member the dot `new` in place of that of its replica, by [`RecordBody::renew`].
+    /// Returns the member's position, or `None` if nothing has changed. The deadline must not be
+    /// earlier than [`Packed::next_expiry_ms`].
+    #[inline(always)]
+    pub(in crate::collection) fn replace_dot(
+        &mut self,
+        name: &[u8],
+        new: PackedDot,
+        mut check: impl FnMut(&Self, u16, &[u8], bool) -> Option<()>,
+    ) -> Option<usize> {
+        (self.next_expiry_ms()? <= new.expiry.at_ms?).then_some(())?;
+        let Found { record, span, position } = self.locate(name).ok()?;
+        let (body, mut dot) = (record.body(), Scratch::new());
+        let old = body.renew(&mut dot, (new, self.created()), |by, stamp, is_last| {
+            check(self, by, stamp, is_last)
+        })?;
+        let len = u8::try_from(span.len() - 1 + dot.len() - old.len()).ok();
+        let (len, body_at) = (len.filter(|len| *len < LONG)?, span.end - body.0.len());
+        (self.block[span.start] != LONG).then_some(())?;
+        self.block[span.start] = len;
+        self.put_record(Ok(body_at + old.start..body_at + old.end), &dot);
+        Some(position)
     }
 
     /// Gives a collection without members these `len` records.
@@ -166,16 +197,15 @@ impl<V: Value> Packed<V> {
         self.block.len() - spare.map_or(0, |spare| usize::from(*spare))
     }
 
-    /// The records that may have changed since the last delta, by [`Packed::changed_mark`].
+    /// The records that may have changed since the last delta.
     #[inline]
-    pub(in crate::collection) fn marked(&self) -> impl Iterator<Item = PackedRecord<'_>> {
-        self.marked_by(self.changed_mark())
-    }
-
-    #[inline]
-    fn marked_by(&self, mark: Option<u8>) -> impl Iterator<Item = PackedRecord<'_>> {
-        self.records()
-            .filter(move |it| mark.is_none_or(|mark| record::mark_of_name(it.name()) == mark))
+    pub(in crate::collection) fn maybe_changed(&self) -> PackedRecords<'_> {
+        let mut records = self.records();
+        if let Some(position) = self.only_changed() {
+            records.by_ref().take(position).for_each(drop);
+            records.left = records.left.min(1);
+        }
+        records
     }
 
     /// The records that the replica of `drained` has written after its stamp, or all if `is_all`.
@@ -184,14 +214,16 @@ impl<V: Value> Packed<V> {
         drained: Tag,
         is_all: bool,
     ) -> impl Iterator<Item = PackedRecord<'_>> {
-        let (base, own) = (self.created(), self.indexes_of(drained.replica));
-        self.marked_by(self.changed_mark().filter(|_| !is_all))
-            .filter(move |it| is_all || it.body().is_written_after(drained.stamp, own, base))
+        let is_sure = is_all || self.only_changed().is_some();
+        let (base, own) =
+            (self.created(), if is_sure { 0 } else { self.indexes_of(drained.replica) });
+        let records = if is_all { self.records() } else { self.maybe_changed() };
+        records.filter(move |it| is_sure || it.body().is_written_after(drained.stamp, own, base))
     }
 
     pub(in crate::collection) fn drop_baselines(&mut self) {
-        let mut at = self.records_at();
-        for _ in 0..self.len() {
+        let PackedRecords { mut at, left, .. } = self.maybe_changed();
+        for _ in 0..left {
             let record = PackedRecord::at(&self.block, at).0;
             let mut len = record.len();
             if record.body().has_baseline() {

@@ -21,6 +21,7 @@ use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, prefetch};
 pub(crate) use scan::scan_position;
+use smallvec::SmallVec;
 
 /// The average number of members in a block. More would save memory, but a search reads half a
 /// block.
@@ -29,6 +30,11 @@ const MEMBERS_OF_BLOCK: usize = 16;
 /// Up to this many members keep their insertion order. Redis does the same for the fields of a
 /// small hash, and clients like to display that order.
 const IN_ORDER_MAX: usize = 128;
+
+/// The number of members that are prefetched together.
+pub(crate) const LOADED_AT_ONCE: usize = 8;
+/// A table with fewer blocks stays in the cache while it is busy.
+const LOADED_MIN: usize = 64;
 
 /// A hash table of members by name.
 #[derive(Clone, Debug, Default)]
@@ -111,6 +117,16 @@ impl<V: Value> MemberTable<V> {
     pub(crate) fn load_block(&self, hash: u64) {
         self.blocks.get(self.block_of(hash)).into_iter().for_each(MemberBlock::load);
         self.bounds.iter().for_each(|bounds| bounds.load());
+    }
+
+    /// Prefetches the members with these names. Their cache misses overlap.
+    pub(crate) fn load_members<'n>(&self, names: impl Iterator<Item = &'n [u8]>) {
+        if self.blocks.len() >= LOADED_MIN {
+            let blocks = names.filter_map(|it| self.blocks.get(self.block_of(hash_name(it))));
+            let blocks: SmallVec<[_; LOADED_AT_ONCE]> =
+                blocks.inspect(|it| prefetch(*it)).collect();
+            blocks.into_iter().for_each(MemberBlock::load);
+        }
     }
 
     /// The member at a location, if there is one.
