@@ -108,7 +108,7 @@ fn counters(block_bytes: usize) -> Vec<Vec<u8>> {
         let now_ms = 1_700_000_000_000 - (random >> 30) % 86_400_000;
         let added = store.open(key, Mode::Exclusive, now_ms).add(key, (random >> 50) as i64);
         added.expect("a number");
-        deltas.push(0, name.as_bytes(), &store.state(0, name.as_bytes()).expect("a state"));
+        deltas.push(0, name.as_bytes(), &store.states().get(0, name.as_bytes()).expect("a state"));
         if deltas.bytes() >= block_bytes {
             let full = std::mem::replace(&mut deltas, Deltas::new(Stamp::at_ms(now_ms)));
             blocks.push(full.finish(&()));

@@ -103,7 +103,7 @@ fn reply_nothing(operation: &BlockedOperation, reply: &mut ReplyWriter<'_>) {
 /// keys; its thread calls this function when it ends. While CLIENT PAUSE blocks writes, the wakeups
 /// are kept for later.
 pub fn serve(node: &Node) {
-    let wakeups = node.keyspace.wakeups();
+    let wakeups = node.keyspace.watchers().wakeups();
     while wakeups.has_any() {
         let Some(beside) = node.keyspace.locks.block_scripts_now() else { return };
         let (_alone, mut is_paused) = (node.serving_blocked.lock(), false);
@@ -122,7 +122,7 @@ pub fn serve(node: &Node) {
 
 fn serve_key(node: &Node, beside: &ScriptsBlocked<'_>, key: KeyRef<'_>) -> Result<(), Paused> {
     let mut last = None;
-    while let Some(waiter) = node.keyspace.next_waiter(key, last.as_deref()) {
+    while let Some(waiter) = node.keyspace.watchers().next_waiter(key, last.as_deref()) {
         match try_to_serve(node, beside, key, &waiter)? {
             Try::Missing => break,
             Try::Unfit => last = Some(waiter),

@@ -267,7 +267,7 @@ impl Session {
         // The next forwarding round tells the other node that its watch is over.
         self.forwarding.watch = None;
         if self.watches() {
-            keyspace.unwatch(&self.take_watched(), &self.client.watch());
+            keyspace.watchers().unwatch(&self.take_watched(), &self.client.watch());
             self.client.end_watch();
         }
     }
@@ -310,7 +310,7 @@ impl Session {
     pub fn stop_waiting(&mut self, keyspace: &Keyspace) -> Option<Served> {
         let After::AwaitKeys { waiter, .. } = &self.after else { return None };
         let served = waiter.leave();
-        keyspace.stop_waiting(waiter);
+        keyspace.watchers().stop_waiting(waiter);
         self.after = After::Nothing;
         served
     }

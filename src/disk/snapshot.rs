@@ -101,11 +101,11 @@ fn write(
     }
     let mut saving = Saving::new(keyspace.last_stamp());
     for db in keyspace.databases_in_use() {
-        for part in 0..keyspace.parts() {
+        for part in 0..keyspace.saver().parts() {
             if node.shutdown.requested().is_some() {
                 return Err(Failed::Stopped);
             }
-            keyspace.save(db, part, |name, state, stable| {
+            keyspace.saver().save(db, part, |name, state, stable| {
                 if !saving.push(db, name, state, stable) {
                     return Err(Failed::TooLarge);
                 }

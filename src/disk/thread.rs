@@ -67,7 +67,7 @@ impl DiskThread {
         });
         match work {
             Ok(keeper) => {
-                node.keyspace.keep_from_now(unix_ms());
+                node.keyspace.converter().keep_from_now(unix_ms());
                 node.set_disk(disk);
                 Ok(keeper)
             }
@@ -143,7 +143,7 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
             engine.persistence().suspend_journal(wall_ms());
         }
         // This has an effect only if the data was loaded under another replica id.
-        keyspace.rewrite_as(engine.identity().writes_as(), unix_ms());
+        keyspace.converter().rewrite_as(engine.identity().writes_as(), unix_ms());
         let settings = engine.settings();
         LogIdentity { node: settings.node.get(), incarnation: settings.incarnation }
     };

@@ -304,9 +304,9 @@ impl Node {
         self.is_importing.load(Relaxed) || self.disk().is_some_and(|disk| disk.is_loading())
     }
 
-    /// Calls [`Keyspace::make_room`], without counting the records that wait for the disk.
+    /// Calls `Evictor::make_room`, without counting the records that wait for the disk.
     pub fn make_room(&self, config: &Config, now_ms: u64, is_needed: bool) -> Room {
-        self.keyspace.make_room(config, self.uncounted_bytes(), now_ms, is_needed)
+        self.keyspace.evictor().make_room(config, self.uncounted_bytes(), now_ms, is_needed)
     }
 
     /// Memory of the records that wait to be written to disk, in bytes.
@@ -336,7 +336,7 @@ impl Node {
     /// count them.
     pub fn changes(&self) -> u64 {
         let merged = self.progress().map_or(0, DrainProgress::merged);
-        self.stats.changes() + merged + self.keyspace.gc_changes()
+        self.stats.changes() + merged + self.keyspace.collector().gc_changes()
     }
 
     /// The replication engine; `None` if the node has neither peers nor a disk.

@@ -145,7 +145,7 @@ impl FoldPass {
         let found = self.scan.step(keyspace, &self.fold, budget, now.wall_ms.get());
         self.read += budget;
         for foldable in found.into_iter().filter(|_| self.is_leader) {
-            keyspace.fold(&foldable, FoldStep::Propose, &self.fold, now.wall_ms.get());
+            foldable.fold(keyspace, FoldStep::Propose, &self.fold, now.wall_ms.get());
             self.chunk += foldable.size();
             self.proposed.push(foldable);
         }
@@ -160,7 +160,7 @@ impl FoldPass {
         while self.chunk > left
             && let Some(foldable) = self.proposed.pop()
         {
-            keyspace.fold(&foldable, FoldStep::Commit, &self.fold, now.wall_ms.get());
+            foldable.fold(keyspace, FoldStep::Commit, &self.fold, now.wall_ms.get());
             self.chunk -= foldable.size();
         }
         if self.proposed.is_empty() {

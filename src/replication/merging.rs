@@ -67,14 +67,14 @@ impl Merger {
         for states in of_databases().filter(|of_one| of_one[0].db == TOKENS) {
             self.merge_of_database(keyspace, slots, states, &mut merged, now);
         }
-        keyspace.find_repeats(now.wall_ms.get());
+        keyspace.retries().find_repeats(now.wall_ms.get());
         for states in of_databases().filter(|of_one| of_one[0].db != TOKENS) {
             self.merge_of_database(keyspace, slots, states, &mut merged, now);
         }
-        keyspace.cancel_repeats(now.wall_ms.get());
+        keyspace.retries().cancel_repeats(now.wall_ms.get());
         if keyspace.claims.has_contestable(now.wall_ms.get()) {
             for ReceivedState { db, name, state } in states {
-                keyspace.claim_contested(*db, name, state, now.wall_ms.get());
+                keyspace.contests().claim_contested(*db, name, state, now.wall_ms.get());
             }
         }
         merged

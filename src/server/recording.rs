@@ -35,7 +35,7 @@ pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
             let now = Now::new(wall_ms(), mono_ms());
             recorder.advance_alone(keyspace, now);
             if now.mono_ms >= sums_ms || recorder.is_idle(keyspace) {
-                keyspace.write_all_sums();
+                keyspace.histories().write_all_sums();
                 sums_ms = now.mono_ms + SUMS_MS;
             }
         }
@@ -45,7 +45,7 @@ pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
 
 /// Why the node accepts no writes, if it does not.
 fn hold(node: &Node) -> Option<&'static str> {
-    if node.keyspace.is_exhausted(&node.config(), node.uncounted_bytes()) {
+    if node.keyspace.evictor().is_exhausted(&node.config(), node.uncounted_bytes()) {
         Some("this node has reached maxmemory")
     } else if node.disk().is_some_and(|disk| disk.refusal().is_some()) {
         Some("this node cannot write its log")

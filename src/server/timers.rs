@@ -138,7 +138,7 @@ fn expire_until(node: &Node, end: Instant) {
     let begun = Instant::now();
     let mut more = true;
     while more && Instant::now() < end {
-        more = node.keyspace.expire(unix_ms(), STEP_ENTRIES) >= STEP_ENTRIES;
+        more = node.keyspace.expirer().expire(unix_ms(), STEP_ENTRIES) >= STEP_ENTRIES;
     }
     node.timer_stats.record_expiry_cycle(begun.elapsed(), more);
 }
@@ -150,11 +150,11 @@ fn expire_until(node: &Node, end: Instant) {
 /// during a pause.
 async fn serve_waiting(node: Arc<Node>) {
     loop {
-        poll_fn(|context| node.keyspace.wakeups().poll_changed(context)).await;
+        poll_fn(|context| node.keyspace.watchers().wakeups().poll_changed(context)).await;
         node.pause.ended(true).await;
         blocking::serve(&node);
         node.tracking.broadcast();
-        if node.keyspace.wakeups().has_any() {
+        if node.keyspace.watchers().wakeups().has_any() {
             // A running script holds the keys.
             sleep(SERVING).await;
         }
@@ -168,7 +168,7 @@ async fn free_garbage(node: Arc<Node>, beat: Beat) {
     let mut ticks = beat.every(GARBAGE);
     loop {
         ticks.tick().await;
-        node.keyspace.remove_stale_watchers();
+        node.keyspace.watchers().remove_stale_watchers();
         if node.keyspace.deferred_frees.waiting() > 0 {
             let node = node.clone();
             let freed =
@@ -189,7 +189,9 @@ async fn drop_replies(node: Arc<Node>, beat: Beat) {
         let used_bytes = allocator::used_bytes().saturating_sub(node.uncounted_bytes());
         let max_bytes = node.config().maxmemory_bytes;
         node.keyspace.memory.set((max_bytes > 0).then_some(MemoryUse { used_bytes, max_bytes }));
-        while !node.is_loading() && node.keyspace.drop_surplus_reply(&node.config(), unix_ms()) {
+        while !node.is_loading()
+            && node.keyspace.tokens().drop_surplus_reply(&node.config(), unix_ms())
+        {
             tokio::task::coop::consume_budget().await;
         }
     }
@@ -206,7 +208,7 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         // Skipped while a script runs, because it may hold some of the keys to count.
         if let Some(_beside_scripts) = node.keyspace.locks.block_scripts_now() {
             let now_ms = unix_ms();
-            node.tokens.counted(node.keyspace.measure_tokens(now_ms), node.is_loading(), now_ms);
+            node.tokens.counted(node.keyspace.tokens().measure(now_ms), node.is_loading(), now_ms);
         }
         // Loads functions that peers have added, so that INFO counts them before their first call.
         let _ = look_at_functions(&node, unix_ms());

@@ -272,7 +272,7 @@ fn the_deadlines_in_an_archive_have_no_stamps() {
     let group = Group::with_archive();
     let keyspace = &group.mesh.nodes[0].keyspace;
     assert!(keyspace.stamps_deadlines());
-    let state = keyspace.state(TOKENS, &group.archives()[0]).expect("an archive");
+    let state = keyspace.states().get(TOKENS, &group.archives()[0]).expect("an archive");
     let set = state.sets(at(group.ms).wall_ms.get()).next().expect("a set");
     let stamps: Vec<_> = set.additions().map(|(.., expiry)| expiry.set_at).collect();
     assert_eq!(stamps, [Stamp::NEVER]);

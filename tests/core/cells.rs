@@ -40,7 +40,7 @@ fn texts(mesh: &Mesh, name: &[u8], ms: u64) -> Vec<Option<Vec<u8>>> {
 }
 
 fn roots(mesh: &Mesh) -> Vec<u64> {
-    mesh.nodes.iter().map(|node| node.keyspace.root(0)).collect()
+    mesh.nodes.iter().map(|node| node.keyspace.digests().root(0)).collect()
 }
 
 /// Whether no node has anything left to collect: neither tombstones nor timestamps of bits and
@@ -153,7 +153,7 @@ fn two_sides_of_a_cut_come_together() {
     for node in [&a, &b] {
         assert_eq!(text(node, b"h", 50_000), Some(hll::of_ranks(&all, 3_000)));
     }
-    assert_eq!(a.keyspace.root(0), b.keyspace.root(0));
+    assert_eq!(a.keyspace.digests().root(0), b.keyspace.digests().root(0));
     assert_eq!([a.tombstones(50_000), b.tombstones(50_000)], [0, 0]);
 }
 

@@ -23,12 +23,12 @@ pub trait Collecting {
 
 impl Collecting for Keyspace {
     fn expire_all(&self, now_ms: u64) -> bool {
-        self.expire_step(now_ms, usize::MAX).is_some()
+        self.expirer().expire_step(now_ms, usize::MAX).is_some()
     }
 
     fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<ListedKey>) {
-        let (mut ended, mut keys) = (self.end_gc_epoch(now_ms), Vec::new());
-        while self.list_next(&mut ended, &mut keys) {}
+        let (mut ended, mut keys) = (self.collector().end_gc_epoch(now_ms), Vec::new());
+        while self.collector().list_next(&mut ended, &mut keys) {}
         keys.dedup();
         (ended.gc_epoch, keys)
     }
@@ -43,12 +43,12 @@ impl Collecting for Keyspace {
         let confirmed = ConfirmedGarbage { upto, passed_ms, removed: &[], old: None };
         let mut step = CollectionStep { budget: usize::MAX, ..CollectionStep::default() };
         for listings in keys.chunk_by(ListedKey::is_same_key) {
-            self.collect_listed(listings, &confirmed, &mut step, now_ms);
+            self.collector().collect_listed(listings, &confirmed, &mut step, now_ms);
         }
-        self.expired_keys(keys, None)
+        self.collector().expired_keys(keys, None)
     }
 
     fn mark_listed(&self, keys: &[ListedKey], gc_epoch: GcEpoch, now_ms: u64) {
-        self.mark_stable(&self.expired_keys(keys, None), gc_epoch, now_ms);
+        self.collector().mark_stable(&self.collector().expired_keys(keys, None), gc_epoch, now_ms);
     }
 }

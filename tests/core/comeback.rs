@@ -218,7 +218,7 @@ fn a_bit_that_is_written_after_reset_was_answered_lies_over_what_is_met_later() 
     put.expect("there is nothing else");
     engine.tick(&keyspace, at(1_200));
     theirs.open(key, Mode::Exclusive, at(3).wall_ms.get()).set_string(key, b"abc", Deadline::Clear);
-    let state = keyspace.state(0, b"a").expect("the bit stays");
+    let state = keyspace.states().get(0, b"a").expect("the bit stays");
     theirs.merge_delta(0, b"a", &state, at(1_300).wall_ms.get());
     let keys = theirs.open(key, Mode::Shared, at(1_300).wall_ms.get());
     let text = keys.string(key).expect("it is a text").map(|text| text.to_vec());
@@ -256,7 +256,7 @@ fn what_is_born_during_a_drain_is_told_once() {
         names().for_each(|name| count(&keyspace, 0, &name, 130));
         come_back(&mut a, &keyspace, upto, 200);
         for name in names() {
-            if let Some(state) = keyspace.state(0, &name) {
+            if let Some(state) = keyspace.states().get(0, &name) {
                 theirs.merge_delta(0, &name, &state, at(300).wall_ms.get());
             }
             assert_eq!(value(&theirs, 0, &name, 300), 2, "{}", String::from_utf8_lossy(&name));

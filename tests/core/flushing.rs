@@ -51,7 +51,7 @@ fn a_step_ends_within_a_shard() {
     let (store, now_ms) = (&node.keyspace, at(0).wall_ms);
     assert!(store.open(Scope::All(&[]), Mode::Exclusive, now_ms.get()).flush_in_steps(&[0]));
     for steps in 1..100 {
-        store.flush_some(3, now_ms.get());
+        store.flusher().flush_some(3, now_ms.get());
         assert_eq!(len(&node), KEYS - 3 * steps);
     }
 }

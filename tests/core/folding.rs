@@ -50,7 +50,7 @@ fn run<R>(store: &Keyspace, at_ms: u64, command: impl FnOnce(&mut Keys<'_>, KeyR
 }
 
 fn backup(store: &Keyspace) -> (Key, u64) {
-    let mut state = store.state(0, NAME).expect("the key");
+    let mut state = store.states().get(0, NAME).expect("the key");
     state.collect_all(NOW_MS);
     (state, store.last_stamp().ms() + 1)
 }
@@ -61,14 +61,14 @@ fn backups(add: Add) -> Vec<((Key, u64), i64)> {
     let (store, mut backups) = (empty(), Vec::new());
     for node in 1..=4 {
         let at_ms = u64::from(node) * 1_000;
-        store.rewrite_as(writer(node), at_ms);
+        store.converter().rewrite_as(writer(node), at_ms);
         let value = run(&store, at_ms, |keys, key| add(keys, key, 1));
         backups.push((backup(&store), value));
         let fold =
             Fold { writers: RetiredWriters::new((1..node).map(writer), Vec::new()), id: 4 * node };
         for foldable in FoldScan::default().step(&store, &fold, usize::MAX, at_ms) {
             for step in [FoldStep::Propose, FoldStep::Commit] {
-                store.fold(&foldable, step, &fold, at_ms);
+                foldable.fold(&store, step, &fold, at_ms);
                 backups.push((backup(&store), value));
             }
         }
@@ -116,7 +116,7 @@ fn a_backup_is_stale_only_if_it_has_more_than_was_folded() {
         for (older, _) in &all {
             assert_eq!(merge(&store, older, Err(())), Ok(()), "{older:?}");
         }
-        lost.rewrite_as(writer(1), 0);
+        lost.converter().rewrite_as(writer(1), 0);
         lost.merge_delta(0, NAME, &all[0].0.0, NOW_MS);
         (0..5).for_each(|_| _ = run(&lost, NOW_MS, |keys, key| add(keys, key, 1)));
         assert_eq!(merge(&store, &backup(&lost), Err(())), Err(NotMerged::NotAdmitted(())));
@@ -130,7 +130,7 @@ fn a_hash_whose_fields_have_many_writers_takes_at_most_twice_the_memory() {
         let name = |field: u32| format!("visitor:{field:05}").into_bytes();
         for field in 0..fields {
             let at_ms = NOW_MS + 1_000 * u64::from(field);
-            store.rewrite_as(writer(1 + field * writers / fields), at_ms);
+            store.converter().rewrite_as(writer(1 + field * writers / fields), at_ms);
             let edit = |keys: &mut Keys<'_>, key: KeyRef<'_>| {
                 keys.edit_hash(key, Missing::Create, |hash| match field % 2 {
                     0 => hash.set(&name(field), b"7", MemberDeadline::Keep),
@@ -162,8 +162,8 @@ fn a_removed_leader_does_not_bring_its_commit() {
         store.merge_delta(0, NAME, &members, NOW_MS);
         let fold = Fold { writers: RetiredWriters::new((1..3).map(writer), Vec::new()), id: 0 };
         let foldable = &FoldScan::default().step(&store, &fold, usize::MAX, NOW_MS)[0];
-        store.fold(foldable, FoldStep::Propose, &fold, NOW_MS);
-        store.fold(foldable, FoldStep::Commit, &fold, NOW_MS);
+        foldable.fold(&store, FoldStep::Propose, &fold, NOW_MS);
+        foldable.fold(&store, FoldStep::Commit, &fold, NOW_MS);
         let delivered = DeliveredWrites {
             writer: store.me(),
             upto: Stamp::NEVER,
@@ -172,7 +172,7 @@ fn a_removed_leader_does_not_bring_its_commit() {
             has_archived: false,
         };
         let brought =
-            store.state(0, NAME).expect("the key").undelivered(&delivered, &members, NOW_MS);
+            store.states().get(0, NAME).expect("the key").undelivered(&delivered, &members, NOW_MS);
         let cluster = empty();
         [members, brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
         assert_eq!(run(&cluster, NOW_MS, |keys, key| add(keys, key, 0)), 3);
@@ -183,7 +183,7 @@ fn a_removed_leader_does_not_bring_its_commit() {
 fn a_removed_node_that_has_deleted_a_count_and_counted_again_deletes_the_sum() {
     let (all, removed, cluster) = (backups(SHAPES[0]), empty(), empty());
     let (members, _) = &all.last().expect("a backup").0;
-    removed.rewrite_as(writer(1), 0);
+    removed.converter().rewrite_as(writer(1), 0);
     removed.merge_delta(0, NAME, &all[1].0.0, NOW_MS);
     run(&removed, NOW_MS, |keys, key| _ = keys.delete(key));
     run(&removed, NOW_MS, |keys, key| SHAPES[0](keys, key, 100));
@@ -195,7 +195,8 @@ fn a_removed_node_that_has_deleted_a_count_and_counted_again_deletes_the_sum() {
         missing: MissingWrites::Deleted,
         has_archived: false,
     };
-    let brought = removed.state(0, NAME).expect("the key").undelivered(&delivered, members, NOW_MS);
+    let brought =
+        removed.states().get(0, NAME).expect("the key").undelivered(&delivered, members, NOW_MS);
     [members, &brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
     assert_eq!(run(&cluster, NOW_MS, |keys, key| SHAPES[0](keys, key, 0)), 102);
 }

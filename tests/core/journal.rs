@@ -112,9 +112,9 @@ fn check_read_in_parts(
     assert_eq!(replay.into_replica_state().as_ref(), memory);
     assert_eq!(keyspace.last_stamp(), expected.last_stamp());
     for name in NAMES {
-        assert_eq!(keyspace.state(0, name), expected.state(0, name));
+        assert_eq!(keyspace.states().get(0, name), expected.states().get(0, name));
     }
-    assert_eq!(keyspace.slot_digests(0), expected.slot_digests(0));
+    assert_eq!(keyspace.digests().of_slots(0), expected.digests().of_slots(0));
 }
 
 impl Node {
@@ -236,7 +236,7 @@ impl Node {
     }
 
     fn root(&self) -> u64 {
-        self.keyspace.root(0)
+        self.keyspace.digests().root(0)
     }
 }
 
@@ -244,7 +244,7 @@ const NAMES: [&[u8]; 4] = [b"a", b"b", b"c", b"d"];
 
 /// Returns the visible values of database 0, its digest, and a digest of all that is visible.
 fn shown(node: &Node, ms: u64) -> (Vec<Option<String>>, u64, Digest) {
-    node.keyspace.expire(at(ms).wall_ms.get(), usize::MAX);
+    node.keyspace.expirer().expire(at(ms).wall_ms.get(), usize::MAX);
     let all = node.keyspace.open(Scope::All(&[]), Mode::Exclusive, at(ms).wall_ms.get()).digest();
     let values = NAMES.map(|name| {
         let key = KeyRef::new(0, name);
@@ -263,7 +263,7 @@ fn a_life_that_was_dropped_does_not_end_the_one_that_was_created_again() {
     for ms in (0..10_000).step_by(1_000) {
         node.tick(ms);
     }
-    assert_eq!(node.keyspace.tombstones_waiting(), 0, "collected");
+    assert_eq!(node.keyspace.collector().tombstones_waiting(), 0, "collected");
     assert_eq!(node.incr(b"a", 10_000), 1);
     node.tick(11_000);
     let (again, memory) = start(&node.log, 2, 12_000);
@@ -355,7 +355,7 @@ fn a_key_can_be_renamed_to_a_name_whose_tombstone_was_collected() {
     // Before its first drain, the node does not know that no other node needs tombstones.
     node.del(b"b", 3);
     (1..10).for_each(|second| node.tick(1_000 * second));
-    assert_eq!(node.keyspace.tombstones_waiting(), 0, "collected");
+    assert_eq!(node.keyspace.collector().tombstones_waiting(), 0, "collected");
     let (a, b) = (KeyRef::new(0, b"a"), KeyRef::new(0, b"b"));
     assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(10_000).wall_ms.get()).rename(a, b));
     node.tick(11_000);
@@ -387,7 +387,8 @@ fn what_was_written_down_is_there(is_alone: bool, mut seed: u64) {
             8 => node.del(name, ms),
             9 if is_alone => {
                 let evict = MaxmemoryPolicy::AllkeysRandom;
-                evicted += usize::from(node.keyspace.evict(evict, 5, at(ms).wall_ms.get()));
+                evicted +=
+                    usize::from(node.keyspace.evictor().evict(evict, 5, at(ms).wall_ms.get()));
             }
             10..13 => node.change_set(random(24), ms),
             13 => node.move_keys(random(512), ms),
@@ -415,10 +416,11 @@ fn what_was_collected_before_a_restart_stays_deleted() {
     node.incr(b"a", 1);
     node.tick(1_000);
     let Node { engine, keyspace, .. } = &mut node;
-    let kept = engine.dump(keyspace, at(1_000), || keyspace.state(0, b"a")).expect("a state");
+    let kept =
+        engine.dump(keyspace, at(1_000), || keyspace.states().get(0, b"a")).expect("a state");
     node.del(b"a", 1_000);
     (2_000..6_000).step_by(1_000).for_each(|ms| node.tick(ms));
-    assert_eq!(node.keyspace.tombstones_waiting(), 0, "collected");
+    assert_eq!(node.keyspace.collector().tombstones_waiting(), 0, "collected");
     // This is the log after a later snapshot, in which nothing is left of the key.
     let last = node.log.iter().rposition(|record| record.kind == 3).expect("a memory");
     let (mut again, _) = start(&node.log[last..=last], 2, 7_000);

@@ -177,7 +177,9 @@ fn stores_forward_the_reset_of_a_concurrent_count_and_collect_the_rest() {
                 (1, Some(&b"7"[..]))
             );
         });
-        assert!(!mesh.nodes[node].state(0, b"large").expect("a key").has_member_tombstones());
+        assert!(
+            !mesh.nodes[node].states().get(0, b"large").expect("a key").has_member_tombstones()
+        );
     }
 }
 
@@ -185,7 +187,7 @@ fn stores_forward_the_reset_of_a_concurrent_count_and_collect_the_rest() {
 fn the_table_is_collected_at_once_and_so_is_it_by_a_replay() {
     let mesh = mesh_with_large_hash();
     assert!(on(&mesh, 0, |keys, key| keys.delete(key)));
-    let mut state = mesh.nodes[0].state(0, b"large").expect("tombstones");
+    let mut state = mesh.nodes[0].states().get(0, b"large").expect("tombstones");
     let (mut replayed, mut record) = (state.clone(), Encoder::new(Stamp::at_ms(START_MS)));
     assert!(state.collect_tables(START_MS, Due::NOTHING, |_| true).is_empty());
     state.collect_tables(START_MS, GcEpoch(u32::MAX).into(), |_| true).encode(&mut record);
@@ -254,7 +256,7 @@ fn a_concurrent_fold_does_not_bring_back_a_deleted_stream() {
     let writers = RetiredWriters::new(mesh.nodes[1..].iter().map(|it| it.me()), Vec::new());
     let (leader, fold) = (&mesh.nodes[0], Fold { writers, id: 0 });
     let foldable = &FoldScan::default().step(leader, &fold, usize::MAX, mesh.now_ms)[0];
-    leader.fold(foldable, FoldStep::Commit, &fold, mesh.now_ms);
+    foldable.fold(leader, FoldStep::Commit, &fold, mesh.now_ms);
     assert!(on(&mesh, 1, |keys, key| keys.delete(key)));
     mesh.spread();
     (0..NODES)

@@ -101,12 +101,15 @@ fn a_deleted_reservation_does_not_come_back_when_a_shorter_one_has_expired() {
         {
             run(&mut mesh, key, step);
         }
-        let (node, stale) = (&mesh.nodes[deleter], mesh.nodes[2].state(0, key.name));
+        let (node, stale) = (&mesh.nodes[deleter], mesh.nodes[2].states().get(0, key.name));
         node.merge_delta(0, key.name, &stale.expect("a limit"), mesh.now_ms);
         assert_eq!(node.open(key, Mode::Exclusive, mesh.now_ms).limit_report(key), Ok(None));
 
         (0..3).for_each(|_| mesh.collect(&[true; NODES]));
-        assert!(mesh.nodes.iter().all(|node| node.entries(0) == 0), "the tombstones are collected");
+        assert!(
+            mesh.nodes.iter().all(|node| node.loader().entries(0) == 0),
+            "the tombstones are collected"
+        );
     }
 }
 

@@ -145,10 +145,10 @@ fn nothing_is_left_of_a_limit_once_all_has_ended() {
         }
     }
     node.drain_states(START_MS, &mut |_| {});
-    node.expire(START_MS + PERIOD_MS - 1, 10_000);
-    assert_eq!((node.entries(0), node.tombstones_waiting()), (100, 0));
-    node.expire(START_MS + PERIOD_MS, 10_000);
-    assert_eq!((node.entries(0), node.tombstones_waiting()), (0, 0));
+    node.expirer().expire(START_MS + PERIOD_MS - 1, 10_000);
+    assert_eq!((node.loader().entries(0), node.collector().tombstones_waiting()), (100, 0));
+    node.expirer().expire(START_MS + PERIOD_MS, 10_000);
+    assert_eq!((node.loader().entries(0), node.collector().tombstones_waiting()), (0, 0));
     assert!(node.close_gc_epoch(START_MS + PERIOD_MS).1.is_empty(), "nobody has to confirm it");
 }
 
@@ -244,11 +244,11 @@ fn the_end_of_a_large_limit_follows_merges_deletions_and_expiry() {
             now_ms += if random.chance(15) { 300_000 } else { random.below(2_000) };
             let at = random.index(2);
             let (node, peer) = (&nodes[at], &nodes[1 - at]);
-            node.expire(now_ms, 10_000);
+            node.expirer().expire(now_ms, 10_000);
             match random.below(30) {
                 0 => _ = node.open(key, Mode::Exclusive, now_ms).delete(key),
                 1..8 => {
-                    let state = peer.state(0, key.name).unwrap_or_default();
+                    let state = peer.states().get(0, key.name).unwrap_or_default();
                     node.merge_delta(0, key.name, &state, now_ms);
                 }
                 _ => {
@@ -261,7 +261,7 @@ fn the_end_of_a_large_limit_follows_merges_deletions_and_expiry() {
                     keys.take_from_limit(key, &request, Some(&name), &usage).expect("a limit");
                 }
             }
-            let state = node.state(0, key.name).unwrap_or_default();
+            let state = node.states().get(0, key.name).unwrap_or_default();
             let deadlines = state.members::<HeldAmounts>(now_ms).flat_map(|limit| {
                 limit.iter().filter_map(|name| limit.deadline_ms(name).flatten())
             });

@@ -45,10 +45,10 @@ fn expired_members(keyspace: &Keyspace) -> u64 {
 #[test]
 fn a_tick_reclaims_no_more_than_its_budget() {
     let keyspace = keyspace();
-    assert_eq!(keyspace.expire(EXPIRY_MS - 1, 500), 0);
+    assert_eq!(keyspace.expirer().expire(EXPIRY_MS - 1, 500), 0);
     let mut ticks = 0;
     let mut before = 0;
-    while keyspace.expire(EXPIRY_MS, 500) >= 500 {
+    while keyspace.expirer().expire(EXPIRY_MS, 500) >= 500 {
         ticks += 1;
         let now = expired_members(&keyspace);
         assert!(now - before <= 500, "{} members in one tick", now - before);
@@ -72,8 +72,8 @@ fn a_large_key_does_not_delay_the_expiry_of_other_shards() {
         })
         .expect("a set");
     }
-    keyspace.expire(EXPIRY_MS, 500);
-    keyspace.expire(EXPIRY_MS, 500);
+    keyspace.expirer().expire(EXPIRY_MS, 500);
+    keyspace.expirer().expire(EXPIRY_MS, 500);
     assert!(keyspace.has_expired_members(large, EXPIRY_MS));
     assert!(!keyspace.has_expired_members(small, EXPIRY_MS));
 }
@@ -81,11 +81,11 @@ fn a_large_key_does_not_delay_the_expiry_of_other_shards() {
 #[test]
 fn a_reader_sees_none_of_many_expired_members() {
     let keyspace = keyspace();
-    keyspace.expire(EXPIRY_MS, 100);
+    keyspace.expirer().expire(EXPIRY_MS, 100);
     assert_eq!(count(&keyspace, EXPIRY_MS), 1);
     assert_eq!(expired_members(&keyspace), MEMBERS as u64);
-    assert_eq!(keyspace.expire(EXPIRY_MS, 100), 1, "the entry alone comes up once more");
-    assert_eq!(keyspace.expire(EXPIRY_MS, 100), 0);
+    assert_eq!(keyspace.expirer().expire(EXPIRY_MS, 100), 1, "the entry alone comes up once more");
+    assert_eq!(keyspace.expirer().expire(EXPIRY_MS, 100), 0);
 }
 
 /// Opens the set like a connection, which lets others have their turn after each step. Returns the
@@ -203,7 +203,7 @@ fn who_looks_at_a_sorted_set_sees_nobody_that_has_expired() {
         drop(keys);
         // Only some of the expired members have been removed, and the others must not be visible
         // either.
-        keyspace.expire(EXPIRY_MS, 100);
+        keyspace.expirer().expire(EXPIRY_MS, 100);
         let keys = keyspace.open(board(), Mode::Exclusive, EXPIRY_MS);
         let set = keys.sorted(board()).expect("a sorted set").expect("a sorted set");
         assert_eq!(set.len(), MEMBERS / 2);

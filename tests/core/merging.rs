@@ -16,7 +16,8 @@ const UNKNOWN: Result<(), NotMerged<NotAdmitted>> =
 /// Returns the payload that DUMP would.
 fn dump(node: &mut Node, name: &[u8], ms: u64) -> Payload {
     let (engine, keyspace) = (&mut node.engine, &node.keyspace);
-    let payload = engine.dump(keyspace, at(ms), || keyspace.state(0, name)).expect("a state");
+    let payload =
+        engine.dump(keyspace, at(ms), || keyspace.states().get(0, name)).expect("a state");
     assert_eq!(Payload::decode(&payload.encode()), Ok(payload.clone()));
     payload
 }
@@ -56,7 +57,7 @@ fn values(mesh: &Mesh, name: &[u8], ms: u64) -> Vec<String> {
 }
 
 fn roots(mesh: &Mesh) -> Vec<u64> {
-    mesh.nodes.iter().map(|node| node.keyspace.root(0)).collect()
+    mesh.nodes.iter().map(|node| node.keyspace.digests().root(0)).collect()
 }
 
 /// Returns the payload of a key from a node that no other node has ever met and that is lost.
@@ -80,7 +81,7 @@ fn what_nobody_has_is_merged_and_told_and_twice_is_as_good_as_once() {
     assert_eq!(merge(&mesh.nodes[2], b"k", &payload, 2_500), Ok(()));
     mesh.run(2_500..3_000);
     assert_eq!(values(&mesh, b"k", 3_000), ["9"; 3]);
-    assert_eq!(roots(&mesh), [mesh.nodes[0].keyspace.root(0); 3]);
+    assert_eq!(roots(&mesh), [mesh.nodes[0].keyspace.digests().root(0); 3]);
 }
 
 #[test]
@@ -167,7 +168,7 @@ fn a_life_that_has_ended_does_not_end_what_was_created_again() {
     let payload = dump(&mut mesh.nodes[0], b"k", 4_000);
     mesh.run(4_000..15_000);
     for node in &mesh.nodes {
-        assert!(node.keyspace.state(0, b"k").is_none(), "it is dropped");
+        assert!(node.keyspace.states().get(0, b"k").is_none(), "it is dropped");
     }
     count_times(&mesh.nodes[1], b"k", 3, 15_000);
     mesh.run(15_000..15_500);
@@ -267,7 +268,7 @@ fn a_set_is_told_whole() {
         let set = keys.set(key).expect("a set").expect("it is there");
         assert_eq!(set.iter().collect::<Vec<_>>(), [b"d"], "what was seen is deleted");
     }
-    assert_eq!(roots(&mesh), [mesh.nodes[0].keyspace.root(0); 2]);
+    assert_eq!(roots(&mesh), [mesh.nodes[0].keyspace.digests().root(0); 2]);
 }
 
 #[test]
@@ -351,7 +352,7 @@ fn backups_around_a_fold() -> [Payload; 3] {
     let foldable = &FoldScan::default().step(store, &fold, usize::MAX, now_ms.get())[0];
     [FoldStep::Propose, FoldStep::Commit]
         .into_iter()
-        .for_each(|step| store.fold(foldable, step, &fold, now_ms.get()));
+        .for_each(|step| foldable.fold(store, step, &fold, now_ms.get()));
     mesh.run(3_000..9_000);
     [apart, met, dump(&mut mesh.nodes[0], b"k", 9_000)]
 }

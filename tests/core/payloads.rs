@@ -32,9 +32,9 @@ fn bodies() -> Vec<Vec<u8>> {
     }
     let mut bodies = Vec::new();
     for name in names {
-        let theirs = nodes[1].state(0, name.as_bytes()).expect("a state");
+        let theirs = nodes[1].states().get(0, name.as_bytes()).expect("a state");
         nodes[0].merge_delta(0, name.as_bytes(), &theirs, 1_699_999_999_500);
-        let state = nodes[0].state(0, name.as_bytes()).expect("a state");
+        let state = nodes[0].states().get(0, name.as_bytes()).expect("a state");
         let (holds, may) = ([(a, 5), (b, 9)].into(), [(b, 10)].into());
         let origin =
             PayloadOrigin { holds, may, met: vec![(NodeId::new(1), 3), (NodeId::new(2), 4)] };

@@ -46,7 +46,7 @@ impl Mesh {
 
     /// The values that a node would return, joined.
     fn returned(&self, node: usize) -> String {
-        let elements = self.nodes[node].reclaim_pop(TICKET, |_| true, self.now_ms);
+        let elements = self.nodes[node].pop_records().reclaim(TICKET, |_| true, self.now_ms);
         let values = elements.into_iter().flat_map(|element| match element.source {
             PopSource::List { value, .. } => value,
             PopSource::Sorted { .. } => panic!("no sorted set"),
@@ -86,7 +86,7 @@ fn pops_share_a_record_only_within_a_drain() {
     let mut mesh = Mesh::with_jobs(five);
     let pop_and_join = |mesh: &Mesh, ticket| {
         mesh.pop_jobs(0, End::Left, 1, Some(ticket));
-        mesh.nodes[0].join_pop_records(TICKET, ticket)
+        mesh.nodes[0].pop_records().join(TICKET, ticket)
     };
     mesh.pop_jobs(0, End::Left, 2, Some(TICKET));
     assert!(pop_and_join(&mesh, TICKET + 1));
@@ -96,7 +96,10 @@ fn pops_share_a_record_only_within_a_drain() {
     mesh.begin_tenure(1);
     assert_eq!(mesh.returned(1), "abc");
     assert_eq!(
-        [1, 2].map(|it| mesh.nodes[1].reclaim_pop(TICKET + it, |_| true, mesh.now_ms).len()),
+        [1, 2].map(|it| mesh.nodes[1]
+            .pop_records()
+            .reclaim(TICKET + it, |_| true, mesh.now_ms)
+            .len()),
         [0, 1]
     );
 }
@@ -151,7 +154,7 @@ fn a_record_ends_with_its_delivery_or_after_an_hour() {
         let mut mesh = Mesh::with_jobs(five);
         mesh.pop_jobs(0, End::Left, 1, Some(TICKET));
         mesh.spread();
-        assert!(!is_delivered || mesh.nodes[0].drop_pop_records(&[TICKET], mesh.now_ms));
+        assert!(!is_delivered || mesh.nodes[0].pop_records().delete(&[TICKET], mesh.now_ms));
         mesh.now_ms += later_ms;
         assert_eq!(mesh.returned(0), expected);
     }

@@ -175,8 +175,8 @@ fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
 #[test]
 fn looking_for_retries_creates_no_database() {
     let node = Node::with(settings(1, 1), 0);
-    node.keyspace.cancel_repeats(at(0).wall_ms.get());
-    node.keyspace.measure_tokens(at(0).wall_ms.get());
+    node.keyspace.retries().cancel_repeats(at(0).wall_ms.get());
+    node.keyspace.tokens().measure(at(0).wall_ms.get());
     assert_eq!(node.keyspace.databases_in_use(), [0u16; 0]);
 }
 

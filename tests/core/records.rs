@@ -87,7 +87,7 @@ fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
             write(keyspace, ms);
         }
         if ms == 9_000 {
-            keyspace.evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms.get());
+            keyspace.evictor().evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms.get());
         }
         engine.tick(keyspace, at(ms));
         while let Some(group) = engine.persistence().take_record_group(keyspace, at(ms)) {
@@ -114,7 +114,7 @@ fn written() -> Vec<Record> {
     let deltas = || {
         let mut deltas = Deltas::new(Stamp::at_ms(NOW_MS));
         for (db, name) in [(0, &b"count"[..]), (2, b"text"), (3, b"set")] {
-            deltas.push(db, name, &states.state(db, name).expect("a state"));
+            deltas.push(db, name, &states.states().get(db, name).expect("a state"));
         }
         deltas
     };

@@ -182,10 +182,14 @@ impl World {
         let names = tokens.scan(TOKENS, 0, 100_000, &mut |_, _| true).names;
         drop(tokens);
         let merge = |db, name: &[u8]| {
-            theirs.state(db, name).iter().for_each(|it| _ = mine.merge_delta(db, name, it, now_ms));
+            theirs
+                .states()
+                .get(db, name)
+                .iter()
+                .for_each(|it| _ = mine.merge_delta(db, name, it, now_ms));
         };
         names.iter().for_each(|name| merge(TOKENS, name));
-        mine.find_repeats(now_ms);
+        mine.retries().find_repeats(now_ms);
         if has_counter {
             merge(0, key().name);
         }
@@ -227,8 +231,8 @@ impl World {
     /// Does what the engine does after a frame.
     fn finish_merges(&self) {
         for node in &self.mesh.nodes {
-            node.cancel_repeats(self.mesh.now_ms);
-            node.record_repeats(self.mesh.now_ms);
+            node.retries().cancel_repeats(self.mesh.now_ms);
+            node.retries().record_repeats(self.mesh.now_ms);
         }
     }
 
@@ -331,7 +335,7 @@ fn the_cost_of_a_repeated_command_does_not_grow_with_earlier_ones() {
                 world.mesh.drain(1);
                 let before_ns = cpu_ns();
                 world.mesh.deliver(1, 0, usize::MAX);
-                world.mesh.nodes[0].cancel_repeats(world.mesh.now_ms);
+                world.mesh.nodes[0].retries().cancel_repeats(world.mesh.now_ms);
                 cpu_ns() - before_ns
             });
             costs.min().expect("a round")
@@ -388,7 +392,7 @@ fn any_number_of_duplicate_increments_takes_one_cell() {
     }
     world.spread();
     assert_eq!([0, 1, 2].map(|node| world.value(node)), [600; NODES]);
-    let state = world.mesh.nodes[2].state(0, key().name).expect("a key");
+    let state = world.mesh.nodes[2].states().get(0, key().name).expect("a key");
     assert_eq!(state.incarnations()[0].counter().cells().len(), 3);
 }
 
@@ -436,7 +440,7 @@ fn expired_tokens_free_their_memory() {
     let mut world = World::new(Counted::String);
     (0..5_000).for_each(|token| world.count(0, Some(token), 1));
     world.spread();
-    let usage = |world: &World| world.mesh.nodes[1].measure_tokens(world.mesh.now_ms);
+    let usage = |world: &World| world.mesh.nodes[1].tokens().measure(world.mesh.now_ms);
     assert_eq!(usage(&world).tokens, 5_000);
     world.mesh.now_ms += RETENTION_MS + 1_000;
     world.mesh.purge_expired();

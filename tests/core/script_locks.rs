@@ -54,7 +54,7 @@ fn scripts_and_all_others_go_on() {
                         drained.fetch_add(1, Ordering::Relaxed);
                     });
                 }
-                keyspace.expire(START_MS, 100);
+                keyspace.expirer().expire(START_MS, 100);
                 std::thread::yield_now();
             }
         });
@@ -109,7 +109,7 @@ fn who_meets_a_script_that_takes_too_long_gives_up() {
     assert!(keyspace.try_open(Scope::All(&[]), Mode::Exclusive, START_MS).is_none());
     assert!(keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS).is_none());
     assert!(keyspace.open_nowait(Scope::Script, Mode::Exclusive, START_MS).is_none());
-    assert_eq!(keyspace.expire(START_MS, 10), 0);
+    assert_eq!(keyspace.expirer().expire(START_MS, 10), 0);
     assert!(keyspace.try_open(key(1), Mode::Shared, START_MS).is_some(), "it holds another");
     drop(script);
     assert!(keyspace.try_open(&[key(0), key(3)], Mode::Shared, START_MS).is_some());

@@ -52,7 +52,7 @@ fn text(keyspace: &Keyspace, name: &[u8], now_ms: u64) -> Option<String> {
 }
 
 fn entries(keyspace: &Keyspace) -> Vec<Vec<u8>> {
-    let known = |name: &&[u8]| keyspace.state(0, name).is_some();
+    let known = |name: &&[u8]| keyspace.states().get(0, name).is_some();
     [&b"gone"[..], b"set", b"ends", b"stays", b"k"]
         .into_iter()
         .filter(known)
@@ -72,7 +72,7 @@ fn spread(nodes: &[&Keyspace], now_ms: u64) {
 }
 
 fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<ListedKey>)> {
-    nodes.iter().for_each(|node| assert!(node.expire(now_ms, 1_000) < 1_000));
+    nodes.iter().for_each(|node| assert!(node.expirer().expire(now_ms, 1_000) < 1_000));
     let closed = nodes.iter().map(|node| node.close_gc_epoch(now_ms)).collect();
     spread(nodes, now_ms);
     closed
@@ -81,11 +81,11 @@ fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<ListedKey>)> {
 /// Collects a GC epoch: its tombstones and its expired incarnations.
 fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[ListedKey], now_ms: u64) {
     let ended = node.collect(keys, gc_epoch, now_ms, now_ms);
-    node.drop_stable(&ended, now_ms);
+    node.collector().drop_stable(&ended, now_ms);
 }
 
 fn digests(keyspace: &Keyspace) -> (u64, Vec<(u16, u64)>) {
-    (keyspace.root(0), keyspace.slot_digests(0))
+    (keyspace.digests().root(0), keyspace.digests().of_slots(0))
 }
 
 fn delete_some(a: &Keyspace) {
@@ -105,9 +105,9 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
     spread(&[&a, &b], START_MS);
     let closed = close(&[&a, &b], LATER_MS);
     assert_eq!(digests(&a), digests(&b));
-    assert_ne!(a.root(0), 0, "one key stays");
+    assert_ne!(a.digests().root(0), 0, "one key stays");
     for (keyspace, (_, keys)) in [&a, &b].into_iter().zip(&closed) {
-        assert_eq!(keyspace.tombstones_waiting(), 3);
+        assert_eq!(keyspace.collector().tombstones_waiting(), 3);
         assert_eq!(entries(keyspace).len(), 4);
         keyspace.mark_listed(keys, GcEpoch(0), LATER_MS);
         assert_eq!(entries(keyspace).len(), 3, "what is sealed is not told any more");
@@ -115,12 +115,12 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
     let (gc_epoch, keys) = &closed[0];
     collect(&a, *gc_epoch, keys, LATER_MS);
     assert_eq!(entries(&a), [b"stays"]);
-    assert_eq!(a.tombstones_waiting(), 0);
-    assert_eq!(a.expire(LATER_MS, 1_000), 0, "nothing is due");
+    assert_eq!(a.collector().tombstones_waiting(), 0);
+    assert_eq!(a.expirer().expire(LATER_MS, 1_000), 0, "nothing is due");
     assert_eq!(digests(&a), digests(&b), "what only one has collected is no difference");
     assert!(delete(&a, b"stays") && delete(&b, b"stays"));
     spread(&[&a, &b], LATER_MS);
-    assert_eq!((a.root(0), b.root(0)), (0, 0));
+    assert_eq!((a.digests().root(0), b.digests().root(0)), (0, 0));
 }
 
 #[test]
@@ -135,10 +135,15 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
     edit(&a, b"set", &[], &[b"y"], MemberDeadline::Keep);
     assert!(delete(&a, b"k"));
     collect(&a, first, &of_first, LATER_MS);
-    assert_eq!(a.tombstones_waiting(), 2);
-    let told = a.state(0, b"k").expect("it is known to be deleted");
+    assert_eq!(a.collector().tombstones_waiting(), 2);
+    let told = a.states().get(0, b"k").expect("it is known to be deleted");
     assert_eq!(told.incarnations()[0].counter().cells().len(), 1, "its slot too");
-    assert!(a.state(0, b"set").expect("its last member was removed later").has_member_tombstones());
+    assert!(
+        a.states()
+            .get(0, b"set")
+            .expect("its last member was removed later")
+            .has_member_tombstones()
+    );
     a.drain_states(LATER_MS, &mut |_| {});
     let (second, of_second) = a.close_gc_epoch(START_MS);
     collect(&a, second, &of_second, LATER_MS);
@@ -157,16 +162,16 @@ fn an_expiry_by_another_deadline_is_confirmed_again() {
             .open(key(name), Mode::Exclusive, START_MS)
             .set_deadline(key(name), Some(START_MS + 10));
         assert!(set);
-        assert_eq!(a.expire(LATER_MS, 1_000), 1);
+        assert_eq!(a.expirer().expire(LATER_MS, 1_000), 1);
         let is_noted = |keys: &[ListedKey]| {
-            keys.iter().any(|buried| a.names_of(*buried).iter().any(|it| **it == *name))
+            keys.iter().any(|buried| a.collector().names_of(*buried).iter().any(|it| **it == *name))
         };
         assert!(is_noted(&a.close_gc_epoch(LATER_MS).1));
         spread(&[&a, &b, &c], LATER_MS);
         let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
         assert!(is_noted(&keys), "past by the word of c");
         collect(&a, gc_epoch, &keys, LATER_MS);
-        assert!(a.state(0, name).is_none());
+        assert!(a.states().get(0, name).is_none());
     }
 }
 
@@ -178,14 +183,14 @@ fn what_ended_too_early_by_a_clock_is_noted_when_it_ends() {
     set(&b, b"k", b"1", Deadline::At(START_MS + 1_000));
     set(&b, b"ends", b"1", Deadline::Clear);
     spread(&[&b, &a], START_MS);
-    assert_eq!(a.expire(START_MS + 1_100, 1_000), 1);
+    assert_eq!(a.expirer().expire(START_MS + 1_100, 1_000), 1);
     let (early, of_early) = a.close_gc_epoch(START_MS + 900);
     // The key is not accessed until it has expired by the corrected clock as well.
-    a.expire(START_MS + 1_100, 1_000);
+    a.expirer().expire(START_MS + 1_100, 1_000);
     collect(&a, early, &of_early, START_MS + 1_100);
     let (gc_epoch, keys) = a.close_gc_epoch(START_MS + 1_100);
     collect(&a, gc_epoch, &keys, START_MS + 1_100);
-    assert_eq!((a.tombstones_waiting(), a.state(0, b"k")), (0, None));
+    assert_eq!((a.collector().tombstones_waiting(), a.states().get(0, b"k")), (0, None));
 }
 
 /// Tombstones of a key are collected even if the key keeps changing.
@@ -206,16 +211,16 @@ fn a_busy_key_is_collected_too() {
     // A key that was written again after its only deletion takes a second GC epoch.
     collect(&a, gc_epoch, &keys, START_MS);
     let (second, mut keys) = a.close_gc_epoch(START_MS);
-    keys.retain(|key| a.names_of(*key).iter().any(|name| **name == *b"k"));
+    keys.retain(|key| a.collector().names_of(*key).iter().any(|name| **name == *b"k"));
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
     collect(&a, second, &keys, START_MS);
-    let told = a.state(0, b"k").expect("it is counted on");
+    let told = a.states().get(0, b"k").expect("it is counted on");
     assert_eq!(
         told.incarnations()[0].counter().cells().len(),
         1,
         "b's slot is forgotten, and gone"
     );
-    let told = a.state(0, b"set").expect("it has a member");
+    let told = a.states().get(0, b"set").expect("it has a member");
     assert!(told.has_member_tombstones(), "of later generations");
 }
 
@@ -231,12 +236,12 @@ fn an_end_that_was_not_noted_is_not_collected() {
     drop(scope);
     collect(&a, gc_epoch, &keys, LATER_MS);
     a.mark_listed(&keys, GcEpoch(0), LATER_MS);
-    let told = a.state(0, b"set").expect("its end is not confirmed");
+    let told = a.states().get(0, b"set").expect("its end is not confirmed");
     assert!(told.incarnations()[0].is_past(LATER_MS));
     a.drain_states(LATER_MS, &mut |_| {});
     let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
     collect(&a, gc_epoch, &keys, LATER_MS);
-    assert_eq!(a.state(0, b"set"), None);
+    assert_eq!(a.states().get(0, b"set"), None);
 }
 
 /// A has collected an expired incarnation and started a new one, while B still has the expired one.
@@ -253,7 +258,7 @@ fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
         a.mark_listed(&closed[0].1, closed[0].0, LATER_MS);
         b.mark_listed(&closed[1].1, closed[1].0, LATER_MS);
         collect(&a, closed[0].0, &closed[0].1, LATER_MS);
-        assert_eq!((a.state(0, b"k"), b.state(0, b"k")), (None, None));
+        assert_eq!((a.states().get(0, b"k"), b.states().get(0, b"k")), (None, None));
         assert_eq!(add(&a, b"k", 7, LATER_MS), Ok(7));
         if ends.is_some() {
             let mut scope = a.open(key(b"k"), Mode::Exclusive, LATER_MS);
@@ -299,14 +304,14 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     delete_some(&a);
     assert_eq!(add(&a, b"k", 5, START_MS), Ok(5));
     edit(&a, b"members", &[b"x", b"y"], &[], MemberDeadline::Keep);
-    a.change_replica_id(renewed, LATER_MS, |held| {
+    a.converter().change_replica_id(renewed, LATER_MS, |held| {
         let keep = |name| {
             (0, Name::from_slice(name), held.replicated_state(key(name)).expect("it is there"))
         };
         [&b"k"[..], b"members"].map(keep).to_vec()
     });
     assert_eq!(a.me(), renewed);
-    assert_eq!(a.tombstones_waiting(), 0);
+    assert_eq!(a.collector().tombstones_waiting(), 0);
     assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).len(0), 2);
     assert_eq!(a.keys_dirty(), 2);
     assert_eq!(add(&a, b"k", 1, LATER_MS), Ok(6));
@@ -315,7 +320,7 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     assert_eq!(digests(&a), digests(&b));
     let members = b.open(key(b"members"), Mode::Shared, LATER_MS);
     assert_eq!(members.set(key(b"members")).map(|set| set.map(|set| set.len())), Ok(Some(2)));
-    let state = b.state(0, b"k").expect("it was told");
+    let state = b.states().get(0, b"k").expect("it was told");
     let living = state.incarnations()[0].counter().cells().filter(|(_, slot)| !slot.is_reset());
     let replicas: Vec<Replica> = living.map(|(replica, _)| replica).collect();
     assert_eq!(replicas, [Replica { epoch: 1, ..renewed }, renewed], "each has a slot");
@@ -347,7 +352,8 @@ fn a_key_that_was_emptied_begins_again_without_a_deadline() {
 #[test]
 fn a_key_revived_by_a_clock_set_back_expires_again() {
     let a = node(1);
-    let count = |now_ms| (a.open(Scope::Scan, Mode::Shared, now_ms).len(0), a.root(0) == 0);
+    let count =
+        |now_ms| (a.open(Scope::Scan, Mode::Shared, now_ms).len(0), a.digests().root(0) == 0);
     let add_shared = |now_ms| a.open(key(b"k"), Mode::Shared, now_ms).add(key(b"k"), 1);
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(1));
     let mut scope = a.open(key(b"k"), Mode::Exclusive, START_MS);
@@ -356,7 +362,7 @@ fn a_key_revived_by_a_clock_set_back_expires_again() {
     a.drain_states(START_MS, &mut |_| {});
     assert_eq!(count(START_MS), (1, false));
     for round in 0..2 {
-        a.expire(LATER_MS, 1_000);
+        a.expirer().expire(LATER_MS, 1_000);
         assert_eq!(count(LATER_MS), (0, true));
         assert_eq!(add_shared(START_MS), Err(AccessError::NeedsExclusive));
         assert_eq!(add(&a, b"k", 1, START_MS), Ok(2 * round + 2));
@@ -364,7 +370,7 @@ fn a_key_revived_by_a_clock_set_back_expires_again() {
         a.drain_states(START_MS, &mut |_| {});
         assert_eq!(count(START_MS), (1, false));
     }
-    a.expire(LATER_MS, 1_000);
+    a.expirer().expire(LATER_MS, 1_000);
     assert_eq!(count(LATER_MS), (0, true));
 }
 
@@ -375,10 +381,10 @@ fn what_expires_while_an_epoch_is_closed_belongs_to_the_next_one() {
     let a = node(1);
     set(&a, b"ends", b"text", Deadline::At(START_MS + 10));
     a.close_gc_epoch(START_MS);
-    assert_eq!(a.expire(START_MS + 10, 1_000), 1);
+    assert_eq!(a.expirer().expire(START_MS + 10, 1_000), 1);
     let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| it.has_expired());
     assert_eq!([START_MS + 9, START_MS + 12, START_MS + 13].map(ended), [false, true, false]);
-    assert_eq!(a.expire(START_MS + 20, 1_000), 0);
+    assert_eq!(a.expirer().expire(START_MS + 20, 1_000), 0);
 }
 
 /// A node that has dropped an expired field can no longer say what to reset of it, so the node
@@ -406,7 +412,7 @@ fn an_expired_field_counts_from_zero_wherever_it_was_dropped() {
             collect(&a, closed[0].0, &closed[0].1, now_ms);
             spread(&[&a, &b], now_ms);
         }
-        assert_eq!(a.state(0, b"h").is_none(), rounds == 2, "after {rounds} rounds");
+        assert_eq!(a.states().get(0, b"h").is_none(), rounds == 2, "after {rounds} rounds");
         assert_eq!(count(&a, 1, LATER_MS + 10), Ok(Some(Ok(1))), "after {rounds} rounds");
         spread(&[&a, &b], LATER_MS + 10);
         assert_eq!(count(&b, 1, LATER_MS + 10), Ok(Some(Ok(2))), "after {rounds} rounds");
@@ -444,7 +450,7 @@ fn a_deleted_counter_is_queued_again_when_more_of_it_is_reset() {
     assert_eq!(add(&before_the_crash, b"k", 2, START_MS), Ok(7));
     assert!(delete(&a, b"k") && delete(&before_the_crash, b"k"));
     assert_eq!(a.close_gc_epoch(START_MS).1.len(), 1);
-    let state = before_the_crash.state(0, b"k").expect("a tombstone");
+    let state = before_the_crash.states().get(0, b"k").expect("a tombstone");
     a.merge_delta(0, b"k", &state, START_MS);
     assert_eq!(a.close_gc_epoch(START_MS).1.len(), 1);
 }

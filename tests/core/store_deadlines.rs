@@ -62,7 +62,7 @@ fn a_merge_reports_that_it_has_put_a_value_under_an_unused_deadline() {
                 mesh.now_ms += 1;
                 let (node, now_ms) = (&mesh.nodes[0], mesh.now_ms);
                 write(&mut peer.open(key(), Mode::Exclusive, now_ms), number);
-                let theirs = peer.state(0, key().name).expect("a state");
+                let theirs = peer.states().get(0, key().name).expect("a state");
                 let mut batch = Encoder::new(Stamp::at_ms(now_ms));
                 batch.key(&theirs);
                 let bytes = batch.finish();
@@ -129,6 +129,6 @@ fn a_deleted_key_is_collected_before_its_deadline() {
     for write in WRITES {
         let mut mesh = deleted_on(0, write);
         (0..3).for_each(|_| mesh.collect(&[true; 3]));
-        assert!(mesh.nodes.iter().all(|node| node.state(0, key().name).is_none()));
+        assert!(mesh.nodes.iter().all(|node| node.states().get(0, key().name).is_none()));
     }
 }

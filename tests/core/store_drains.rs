@@ -65,7 +65,7 @@ fn keys_that_are_removed_during_a_drain_stay_removed() {
                 scope.spawn(|| {
                     pop(&keyspace, &names('l'));
                     for _ in 0..200 {
-                        keyspace.evict(MaxmemoryPolicy::AllkeysRandom, 5, NOW_MS);
+                        keyspace.evictor().evict(MaxmemoryPolicy::AllkeysRandom, 5, NOW_MS);
                     }
                     // One command writes to many shards, so the drain has to visit these again.
                     set(&keyspace, &names('m'));
@@ -74,7 +74,7 @@ fn keys_that_are_removed_during_a_drain_stay_removed() {
             }
         });
     });
-    assert_eq!(keyspace.tombstones_waiting(), 0);
+    assert_eq!(keyspace.collector().tombstones_waiting(), 0);
     keyspace.drain_deltas(&mut |_, name, delta| log(&mut logged, name, delta));
     let keys = [names('k'), names('l'), names('m')].concat();
     let is_there = |name: &Vec<u8>| {
@@ -109,7 +109,7 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
         let mut decoder = Decoder::new(&log).expect("a batch");
         for _ in 0..deltas {
             let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.load(&[LoadedState { key, delta }], NOW_MS));
+            assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
         }
         let texts = |of: &Keyspace| {
             let keys = of.open(key, Mode::Shared, NOW_MS);
@@ -155,7 +155,7 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
         let mut decoder = Decoder::new(&log).expect("a batch");
         for _ in 0..deltas {
             let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.load(&[LoadedState { key, delta }], NOW_MS));
+            assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
         }
         log.len()
     };
@@ -185,5 +185,5 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
             assert_eq!(keys.deadline(key), Ok(Some(left)));
         }
     }
-    assert_eq!(keyspace.tombstones_waiting(), 0);
+    assert_eq!(keyspace.collector().tombstones_waiting(), 0);
 }

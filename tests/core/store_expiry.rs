@@ -59,7 +59,10 @@ fn a_delta_does_not_grow_with_the_windows_that_have_expired() {
             drain(&mesh.nodes[0], DrainTarget::Peers { now_ms: mesh.now_ms }, mesh.now_ms).1
         });
         assert_eq!(bytes[49], bytes[3], "write {nth}");
-        assert_eq!(mesh.nodes[0].state(0, key().name).expect("a state").incarnations().len(), 50);
+        assert_eq!(
+            mesh.nodes[0].states().get(0, key().name).expect("a state").incarnations().len(),
+            50
+        );
     }
 }
 
@@ -165,7 +168,7 @@ fn an_expire_that_overtakes_the_first_write_applies_to_it() {
         assert_eq!(deadlines(&mesh), [Some(Some(DEADLINE_MS)); 3], "write {nth}");
         mesh.now_ms += 3_000;
         (0..2).for_each(|_| mesh.collect(&[true; 3]));
-        assert_eq!(mesh.nodes.each_ref().map(Keyspace::tombstones_waiting), [0; 3]);
+        assert_eq!(mesh.nodes.each_ref().map(|it| it.collector().tombstones_waiting()), [0; 3]);
     }
 }
 
@@ -225,7 +228,7 @@ fn an_update_that_loses_to_a_set_leaves_its_deadline_alone() {
         open(&mesh, 0).set_string(key(), b"7", deadline(set));
         mesh.now_ms += 1;
         open(&mesh, 1).update_string(key(), b"8", deadline(update));
-        if let Some(state) = mesh.nodes[0].state(0, key().name).filter(|_| is_merged_first) {
+        if let Some(state) = mesh.nodes[0].states().get(0, key().name).filter(|_| is_merged_first) {
             mesh.nodes[1].merge_delta(0, key().name, &state, mesh.now_ms);
         }
         mesh.spread();

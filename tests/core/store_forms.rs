@@ -384,7 +384,7 @@ impl Bench {
             }
             Step::Wait { ms } => self.now_ms += ms,
             Step::Reclaim => {
-                let looked_at = self.keyspace.expire(now_ms, 1_000);
+                let looked_at = self.keyspace.expirer().expire(now_ms, 1_000);
                 prop_assert!(looked_at < 1_000, "reclaiming goes round in circles");
             }
         }
@@ -411,7 +411,7 @@ impl Bench {
     /// Compares the counts in INFO with the visible keys, after all expired data has been
     /// reclaimed.
     fn compare_counts(&self) -> Result<(), TestCaseError> {
-        self.keyspace.expire(self.now_ms, 1_000);
+        self.keyspace.expirer().expire(self.now_ms, 1_000);
         let views: Vec<View> = self.models.iter().map(|model| model.view(self.now_ms)).collect();
         let ends = |view: &&View| {
             matches!(
@@ -473,7 +473,7 @@ fn deadlines_at_the_end_of_time_do_not_pass() {
             assert_eq!(keys.add(key, 1), Ok(2));
             assert!(keys.set_deadline(key, Some(at_ms)));
             drop(keys);
-            assert_eq!(keyspace.expire(START_MS + 10, 100), 0);
+            assert_eq!(keyspace.expirer().expire(START_MS + 10, 100), 0);
             let keys = keyspace.open(key, Mode::Exclusive, START_MS + 10);
             assert_eq!(keys.exists(key), Ok(true));
         }

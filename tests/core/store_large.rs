@@ -58,7 +58,7 @@ fn times_of_one_member(members: u32) -> [i64; 2] {
     assert!(b.open(key, Mode::Exclusive, NOW_MS).set_deadline(key, Some(NOW_MS + 1_000)));
     tell(&b, &a);
     let whole = of_one(&a, &b, 2 * members);
-    assert_eq!(a.root(0), b.root(0));
+    assert_eq!(a.digests().root(0), b.digests().root(0));
     [compact, whole]
 }
 

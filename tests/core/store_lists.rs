@@ -139,7 +139,7 @@ proptest! {
 fn two_states_of_one_list_come_together_in_either_order() {
     let store = store(ChangeHistory::None);
     let push = |text: &str| run(&store, &Op::Push(false, text.as_bytes().to_vec()));
-    let state = || store.state(key().db, key().name).expect("a key");
+    let state = || store.states().get(key().db, key().name).expect("a key");
     ["a", "b", "c"].into_iter().for_each(push);
     let first = state();
     run(&store, &Op::Pop(true));
@@ -193,7 +193,7 @@ fn a_long_list_comes_back_from_the_log_as_it_was() {
         });
         for batch in &batches {
             let delta = Decoder::new(batch).expect("a batch").delta().expect("a delta");
-            assert!(!replayed.load(&[LoadedState { key: key(), delta }], NOW_MS));
+            assert!(!replayed.loader().load(&[LoadedState { key: key(), delta }], NOW_MS));
         }
         assert_eq!(shown(&replayed), shown(&node));
     };

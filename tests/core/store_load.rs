@@ -100,9 +100,9 @@ fn sent(steps: &[Step]) -> (Vec<State>, u64) {
             }),
             Step::Save { node } => {
                 for (db, part) in (0..DATABASES)
-                    .flat_map(|db| (0..nodes[*node].parts()).map(move |part| (db, part)))
+                    .flat_map(|db| (0..nodes[*node].saver().parts()).map(move |part| (db, part)))
                 {
-                    let save = nodes[*node].save(db, part, |name, state, _| {
+                    let save = nodes[*node].saver().save(db, part, |name, state, _| {
                         sent.push((db, name.clone(), state.clone()));
                         Ok::<(), ()>(())
                     });
@@ -140,16 +140,22 @@ fn load(keyspace: &Keyspace, states: &[&State], parts: u32, now_ms: u64) -> bool
     let loaded: Vec<LoadedState<'_>> = states.iter().map(&mut read).collect();
     let part = |nth| {
         let part = LoadPartition { nth, of: parts };
-        loaded.iter().filter(move |one| keyspace.is_in(part, one.key)).cloned().collect::<Vec<_>>()
+        loaded
+            .iter()
+            .filter(move |one| keyspace.loader().is_in(part, one.key))
+            .cloned()
+            .collect::<Vec<_>>()
     };
-    (0..parts).map(|nth| keyspace.load(&part(nth), now_ms)).fold(false, |any, one| any | one)
+    (0..parts)
+        .map(|nth| keyspace.loader().load(&part(nth), now_ms))
+        .fold(false, |any, one| any | one)
 }
 
 /// Merges a state as a whole key. Returns false if it has a causal gap.
 fn merge_whole(keyspace: &Keyspace, (db, name, state): &State, now_ms: u64) -> bool {
     // `merge_delta` would also forward revived keys and adopt deadlines, which a log has already.
     let delta = KeyDelta::State(DecodedState::Key(Box::new(state.clone())));
-    !keyspace.load(&[LoadedState { key: KeyRef::new(*db, name), delta }], now_ms)
+    !keyspace.loader().load(&[LoadedState { key: KeyRef::new(*db, name), delta }], now_ms)
 }
 
 /// Compares everything that can be observed of two keyspaces.
@@ -177,11 +183,11 @@ fn check_same(one: &Keyspace, other: &Keyspace, now_ms: u64) -> Result<(), TestC
     let [stats, expected] = [one, other].map(|keyspace| keyspace.stats(now_ms));
     prop_assert_eq!(stats, expected);
     prop_assert_eq!(one.last_stamp(), other.last_stamp());
-    prop_assert_eq!(one.tombstones_waiting(), other.tombstones_waiting());
+    prop_assert_eq!(one.collector().tombstones_waiting(), other.collector().tombstones_waiting());
     for db in 0..DATABASES {
-        prop_assert_eq!(one.slot_digests(db), other.slot_digests(db));
-        prop_assert_eq!(one.root(db), other.root(db));
-        prop_assert_eq!(one.entries(db), other.entries(db));
+        prop_assert_eq!(one.digests().of_slots(db), other.digests().of_slots(db));
+        prop_assert_eq!(one.digests().root(db), other.digests().root(db));
+        prop_assert_eq!(one.loader().entries(db), other.loader().entries(db));
     }
     Ok(())
 }
@@ -245,7 +251,7 @@ impl Reading {
             check_same(&loaded, &merged, now_ms)?;
             if self.seal_after == Some(nth) {
                 for keyspace in [&loaded, &merged] {
-                    keyspace.expire(now_ms, 10_000);
+                    keyspace.expirer().expire(now_ms, 10_000);
                     let (gc_epoch, keys) = keyspace.close_gc_epoch(now_ms);
                     keyspace.mark_listed(&keys, gc_epoch, now_ms);
                 }
@@ -297,9 +303,11 @@ impl Reading {
         }
         now_ms += 200;
         let [drained, expected] = both.map(|keyspace| {
-            keyspace.expire(now_ms, 10_000);
+            keyspace.expirer().expire(now_ms, 10_000);
             let (_, keys) = keyspace.close_gc_epoch(now_ms);
-            keyspace.drop_stable(&keyspace.expired_keys(&keys, None), now_ms);
+            keyspace
+                .collector()
+                .drop_stable(&keyspace.collector().expired_keys(&keys, None), now_ms);
             let mut drained = Vec::new();
             keyspace.drain_states(now_ms, &mut |sent| {
                 drained.push((sent.db, sent.name.to_vec(), sent.baseline, sent.state.clone()));
@@ -421,7 +429,7 @@ fn the_commonest_shapes_are_read_without_making_keys_of_them() {
     });
     run(b"c", &|keys, key| keys.set_string(key, b"text", headcount_crdt::Deadline::Clear));
     for name in [b"a", b"b", b"c"] {
-        let state = node.state(0, name).expect("a state");
+        let state = node.states().get(0, name).expect("a state");
         let bytes = encoded(&[&(0, Name::from_slice(name), state.clone())]);
         match Decoder::new(&bytes).expect("a batch").delta() {
             Ok(KeyDelta::State(read @ (DecodedState::Plain(_) | DecodedState::Count(_)))) => {
@@ -439,14 +447,14 @@ fn removed_keys_leave_nothing_in_the_digests() {
     let key = KeyRef::new(0, b"a");
     let writer = keyspace(1);
     writer.open(key, Mode::Exclusive, START_MS).add(key, 5).expect("a counter");
-    let state = writer.state(0, b"a").expect("a state");
+    let state = writer.states().get(0, b"a").expect("a state");
     let node = keyspace(1);
-    let has_digests = || !node.slot_digests(0).is_empty();
-    let load = |delta| node.load(&[LoadedState { key, delta }], START_MS);
+    let has_digests = || !node.digests().of_slots(0).is_empty();
+    let load = |delta| node.loader().load(&[LoadedState { key, delta }], START_MS);
     for remove in [&|| _ = load(KeyDelta::Removed), &|| node.drop_key(0, b"a")] as [&dyn Fn(); 2] {
         load(KeyDelta::State(state.clone().into()));
         assert!(has_digests());
         remove();
-        assert_eq!((node.state(0, b"a"), has_digests()), (None, false));
+        assert_eq!((node.states().get(0, b"a"), has_digests()), (None, false));
     }
 }

@@ -43,7 +43,7 @@ fn pass_through(mesh: &mut Mesh, per_epoch: u64, round: impl Fn(&Mesh, u64)) {
         assert!(bytes < BYTES_MAX, "{bytes} bytes on node {node}");
     }
     let [first, _, away] = &mesh.nodes;
-    let [mine, theirs] = [first, away].map(|node| node.state(0, key().name).expect("a key"));
+    let [mine, theirs] = [first, away].map(|node| node.states().get(0, key().name).expect("a key"));
     first.merge_delta(0, key().name, &theirs, mesh.now_ms);
     away.merge_delta(0, key().name, &mine, mesh.now_ms);
     mesh.check_equal().expect("equal nodes");

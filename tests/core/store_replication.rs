@@ -101,10 +101,10 @@ fn run_alone(commands: &[(Command, u64)]) -> Result<(), TestCaseError> {
         command.run(&with_peers, now_ms);
         prop_assert_eq!(seen(&alone, now_ms), seen(&with_peers, now_ms));
         if *wait_ms > 30 {
-            with_peers.expire(now_ms, 10_000);
+            with_peers.expirer().expire(now_ms, 10_000);
             let (gc_epoch, keys) = with_peers.close_gc_epoch(now_ms);
             let ended = with_peers.collect(&keys, gc_epoch, now_ms, now_ms);
-            with_peers.drop_stable(&ended, now_ms);
+            with_peers.collector().drop_stable(&ended, now_ms);
             prop_assert_eq!(seen(&alone, now_ms), seen(&with_peers, now_ms));
         }
     }
@@ -142,7 +142,7 @@ fn a_page_is_bounded_by_what_was_looked_at() {
     let mut pages = 0;
     let mut cursor = Some(0);
     while let Some(from) = cursor {
-        cursor = node.walk(0, &one, from, 1_000, START_MS + 20, &mut |_, _| {});
+        cursor = node.digests().walk(0, &one, from, 1_000, START_MS + 20, &mut |_, _| {});
         pages += 1;
     }
     assert!((20..40).contains(&pages), "{pages}");

@@ -33,7 +33,7 @@ fn finding_expired_keys_takes_few_bytes_for_each_key() {
         let (key, deadline) = (KeyRef::new(0, &name), Deadline::At(START_MS + 1 + number));
         keyspace.open(key, Mode::Exclusive, START_MS).set_string(key, b"1", deadline);
     }
-    let bytes = keyspace.expiry_tree_bytes() as u64;
+    let bytes = keyspace.expirer().expiry_tree_bytes() as u64;
     assert!(bytes <= 4 * KEYS, "{bytes} bytes");
 }
 

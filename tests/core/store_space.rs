@@ -214,9 +214,9 @@ fn eviction_takes_what_its_policy_names_until_nothing_is_left() {
                 set(&keyspace, (number % 3) as u16, &name("ends", number), b"1", ends);
                 set(&keyspace, (number % 3) as u16, &name("stays", number), b"1", Deadline::Clear);
             }
-            assert!(!keyspace.evict(NoEviction, 5, START_MS));
+            assert!(!keyspace.evictor().evict(NoEviction, 5, START_MS));
             let mut evicted = 0;
-            while keyspace.evict(policy, 5, START_MS) {
+            while keyspace.evictor().evict(policy, 5, START_MS) {
                 evicted += 1;
                 assert!(evicted <= 60, "{policy:?} evicts for ever");
             }
@@ -240,7 +240,7 @@ fn volatile_ttl_prefers_what_expires_first() {
         set(&keyspace, 0, &name("k", number), b"1", ends);
     }
     for _ in 0..20 {
-        assert!(keyspace.evict(MaxmemoryPolicy::VolatileTtl, 200, START_MS));
+        assert!(keyspace.evictor().evict(MaxmemoryPolicy::VolatileTtl, 200, START_MS));
     }
     let left: usize = (0..40).filter(|n| exists(&keyspace, 0, &name("k", *n))).count();
     assert!(left <= 28, "of the 40 that end first {left} are left after 20 evictions");
@@ -410,7 +410,7 @@ fn heartbeats_do_not_pile_up() {
         keys.set_deadline(key, at_ms);
         drop(keys);
         if beat % 1_000 == 0 {
-            assert!(keyspace.expire(START_MS + beat, 1_000) < 1_000);
+            assert!(keyspace.expirer().expire(START_MS + beat, 1_000) < 1_000);
         }
         if beat % 20_000 == 999 {
             let keys = keyspace.open(key, Mode::Exclusive, START_MS + beat);
@@ -418,7 +418,11 @@ fn heartbeats_do_not_pile_up() {
         }
     }
     assert!(sizes.iter().all(|size| *size < 8_192), "{sizes:?}");
-    assert!(keyspace.expiry_tree_bytes() < 8_192, "{}", keyspace.expiry_tree_bytes());
+    assert!(
+        keyspace.expirer().expiry_tree_bytes() < 8_192,
+        "{}",
+        keyspace.expirer().expiry_tree_bytes()
+    );
 }
 
 #[test]
@@ -427,11 +431,15 @@ fn expiry_times_go_with_their_keys() {
     for number in 0..200_000 {
         set(&keyspace, 0, &name("k", number), b"1", Deadline::At(START_MS + 1_000_000_000));
     }
-    let full = keyspace.expiry_tree_bytes();
+    let full = keyspace.expirer().expiry_tree_bytes();
     (0..200_000).for_each(|number| assert!(delete(&keyspace, 0, &name("k", number))));
-    let empty = keyspace.expiry_tree_bytes();
+    let empty = keyspace.expirer().expiry_tree_bytes();
     assert!(empty * 2 < full, "{empty} bytes of {full} are left for no key at all");
-    assert_eq!(keyspace.expire(START_MS + 2_000_000_000, 1_000_000), 0, "nor is there work left");
+    assert_eq!(
+        keyspace.expirer().expire(START_MS + 2_000_000_000, 1_000_000),
+        0,
+        "nor is there work left"
+    );
 }
 
 #[test]
@@ -445,7 +453,7 @@ fn expiry_takes_all_that_is_past_within_its_budget() {
         set(&keyspace, 0, b"stays", b"1", Deadline::Clear);
         let mut looked_at = 0;
         loop {
-            let step = keyspace.expire(START_MS + 100, 300);
+            let step = keyspace.expirer().expire(START_MS + 100, 300);
             assert!(step <= 300);
             looked_at += step;
             if step < 300 {

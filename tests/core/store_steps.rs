@@ -91,7 +91,7 @@ fn check_steps(writes: usize) {
             let delta = decoder.delta().expect("a delta");
             let key = KeyRef::new(0, SET);
             assert!(
-                !replayed.load(&[LoadedState { key, delta }], NOW_MS),
+                !replayed.loader().load(&[LoadedState { key, delta }], NOW_MS),
                 "an earlier one is missing"
             );
         }
@@ -106,16 +106,16 @@ fn a_snapshot_has_a_large_set_in_several_states() {
     remove(&keyspace, 0..10);
     keyspace.drain_deltas(&mut |_, _, _| {});
     let mut states = 0;
-    for part in 0..keyspace.parts() {
+    for part in 0..keyspace.saver().parts() {
         let load = |name: &Name, state: &Key, _: &[Tag]| -> Result<(), Infallible> {
             states += 1;
             // Others can change the set between two steps.
             add(&keyspace, MEMBERS + states..MEMBERS + states + 1);
             let delta = KeyDelta::State(state.clone().into());
-            loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
+            loaded.loader().load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
             Ok(())
         };
-        let Ok(()) = keyspace.save(0, part, load);
+        let Ok(()) = keyspace.saver().save(0, part, load);
     }
     assert!(states > 4, "it was saved at once");
     // The log has what has changed since the snapshot began.
@@ -124,7 +124,8 @@ fn a_snapshot_has_a_large_set_in_several_states() {
         log.delta(delta);
         let log = log.finish();
         let delta = Decoder::new(&log).and_then(|mut log| log.delta()).expect("a delta");
-        let needs_purge = loaded.load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
+        let needs_purge =
+            loaded.loader().load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
         assert!(!needs_purge, "the snapshot does not say up to where it goes");
     });
     assert_eq!(members(&loaded), members(&keyspace));
@@ -139,7 +140,7 @@ fn a_peer_gets_a_large_set_in_several_states() {
     remove(&one, 0..10);
     one.drain_states(NOW_MS, &mut |_| {});
     let mut states = Vec::new();
-    one.read_state(0, SET, |state| {
+    one.states().read(0, SET, |state| {
         states.push(state.clone());
         let next = states.len() as u32;
         add(&one, MEMBERS + next..MEMBERS + next + 1);
@@ -158,5 +159,5 @@ fn a_peer_gets_a_large_set_in_several_states() {
     one.drain_states(NOW_MS, &mut |drained| {
         assert!(peer.merge_delta(0, SET, drained.state, NOW_MS).whole, "a change was missed");
     });
-    assert_eq!(one.root(0), peer.root(0));
+    assert_eq!(one.digests().root(0), peer.digests().root(0));
 }

@@ -30,17 +30,17 @@ fn a_change_of_a_long_string_is_logged_alone_and_loaded_onto_any_later_snapshot(
     };
     write(0, &[b'x'; 10_000], START_MS);
     let whole = drained();
-    let mut snapshots = vec![node.state(0, b"a")];
+    let mut snapshots = vec![node.states().get(0, b"a")];
     for (nth, (offset, bytes)) in
         [(500, "one"), (10_000, "two"), (10_007, "three")].into_iter().enumerate()
     {
         write(offset, bytes.as_bytes(), START_MS + 1 + nth as u64);
-        snapshots.push(node.state(0, b"a"));
+        snapshots.push(node.states().get(0, b"a"));
     }
     let patch = drained();
     assert!(patch.len() < 100 && whole.len() > 10_000, "{} bytes", patch.len());
     write(3, b"later", START_MS + 9);
-    snapshots.push(node.state(0, b"a"));
+    snapshots.push(node.states().get(0, b"a"));
     for (nth, snapshot) in snapshots.iter().enumerate() {
         for me in [1, 2] {
             let loaded = keyspace(me);
@@ -48,13 +48,17 @@ fn a_change_of_a_long_string_is_logged_alone_and_loaded_onto_any_later_snapshot(
             for _ in 0..2 {
                 load_all(&loaded, key, &patch);
                 let expected = &snapshots[nth.max(3)];
-                assert_eq!(&loaded.state(0, b"a"), expected, "snapshot {nth}, as replica {me}");
+                assert_eq!(
+                    &loaded.states().get(0, b"a"),
+                    expected,
+                    "snapshot {nth}, as replica {me}"
+                );
             }
         }
     }
     let without = keyspace(1);
     load_all(&without, key, &patch);
-    assert_eq!(without.state(0, b"a"), None, "the key was deleted before the snapshot");
+    assert_eq!(without.states().get(0, b"a"), None, "the key was deleted before the snapshot");
     assert!(Decoder::new(&patch).expect("a batch").key().is_err(), "peers do not get patches");
 }
 
@@ -62,7 +66,7 @@ fn load_all(keyspace: &Keyspace, key: KeyRef<'_>, batch: &[u8]) {
     let mut batch = Decoder::new(batch).expect("a batch");
     while !batch.is_empty() {
         let delta = batch.delta().expect("a state");
-        keyspace.load(&[LoadedState { key, delta }], START_MS + 10);
+        keyspace.loader().load(&[LoadedState { key, delta }], START_MS + 10);
     }
 }
 
@@ -112,7 +116,7 @@ proptest! {
                     snapshots.clear();
                 }
             }
-            snapshots.extend(node.state(0, b"a"));
+            snapshots.extend(node.states().get(0, b"a"));
         }
         let batch = drain();
         snapshots.iter().for_each(|snapshot| check_brought_up(&node, snapshot, &batch));
@@ -124,7 +128,7 @@ fn check_brought_up(node: &Keyspace, snapshot: &Key, batch: &[u8]) {
     let loaded = keyspace(1);
     loaded.merge_delta(0, b"a", snapshot, START_MS + 10);
     load_all(&loaded, KeyRef::new(0, b"a"), batch);
-    assert!(loaded.state(0, b"a") == node.state(0, b"a"), "the states differ");
+    assert!(loaded.states().get(0, b"a") == node.states().get(0, b"a"), "the states differ");
 }
 
 /// The bytes that a node without peers logs for what has changed.

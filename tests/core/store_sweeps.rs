@@ -23,11 +23,13 @@ fn set(keyspace: &Keyspace, name: &[u8], deadline: Deadline, now_ms: u64) {
 #[test]
 fn the_next_expiry_follows_keys_and_members() {
     let keyspace = keyspace(ChangeHistory::None);
-    let sweep = |after_ms| (keyspace.expire(START_MS + after_ms, 100), keyspace.next_expiry_ms());
+    let sweep = |after_ms| {
+        (keyspace.expirer().expire(START_MS + after_ms, 100), keyspace.expirer().next_expiry_ms())
+    };
     set(&keyspace, b"stays", Deadline::Clear, START_MS);
     assert_eq!(sweep(0), (0, None));
     set(&keyspace, b"session", Deadline::At(START_MS + 50), START_MS);
-    assert_eq!(keyspace.next_expiry_ms(), Some(START_MS + 50));
+    assert_eq!(keyspace.expirer().next_expiry_ms(), Some(START_MS + 50));
     let key = KeyRef::new(1, b"online");
     let added =
         keyspace.open(key, Mode::Exclusive, START_MS).edit_set(key, Missing::Create, |set| {
@@ -48,9 +50,9 @@ fn the_next_expiry_follows_keys_and_members() {
 fn a_sweep_without_work_visits_no_shard() {
     let keyspace = keyspace(ChangeHistory::None);
     set(&keyspace, b"session", Deadline::At(START_MS + 50), START_MS);
-    assert_eq!(keyspace.expire(START_MS, 100), 0);
+    assert_eq!(keyspace.expirer().expire(START_MS, 100), 0);
     let _all = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS);
-    assert_eq!(keyspace.expire(START_MS + 49, 100), 0);
+    assert_eq!(keyspace.expirer().expire(START_MS + 49, 100), 0);
     assert!(keyspace.expire_all(START_MS + 49));
 }
 
@@ -61,12 +63,12 @@ fn sweeps_beside_writes_lose_no_deadline() {
         let now_ms = START_MS + 10 * round;
         set(&keyspace, b"expired", Deadline::At(now_ms), now_ms - 1);
         std::thread::scope(|scope| {
-            scope.spawn(|| keyspace.expire(now_ms, 100));
+            scope.spawn(|| keyspace.expirer().expire(now_ms, 100));
             scope.spawn(|| keyspace.expire_all(now_ms));
             set(&keyspace, &round.to_le_bytes(), Deadline::At(now_ms + 5), now_ms);
-            assert!(keyspace.next_expiry_ms().is_some_and(|at_ms| at_ms <= now_ms + 5));
+            assert!(keyspace.expirer().next_expiry_ms().is_some_and(|at_ms| at_ms <= now_ms + 5));
         });
-        keyspace.expire(now_ms + 5, 100);
+        keyspace.expirer().expire(now_ms + 5, 100);
         assert_eq!(keyspace.visible_keys(0), 0, "round {round}");
     }
 }
@@ -95,10 +97,10 @@ proptest! {
                     deadlines.insert(name, at_ms);
                 }
             }
-            while keyspace.expire(now_ms + 1, budget) >= budget {}
+            while keyspace.expirer().expire(now_ms + 1, budget) >= budget {}
             deadlines.retain(|_, at_ms| *at_ms > now_ms + 1);
             prop_assert_eq!(keyspace.visible_keys(0), deadlines.len() as u64);
-            let next_ms = keyspace.next_expiry_ms().unwrap_or(u64::MAX);
+            let next_ms = keyspace.expirer().next_expiry_ms().unwrap_or(u64::MAX);
             prop_assert!(next_ms > now_ms + 1 && deadlines.values().all(|at_ms| next_ms <= *at_ms));
         }
     }

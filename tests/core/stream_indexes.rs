@@ -4,8 +4,8 @@
 use crate::store_replication::mesh::Mesh;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    ConsumerGroup, GroupProgress, Ledger, NodeLedger, PartName, PendingEntry, Stream, StreamPart,
-    Tombstones, Mergeable, Write, put_fields,
+    ConsumerGroup, GroupProgress, Ledger, Mergeable, NodeLedger, PartName, PendingEntry, Stream,
+    StreamPart, Tombstones, Write, put_fields,
 };
 use headcount_replication::Payload;
 use headcount_store::{EntryId, EntryIds, KeyRef, Missing, Mode, StreamEdit};
@@ -258,7 +258,7 @@ proptest! {
                 keys.edit_stream(key(), Missing::Skip, |it| check(it.view().all())).expect("a stream");
             }
         }
-        let state = mesh.nodes[0].state(0, key().name).unwrap_or_default();
+        let state = mesh.nodes[0].states().get(0, key().name).unwrap_or_default();
         let decoded = Payload::decode(&Payload { state, ..Payload::default() }.encode());
         decoded.expect("a payload").state.members::<StreamPart>(mesh.now_ms).for_each(check);
     }

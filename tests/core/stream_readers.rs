@@ -123,7 +123,7 @@ impl World {
                 self.merge(node, &delta);
             }
             Step::Pull(from, to) => {
-                self.merge(to, &self.mesh.nodes[from].state(0, key().name).expect("a key"));
+                self.merge(to, &self.mesh.nodes[from].states().get(0, key().name).expect("a key"));
             }
             Step::Read(node, count) => {
                 let seen = self.read[node].last().copied().unwrap_or_default();

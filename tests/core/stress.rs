@@ -217,7 +217,7 @@ fn drains_tell_everything_and_no_half_of_a_command() {
     });
     tell();
     assert_eq!(read(&peer, hot), 2 * EACH);
-    assert_eq!(peer.slot_digests(0), keyspace.slot_digests(0));
+    assert_eq!(peer.digests().of_slots(0), keyspace.digests().of_slots(0));
 }
 
 /// Runs one random command of any kind.
@@ -256,8 +256,8 @@ fn anything(keyspace: &Keyspace, random: &mut SmallRng) {
             // Access is refused while expired members remain.
             all().for_each(|key| assert!(keys.kind(key) != Err(AccessError::WrongType)));
         }
-        80..90 => drop(keyspace.expire(now_ms, 100)),
-        90..94 => drop(keyspace.evict(MaxmemoryPolicy::AllkeysLru, 5, now_ms)),
+        80..90 => drop(keyspace.expirer().expire(now_ms, 100)),
+        90..94 => drop(keyspace.evictor().evict(MaxmemoryPolicy::AllkeysLru, 5, now_ms)),
         94..96 => {
             let browse = keyspace.open(Scope::Scan, Mode::Shared, now_ms);
             let page = browse.scan(1, 0, 50, &mut |_, _| true);
@@ -311,7 +311,7 @@ fn a_state_that_is_read_beside_decrements_has_no_increments_too_many() {
     const DECREMENTS: i64 = 50_000;
     let key = KeyRef::new(0, b"gauge");
     let copy = |from: &Keyspace, to: &Keyspace| {
-        to.merge_delta(0, key.name, &from.state(0, key.name).expect("a key"), START_MS);
+        to.merge_delta(0, key.name, &from.states().get(0, key.name).expect("a key"), START_MS);
     };
     // The counter is this node's alone, has another node's increment, or is based on a string of
     // this node or of another.

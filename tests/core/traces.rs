@@ -94,7 +94,7 @@ impl Cluster {
 
     fn show(&self, key: &str) -> String {
         let show = |(node, number): (&Node, usize)| {
-            let state = node.keyspace.state(0, key.as_bytes());
+            let state = node.keyspace.states().get(0, key.as_bytes());
             let table = node.engine.handles().slot_table;
             let answers = node.engine.handles().readiness.is_ready()
                 && table.answers(key_slot(key.as_bytes()), Sender::Client);

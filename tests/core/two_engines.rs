@@ -94,7 +94,7 @@ fn what_was_pulled_before_it_was_drained_is_not_written_again() {
         b.closed(&[1, 2], 1_401);
         assert!(b.engine.administration().forget(NodeId::new(1)));
         assert!(matches!(dial(&mut a, &mut b, 3, 1_500), Err(PeerRefusal::Removed(_))));
-        if let Some(state) = a.keyspace.state(0, b"y") {
+        if let Some(state) = a.keyspace.states().get(0, b"y") {
             b.keyspace.merge_delta(0, b"y", &state, at(1_600).wall_ms.get());
         }
         assert_eq!(b.value(b"y", 1_700), "3", "counted {later_ms} ms later");

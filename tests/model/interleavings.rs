@@ -154,7 +154,7 @@ fn what_has_ended_is_not_counted_on() {
         let reclaim = || {
             let keyspace = Arc::clone(&keyspace);
             Box::new(move || {
-                keyspace.expire(later_ms, 10);
+                keyspace.expirer().expire(later_ms, 10);
                 None
             }) as Box<dyn FnOnce() -> Option<i64> + Send>
         };
@@ -195,7 +195,7 @@ fn no_two_scopes_wait_for_each_other() {
             }),
             spawn(|keyspace, _, _| {
                 let _ = keyspace.open(Scope::Scan, Mode::Shared, NOW_MS).len(1);
-                keyspace.expire(NOW_MS + 1, 10);
+                keyspace.expirer().expire(NOW_MS + 1, 10);
             }),
         ]);
     });
@@ -298,7 +298,7 @@ fn merge_beside_readers(pair: [KeyRef<'static>; 2], is_together: bool) {
         let mut keys = peer.open(&pair, Mode::Exclusive, NOW_MS);
         pair.iter().for_each(|key| keys.set_string(*key, number, Deadline::Clear));
         drop(keys);
-        pair.map(|key| peer.state(0, key.name).expect("it was written"))
+        pair.map(|key| peer.states().get(0, key.name).expect("it was written"))
     };
     let keyspace = Arc::new(Keyspace::new(1, ME, ChangeHistory::Replicated, NOW_MS));
     let states = told(b"7");

@@ -46,12 +46,14 @@ fn a_type_is_merged_logged_copied_and_expires() {
             from.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
                 batch.delta(drained.delta)
             });
-            batch.key(&from.state(0, NAME).expect("a state"));
+            batch.key(&from.states().get(0, NAME).expect("a state"));
             let bytes = batch.finish();
             let mut decoder = Decoder::new(&bytes).expect("a batch");
             while !decoder.is_empty() {
                 let delta = decoder.delta().expect("a delta");
-                assert!(!to.load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], NOW_MS));
+                assert!(
+                    !to.loader().load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], NOW_MS)
+                );
             }
         }
         for keyspace in [&one, &other, &restarted] {
@@ -63,7 +65,7 @@ fn a_type_is_merged_logged_copied_and_expires() {
                 assert_eq!(highest(keyspace, name, b"run", NOW_MS + 1_000), None);
             }
         }
-        assert_eq!(one.slot_digests(0), other.slot_digests(0));
+        assert_eq!(one.digests().of_slots(0), other.digests().of_slots(0));
         let digest = |keyspace: &Keyspace| {
             let key = KeyRef::new(0, NAME);
             keyspace.open(key, Mode::Exclusive, NOW_MS).digest_value(key)

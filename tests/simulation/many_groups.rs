@@ -126,7 +126,7 @@ impl Cluster {
         self.mesh.nodes[0].delete(&self.keys[0], self.now_ms);
         self.run_for(STEP_MS);
         assert_eq!(self.mesh.nodes[1].tombstones(self.now_ms), 1);
-        let has_garbage = |node: &Node| node.keyspace.tombstones_waiting() > 0;
+        let has_garbage = |node: &Node| node.keyspace.collector().tombstones_waiting() > 0;
         let begun_ms = self.now_ms;
         self.hurry_until(|cluster| !cluster.mesh.nodes[..3].iter().any(has_garbage));
         self.now_ms - begun_ms

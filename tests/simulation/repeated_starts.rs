@@ -65,7 +65,7 @@ impl Machine {
         if let Some(memory) = replay.into_replica_state() {
             engine.resume(&keyspace, memory, at(ms)).expect("the last memory");
         }
-        keyspace.rewrite_as(engine.identity().writes_as(), now_ms.get());
+        keyspace.converter().rewrite_as(engine.identity().writes_as(), now_ms.get());
         let Disk { snapshot, states, log } = disk;
         let mut machine = Machine { node: Node { engine, keyspace }, snapshot, states, log };
         machine.keep(ms);
@@ -91,13 +91,13 @@ impl Machine {
     fn save(&mut self) {
         let Node { engine, keyspace } = &mut self.node;
         let mut saving = Saving::new(keyspace.last_stamp());
-        for part in 0..keyspace.parts() {
+        for part in 0..keyspace.saver().parts() {
             let save = |name: &_, state: &_, stable: &[_]| match saving.push(0, name, state, stable)
             {
                 true => Ok(()),
                 false => Err("too large"),
             };
-            keyspace.save(0, part, save).expect("a small state");
+            keyspace.saver().save(0, part, save).expect("a small state");
         }
         (self.states, self.snapshot) =
             (Some(saving.take()), vec![engine.durability().replica_state_record()]);
@@ -127,7 +127,7 @@ impl Machine {
     /// of slots.
     fn sizes(&self) -> [usize; 3] {
         let mut deltas = Deltas::new(Stamp::NEVER);
-        let state = |name| self.node.keyspace.state(0, name).expect("a key");
+        let state = |name| self.node.keyspace.states().get(0, name).expect("a key");
         let slots = state(COUNTER).incarnations()[0].counter().cells().len();
         deltas.push(0, COUNTER, &state(COUNTER));
         deltas.push(0, SET, &state(SET));

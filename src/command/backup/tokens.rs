@@ -47,7 +47,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_disk(call)?;
     let (keyspace, now_ms) = (&call.node.keyspace, call.now_ms());
     // A scan would create the database.
-    if keyspace.entries(TOKENS) == 0 {
+    if keyspace.loader().entries(TOKENS) == 0 {
         reply_page(b"0", &[], &mut call.reply);
         return Ok(());
     }
@@ -84,7 +84,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         states.push((name, checked(call, name, payload)?.state));
     }
     for (name, state) in states {
-        call.node.keyspace.restore_tokens(name, state, call.now_ms());
+        call.node.keyspace.tokens().restore(name, state, call.now_ms());
     }
     call.thread_stats.changed();
     call.reply.ok();

@@ -157,7 +157,8 @@ impl<'b, 'c> Batch<'b, 'c> {
 
     /// Serves blocked clients whose keys have changed. The caller must hold no key.
     fn serve_waiting(&self) {
-        if self.node.keyspace.wakeups().has_any() && !self.node.pause.holds(true, clock::unix_ms())
+        if self.node.keyspace.watchers().wakeups().has_any()
+            && !self.node.pause.holds(true, clock::unix_ms())
         {
             blocking::serve(self.node);
         }

@@ -37,7 +37,7 @@ impl<'b> Batch<'b, '_> {
         let keyspace = &self.node.keyspace;
         // The script thread can purge expired members of its keys without delaying others.
         let is_behind = || {
-            keyspace.next_expiry_ms().is_some_and(|at_ms| at_ms <= self.now_ms)
+            keyspace.expirer().next_expiry_ms().is_some_and(|at_ms| at_ms <= self.now_ms)
                 && request.keys().any(|name| {
                     keyspace.has_expired_members(KeyRef::new(session.db, name), self.now_ms)
                 })

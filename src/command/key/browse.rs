@@ -141,7 +141,9 @@ fn randomkey(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn dbsize(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut count = 0;
-    match Share::of(call).filter(|share| call.node.keyspace.has_keys_in(&share.slots.others())) {
+    match Share::of(call)
+        .filter(|share| call.node.keyspace.digests().has_keys_in(&share.slots.others()))
+    {
         None => count = call.keys.len(call.session.db),
         Some(share) => {
             let mut add = |name: &[u8]| count += usize::from(share.has(name));

@@ -103,7 +103,7 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         (Vec::from_iter(every_database(call)), !call.node.config().save_points().is_empty());
     let is_done = flush(call, &all, saves);
     call.keys.clear_external_writers();
-    call.node.keyspace.large_replies.give_up_all();
+    call.node.keyspace.once.large_replies.give_up_all();
     if is_done {
         save_flushed(call);
     }

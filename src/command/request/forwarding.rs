@@ -61,7 +61,7 @@ impl Forwarding {
     pub fn note_pop(&mut self, keyspace: &Keyspace, ticket: Option<u64>) {
         let Some(ticket) = ticket.filter(|_| self.pop_ticket.is_none()) else { return };
         let shared = self.unanswered_pops.last().copied();
-        let shared = shared.filter(|earlier| keyspace.join_pop_records(*earlier, ticket));
+        let shared = shared.filter(|earlier| keyspace.pop_records().join(*earlier, ticket));
         self.unanswered_pops.push(shared.unwrap_or(ticket));
     }
 

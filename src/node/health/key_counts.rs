@@ -24,7 +24,9 @@ pub(crate) fn count(
     let Some(Status { slot_map, group, .. }) = cluster.filter(|it| it.slot_map.is_divided()) else {
         return Some(KeyCounts { held, owned: held, moving: Vec::new() });
     };
-    if !slot_map.is_moving() && !keyspace.has_keys_in(&slot_map.slots(|it| it.owner() != group)) {
+    if !slot_map.is_moving()
+        && !keyspace.digests().has_keys_in(&slot_map.slots(|it| it.owner() != group))
+    {
         return Some(KeyCounts { held, owned: held, moving: Vec::new() });
     }
     let mut counts = KeyCounts { held, owned: 0, moving: Vec::new() };
@@ -32,7 +34,7 @@ pub(crate) fn count(
     for (db, keys) in databases {
         let mut sampled = vec![0_u64; runs.len()];
         // At time 0 nothing has expired, so the walk changes nothing.
-        keyspace.walk(db, &all_slots, 0, SAMPLE_KEYS, 0, &mut |name, _| {
+        keyspace.digests().walk(db, &all_slots, 0, SAMPLE_KEYS, 0, &mut |name, _| {
             let slot = key_slot(name);
             if let Some(count) = sampled.get_mut(runs.partition_point(|run| run.last < slot)) {
                 *count += 1;

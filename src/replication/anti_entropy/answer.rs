@@ -110,7 +110,7 @@ impl FoundStates {
         marks.may = within;
         for (((db, name), hops), written) in parts {
             let first = deltas.count();
-            let part = known.keyspace.part(db, &name, &written);
+            let part = known.keyspace.states().part(db, &name, &written);
             if let Some(part) = part.filter(|_| known.is_needed(db, key_slot(&name))) {
                 known.push(&mut deltas, db, &name, &part);
             }
@@ -187,7 +187,7 @@ impl<'a> AnswerDraft<'a> {
         let (known, first) = (self.known, self.deltas.count());
         let is_large = self.add_if_large(db, name);
         if !is_large {
-            known.keyspace.read_state(db, name, |it| known.push(&mut self.deltas, db, name, it));
+            known.keyspace.states().read(db, name, |it| known.push(&mut self.deltas, db, name, it));
         }
         if self.lacked.contains((db, name)) {
             self.splits_commands |= is_large;
@@ -203,7 +203,7 @@ impl<'a> AnswerDraft<'a> {
             self.add_whole(db, name);
         } else if !self.add_if_large(db, name)
             && let Some(state) =
-                self.known.keyspace.tombstones_of(db, name, self.known.now_ms.get())
+                self.known.keyspace.states().tombstones_of(db, name, self.known.now_ms.get())
         {
             self.known.push(&mut self.deltas, db, name, &state);
         }
@@ -224,7 +224,8 @@ impl<'a> AnswerDraft<'a> {
         let may_be_withheld =
             once_tokens::is_of_once(db, name) && !once_tokens::is_derived(db, name);
         let is_paged = has_transfers && !may_be_withheld;
-        let large = is_paged.then(|| keyspace.large_key(db, name, page.small_max())).flatten();
+        let large =
+            is_paged.then(|| keyspace.states().large_key(db, name, page.small_max())).flatten();
         let Some(LargeKey { collections, rest }) = large else { return false };
         rest.iter().for_each(|rest| self.deltas.push(db, name, rest));
         self.large.extend(collections.into_iter().map(LargeCollection::from));

@@ -98,11 +98,13 @@ impl SyncClient {
     }
 
     fn compare_roots(&mut self, roots: &[(u16, u64)], keyspace: &Keyspace) -> Vec<SyncQuestion> {
-        let differing = roots.iter().filter(|(db, root)| *root != 0 && keyspace.root(*db) != *root);
+        let differing =
+            roots.iter().filter(|(db, root)| *root != 0 && keyspace.digests().root(*db) != *root);
         let mut databases: Vec<u16> = differing.map(|(db, _)| *db).collect();
         // O4: the tokens of ONCE come before the counts that they may show to be repeated.
         databases.sort_by_key(|db| *db != TOKENS);
-        let had_any = keyspace.databases_in_use().iter().any(|db| keyspace.root(*db) != 0);
+        let had_any =
+            keyspace.databases_in_use().iter().any(|db| keyspace.digests().root(*db) != 0);
         self.has_differences = !databases.is_empty();
         self.pulls_all = self.has_differences && !had_any;
         if self.page.is_some() {

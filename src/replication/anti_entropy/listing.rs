@@ -87,7 +87,7 @@ impl Listing {
         let phase = std::mem::replace(&mut self.phase, RoundPhase::Done);
         match (phase, reply) {
             (RoundPhase::Slots { db }, SyncReply::Slots { slots: theirs }) => {
-                let mine = keyspace.slot_digests(db);
+                let mine = keyspace.digests().of_slots(db);
                 let differ = |theirs: &&(u16, u64)| mine.binary_search(theirs).is_err();
                 let slots = theirs.iter().filter(differ).map(|(slot, _)| *slot).collect();
                 let mine = HashSet::default();
@@ -152,9 +152,14 @@ impl Listing {
         };
         let next = match slots.is_empty() {
             true => None,
-            false => {
-                keyspace.walk(differing.db, &slots, *from, WALK_SCAN, wall_ms.get(), &mut list)
-            }
+            false => keyspace.digests().walk(
+                differing.db,
+                &slots,
+                *from,
+                WALK_SCAN,
+                wall_ms.get(),
+                &mut list,
+            ),
         };
         if let Some(next) = next {
             *from = next;

@@ -54,7 +54,8 @@ impl RoundTombstones {
         let revived = self.revived.iter().skip(at.saturating_sub(count - self.revived.len()));
         let revived = revived.map(|(db, name)| (*db, [name.clone()].into(), true));
         let keyspace = answer.known.keyspace;
-        let keys = dead.map(|key| (key.db, keyspace.names_of(*key), false)).chain(revived);
+        let keys =
+            dead.map(|key| (key.db, keyspace.collector().names_of(*key), false)).chain(revived);
         let mut previous = None;
         for (db, names, is_revived) in keys.take(SCAN_MAX) {
             if answer.is_full() {

@@ -161,7 +161,7 @@ impl SyncServer {
             fingerprints.push(fingerprint);
             page.push((db, Name::from_slice(name)));
         };
-        let next = keyspace.walk(db, &slots, from, PAGE_SCAN, now_ms.get(), &mut list);
+        let next = keyspace.digests().walk(db, &slots, from, PAGE_SCAN, now_ms.get(), &mut list);
         SyncReply::Keys { fingerprints, next }
     }
 
@@ -225,13 +225,13 @@ fn roots(known: AnswerContext<'_>) -> SyncReply {
     // If the asking node keeps other slots, the digests of whole databases always differ.
     let has_any = |db: &u16| known.needed.is_none() || slots(*db, known).next().is_some();
     let databases = known.keyspace.databases_in_use().into_iter().filter(has_any);
-    let roots = databases.map(|db| (db, known.keyspace.root(db))).collect();
+    let roots = databases.map(|db| (db, known.keyspace.digests().root(db))).collect();
     SyncReply::Roots { roots, holds: known.holds.clone() }
 }
 
 /// The digests of those nonempty slots that the asking node keeps.
 fn slots(db: u16, known: AnswerContext<'_>) -> impl Iterator<Item = (u16, u64)> {
-    let digests = known.keyspace.slot_digests(db).into_iter();
+    let digests = known.keyspace.digests().of_slots(db).into_iter();
     digests.filter(move |(slot, _)| known.is_needed(db, *slot))
 }
 
@@ -280,9 +280,9 @@ mod tests {
         let other = Keyspace::new(1, peer, ChangeHistory::Replicated, 0);
         let key = KeyRef::new(0, b"key");
         keyspace.open(key, Mode::Exclusive, 1).add(key, 1).expect("a counter");
-        other.merge_delta(0, b"key", &keyspace.state(0, b"key").expect("a state"), 1);
+        other.merge_delta(0, b"key", &keyspace.states().get(0, b"key").expect("a state"), 1);
         assert!(other.open(key, Mode::Exclusive, 1).set_deadline(key, Some(5)));
-        keyspace.merge_delta(0, b"key", &other.state(0, b"key").expect("a state"), 1);
+        keyspace.merge_delta(0, b"key", &other.states().get(0, b"key").expect("a state"), 1);
 
         let state = State::default();
         let known = state.known(&keyspace, UnixMs::new(10));
@@ -292,7 +292,7 @@ mod tests {
         };
         ask(&mut server, SyncQuestion::Roots { holds: VersionVector::new() });
         assert!(other.open(key, Mode::Exclusive, 2).set_deadline(key, None));
-        let theirs = other.state(0, b"key").expect("a state");
+        let theirs = other.states().get(0, b"key").expect("a state");
         assert!(keyspace.merge_delta(0, b"key", &theirs, 10).revived);
         server.note_revived(&[(0, Name::from_slice(b"key"))]);
         let Some(given) = ask(&mut server, SyncQuestion::Tombstones { from: 0 }).states else {

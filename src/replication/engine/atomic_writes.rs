@@ -86,6 +86,7 @@ fn to_marked(
         merged.part(&state) != before
     };
     // A state that comes from its writer is nearly always new, so it is not looked up.
-    let is_new = !may_echo || hops == 0 || keyspace.part(*db, name, &state).is_none_or(gains);
+    let is_new =
+        !may_echo || hops == 0 || keyspace.states().part(*db, name, &state).is_none_or(gains);
     Marked { key: received.key(), state, hops, is_new }
 }

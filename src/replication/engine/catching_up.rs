@@ -254,7 +254,7 @@ impl ReplicationEngine {
     /// Records whether this node lacks writes that it can expect to get.
     pub(super) fn review_missed_writes(&mut self, keyspace: &Keyspace, now: Now) {
         let is_suspended = || self.peers.values().any(|peer| peer.sync.is_suspended());
-        keyspace.set_awaits_writes(
+        keyspace.collector().set_awaits_writes(
             self.peers.values().any(|peer| peer.sync.has_gap())
                 && (self.has_rounds() || is_suspended() || self.is_cut_off(now)),
         );

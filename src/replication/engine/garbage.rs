@@ -32,7 +32,7 @@ impl ReplicationEngine {
         };
         if now.mono_ms >= self.deleted_ms + DELETION_PAUSE_MS || !self.other_members().any(lags) {
             self.deleted_ms = now.mono_ms;
-            keyspace.flush_some(budget, now.wall_ms.get());
+            keyspace.flusher().flush_some(budget, now.wall_ms.get());
             self.progress.note_awaited();
         }
     }
@@ -128,13 +128,13 @@ impl ReplicationEngine {
     /// if clients need the memory.
     pub(super) fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
         if self.rejoining.unreplicated().is_empty() {
-            keyspace.delete_archive(self.settings().node.get(), now.wall_ms.get());
+            keyspace.archives().delete(self.settings().node.get(), now.wall_ms.get());
         }
         if keyspace.memory.get().is_none_or(|memory| memory.free_bytes() > 0) {
             return;
         }
         for node in self.reports().partly_delivered() {
-            if keyspace.delete_archive(node.get(), now.wall_ms.get()) {
+            if keyspace.archives().delete(node.get(), now.wall_ms.get()) {
                 tracing::warn!(
                     "Dropped the tombstones that were kept for the removed node {node:08x}, \
                      because memory is full. If it returns, deleted writes of it may come back. To \

@@ -283,6 +283,6 @@ impl ReplicationEngine {
             // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();
         }
-        keyspace.cancel_repeats(now.wall_ms.get());
+        keyspace.retries().cancel_repeats(now.wall_ms.get());
     }
 }

@@ -333,7 +333,7 @@ impl ReplicationEngine {
     /// Replicates which commands ONCE has run twice, once this node knows in which epoch it writes.
     pub(super) fn record_repeats(&self, keyspace: &Keyspace, now: Now) {
         if !self.identity.is_asking() {
-            keyspace.record_repeats(now.wall_ms.get());
+            keyspace.retries().record_repeats(now.wall_ms.get());
         }
     }
 

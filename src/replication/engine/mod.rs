@@ -231,10 +231,10 @@ impl ReplicationEngine {
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
         keyspace
             .set_stamps_deadlines(self.peers.capabilities().all_read(Capability::MemberDeadlines));
-        keyspace.set_peers_read_pages(
+        keyspace.tokens().set_peers_read_pages(
             self.peers.capabilities().lacking(Capability::TokenPages).is_none(),
         );
-        keyspace.cancel_repeats(now.wall_ms.get());
+        keyspace.retries().cancel_repeats(now.wall_ms.get());
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.record_repeats(keyspace, now);
@@ -267,7 +267,7 @@ impl ReplicationEngine {
         self.build_fence(keyspace, now);
         self.advance_folding(keyspace, now);
         self.review_voters();
-        self.is_archiving = keyspace.write_archives(now.wall_ms.get());
+        self.is_archiving = keyspace.archives().write(now.wall_ms.get());
         self.begin_round(now);
         self.review_gate(now);
         self.advance_moves(keyspace, now);

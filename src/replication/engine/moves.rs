@@ -90,10 +90,10 @@ impl ReplicationEngine {
     /// Drops some keys of slots that have moved away, and records the drop once none is left.
     fn drop_some(&mut self, keyspace: &Keyspace, slots: &SlotSet, cursor: u32) {
         let (had_keys, limit) =
-            (keyspace.has_keys_in(slots), self.settings().page.budget().members);
-        let next = keyspace.drop_some_slots(slots, cursor, limit);
+            (keyspace.digests().has_keys_in(slots), self.settings().page.budget().members);
+        let next = keyspace.slot_dropper().drop_some_slots(slots, cursor, limit);
         // A key may have been written in an earlier shard meanwhile.
-        if let Some(next) = next.or_else(|| keyspace.has_keys_in(slots).then_some(0)) {
+        if let Some(next) = next.or_else(|| keyspace.digests().has_keys_in(slots).then_some(0)) {
             return self.moves.note_dropped_some(next);
         }
         self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
@@ -104,7 +104,7 @@ impl ReplicationEngine {
     /// Drops the keys in these slots at once, without tombstones, and records that in the journal.
     pub(super) fn drop_slots(&mut self, keyspace: &Keyspace, slots: &SlotSet) {
         self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
-        keyspace.drop_slots(slots);
+        keyspace.slot_dropper().drop_slots(slots);
     }
 }
 

@@ -95,7 +95,8 @@ impl ReplicationEngine {
     /// nothing has changed, peers at rest get only a heartbeat.
     pub(super) fn report_regularly(&mut self, keyspace: &Keyspace, now: Now) {
         // A key whose expiry is not past by all clocks is noted again when it is collected.
-        self.reported.is_at_rest = self.is_at_rest() && !keyspace.has_noted_tombstones();
+        self.reported.is_at_rest =
+            self.is_at_rest() && !keyspace.collector().has_noted_tombstones();
         let report = Some(VersionReport {
             swept_ms: UnixMs::ZERO,
             passed_ms: TrailingField(None),

@@ -43,21 +43,22 @@ impl Closing {
         now: Now,
     ) -> Option<ListedGcEpoch> {
         if matches!(self, Closing::Discarded) {
-            keyspace.discard_lists();
+            keyspace.collector().discard_lists();
             *self = Closing::Relisting;
         }
-        if matches!(self, Closing::Relisting) && keyspace.relist(budget) {
+        if matches!(self, Closing::Relisting) && keyspace.collector().relist(budget) {
             *self = Closing::Sweeping;
         }
         let mut listed = match std::mem::take(self) {
             Closing::Listing(listed) => *listed,
             Closing::Sweeping => {
-                let swept = keyspace.expire_step(now.wall_ms.get(), budget);
+                let swept = keyspace.expirer().expire_step(now.wall_ms.get(), budget);
                 if swept >= Some(budget) {
                     *self = Closing::Sweeping;
                     return None;
                 }
-                let (ended, is_swept) = (keyspace.end_gc_epoch(now.wall_ms.get()), swept.is_some());
+                let (ended, is_swept) =
+                    (keyspace.collector().end_gc_epoch(now.wall_ms.get()), swept.is_some());
                 ListedGcEpoch { ended, at: now, is_swept, holds: None, keys: Vec::new() }
             }
             other => {
@@ -84,7 +85,7 @@ impl ListedGcEpoch {
         let (mut chunk, mut has_more) = (Vec::new(), true);
         while has_more && budget > 0 {
             let before = chunk.len();
-            has_more = keyspace.list_next(&mut self.ended, &mut chunk);
+            has_more = keyspace.collector().list_next(&mut self.ended, &mut chunk);
             budget = budget.saturating_sub((chunk.len() - before).max(1));
             if chunk.len() >= CHUNK_KEYS || !chunk.is_empty() && (!has_more || budget == 0) {
                 self.keys.push(Arc::from(chunk.as_slice()));

@@ -130,8 +130,9 @@ impl ClosedGcEpoch {
     /// Brings back what has expired too early, if the clock was set back since the GC epoch.
     pub(super) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) {
         if self.closed.wall_ms > now.wall_ms && self.phase != GcPhase::Stable {
-            let restored =
-                self.chunks().map(|it| keyspace.restore_unexpired(it, now.wall_ms.get()).into());
+            let restored = self
+                .chunks()
+                .map(|it| keyspace.collector().restore_unexpired(it, now.wall_ms.get()).into());
             self.restart_phase(restored.collect());
             self.closed.wall_ms = now.wall_ms;
         }
@@ -156,7 +157,12 @@ impl ClosedGcEpoch {
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
             {
-                keyspace.collect_listed(listings, &confirmed, &mut step, now.wall_ms.get());
+                keyspace.collector().collect_listed(
+                    listings,
+                    &confirmed,
+                    &mut step,
+                    now.wall_ms.get(),
+                );
                 self.position.0 += if step.rest.is_none() { listings.len() } else { 0 };
             } else {
                 let expired: Arc<[_]> =
@@ -182,8 +188,12 @@ impl ClosedGcEpoch {
             && members.confirmed(&members.needed(&self.may), grace_over_ms);
         if is_due {
             let keys = self.take_expired(pass);
-            keyspace.archive_expired(&keys, &partly_delivered(members));
-            self.stable_in.extend(keyspace.mark_stable(&keys, self.gc_epoch, now.wall_ms.get()));
+            keyspace.collector().archive_expired(&keys, &partly_delivered(members));
+            self.stable_in.extend(keyspace.collector().mark_stable(
+                &keys,
+                self.gc_epoch,
+                now.wall_ms.get(),
+            ));
             pass.steps.push(CollectorStep::Stable(keys));
             self.enter_if_stepped(GcPhase::Stable);
         }
@@ -201,7 +211,7 @@ impl ClosedGcEpoch {
                 "expired incarnations are dropped before every member has marked them"
             );
             let keys = self.take_expired(pass);
-            pass.keyspace.drop_stable(&keys, pass.now.wall_ms.get());
+            pass.keyspace.collector().drop_stable(&keys, pass.now.wall_ms.get());
             pass.steps.push(CollectorStep::Dropped(keys));
         }
     }
@@ -212,7 +222,7 @@ impl ClosedGcEpoch {
         while pass.budget > 0
             && let Some(chunk) = self.next_chunk(pass.keyspace)
         {
-            keys.extend(pass.keyspace.expired_keys(&chunk, pass.old));
+            keys.extend(pass.keyspace.collector().expired_keys(&chunk, pass.old));
             pass.budget = pass.budget.saturating_sub(chunk.len());
         }
         keys
@@ -220,7 +230,7 @@ impl ClosedGcEpoch {
 
     fn next_chunk(&mut self, keyspace: &Keyspace) -> Option<SharedTombstones> {
         while self.phase == GcPhase::Stable && self.waiting.is_empty() {
-            let keys = keyspace.stable_keys(self.stable_in.pop_first()?, self.gc_epoch);
+            let keys = keyspace.collector().stable_keys(self.stable_in.pop_first()?, self.gc_epoch);
             // The shard removes them from a sorted list, which costs least at its end.
             self.waiting.extend(keys.rchunks(CHUNK_KEYS).map(Arc::from));
         }

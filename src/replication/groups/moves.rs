@@ -344,7 +344,9 @@ impl Moves {
             effects.push(MoveEffect::ChangeSlotMap(next));
         } else if let Some(kept) = self.division.as_ref().map(Division::kept) {
             let foreign = kept.others();
-            if self.dropped_all_but.as_ref() == Some(kept) && !keyspace.has_keys_in(&foreign) {
+            if self.dropped_all_but.as_ref() == Some(kept)
+                && !keyspace.digests().has_keys_in(&foreign)
+            {
                 exchange.progress = MoveProgress::Dropped;
                 effects.push(MoveEffect::Report);
             } else {
@@ -373,7 +375,10 @@ impl Moves {
     /// Schedules another drop if keys of other groups were written here since the last one.
     pub(crate) fn check_for_foreign_keys(&mut self, keyspace: &Keyspace) {
         if let Some(exchange) = self.step.exchange_at(MoveProgress::Dropped)
-            && self.division.as_ref().is_some_and(|it| keyspace.has_keys_in(&it.kept().others()))
+            && self
+                .division
+                .as_ref()
+                .is_some_and(|it| keyspace.digests().has_keys_in(&it.kept().others()))
         {
             exchange.progress = MoveProgress::Exchanged;
         }

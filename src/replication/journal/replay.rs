@@ -108,16 +108,16 @@ pub fn merge(
             return Err(Malformed(BEYOND));
         }
         let (key, delta) = (KeyRef::new(db, name), decoder.delta()?);
-        if keyspace.is_in(part, key) {
+        if keyspace.loader().is_in(part, key) {
             loaded.push(LoadedState { key, delta });
         }
         if loaded.len() == AT_ONCE {
-            has_gap |= keyspace.load(&loaded, now_ms.get());
+            has_gap |= keyspace.loader().load(&loaded, now_ms.get());
             loaded.clear();
         }
         Ok(())
     })?;
-    Ok(keyspace.load(&loaded, now_ms.get()) | has_gap)
+    Ok(keyspace.loader().load(&loaded, now_ms.get()) | has_gap)
 }
 
 impl JournalReplay {
@@ -247,28 +247,28 @@ impl JournalReplay {
         match change {
             RecordedChange::Stable(key_incarnations) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms.get());
+                keyspace.collector().mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms.get());
             }
             RecordedChange::Dropped(key_incarnations, tombstones) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.drop_stable(&key_incarnations.keys(), at_ms.get());
+                keyspace.collector().drop_stable(&key_incarnations.keys(), at_ms.get());
                 for (db, name, dropped) in &tombstones {
-                    keyspace.drop_again(KeyRef::new(*db, name), dropped, now_ms.get());
+                    keyspace.collector().drop_again(KeyRef::new(*db, name), dropped, now_ms.get());
                 }
                 // The first GC epoch would otherwise list every key that the log has deleted.
-                keyspace.discard_lists();
+                keyspace.collector().discard_lists();
             }
             RecordedChange::Removed(keys) => {
                 let known = keys.iter().filter(|(db, _)| keyspace.has_database(*db));
                 known.for_each(|(db, name)| keyspace.drop_key(*db, name));
             }
             RecordedChange::DroppedSlots(slots) => {
-                keyspace.drop_slots(&slots);
+                keyspace.slot_dropper().drop_slots(&slots);
             }
             RecordedChange::FreshState(fresh) => {
                 let FreshState { mut replica_state, count, states } = *fresh;
                 replica_state.stay_in_group_of(self.replica_state());
-                keyspace.change_replica_id(keyspace.me(), now_ms.get(), |_| Vec::new());
+                keyspace.converter().change_replica_id(keyspace.me(), now_ms.get(), |_| Vec::new());
                 self.own_batches = ReplayedBatches::default();
                 self.set_replica_state(replica_state);
                 // These are the node's own whole states, so they cannot have a causal gap.

@@ -16,7 +16,7 @@ pub const SIZES: u8 = 8;
 /// them.
 pub fn sizes(keyspace: &Keyspace) -> JournalRecord {
     let databases = keyspace.databases_in_use().into_iter();
-    let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.entries(db))).collect();
+    let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.loader().entries(db))).collect();
     JournalRecord { kind: SIZES, payload: postcard::to_stdvec(&sizes).unwrap_or_default() }
 }
 
@@ -29,7 +29,7 @@ pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(),
     for (db, keys) in sizes.into_iter().filter(|(db, _)| keyspace.has_database(*db)) {
         let keys = keys.min(left);
         left -= keys;
-        keyspace.reserve(db, keys);
+        keyspace.loader().reserve(db, keys);
     }
     Ok(())
 }

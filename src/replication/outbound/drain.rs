@@ -168,7 +168,7 @@ impl Outbound {
         keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| draft.add(drained));
         let written = draft.baselines.iter().map(|(key, _)| key);
         for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {
-            if let Some(part) = keyspace.part(db, &name, &merged) {
+            if let Some(part) = keyspace.states().part(db, &name, &merged) {
                 draft.push(db, &name, &Delta::Key(&part), Some(hops));
             }
         }

@@ -53,7 +53,7 @@ impl Sample {
         for batch::ReceivedState { db, name, state } in batch::read_batch(&payload).ok()?.1 {
             let key = xxh3_64_with_seed(&name, db.into());
             let mut member = |name: &[u8]| count(xxh3_64_with_seed(name, key), Item::Member);
-            match (keyspace.large_key(db, &name, page.small_max()), &state) {
+            match (keyspace.states().large_key(db, &name, page.small_max()), &state) {
                 (Some(_), DecodedState::Members(.., delta)) => delta.for_each_name(&mut member),
                 (Some(_), other) => other.to_key().for_each_member_name(&mut member),
                 (None, _) => count(key, Item::Key((db, Name::from_slice(&name)))),
@@ -77,7 +77,7 @@ impl Sample {
             match item {
                 _ if keys.bytes() > BYTES_MAX => break,
                 Item::Key((db, name)) => {
-                    keyspace.read_state(*db, name, |it| keys.push(*db, name, it))
+                    keyspace.states().read(*db, name, |it| keys.push(*db, name, it))
                 }
                 Item::Member => bytes += self.bytes / self.writes,
             }

@@ -157,7 +157,7 @@ fn a_key_expires_and_returns_by_the_clocks_of_other_threads() {
     let mut node = Recorder::new(0);
     node.open(1).set_deadline(key(), Some(1_000));
     node.run_from(1);
-    node.keyspace.expire(1_000, usize::MAX);
+    node.keyspace.expirer().expire(1_000, usize::MAX);
     node.run_from(999);
     assert_eq!(node.events(), 2);
     assert!(node.open(999).set_deadline(key(), None));
@@ -306,7 +306,7 @@ fn neither_of_two_nodes_records_while_their_clocks_differ() {
     let mut node = Recorder { ahead_ms: 50_000, ..Recorder::new(1) };
     assert_eq!(node.run_from(1), None);
     // Once its clock is right again, the node records only if the other one does not.
-    node.keyspace.end_gc_epoch(std::mem::take(&mut node.ahead_ms));
+    node.keyspace.collector().end_gc_epoch(std::mem::take(&mut node.ahead_ms));
     assert_eq!(node.run_from(1_000), None);
     assert!(node.run_from(5_000).is_some());
 }
@@ -323,8 +323,8 @@ fn only_a_recorder_removes_old_buckets() {
         let (mut node, views) =
             (Recorder { ahead_ms, ..Recorder::new(peers) }, KeyRef::new(0, b"views"));
         node.keyspace.open(views, Mode::Exclusive, 1).record_increment(views, 1);
-        node.keyspace.write_all_sums();
-        node.keyspace.expire(ahead_ms, usize::MAX);
+        node.keyspace.histories().write_all_sums();
+        node.keyspace.expirer().expire(ahead_ms, usize::MAX);
         node.run_from(1);
         let mut keys = node.keyspace.open(views, Mode::Exclusive, 1);
         let rules = node.keyspace.recording.rules().expect("rules");

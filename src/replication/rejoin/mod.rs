@@ -118,7 +118,7 @@ impl Rejoining {
             old.known.iter().all(|known| known.epoch != batch_log.epoch || known.held >= *seq)
         });
         let Rejoining { mut unreplicated, replayed, .. } = std::mem::take(self);
-        keyspace.change_replica_id(new, now.wall_ms.get(), |keys| {
+        keyspace.converter().change_replica_id(new, now.wall_ms.get(), |keys| {
             let all = unreplicated.all_mut();
             let undelivered = |key: UnreplicatedKey| match key.sent_in {
                 None => Some(key),
@@ -145,7 +145,7 @@ impl Rejoining {
     ) -> Deltas {
         let replayed = std::mem::take(self).replayed;
         let mut deltas = Deltas::new(keyspace.stamp(now.wall_ms.get()));
-        keyspace.change_replica_id(new, now.wall_ms.get(), |keys| {
+        keyspace.converter().change_replica_id(new, now.wall_ms.get(), |keys| {
             let mut kept = Vec::new();
             for key in old.take_present(keys, &replayed) {
                 let mut state =
@@ -200,7 +200,7 @@ impl Rejoining {
             let Some(missing) = fetched.missing(key).filter(|_| key.sent_in.is_none()) else {
                 return true;
             };
-            let theirs = keyspace.state(key.db, &key.name).unwrap_or_default();
+            let theirs = keyspace.states().get(key.db, &key.name).unwrap_or_default();
             let archived = archived.get(&(key.db, key.name.clone()));
             let part = key.part(&theirs, archived, missing, now.wall_ms);
             // Such a string was never acknowledged, or a successor has deleted it since.
@@ -234,12 +234,12 @@ impl Rejoining {
 
     /// The tombstones that the members have archived for the waiting keys.
     fn archived(&self, keyspace: &Keyspace, now: Now) -> BTreeMap<(u16, Name), Key> {
-        if !keyspace.has_archive(keyspace.me().node, now.wall_ms.get()) {
+        if !keyspace.archives().contains(keyspace.me().node, now.wall_ms.get()) {
             return BTreeMap::new();
         }
         let wanted: BTreeSet<_> =
             self.unreplicated.waiting().map(|key| (key.db, key.name.clone())).collect();
-        keyspace.read_archive(&wanted, now.wall_ms.get())
+        keyspace.archives().read(&wanted, now.wall_ms.get())
     }
 
     /// Drops the batches of earlier boots once a member holds them, or no member is left. They stay

@@ -301,7 +301,7 @@ mod tests {
                         text.as_bytes(),
                         Deadline::Clear,
                     );
-                    store.state(0, b"key").expect("a state")
+                    store.states().get(0, b"key").expect("a state")
                 });
         let mut deltas = Deltas::new(Stamp::at_ms(9));
         let pushed = states

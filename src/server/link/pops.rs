@@ -119,7 +119,7 @@ fn tickets_of(verdicts: &[Verdict]) -> Vec<u64> {
 
 fn drop_delivered(node: &Node, cluster: &Cluster) {
     if let Some(verdicts) = own_verdicts(node, cluster, false)
-        && node.keyspace.drop_pop_records(&tickets_of(&verdicts), cluster.now().wall_ms.get())
+        && node.keyspace.pop_records().delete(&tickets_of(&verdicts), cluster.now().wall_ms.get())
     {
         node.pops.with(|ledger| ledger.confirm(&node.config().cluster_member.group, &verdicts));
     }
@@ -130,7 +130,7 @@ fn drop_delivered(node: &Node, cluster: &Cluster) {
 async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay) -> Option<()> {
     let (keyspace, now_ms) = (&node.keyspace, cluster.now().wall_ms);
     let mut verdicts = own_verdicts(node, cluster, true)?;
-    keyspace.retain_recorded_pops(&mut verdicts, |verdict| verdict.ticket, now_ms.get());
+    keyspace.pop_records().retain_recorded(&mut verdicts, |verdict| verdict.ticket, now_ms.get());
     let tickets = Some(tickets_of(&verdicts)).filter(|tickets| !tickets.is_empty())?;
     let first = cluster.progress.ticket();
     let elements = {
@@ -143,7 +143,7 @@ async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay)
     (outcomes.since(cluster, first).await == QuorumOutcome::Confirmed).then_some(())?;
     node.pops.with(|ledger| ledger.confirm(&node.config().cluster_member.group, &verdicts));
     for of_key in elements.chunk_by(|one, next| (one.db, &one.key) == (next.db, &next.key)) {
-        while !keyspace.return_popped(of_key, cluster.now().wall_ms.get()) {
+        while !keyspace.pop_records().return_popped(of_key, cluster.now().wall_ms.get()) {
             sleep(INTERVAL).await;
         }
     }

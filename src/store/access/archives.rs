@@ -11,19 +11,22 @@ use crate::table::{Keyspace, decode_archived};
 use headcount_base::Name;
 use headcount_crdt::{Key, MemberDeadline, Tombstones};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
 
 /// How long a tombstone stays in the archive of a node that does not return (30 days).
 const KEPT_MS: u64 = 30 * 24 * 3_600_000;
 /// Number of tombstones that are written to archives in one step.
 const STEP: usize = 500;
 
-/// The callers of these methods block scripts, and hold no shard.
-impl Keyspace {
+/// The archives of all removed nodes. The caller blocks scripts, and holds no shard.
+#[derive(Clone, Copy)]
+pub struct Archives<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Archives<'_> {
     /// Writes some of the waiting tombstones to their archives, and returns whether any are left.
-    pub fn write_archives(&self, now_ms: u64) -> bool {
-        let mut waiting = self.archiving.waiting.lock();
-        for (node, member) in std::iter::from_fn(|| waiting.pop()).take(STEP) {
+    pub fn write(self, now_ms: u64) -> bool {
+        self.keyspace.archiving.write_some(STEP, |node, member| {
             self.with_archive(node, now_ms, |keys, set| {
                 if matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(&member)) {
                     return;
@@ -33,23 +36,15 @@ impl Keyspace {
                     all.write.stamps_deadlines = false;
                     all.insert(&member, MemberDeadline::Set(Some(now_ms + KEPT_MS)))
                 });
-                self.gc_changes.fetch_add(1, Ordering::Relaxed);
+                self.keyspace.gc.count_changes(1);
             });
-        }
-        if waiting.is_empty() {
-            waiting.shrink_to_fit();
-        }
-        !waiting.is_empty()
+        })
     }
 
     /// Returns the tombstones of the `wanted` keys that were archived for this node.
-    pub fn read_archive(
-        &self,
-        wanted: &BTreeSet<(u16, Name)>,
-        now_ms: u64,
-    ) -> BTreeMap<(u16, Name), Key> {
+    pub fn read(self, wanted: &BTreeSet<(u16, Name)>, now_ms: u64) -> BTreeMap<(u16, Name), Key> {
         let mut archived: BTreeMap<_, Key> = BTreeMap::new();
-        self.with_archive(self.me().node, now_ms, |keys, set| {
+        self.with_archive(self.keyspace.me().node, now_ms, |keys, set| {
             let Ok(Some(all)) = keys.members::<()>(set) else { return };
             let decoded = all.iter().filter_map(|member| decode_archived(member).ok());
             for (key, state) in decoded.filter(|(key, _)| wanted.contains(key)) {
@@ -60,30 +55,30 @@ impl Keyspace {
     }
 
     /// Whether tombstones were archived for a node.
-    pub fn has_archive(&self, node: u32, now_ms: u64) -> bool {
+    pub fn contains(self, node: u32, now_ms: u64) -> bool {
         // Opening the key would create the database.
-        !self.shards_in_use(TOKENS).is_empty()
+        !self.keyspace.shards_in_use(TOKENS).is_empty()
             && self.with_archive(node, now_ms, |keys, set| {
                 matches!(keys.members::<()>(set), Ok(Some(_)))
             })
     }
 
     /// Deletes the archive of a node on all nodes, and returns whether there was one.
-    pub fn delete_archive(&self, node: u32, now_ms: u64) -> bool {
-        let is_deleted = self.has_archive(node, now_ms)
+    pub fn delete(self, node: u32, now_ms: u64) -> bool {
+        let is_deleted = self.contains(node, now_ms)
             && self.with_archive(node, now_ms, |keys, set| keys.delete(set));
-        self.gc_changes.fetch_add(is_deleted.into(), Ordering::Relaxed);
+        self.keyspace.gc.count_changes(is_deleted.into());
         is_deleted
     }
 
     fn with_archive<R>(
-        &self,
+        self,
         node: u32,
         now_ms: u64,
         act: impl FnOnce(&mut Keys<'_>, KeyRef<'_>) -> R,
     ) -> R {
         let name = [ARCHIVES, &node.to_be_bytes()].concat();
         let set = KeyRef::new(TOKENS, &name);
-        act(&mut self.open_while_blocked(&[set], Mode::Exclusive, now_ms), set)
+        act(&mut self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms), set)
     }
 }

@@ -196,7 +196,8 @@ impl Keys<'_> {
         if !self.keyspace.recording.has_history(key.name) {
             return;
         }
-        let (minute, is_alone) = (self.now_ms / MINUTE_MS, self.keyspace.writes_minutes_alone());
+        let (minute, is_alone) =
+            (self.now_ms / MINUTE_MS, self.keyspace.histories().writes_minutes_alone());
         let fields = sum_fields(self.now_ms, is_alone);
         if matches!(by, Left(by) if !self.write_last_increment(key, *by, &fields)) {
             return;

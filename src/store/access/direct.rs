@@ -198,7 +198,13 @@ impl DirectKey<'_> {
         }
         let sum = atomic_counter.add(by)?;
         if keyspace.recording.has_history(key.name) {
-            keyspace.note_increment(self.shard(), key, by, Some(sum), self.context.access.now_ms);
+            keyspace.recording.note_increment(
+                self.shard(),
+                key,
+                by,
+                Some(sum),
+                self.context.access.now_ms,
+            );
         }
         keyspace.notify_change(self.shard(), key, self.context.access.author.client);
         Ok(sum)

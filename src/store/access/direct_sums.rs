@@ -22,7 +22,7 @@ impl Keyspace {
         now_ms: u64,
         sink: &mut impl FnMut(&[u8], &Delta<'_>, Stamp),
     ) {
-        if self.writes_minutes_alone() {
+        if self.histories().writes_minutes_alone() {
             let mut sums = std::mem::take(shard.sums.get_mut());
             sums.retain(|pending| self.drain_sum(db, shard, pending, now_ms, sink).is_none());
             *shard.sums.get_mut() = sums;

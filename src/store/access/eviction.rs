@@ -10,7 +10,6 @@ use headcount_base::Replica;
 use headcount_config::{Config, EventClasses, MaxmemoryPolicy, RecordingRules};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
-use std::sync::atomic::Ordering;
 
 fn only_volatile(policy: MaxmemoryPolicy) -> bool {
     use MaxmemoryPolicy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
@@ -27,17 +26,12 @@ fn policy(config: &Config) -> MaxmemoryPolicy {
     }
 }
 
-/// Packs a time in milliseconds and a policy into one word.
-fn moment(policy: MaxmemoryPolicy, now_ms: u64) -> u64 {
-    now_ms << 4 | policy as u64
-}
-
 /// Number of random shards tried for one candidate before all shards are searched.
 const SHARDS_TRIED: usize = 256;
 /// Maximum number of keys that one command evicts, so that other clients of its thread do not wait.
 const EVICTIONS_A_STEP: usize = 64;
 
-/// The result of [`Keyspace::make_room`].
+/// The result of [`Evictor::make_room`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Room {
     /// Memory use is within `maxmemory`, or eviction is paused.
@@ -48,7 +42,13 @@ pub enum Room {
     Exhausted,
 }
 
-impl Keyspace {
+/// Chooses and evicts keys.
+#[derive(Clone, Copy)]
+pub struct Evictor<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Evictor<'_> {
     /// Evicts keys until memory use is within `maxmemory`, or 64 are gone. The caller holds no
     /// scope.
     ///
@@ -58,7 +58,7 @@ impl Keyspace {
     ///
     /// `uncounted_bytes` waits for the disk or for peers, so eviction cannot reduce it.
     pub fn make_room(
-        &self,
+        self,
         config: &Config,
         uncounted_bytes: u64,
         now_ms: u64,
@@ -68,55 +68,50 @@ impl Keyspace {
         let policy = policy(config);
         let limit_bytes = config.maxmemory_bytes.saturating_add(uncounted_bytes);
         for _ in 0..EVICTIONS_A_STEP {
-            if used_bytes() <= limit_bytes || self.sweep.is_paused(now_ms) {
+            if used_bytes() <= limit_bytes || self.keyspace.sweep.is_paused(now_ms) {
                 return Room::Enough;
             }
-            if self.drop_surplus_reply(config, now_ms) {
+            if self.keyspace.tokens().drop_surplus_reply(config, now_ms) {
                 continue;
             }
-            let now = moment(policy, now_ms);
-            if !is_needed && self.eviction.exhausted_at.load(Ordering::Relaxed) == now {
+            if !is_needed && self.keyspace.eviction.has_failed_at(policy, now_ms) {
                 return Room::Exhausted;
             }
             if !self.evict(policy, samples, now_ms) {
-                self.eviction.exhausted_at.store(now, Ordering::Relaxed);
+                self.keyspace.eviction.note_failure(policy, now_ms);
                 return Room::Exhausted;
             }
-            self.eviction.exhausted_at.store(0, Ordering::Relaxed);
+            self.keyspace.eviction.note_success();
         }
         Room::Unfinished
     }
 
     /// Whether memory use is above `maxmemory`, and the last attempt to evict a key has found none.
-    /// In contrast to [`Keyspace::make_room`], this takes no locks, and evicts nothing.
-    pub fn is_exhausted(&self, config: &Config, uncounted_bytes: u64) -> bool {
-        let exhausted_at = self.eviction.exhausted_at.load(Ordering::Relaxed);
-        let has_failed =
-            |policy| exhausted_at != 0 && moment(policy, exhausted_at >> 4) == exhausted_at;
+    /// In contrast to [`Evictor::make_room`], this takes no locks, and evicts nothing.
+    pub fn is_exhausted(self, config: &Config, uncounted_bytes: u64) -> bool {
         config.maxmemory_bytes != 0
             && used_bytes() > config.maxmemory_bytes.saturating_add(uncounted_bytes)
             && match policy(config) {
                 MaxmemoryPolicy::NoEviction => true,
-                policy => has_failed(policy),
+                policy => self.keyspace.eviction.has_failed(policy),
             }
     }
 
     /// Evicts one key by `policy`: the best of `samples` new candidates and of the pool of earlier
     /// ones. Returns false if no key may be evicted. The caller holds no scope.
-    pub fn evict(&self, policy: MaxmemoryPolicy, samples: usize, now_ms: u64) -> bool {
+    pub fn evict(self, policy: MaxmemoryPolicy, samples: usize, now_ms: u64) -> bool {
         if policy == MaxmemoryPolicy::NoEviction {
             return false;
         }
         let criteria = EvictionCriteria {
             policy,
-            recording: self.recording.rules(),
-            me: self.me(),
+            recording: self.keyspace.recording.rules(),
+            me: self.keyspace.me(),
             now_ms,
-            now: self.access_clock.time(now_ms),
+            now: self.keyspace.access_clock.time(now_ms),
         };
         let candidate = {
-            let mut pool = self.eviction.pool.lock();
-            pool.begin(policy);
+            let mut pool = self.keyspace.eviction.pool(policy);
             self.sample(&criteria, samples, &mut pool);
             std::iter::from_fn(|| pool.take_best())
                 .find(|known| self.is_still_valid(&criteria, known))
@@ -124,28 +119,34 @@ impl Keyspace {
         let Some(candidate) = candidate.or_else(|| self.search(&criteria)) else { return false };
         let key = KeyRef::new(candidate.db, &candidate.name);
         // A key that a script holds for too long is left for later.
-        let Some(mut keys) = self.try_open(key, Mode::Exclusive, now_ms) else { return true };
-        if keys.evict(key) {
+        let Some(mut keys) = self.keyspace.try_open(key, Mode::Exclusive, now_ms) else {
+            return true;
+        };
+        if evict_key(&mut keys, key) {
             keys.notify(EventClasses::EVICTED, "evicted", key);
-            RemovalCounts::add(&self.counts.evicted_keys, 1);
+            RemovalCounts::add(&self.keyspace.counts.evicted_keys, 1);
         }
         true
     }
 
     /// The databases whose keys may be evicted. Hidden databases are exempt: ONCE could run a
     /// command again if its idempotency token were evicted.
-    fn databases_to_evict(&self) -> Vec<u16> {
-        self.databases_in_use().into_iter().filter(|db| !is_hidden(*db)).collect()
+    fn databases_to_evict(self) -> Vec<u16> {
+        self.keyspace.databases_in_use().into_iter().filter(|db| !is_hidden(*db)).collect()
     }
 
     /// Adds keys of random shards to the pool.
-    fn sample(&self, criteria: &EvictionCriteria, samples: usize, pool: &mut Pool) {
+    fn sample(self, criteria: &EvictionCriteria, samples: usize, pool: &mut Pool) {
         let used = self.databases_to_evict();
         let mut rng = rand::rng();
         let mut found = 0;
         for _ in 0..SHARDS_TRIED {
             let Some(db) = used.choose(&mut rng) else { return };
-            let shard = self.shards_in_use(*db).choose(&mut rng).and_then(|shard| shard.try_read());
+            let shard = self
+                .keyspace
+                .shards_in_use(*db)
+                .choose(&mut rng)
+                .and_then(|shard| shard.try_read());
             let Some(shard) = shard else { continue };
             let start = rng.random::<u32>() as usize;
             let Some(seen) = criteria.candidate(&shard, start, *db) else { continue };
@@ -159,12 +160,12 @@ impl Keyspace {
 
     /// Takes one evictable key from every shard and returns the best. This is the fallback for when
     /// so few keys are evictable that random samples find none.
-    fn search(&self, criteria: &EvictionCriteria) -> Option<Candidate> {
+    fn search(self, criteria: &EvictionCriteria) -> Option<Candidate> {
         let start = rand::rng().random::<u32>() as usize;
         let of_shards = self.databases_to_evict().into_iter().flat_map(|db| {
-            let shards = self.shards_in_use(db).iter();
+            let shards = self.keyspace.shards_in_use(db).iter();
             let wait = WaitPolicy::UntilBusy;
-            let readable = shards.filter_map(move |shard| self.locks.read(shard, wait));
+            let readable = shards.filter_map(move |shard| self.keyspace.locks.read(shard, wait));
             readable.filter_map(move |shard| criteria.candidate(&shard, start, db))
         });
         of_shards.max_by_key(|candidate| candidate.rank)
@@ -172,28 +173,13 @@ impl Keyspace {
 
     /// Whether a candidate from the pool is still evictable, and no access has lowered its rank
     /// since.
-    fn is_still_valid(&self, criteria: &EvictionCriteria, candidate: &Candidate) -> bool {
+    fn is_still_valid(self, criteria: &EvictionCriteria, candidate: &Candidate) -> bool {
         let key = KeyRef::new(candidate.db, &candidate.name);
-        let shard = self.shard(self.lock_of(key)).try_read();
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).try_read();
         let entry = shard.as_ref().and_then(|shard| shard.find(key.hash, key.name));
         entry.is_some_and(|entry| {
             criteria.is_evictable(entry) && criteria.rank(entry) >= candidate.rank
         })
-    }
-}
-
-impl Keys<'_> {
-    /// Evicts a key; returns whether it was visible. Without peers, no tombstone is left.
-    fn evict(&mut self, key: KeyRef<'_>) -> bool {
-        if !self.keyspace.history.logs_evictions_by_name() {
-            return self.delete(key);
-        }
-        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
-        let Some(entry) = self.take_entry(key) else { return false };
-        let visible = entry.seen(me, now_ms).is_some();
-        self.notify_watchers(key);
-        self.trash.push(Garbage::Entry(entry));
-        visible
     }
 }
 
@@ -235,4 +221,17 @@ impl EvictionCriteria {
             _ => 0,
         }
     }
+}
+
+/// Evicts a key; returns whether it was visible. Without peers, no tombstone is left.
+fn evict_key(keys: &mut Keys<'_>, key: KeyRef<'_>) -> bool {
+    if !keys.keyspace.history.logs_evictions_by_name() {
+        return keys.delete(key);
+    }
+    let (me, now_ms) = (keys.keyspace.me(), keys.now_ms);
+    let Some(entry) = keys.take_entry(key) else { return false };
+    let visible = entry.seen(me, now_ms).is_some();
+    keys.notify_watchers(key);
+    keys.trash.push(Garbage::Entry(entry));
+    visible
 }

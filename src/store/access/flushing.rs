@@ -11,7 +11,6 @@ use crate::table::{Keyspace, db_of};
 use headcount_base::Name;
 use headcount_base::hash::hash_name;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 /// Deleting this many keys at once takes about 30 ms.
 const AT_ONCE_MAX: usize = 30_000;
@@ -34,9 +33,7 @@ impl Keys<'_> {
             shard.notify_all_watchers();
             shard.flushed_early = Some(BTreeSet::new());
         }
-        let mut unflushed = keyspace.unflushed.lock();
-        unflushed.extend(locks);
-        keyspace.is_flushing.store(true, Ordering::SeqCst);
+        keyspace.unflushed.add(locks);
         true
     }
 
@@ -72,21 +69,26 @@ impl Keys<'_> {
             if let Some(early) = self.shard_by_lock(lock).flushed_early.take() {
                 deleted += self.delete_shard(db_of(lock), lock, |hash| !early.contains(&hash));
             }
-            let mut unflushed = keyspace.unflushed.lock();
-            unflushed.remove(&lock);
-            keyspace.is_flushing.store(!unflushed.is_empty(), Ordering::SeqCst);
+            keyspace.unflushed.remove(lock);
         }
         deleted
     }
 }
 
-impl Keyspace {
+/// Continues the flushes that commands have begun.
+#[derive(Clone, Copy)]
+pub struct Flusher<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Flusher<'_> {
     /// Deletes about `budget` of the keys that a flush has left. The caller blocks scripts.
-    pub fn flush_some(&self, mut budget: usize, now_ms: u64) {
-        while budget > 0 && self.is_flushing() {
-            let first = self.unflushed.lock().first().copied();
-            let scope = first
-                .and_then(|it| self.open_shard(it, Mode::Exclusive, WaitPolicy::Beside, now_ms));
+    pub fn flush_some(self, mut budget: usize, now_ms: u64) {
+        while budget > 0 && self.keyspace.is_flushing() {
+            let first = self.keyspace.unflushed.first();
+            let scope = first.and_then(|it| {
+                self.keyspace.open_shard(it, Mode::Exclusive, WaitPolicy::Beside, now_ms)
+            });
             budget = budget.saturating_sub(scope.map_or(0, |mut it| it.flush_part(budget)).max(1));
         }
     }

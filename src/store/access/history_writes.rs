@@ -61,7 +61,9 @@ impl Keys<'_> {
     fn note_if_recorded(&self, key: KeyRef<'_>, by: i64, value: Option<i64>) {
         let keyspace = self.keyspace;
         if keyspace.recording.has_history(key.name) {
-            let note = |shard: &Shard| keyspace.note_increment(shard, key, by, value, self.now_ms);
+            let note = |shard: &Shard| {
+                keyspace.recording.note_increment(shard, key, by, value, self.now_ms)
+            };
             self.with_shard(keyspace.lock_of(key), note);
         }
     }
@@ -77,7 +79,7 @@ impl Keys<'_> {
             highest: if has_fallen { &value - by } else { value },
             has_fallen,
         });
-        let fields = sum_fields(self.now_ms, self.keyspace.writes_minutes_alone());
+        let fields = sum_fields(self.now_ms, self.keyspace.histories().writes_minutes_alone());
         self.add_to_buckets(key, self.now_ms, &fields, level, |history, field| {
             let tag = history.write.tag;
             history.change(field, Keep, |sum| sum.add_decimal(tag, by));
@@ -150,7 +152,7 @@ impl Keys<'_> {
     /// Writes the pending sums of a shard that the scope holds exclusively.
     pub(crate) fn write_sums(&mut self, lock: u32) {
         let mut sums = std::mem::take(self.shard_by_lock(lock).sums.get_mut());
-        let is_alone = self.keyspace.writes_minutes_alone();
+        let is_alone = self.keyspace.histories().writes_minutes_alone();
         for pending in sums.as_slice().iter().filter(|it| it.sum != 0 || it.level.is_some()) {
             let key = KeyRef { db: db_of(lock), name: &pending.name, hash: pending.hash };
             let fields = sum_fields(pending.at_ms, is_alone);
@@ -266,25 +268,32 @@ impl HashEdit<'_> {
     }
 }
 
-impl Keyspace {
+/// Writes the pending sums of whole shards to the histories of their keys.
+#[derive(Clone, Copy)]
+pub struct Histories<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl<'k> Histories<'k> {
     /// Whether an increment is added to its minute alone. Members of earlier releases read only
     /// three fields, but with a time zone they could not read the days anyway.
-    pub(super) fn writes_minutes_alone(&self) -> bool {
-        let recording = &self.recording;
+    pub(super) fn writes_minutes_alone(self) -> bool {
+        let recording = &self.keyspace.recording;
         recording.members_read_lone_minutes.load(Relaxed)
-            || !self.has_peers()
+            || !self.keyspace.has_peers()
             || recording.rules().is_some_and(|rules| !rules.history_zone.is_utc())
     }
 
     /// Writes the pending sums of a shard, without releasing it.
-    pub(crate) fn write_sums_of<'k>(
-        &'k self,
+    pub(crate) fn write_sums_of(
+        self,
         lock: u32,
         mut shard: RwLockWriteGuard<'k, Shard>,
     ) -> RwLockWriteGuard<'k, Shard> {
         let sums = shard.sums.get_mut().as_slice();
         let Some(now_ms) = sums.iter().map(|pending| pending.at_ms).max() else { return shard };
-        let mut keys = Keys::new(self, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
+        let mut keys =
+            Keys::new(self.keyspace, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
         keys.write_sums(lock);
         match std::mem::replace(&mut keys.guards, Guards::none()) {
             Guards::One(_, Guard::Exclusive(shard)) => shard,
@@ -293,10 +302,10 @@ impl Keyspace {
     }
 
     /// Writes all pending sums, for a node that may never drain. The caller blocks scripts.
-    pub fn write_all_sums(&self) {
-        if self.recording.has_sums.swap(false, Relaxed) {
-            for lock in self.locks_in_use() {
-                drop(self.write_sums_of(lock, self.shard(lock).write()));
+    pub fn write_all_sums(self) {
+        if self.keyspace.recording.has_sums.swap(false, Relaxed) {
+            for lock in self.keyspace.locks_in_use() {
+                drop(self.write_sums_of(lock, self.keyspace.shard(lock).write()));
             }
         }
     }

@@ -52,7 +52,7 @@ impl Keys<'_> {
         fn list_in(state: &mut State) -> Option<&mut State> {
             state.list().is_some().then_some(state)
         }
-        let marker = self.keyspace.removal_marker(&key);
+        let marker = RemovalMarker::of(self.keyspace, &key);
         self.edit_or_create(
             (key, Kind::List),
             missing,

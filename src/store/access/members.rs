@@ -63,7 +63,7 @@ impl Keys<'_> {
     ) -> Result<Option<R>, AccessError> {
         let hooks = MemberHooks::of(self.keyspace, (&key, V::KIND), self.author);
         let marker =
-            if V::KIND == Kind::SortedSet { self.keyspace.removal_marker(&key) } else { None };
+            if V::KIND == Kind::SortedSet { RemovalMarker::of(self.keyspace, &key) } else { None };
         let notice = Notice { members: hooks.is_none(), ..notice };
         self.edit_or_create(
             (key, V::KIND),

@@ -13,7 +13,6 @@ use headcount_base::Name;
 use headcount_base::derived_key::{DISPLACED, Derived};
 use headcount_config::RecordingRules;
 use headcount_crdt::Field;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Number of members that are compared under one lock. A packed collection has fewer, so a scan
 /// never continues in one.
@@ -91,7 +90,7 @@ impl<'k> RecordedKeys<'k> {
 
     /// The latest wall clock by which this node has removed data.
     pub fn purged_until_ms(&self) -> u64 {
-        self.keyspace.noted_ms.load(Relaxed).max(self.keyspace.ever_noted_ms.load(Relaxed))
+        self.keyspace.gc.purged_until_ms()
     }
 
     /// Returns those of the members that need an event.

@@ -21,30 +21,36 @@ use std::collections::BTreeSet;
 /// A larger string is no counter but a bitmap or the like, and is not remembered when it is taken.
 const TAKEN_BYTES_MAX: usize = 16 << 10;
 
-impl Keyspace {
+/// Finds, cancels and records the commands that have run more than once under a token.
+#[derive(Clone, Copy)]
+pub struct Retries<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Retries<'_> {
     /// Examines the tokens that were merged since the last call. Later merges cancel what these
     /// show to be repeated. The caller blocks scripts, and holds no key.
     #[inline]
-    pub fn find_repeats(&self, now_ms: u64) {
-        let Some(mut pending) = self.repeats.take_pending() else { return };
+    pub fn find_repeats(self, now_ms: u64) {
+        let Some(mut pending) = self.keyspace.once.repeats.take_pending() else { return };
         // Opening a key would create the database, whose shards are then counted ten times a
         // second.
-        if self.database(TOKENS.into()).is_none() {
+        if self.keyspace.database(TOKENS.into()).is_none() {
             return;
         }
-        let open = |key| self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+        let open = |key| self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms);
         if pending.needs_set {
-            pending.members = open(once_tokens::repeats()).repeated_members();
+            pending.members = repeated_members(&open(once_tokens::repeats()));
         }
         for fact in pending.members.iter().filter_map(|member| Fact::of_member(member).ok()) {
-            self.repeats.add(fact, true, now_ms);
+            self.keyspace.once.repeats.add(fact, true, now_ms);
         }
-        let paged = |digest| open(once_tokens::pages()).paged_notes(digest);
+        let paged = |digest| paged_notes(&open(once_tokens::pages()), digest);
         pending.paged.into_iter().for_each(|digest| self.add_repeats(&paged(digest), now_ms));
         for name in &pending.noted {
             let digest = digest_of(name.strip_prefix(OF_USERS).unwrap_or_default());
             let key = KeyRef::new(TOKENS, name);
-            let mut notes = open(key).keyed_notes(key, digest);
+            let mut notes = keyed_notes(&open(key), key, digest);
             notes.extend(paged(digest));
             self.add_repeats(&notes, now_ms);
         }
@@ -53,42 +59,44 @@ impl Keyspace {
     /// Finds and cancels all repeated increments that merges have not cancelled yet, because their
     /// tokens came later or from the disk. The caller blocks scripts, and holds no key.
     #[inline]
-    pub fn cancel_repeats(&self, now_ms: u64) {
+    pub fn cancel_repeats(self, now_ms: u64) {
         self.find_repeats(now_ms);
-        if self.repeats.has_keys() {
-            self.cancel_unreviewed(now_ms);
-            for ((db, name, Part { member, kind }), surplus) in self.repeats.take_refunds() {
+        if self.keyspace.once.repeats.has_keys() {
+            self.keyspace.canceller().cancel_unreviewed(now_ms);
+            for ((db, name, Part { member, kind }), surplus) in
+                self.keyspace.once.repeats.take_refunds()
+            {
                 let key = KeyRef::new(db, &name);
-                let mut keys = self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
+                let mut keys = self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms);
                 match kind {
-                    Kind::Hash => keys.refund_field(key, &member, &surplus),
-                    _ => keys.refund(key, &surplus),
+                    Kind::Hash => refund_field(&mut keys, key, &member, &surplus),
+                    _ => refund(&mut keys, key, &surplus),
                 }
             }
-            self.repeats.expire(now_ms);
+            self.keyspace.once.repeats.expire(now_ms);
         }
     }
 
     /// Derives the facts from the notes of one token.
-    fn add_repeats(&self, notes: &[Note], now_ms: u64) {
+    fn add_repeats(self, notes: &[Note], now_ms: u64) {
         let pairs =
             notes.iter().flat_map(|earlier| notes.iter().map(move |later| (earlier, later)));
         for (earlier, later) in pairs.filter(|(one, other)| one.run.is_repeated_by(&other.run)) {
-            for fact in earlier.facts(later, self.me()) {
-                self.repeats.add(fact, false, now_ms);
+            for fact in earlier.facts(later, self.keyspace.me()) {
+                self.keyspace.once.repeats.add(fact, false, now_ms);
             }
         }
     }
 
     /// Adds what this node has found to the set of repeated increments. The caller blocks scripts,
     /// and holds no key.
-    pub fn record_repeats(&self, now_ms: u64) {
-        if !self.repeats.has_keys() {
+    pub fn record_repeats(self, now_ms: u64) {
+        if !self.keyspace.once.repeats.has_keys() {
             return;
         }
         let set = once_tokens::repeats();
-        for fact in self.repeats.take_unrecorded() {
-            let mut keys = self.open_while_blocked(&[set], Mode::Exclusive, now_ms);
+        for fact in self.keyspace.once.repeats.take_unrecorded() {
+            let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
             let (member, deadline) =
                 (fact.to_member(), MemberDeadline::Set(Some(fact.expires_at_ms())));
             // No client can give this key another type.
@@ -117,7 +125,7 @@ impl Keys<'_> {
             let (state, string) =
                 (entry.to_key(me), Part { member: Name::default(), kind: Kind::String });
             let counter = (key.db, Name::from_slice(key.name), string);
-            self.keyspace.repeats.note_take(
+            self.keyspace.once.repeats.note_take(
                 counter,
                 state.progress(now_ms),
                 state.cell_sums(now_ms),
@@ -134,53 +142,53 @@ impl Keys<'_> {
             let sums = values.iter().flat_map(|it| it.to_counter().cell_sums()).collect();
             let field = Part { member: Name::from_slice(name), kind: Kind::Hash };
             let counter = (key.db, Name::from_slice(key.name), field);
-            self.keyspace.repeats.note_take(counter, Progress::of(&values), sums, self.now_ms);
+            self.keyspace.once.repeats.note_take(counter, Progress::of(&values), sums, self.now_ms);
         }
     }
+}
 
-    /// As [`Keys::refund`], for a field.
-    fn refund_field(&mut self, key: KeyRef<'_>, name: &[u8], surplus: &Decimal) {
-        let by = parse_i64(surplus.to_string().as_bytes()).and_then(i64::checked_neg);
-        let _ = self.edit_hash(key, Missing::Create, |hash| {
-            if by.is_some_and(|by| hash.add(name, by).is_ok()) {
-                return;
-            }
-            let value = hash.view().get(name).map(|value| Decimal::parse(&value));
-            if let Some(value) = value.unwrap_or(Some(Decimal::default())) {
-                // The field was just read as a number.
-                let _ = hash.move_to(name, &(&value - surplus).to_string());
-            }
-        });
-    }
-
-    /// O5: subtracts what was handed out twice, unless the key has become something else.
-    fn refund(&mut self, key: KeyRef<'_>, surplus: &Decimal) {
-        let by = parse_i64(surplus.to_string().as_bytes()).and_then(i64::checked_neg);
-        if by.is_some_and(|by| self.add(key, by).is_ok()) {
+/// As [`refund`], for a field.
+fn refund_field(keys: &mut Keys<'_>, key: KeyRef<'_>, name: &[u8], surplus: &Decimal) {
+    let by = parse_i64(surplus.to_string().as_bytes()).and_then(i64::checked_neg);
+    let _ = keys.edit_hash(key, Missing::Create, |hash| {
+        if by.is_some_and(|by| hash.add(name, by).is_ok()) {
             return;
         }
-        let Ok(value) = self.string(key) else { return };
-        if let Some(value) = value.map_or(Some(Decimal::default()), |it| Decimal::parse(&it)) {
-            // The key was just read as a number.
-            let _ = self.move_number_to(key, &(&value - surplus).to_string());
+        let value = hash.view().get(name).map(|value| Decimal::parse(&value));
+        if let Some(value) = value.unwrap_or(Some(Decimal::default())) {
+            // The field was just read as a number.
+            let _ = hash.move_to(name, &(&value - surplus).to_string());
         }
-    }
+    });
+}
 
-    fn repeated_members(&self) -> Vec<Name> {
-        let Ok(Some(all)) = self.members::<()>(once_tokens::repeats()) else { return Vec::new() };
-        all.iter().map(Name::from_slice).collect()
+/// O5: subtracts what was handed out twice, unless the key has become something else.
+fn refund(keys: &mut Keys<'_>, key: KeyRef<'_>, surplus: &Decimal) {
+    let by = parse_i64(surplus.to_string().as_bytes()).and_then(i64::checked_neg);
+    if by.is_some_and(|by| keys.add(key, by).is_ok()) {
+        return;
     }
+    let Ok(value) = keys.string(key) else { return };
+    if let Some(value) = value.map_or(Some(Decimal::default()), |it| Decimal::parse(&it)) {
+        // The key was just read as a number.
+        let _ = keys.move_number_to(key, &(&value - surplus).to_string());
+    }
+}
 
-    fn paged_notes(&self, digest: Digest) -> Vec<Note> {
-        let tokens = self.paged_tokens(digest).into_iter();
-        tokens.filter_map(|(tag, token)| Note::of_paged(tag, token)).collect()
-    }
+fn repeated_members(keys: &Keys<'_>) -> Vec<Name> {
+    let Ok(Some(all)) = keys.members::<()>(once_tokens::repeats()) else { return Vec::new() };
+    all.iter().map(Name::from_slice).collect()
+}
 
-    /// The notes in the hash of a token.
-    fn keyed_notes(&self, hash: KeyRef<'_>, digest: Digest) -> Vec<Note> {
-        let Ok(Some(all)) = self.hash(hash) else { return Vec::new() };
-        let read =
-            |name| Note::read((hash.name, digest), name, &all.value(name)?, all.deadline(name)??);
-        all.iter().filter_map(read).collect()
-    }
+fn paged_notes(keys: &Keys<'_>, digest: Digest) -> Vec<Note> {
+    let tokens = keys.paged_tokens(digest).into_iter();
+    tokens.filter_map(|(tag, token)| Note::of_paged(tag, token)).collect()
+}
+
+/// The notes in the hash of a token.
+fn keyed_notes(keys: &Keys<'_>, hash: KeyRef<'_>, digest: Digest) -> Vec<Note> {
+    let Ok(Some(all)) = keys.hash(hash) else { return Vec::new() };
+    let read =
+        |name| Note::read((hash.name, digest), name, &all.value(name)?, all.deadline(name)??);
+    all.iter().filter_map(read).collect()
 }

@@ -36,7 +36,7 @@ impl Keys<'_> {
 
     /// The GC epoch up to which consumer groups count as having waited for a causal gap to close.
     pub fn gap_epoch(&self) -> GcEpoch {
-        self.keyspace.gap_epoch()
+        self.keyspace.gc.gap_epoch()
     }
 
     /// How this node chooses the ids of entries.

@@ -28,7 +28,7 @@ impl Keys<'_> {
 
     /// All records of a token in pages, each with the tag of its execution.
     pub(super) fn paged_tokens(&self, digest: Digest) -> Vec<(Tag, PagedToken)> {
-        let (pages, mut found) = (self.keyspace.token_index.lock().pages_of(digest), Vec::new());
+        let (pages, mut found) = (self.keyspace.once.pages_of(digest), Vec::new());
         for id in pages {
             self.read_page(id, &id.name(), |page, _| {
                 found.extend(page.find(digest).map(|token| (page.tag_of(&token), token)));
@@ -44,7 +44,7 @@ impl Keys<'_> {
         if !keyspace.has_peers() {
             return;
         }
-        let pages = keyspace.token_index.lock().pages_of(digest_of(token));
+        let pages = keyspace.once.pages_of(digest_of(token));
         let pages = pages.into_iter().filter(|id| id.writer != keyspace.me()).map(PageId::name);
         for name in pages.chain([token.to_vec(), once_tokens::name_of_users(token)]) {
             let key = KeyRef::new(TOKENS, &name);
@@ -73,13 +73,13 @@ impl Keys<'_> {
         let slack_ms = (expires_at_ms.saturating_sub(ran_ms) / SLACK_PART).max(SLACK_MIN_MS);
         let latest_ms = expires_at_ms.saturating_add(slack_ms);
         let (keyspace, me) = (self.keyspace, self.keyspace.me());
-        let open = keyspace.token_index.lock().take_open(me, expires_at_ms..=latest_ms);
+        let open = keyspace.once.take_open(me, expires_at_ms..=latest_ms);
         let (id, page_ms) = open.filter(|(id, _)| self.append(*id, &token)).unwrap_or_else(|| {
             let id = PageId { writer: me, begun: keyspace.stamp(ran_ms) };
             self.begin_page(id, latest_ms, &token);
             (id, latest_ms)
         });
-        keyspace.token_index.lock().put_open(id, page_ms);
+        keyspace.once.put_open(id, page_ms);
     }
 
     /// Returns false if the page is full, or no longer exists.

@@ -19,28 +19,34 @@ pub struct Undrained {
     pub baseline: Baseline,
 }
 
-impl Keyspace {
+/// Converts the whole keyspace, with all shards locked: to another replica id, or for a log.
+#[derive(Clone, Copy)]
+pub struct Converter<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl<'k> Converter<'k> {
     /// Drops all data and continues as replica `me`, with the states returned by `keep` as its
     /// first writes. Their databases must be in use.
     ///
     /// All shards stay locked from before `keep` runs until the end, so every write that `keep`
     /// does not see comes later, and belongs to replica `me`.
     pub fn change_replica_id(
-        &self,
+        self,
         me: Replica,
         now_ms: u64,
         keep: impl FnOnce(&mut Keys<'_>) -> Vec<(u16, Name, Key)>,
     ) {
-        let no_multi_key = self.locks.block_multi_key();
+        let no_multi_key = self.keyspace.locks.block_multi_key();
         let (mut scope, none_created) = self.hold_all(now_ms);
         for lock in scope.guards.locks().collect::<Vec<_>>() {
             scope.write_sums(lock);
         }
         scope.finish_flush();
-        self.recording.note_all();
+        self.keyspace.recording.note_all();
         let kept = keep(&mut scope);
         scope.drop_all();
-        self.set_me(me);
+        self.keyspace.set_me(me);
         for (db, name, state) in &kept {
             scope.issue(KeyRef::new(*db, name), state);
         }
@@ -50,18 +56,18 @@ impl Keyspace {
 
     /// Continues as replica `me` with the same data. An entry omits its writer if that is the node
     /// itself, so all entries are converted. No other thread may write meanwhile.
-    pub fn rewrite_as(&self, me: Replica, now_ms: u64) {
-        let before = self.me();
+    pub fn rewrite_as(self, me: Replica, now_ms: u64) {
+        let before = self.keyspace.me();
         if before == me {
             return;
         }
         let (mut scope, _none_created) = self.hold_all(now_ms);
-        self.set_me(me);
+        self.keyspace.set_me(me);
         for lock in scope.guards.locks().collect::<Vec<_>>() {
             for entry in scope.shard_by_lock(lock).iter_mut() {
                 let key = entry.take_key(before);
                 entry.set_key(key, me, now_ms);
-                if self.history.chunks_lists() {
+                if self.keyspace.history.chunks_lists() {
                     entry.state.in_place().into_iter().for_each(State::compact_list);
                 }
             }
@@ -70,12 +76,12 @@ impl Keyspace {
 
     /// Starts to track changes and deletions for the log, because CONFIG SET has switched
     /// persistence on. A snapshot has to save the data that exists already.
-    pub fn keep_from_now(&self, now_ms: u64) {
-        if self.history.tracks_changes() {
+    pub fn keep_from_now(self, now_ms: u64) {
+        if self.keyspace.history.tracks_changes() {
             return;
         }
         let _all_locked = self.hold_all(now_ms);
-        self.history.start_logging();
+        self.keyspace.history.start_logging();
     }
 
     /// Locks all shards exclusively, and blocks the creation of databases. If a database was
@@ -83,12 +89,12 @@ impl Keyspace {
     ///
     /// No script may run meanwhile, because it locks shards in any order and could deadlock with
     /// this.
-    fn hold_all(&self, now_ms: u64) -> (Keys<'_>, MutexGuard<'_, ()>) {
+    fn hold_all(self, now_ms: u64) -> (Keys<'k>, MutexGuard<'k, ()>) {
         loop {
-            let mut scope = Keys::new(self, Guards::none(), None, now_ms);
-            scope.lock_shards(self.locks_in_use());
-            let none_created = self.locks.block_new_databases();
-            if self.locks_in_use().eq(scope.guards.locks()) {
+            let mut scope = Keys::new(self.keyspace, Guards::none(), None, now_ms);
+            scope.lock_shards(self.keyspace.locks_in_use());
+            let none_created = self.keyspace.locks.block_new_databases();
+            if self.keyspace.locks_in_use().eq(scope.guards.locks()) {
                 return (scope, none_created);
             }
         }
@@ -133,9 +139,9 @@ impl Keys<'_> {
             self.trash.push(Garbage::Shard(Box::new(shard)));
         }
         self.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
-        self.keyspace.noted.lock().chunks.clear();
+        self.keyspace.gc.clear_noted_keys();
         self.keyspace.grouped.lock().clear();
-        self.keyspace.forget_tokens();
+        self.keyspace.tokens().forget();
     }
 
     /// Inserts a state as a write that this node has to report to its peers.

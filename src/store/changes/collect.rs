@@ -12,7 +12,6 @@ use headcount_base::{Name, Tag};
 use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 /// A key with some of its expired incarnations.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,11 +76,17 @@ fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<[Tag; 1]> {
     tags
 }
 
-impl Keyspace {
+/// Ends GC epochs, lists their keys, and drops the tombstones that all members have confirmed.
+#[derive(Clone, Copy)]
+pub struct TombstoneCollector<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl TombstoneCollector<'_> {
     /// Drops the confirmed tombstones of the key that all of `listings` name. The call has to be
     /// repeated while the step has a rest.
     pub fn collect_listed(
-        &self,
+        self,
         listings: &[ListedKey],
         confirmed: &ConfirmedGarbage<'_>,
         step: &mut CollectionStep,
@@ -92,8 +97,8 @@ impl Keyspace {
         let mut due = step.rest.take().unwrap_or(all);
         for name in self.names_of(*listed) {
             let key = listed.named(&name);
-            self.purge_in_steps(key, now_ms);
-            let mut shard = self.shard(self.lock_of(key)).write();
+            self.keyspace.purge_in_steps(key, now_ms);
+            let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             self.settle_deadlines(&mut shard, key, now_ms);
             let Some(entry) = shard.find(key.hash, key.name) else { continue };
             let has_gc_epochs = entry.noted() > 0;
@@ -120,23 +125,23 @@ impl Keyspace {
                 Collected { waits: collected.waits || is_unlisted, ..collected }
             });
             drop(shard);
-            self.archive(key, to_archive);
+            self.keyspace.archiving.queue(key, to_archive);
         }
         (step.budget, step.rest) = (step.budget.saturating_sub(1), due.rest());
     }
 
     /// Finds the expired incarnations for which keys are listed, apart from the `old` ones.
-    pub fn expired_keys(&self, keys: &[ListedKey], old: Option<&OldNames>) -> Vec<ExpiredKey> {
+    pub fn expired_keys(self, keys: &[ListedKey], old: Option<&OldNames>) -> Vec<ExpiredKey> {
         let mut found = Vec::new();
         for listings in keys.chunk_by(|one, next| one.is_same_key(next) && one <= next) {
             let listed = listings[0];
             for name in self.names_of(listed) {
                 let key = listed.named(&name);
-                let shard = self.shard(self.lock_of(key)).read();
+                let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let all = shard
                     .find(key.hash, &name)
                     .into_iter()
-                    .flat_map(|it| it.all_deadlines(self.me()));
+                    .flat_map(|it| it.all_deadlines(self.keyspace.me()));
                 let is_listed = |tag| listings.binary_search(&listed.with_expired(tag)).is_ok();
                 let (young, old): (SmallVec<[_; 1]>, _) = (all.map(|(id, it)| (id, it.tag())))
                     .filter(|(_, tag)| is_listed(*tag))
@@ -157,12 +162,20 @@ impl Keyspace {
 
     /// Archives tombstones for what the `removed` nodes have written in the expired incarnations
     /// of these keys, which are about to become causally stable.
-    pub fn archive_expired(&self, keys: &[ExpiredKey], removed: &[u32]) {
+    pub fn archive_expired(self, keys: &[ExpiredKey], removed: &[u32]) {
         for key in keys {
             let of = |node: &u32| {
-                Some((*node, self.state(key.db, &key.name)?.into_expired_for(*node, key.expired())))
+                Some((
+                    *node,
+                    self.keyspace
+                        .states()
+                        .get(key.db, &key.name)?
+                        .into_expired_for(*node, key.expired()),
+                ))
             };
-            self.archive(KeyRef::new(key.db, &key.name), removed.iter().filter_map(of).collect());
+            self.keyspace
+                .archiving
+                .queue(KeyRef::new(key.db, &key.name), removed.iter().filter_map(of).collect());
         }
     }
 
@@ -170,38 +183,33 @@ impl Keyspace {
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
     /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
     /// boot. Returns the lock numbers of their shards.
-    pub fn mark_stable(
-        &self,
-        keys: &[ExpiredKey],
-        gc_epoch: GcEpoch,
-        now_ms: u64,
-    ) -> BTreeSet<u32> {
+    pub fn mark_stable(self, keys: &[ExpiredKey], gc_epoch: GcEpoch, now_ms: u64) -> BTreeSet<u32> {
         let mut locks = BTreeSet::new();
         for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
-            let mut shard = self.shard(self.lock_of(key)).write();
+            let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             if shard.find(key.hash, name).is_none() {
                 continue;
             }
             shard.collected = shard.collected.max(gc_epoch);
             shard.stable_deadlines.add(key.hash, expired, gc_epoch);
-            shard.retain_stable_deadlines(key, self.me(), now_ms);
-            locks.insert(self.lock_of(key));
+            shard.retain_stable_deadlines(key, self.keyspace.me(), now_ms);
+            locks.insert(self.keyspace.lock_of(key));
         }
         locks
     }
 
-    /// The keys that [`Keyspace::mark_stable`] has marked for a GC epoch in one shard.
-    pub fn stable_keys(&self, lock: u32, gc_epoch: GcEpoch) -> Vec<ListedKey> {
-        self.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_epoch)
+    /// The keys that [`TombstoneCollector::mark_stable`] has marked for a GC epoch in one shard.
+    pub fn stable_keys(self, lock: u32, gc_epoch: GcEpoch) -> Vec<ListedKey> {
+        self.keyspace.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_epoch)
     }
 
     /// Drops the incarnations that all members have marked as causally stable.
-    pub fn drop_stable(&self, keys: &[ExpiredKey], now_ms: u64) {
+    pub fn drop_stable(self, keys: &[ExpiredKey], now_ms: u64) {
         for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
-            self.purge_in_steps(key, now_ms);
-            let mut shard = self.shard(self.lock_of(key)).write();
+            self.keyspace.purge_in_steps(key, now_ms);
+            let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             self.settle_deadlines(&mut shard, key, now_ms);
             self.edit_garbage(&mut shard, key, now_ms, |entry, state| {
                 state.collect(now_ms, Due::NOTHING, |_| false, expired);
@@ -211,9 +219,9 @@ impl Keyspace {
         }
     }
 
-    /// Drops what [`Keyspace::collect_listed`] had dropped, when the log is replayed.
-    pub fn drop_again(&self, key: KeyRef<'_>, dropped: &Dropped, now_ms: u64) {
-        let mut shard = self.shard(self.lock_of(key)).write();
+    /// Drops what [`TombstoneCollector::collect_listed`] had dropped, when the log is replayed.
+    pub fn drop_again(self, key: KeyRef<'_>, dropped: &Dropped, now_ms: u64) {
+        let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
         self.edit_garbage(&mut shard, key, now_ms, |entry, state| {
             dropped.ids().for_each(|id| entry.recall_one(state, id));
             state.drop_again(dropped);
@@ -221,16 +229,16 @@ impl Keyspace {
         });
     }
 
-    fn settle_deadlines(&self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
+    fn settle_deadlines(self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
         // Data whose expiry is noticed only now is not confirmed yet, so it becomes a new
         // tombstone.
-        self.purge_expired(shard, key, now_ms);
-        self.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
+        self.keyspace.purge_expired(shard, key, now_ms);
+        self.keyspace.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
     }
 
     /// Lets `edit` drop garbage of a key, and removes the entry if nothing is left.
     fn edit_garbage(
-        &self,
+        self,
         shard: &mut Shard,
         key: KeyRef<'_>,
         now_ms: u64,
@@ -239,40 +247,40 @@ impl Keyspace {
         let Some(position) = shard.position(key.hash, key.name) else { return Vec::new() };
         let Some(entry) = shard.at_mut(position) else { return Vec::new() };
         let before = EntrySummary::of(entry);
-        let mut state = entry.take_key(self.me());
+        let mut state = entry.take_key(self.keyspace.me());
         let Collected { resets, waits, is_unfinished, to_archive } = edit(entry, &mut state);
         entry.recall_newest(&mut state);
         let is_empty = state.incarnations().is_empty();
         let is_gone = is_empty && !entry.flags.has(DIRTY);
-        entry.set_key(state, self.me(), now_ms);
+        entry.set_key(state, self.keyspace.me(), now_ms);
         entry.state.shrink_emptied();
-        self.update_flags(key.db, entry, now_ms);
+        self.keyspace.update_flags(key.db, entry, now_ms);
         let after = EntrySummary::of(entry);
         let is_new = waits || after.tombstones != 0 && after.tombstones != before.tombstones;
         if is_gone {
-            self.put_fingerprint(key.db, shard, position, 0);
+            self.keyspace.put_fingerprint(key.db, shard, position, 0);
         } else if is_new || is_unfinished || is_empty {
             // A dirty entry is removed in a later GC epoch, once it has been drained.
-            self.note_tombstones(key.db, entry, is_new, now_ms);
-        } else if !after.key_tombstones && entry.noted() != self.gc_epoch().0 {
+            self.keyspace.note_tombstones(key.db, entry, is_new, now_ms);
+        } else if !after.key_tombstones && entry.noted() != self.keyspace.gc_epoch().0 {
             entry.clear_gc_epochs();
         }
-        shard.note_change(position, before, after, now_ms, &self.sweep);
-        shard.retain_stable_deadlines(key, self.me(), now_ms);
+        shard.note_change(position, before, after, now_ms, &self.keyspace.sweep);
+        shard.retain_stable_deadlines(key, self.keyspace.me(), now_ms);
         if is_gone {
             shard.remove(key.hash, key.name);
         } else if let Some(entry) = shard.find(key.hash, key.name).filter(|_| resets) {
-            self.mark(self.lock_of(key), shard.dirty(), key.hash, entry);
-            self.gc_changes.fetch_add(self.has_peers().into(), Ordering::Relaxed);
+            self.keyspace.mark(self.keyspace.lock_of(key), shard.dirty(), key.hash, entry);
+            self.keyspace.gc.count_changes(self.keyspace.has_peers().into());
         } else {
-            self.set_aside_superseded(key.db, shard, position);
+            self.keyspace.set_aside_superseded(key.db, shard, position);
         }
         to_archive
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.
     fn collect_state(
-        &self,
+        self,
         key: KeyRef<'_>,
         state: &mut Key,
         confirmed: &ConfirmedGarbage<'_>,
@@ -285,7 +293,7 @@ impl Keyspace {
             state.hold(now_ms, due, |id, member| old.has_member(key, id, member));
         }
         let postponed = self.record_reset(key, state, now_ms, |state| {
-            state.reset_expired(now_ms, due, self.gc_epoch(), passed_ms)
+            state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms)
         });
         let had_member_tombstones = state.has_member_tombstones() || due.is_rest();
         let of = |node: &u32| (*node, state.tombstones_for(*node, due, is_whole, now_ms));
@@ -299,7 +307,7 @@ impl Keyspace {
         // No batch announces that a collection member has expired, so peers may still have been
         // writing to the key when they confirmed this GC epoch. The deadline stays until they have
         // confirmed one more batch.
-        let waits = is_unused && had_member_tombstones && self.has_peers();
+        let waits = is_unused && had_member_tombstones && self.keyspace.has_peers();
         if is_unused && !waits {
             self.record_reset(key, state, now_ms, |state| state.reset_unused_deadlines(now_ms));
         }
@@ -312,17 +320,17 @@ impl Keyspace {
 
     /// Runs `reset`, and records what it has changed if a test asks for amendments.
     fn record_reset<R>(
-        &self,
+        self,
         key: KeyRef<'_>,
         state: &mut Key,
         now_ms: u64,
         reset: impl FnOnce(&mut Key) -> R,
     ) -> R {
-        let before = self.amendments.are_recorded().then(|| state.clone());
+        let before = self.keyspace.amendments.are_recorded().then(|| state.clone());
         let result = reset(state);
         if let Some(before) = before.filter(|before| before != state) {
             let (name, after) = (Name::from_slice(key.name), state.clone());
-            self.amendments.record(Amendment {
+            self.keyspace.amendments.record(Amendment {
                 db: key.db,
                 name,
                 before,
@@ -335,7 +343,7 @@ impl Keyspace {
 
     /// Number of changes that garbage collection has made and that peers have to receive. The
     /// changed keys are dropped only once these changes are on disk too.
-    pub fn gc_changes(&self) -> u64 {
-        self.gc_changes.load(Ordering::Relaxed)
+    pub fn gc_changes(self) -> u64 {
+        self.keyspace.gc.changes()
     }
 }

@@ -6,9 +6,15 @@ use crate::table::{Claim, ClaimKind, Contestable, Created, Keyspace, RING_CLAIMS
 use headcount_base::Tag;
 use headcount_crdt::{DecodedState, EntryId, Key, MembersDelta, Mergeable, StreamPart};
 
-impl Keyspace {
+/// Finds the merged writes that have contested one of this node.
+#[derive(Clone, Copy)]
+pub struct Contests<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Contests<'_> {
     /// Looks for concurrent writes in a state that was just merged, if its key is contestable.
-    pub fn claim_contested(&self, db: u16, name: &[u8], theirs: &DecodedState<'_>, now_ms: u64) {
+    pub fn claim_contested(self, db: u16, name: &[u8], theirs: &DecodedState<'_>, now_ms: u64) {
         let may_contest = match theirs {
             DecodedState::Plain(plain) => plain.base.is_some(),
             DecodedState::Members(.., delta) => matches!(delta, MembersDelta::Stream(_)),
@@ -19,7 +25,9 @@ impl Keyspace {
             return;
         }
         let key = KeyRef::new(db, name);
-        let Some(Contestable { at_ms, created, .. }) = self.claims.contestable(key) else { return };
+        let Some(Contestable { at_ms, created, .. }) = self.keyspace.claims.contestable(key) else {
+            return;
+        };
         match created {
             Created::String { seen, tag } => {
                 // Only the node with the later write can tell that the two were concurrent. The
@@ -29,8 +37,8 @@ impl Keyspace {
                 };
                 if let Some(missed) = live_string_tag(theirs, at_ms).filter(was_missed) {
                     let claim = Claim::new(ClaimKind::SetNx, key, missed, &[], at_ms);
-                    self.claims.add_once(key, claim);
-                    self.claims.remove_contestable(key);
+                    self.keyspace.claims.add_once(key, claim);
+                    self.keyspace.claims.remove_contestable(key);
                 }
             }
             Created::StreamEntries => self.claim_shared_ids(key, &theirs.to_key(), at_ms, now_ms),
@@ -38,22 +46,22 @@ impl Keyspace {
     }
 
     /// Claims the entries of `theirs` that now have live writes of this node and of another one.
-    fn claim_shared_ids(&self, key: KeyRef<'_>, theirs: &Key, at_ms: u64, now_ms: u64) {
+    fn claim_shared_ids(self, key: KeyRef<'_>, theirs: &Key, at_ms: u64, now_ms: u64) {
         if theirs.members::<StreamPart>(now_ms).all(|stream| stream.length() == 0) {
             return;
         }
-        let Some(merged) = self.part(key.db, key.name, theirs) else { return };
+        let Some(merged) = self.keyspace.states().part(key.db, key.name, theirs) else { return };
         let streams = merged.members::<StreamPart>(now_ms);
         let entries = streams.flat_map(|stream| stream.entries_in(EntryId::MIN..=EntryId::MAX));
         let shared = entries.filter(|entry| {
             let all = entry.part();
-            let own = all.written_by(self.me().node);
+            let own = all.written_by(self.keyspace.me().node);
             own != StreamPart::default() && own != all
         });
         for entry in shared.take(RING_CLAIMS) {
             let id = entry.id().to_bytes();
             let claim = Claim::new(ClaimKind::StreamId, key, entry.tag(), &[&id], at_ms);
-            self.claims.add_once(key, claim);
+            self.keyspace.claims.add_once(key, claim);
         }
     }
 }

@@ -96,7 +96,7 @@ impl Keyspace {
             DrainExtent::BesideScript => drain.shards_beside_script(),
             DrainExtent::MultiKeyWrites => drain.multi_key_shards(),
         }
-        self.free_later(drain.garbage);
+        self.deferred_frees.take(drain.garbage);
     }
 }
 
@@ -125,7 +125,7 @@ impl<'a> Drain<'a> {
             let _blocked = keyspace.locks.block_multi_key();
             self.multi_key_shards();
             // The shards of the records also have tokens, which multi-key commands write.
-            for lock in keyspace.write_pop_records(true) {
+            for lock in keyspace.pop_records().write(true) {
                 self.lower_dirty(lock);
                 self.shard(lock);
             }
@@ -149,7 +149,7 @@ impl<'a> Drain<'a> {
             let locks = database.dirty.iter().map(|shard| lock_number(db, shard as u32));
             locks.for_each(|lock| self.shard_unless_held(lock, &skipped));
         }
-        let locks = keyspace.write_pop_records(false);
+        let locks = keyspace.pop_records().write(false);
         locks.into_iter().for_each(|lock| self.shard_unless_held(lock, &skipped));
     }
 
@@ -158,7 +158,7 @@ impl<'a> Drain<'a> {
         if skipped.binary_search(&lock).is_err()
             && let Some(locked) = self.keyspace.shard(lock).try_write()
         {
-            let mut locked = self.keyspace.write_sums_of(lock, locked);
+            let mut locked = self.keyspace.histories().write_sums_of(lock, locked);
             self.lower_dirty(lock);
             self.locked_shard(db_of(lock), &mut locked, usize::MAX);
         }
@@ -177,7 +177,9 @@ impl<'a> Drain<'a> {
         // Keys that the script adds to the list from now on stay for the next drain.
         let written = std::mem::take(&mut *keyspace.grouped.lock());
         let locks = sorted_locks(&written);
-        let hold = |lock| Some(keyspace.write_sums_of(lock, keyspace.shard(lock).try_write()?));
+        let hold = |lock| {
+            Some(keyspace.histories().write_sums_of(lock, keyspace.shard(lock).try_write()?))
+        };
         let held = locks.iter().copied().map(hold);
         let Some(mut held) = held.collect::<Option<Vec<_>>>() else {
             keyspace.grouped.lock().extend(written);
@@ -203,7 +205,7 @@ impl<'a> Drain<'a> {
             if !shard.sums.get_mut().as_slice().is_empty() {
                 if is_planted!(SumsInNextBatch) {
                     self.locked_shard(db_of(lock), &mut shard, max);
-                    return drop(self.keyspace.write_sums_of(lock, shard));
+                    return drop(self.keyspace.histories().write_sums_of(lock, shard));
                 }
                 shard = self.sums(lock, shard);
             }
@@ -229,7 +231,7 @@ impl<'a> Drain<'a> {
             });
         }
         if !shard.sums.get_mut().as_slice().is_empty() {
-            shard = self.keyspace.write_sums_of(lock, shard);
+            shard = self.keyspace.histories().write_sums_of(lock, shard);
             // Marking the histories has raised the shard's bit again.
             self.lower_dirty(lock);
         }

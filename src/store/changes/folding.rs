@@ -5,7 +5,7 @@ use super::entry_cursor::EntryCursor;
 use crate::forms::Entry;
 use crate::key::{KeyRef, TOKENS};
 use crate::table::Keyspace;
-use headcount_base::Name;
+use headcount_base::{Name, Replica};
 use headcount_crdt::{Fold, FoldStep};
 
 /// The number of members that are read or changed under one lock.
@@ -23,6 +23,17 @@ impl Foldable {
     /// The number of keys and members.
     pub fn size(&self) -> usize {
         1 + self.members.len()
+    }
+
+    /// Takes a step of a fold, which the next drain sends to peers.
+    pub fn fold(&self, keyspace: &Keyspace, step: FoldStep, fold: &Fold, now_ms: u64) {
+        let Foldable { db, name, members } = self;
+        let key = KeyRef::new(*db, name);
+        // A fold resets cells, which would look as if a client had taken the runs in them (O1).
+        if !keyspace.once.repeats.has_key(key) {
+            keyspace
+                .edit_invisibly(key, now_ms, |state, write| state.fold(write, step, fold, members));
+        }
     }
 }
 
@@ -56,7 +67,7 @@ impl FoldScan {
             let read = self.entries.read_next(keyspace, |db, entry| {
                 if db != TOKENS && !entry.is_past(now_ms) {
                     self.collections.extend(CollectionId::all_in(db, entry).map(|id| (id, 0)));
-                    if keyspace.has_foldable_counter(entry, fold, now_ms) {
+                    if has_foldable_counter(entry, keyspace.me(), fold, now_ms) {
                         found.push(Foldable { db, name: entry.name.clone(), members: Vec::new() });
                     }
                 }
@@ -76,7 +87,7 @@ impl FoldScan {
         found: &mut Vec<Foldable>,
         now_ms: u64,
     ) -> usize {
-        let read = keyspace.read_collection(&id, |it, _| {
+        let read = keyspace.states().read_collection(&id, |it, _| {
             (it.search_foldable(fold, cursor, MEMBERS_AT_ONCE), it.len())
         });
         let (search, len) = read.unwrap_or_default();
@@ -96,22 +107,10 @@ impl FoldScan {
     }
 }
 
-impl Keyspace {
-    /// Takes a step of a fold, which the next drain sends to peers.
-    pub fn fold(&self, foldable: &Foldable, step: FoldStep, fold: &Fold, now_ms: u64) {
-        let Foldable { db, name, members } = foldable;
-        let key = KeyRef::new(*db, name);
-        // A fold resets cells, which would look as if a client had taken the runs in them (O1).
-        if !self.repeats.has_key(key) {
-            self.edit_invisibly(key, now_ms, |state, write| state.fold(write, step, fold, members));
-        }
-    }
-
-    fn has_foldable_counter(&self, entry: &Entry, fold: &Fold, now_ms: u64) -> bool {
-        match entry.key() {
-            Some(key) => key.has_foldable_counter(fold, now_ms),
-            None if entry.state.members().is_some() || entry.plain(self.me()).is_some() => false,
-            None => entry.to_key(self.me()).has_foldable_counter(fold, now_ms),
-        }
+fn has_foldable_counter(entry: &Entry, me: Replica, fold: &Fold, now_ms: u64) -> bool {
+    match entry.key() {
+        Some(key) => key.has_foldable_counter(fold, now_ms),
+        None if entry.state.members().is_some() || entry.plain(me).is_some() => false,
+        None => entry.to_key(me).has_foldable_counter(fold, now_ms),
     }
 }

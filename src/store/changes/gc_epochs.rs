@@ -1,18 +1,14 @@
 //! Lists the keys with tombstones by GC epoch, a period that the caller ends.
 
+use super::collect::TombstoneCollector;
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
 use crate::table::{Cause, Change};
-use crate::table::{EntrySummary, Keyspace, ListedKey, NotedKeys, db_of};
+use crate::table::{EntrySummary, EpochEnd, ListedKey, db_of};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
 use smallvec::SmallVec;
-use std::sync::atomic::Ordering;
-
-/// The time that a caller is expected to take at most from reading the clock to ending a GC epoch.
-/// A tombstone from further ahead shows that the clock was set back.
-const CLOSING_MAX_MS: u64 = 2_000;
 
 /// Looking at so many entries takes about as long as listing one key.
 pub(super) const ENTRIES_PER_KEY: usize = 16;
@@ -22,47 +18,36 @@ pub(super) const ENTRIES_PER_KEY: usize = 16;
 pub struct EndedGcEpoch {
     pub gc_epoch: GcEpoch,
     keys: std::iter::Flatten<std::vec::IntoIter<Vec<ListedKey>>>,
-    ended_ms: u64,
-    /// The latest time at which a key got a tombstone.
-    noted_ms: u64,
-    is_set_back: bool,
+    end: EpochEnd,
 }
 
-impl Keyspace {
+impl TombstoneCollector<'_> {
     /// Ends the current GC epoch. A [`Keyspace::drain`] that follows the listing of its keys
     /// reports all of their tombstones.
-    pub fn end_gc_epoch(&self, now_ms: u64) -> EndedGcEpoch {
-        // A tombstone that is created between these two lines carries the closed epoch but is in
-        // the next list, so it is collected a little later.
-        let keys = std::mem::take(&mut self.noted.lock().chunks).into_iter().flatten();
-        let gc_epoch = GcEpoch(self.gc_epoch.fetch_add(1, Ordering::SeqCst));
-        let noted_ms = self.noted_ms.swap(now_ms, Ordering::Relaxed);
-        self.ever_noted_ms.fetch_max(noted_ms, Ordering::Relaxed);
-        let is_set_back = self.closed_ms.swap(now_ms, Ordering::Relaxed) > now_ms
-            || noted_ms > now_ms + CLOSING_MAX_MS;
-        EndedGcEpoch { gc_epoch, keys, ended_ms: now_ms, noted_ms, is_set_back }
+    pub fn end_gc_epoch(self, now_ms: u64) -> EndedGcEpoch {
+        let (gc_epoch, keys, end) = self.keyspace.gc.end_epoch(now_ms);
+        EndedGcEpoch { gc_epoch, keys: keys.into_iter().flatten(), end }
     }
 
     /// Adds the next key of a GC epoch to `list`. Returns false if none is left.
-    pub fn list_next(&self, ended: &mut EndedGcEpoch, list: &mut Vec<ListedKey>) -> bool {
+    pub fn list_next(self, ended: &mut EndedGcEpoch, list: &mut Vec<ListedKey>) -> bool {
         let Some(listed) = ended.keys.next() else { return false };
-        let (EndedGcEpoch { ended_ms, noted_ms, is_set_back, .. }, me) = (&*ended, self.me());
+        let (EpochEnd { ended_ms, noted_ms, is_set_back }, me) = (ended.end, self.keyspace.me());
         let start = list.len();
         for name in self.names_of(listed) {
             let key = listed.named(&name);
-            if *is_set_back {
-                self.requeue_expiry(key, *ended_ms);
+            if is_set_back {
+                self.requeue_expiry(key, ended_ms);
             }
-            let mut shard = self.shard(self.lock_of(key)).write();
+            let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             let Some(entry) = shard.find_mut(key.hash, key.name) else { continue };
-            let expired = entry.newly_expired(me, *ended_ms);
+            let expired = entry.newly_expired(me, ended_ms);
             // What has expired after the caller had read the clock belongs to the next epoch.
-            if !is_set_back && noted_ms > ended_ms && entry.newly_expired(me, *noted_ms) != expired
-            {
-                self.noted_ms.fetch_max(*noted_ms, Ordering::Relaxed);
-                self.noted.lock().push(listed);
+            if !is_set_back && noted_ms > ended_ms && entry.newly_expired(me, noted_ms) != expired {
+                self.keyspace.gc.note_time(noted_ms);
+                self.keyspace.gc.note_key(listed);
             }
-            entry.note_listed(*ended_ms);
+            entry.note_listed(ended_ms);
             match (expired.is_empty(), entry.noted()) {
                 (true, 0) => list.push(listed.with_tombstones(entry.tombstones_noted())),
                 (true, _) => list.push(listed),
@@ -74,41 +59,41 @@ impl Keyspace {
     }
 
     /// The name of a listed key, unless it is gone. There are several if their hashes are equal.
-    pub fn names_of(&self, listed: ListedKey) -> SmallVec<[Name; 1]> {
+    pub fn names_of(self, listed: ListedKey) -> SmallVec<[Name; 1]> {
         let key = listed.named(&[]);
-        let shard = self.shard(self.lock_of(key)).read();
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         let names = shard.iter_hash(key.hash).map(|entry| &entry.name);
         names.filter(|name| hash_name(name) == key.hash).cloned().collect()
     }
 
-    /// Records that the caller has discarded all lists. It has to finish [`Keyspace::relist`]
+    /// Records that the caller has discarded all lists. It has to finish [`TombstoneCollector::relist`]
     /// before it ends the next GC epoch.
-    pub fn discard_lists(&self) {
-        *self.noted.lock() = NotedKeys { chunks: Vec::new(), unlisted_from: Some(0) };
+    pub fn discard_lists(self) {
+        self.keyspace.gc.discard_list();
     }
 
     /// Takes a step of about `budget` keys towards noting all keys with tombstones in the current
     /// GC epoch, if the lists were discarded. Returns whether that is done.
-    pub fn relist(&self, mut budget: usize) -> bool {
-        let Some(from) = self.noted.lock().unlisted_from else { return true };
-        let mut locks = self.locks_in_use().filter(|lock| *lock >= from).peekable();
+    pub fn relist(self, mut budget: usize) -> bool {
+        let Some(from) = self.keyspace.gc.unlisted_from() else { return true };
+        let mut locks = self.keyspace.locks_in_use().filter(|lock| *lock >= from).peekable();
         while let Some(lock) = locks.next_if(|_| budget > 0) {
-            let mut shard = self.shard(lock).write();
+            let mut shard = self.keyspace.shard(lock).write();
             budget = budget.saturating_sub(shard.len() / ENTRIES_PER_KEY);
             for entry in
                 shard.iter_mut().filter(|it| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0)
             {
                 entry.note_unlisted();
-                self.noted.lock().push(ListedKey::new(db_of(lock), hash_name(&entry.name)));
+                self.keyspace.gc.note_key(ListedKey::new(db_of(lock), hash_name(&entry.name)));
             }
         }
-        self.noted.lock().unlisted_from = locks.peek().copied();
+        self.keyspace.gc.set_unlisted_from(locks.peek().copied());
         locks.peek().is_none()
     }
 
     /// Brings back what had expired in these keys before the clock was set back to `now_ms`.
     /// Returns the keys with those of their incarnations that have still expired.
-    pub fn restore_unexpired(&self, keys: &[ListedKey], now_ms: u64) -> Vec<ListedKey> {
+    pub fn restore_unexpired(self, keys: &[ListedKey], now_ms: u64) -> Vec<ListedKey> {
         let mut restored = Vec::new();
         for listings in keys.chunk_by(ListedKey::is_same_key) {
             let (first, start) = (listings[0], restored.len());
@@ -116,9 +101,10 @@ impl Keyspace {
             for name in self.names_of(first) {
                 let key = first.named(&name);
                 self.requeue_expiry(key, now_ms);
-                let shard = self.shard(self.lock_of(key)).read();
+                let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let entry = shard.find(key.hash, &name).into_iter();
-                let expired = entry.flat_map(|entry| entry.expired_deadlines(self.me(), now_ms));
+                let expired =
+                    entry.flat_map(|entry| entry.expired_deadlines(self.keyspace.me(), now_ms));
                 let expired = expired.map(|tag| first.with_expired(tag));
                 restored.extend(expired.filter(|it| listings.contains(it)));
             }
@@ -129,35 +115,47 @@ impl Keyspace {
 
     /// Brings back what had expired in a key before the clock was set back, and queues it for
     /// expiry again.
-    fn requeue_expiry(&self, key: KeyRef<'_>, now_ms: u64) {
-        let mut shard = self.shard(self.lock_of(key)).write();
-        self.purge_expired(&mut shard, key, now_ms);
+    fn requeue_expiry(self, key: KeyRef<'_>, now_ms: u64) {
+        let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
+        self.keyspace.purge_expired(&mut shard, key, now_ms);
         let Some(position) = shard.position(key.hash, key.name) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
-        let mut state = entry.take_key(self.me());
+        let mut state = entry.take_key(self.keyspace.me());
         entry.recall_unexpired(&mut state, now_ms);
         state.restore_unexpired(now_ms);
-        entry.set_key(state, self.me(), now_ms);
+        entry.set_key(state, self.keyspace.me(), now_ms);
         let is_seen = entry.kind(now_ms).is_some();
         // The expiry tree may have no time for the entry, whatever its state says.
         let before = Some(EntrySummary { next_sweep_ms: NEVER_EXPIRES, ..before });
         let cause = if is_seen { Cause::Replay } else { Cause::Upkeep };
-        self.conclude(&mut shard, (key, position), Change { cause, before, is_seen }, now_ms);
+        self.keyspace.conclude(
+            &mut shard,
+            (key, position),
+            Change { cause, before, is_seen },
+            now_ms,
+        );
         if is_seen {
-            self.recording.note_whole(&key);
+            self.keyspace.recording.note_whole(&key);
         }
     }
 
     /// Whether any key waits for the current GC epoch to be closed.
-    pub fn has_noted_tombstones(&self) -> bool {
-        !self.noted.lock().chunks.is_empty()
+    pub fn has_noted_tombstones(self) -> bool {
+        self.keyspace.gc.has_noted_keys()
     }
 
     /// Number of keys that hold tombstones.
-    pub fn tombstones_waiting(&self) -> usize {
-        let shards = self.all_databases().flat_map(|(db, _)| self.shards_to_count(db));
+    pub fn tombstones_waiting(self) -> usize {
+        let shards =
+            self.keyspace.all_databases().flat_map(|(db, _)| self.keyspace.shards_to_count(db));
         shards.map(|shard| shard.key_tombstones()).sum()
+    }
+
+    /// Records whether missed writes are on their way. While they are, consumer groups do not give
+    /// up waiting for them.
+    pub fn set_awaits_writes(self, awaits_writes: bool) {
+        self.keyspace.gc.set_awaits_writes(awaits_writes);
     }
 }
 

@@ -1,9 +1,9 @@
 //! Reads large collections for peers, in steps between which clients can use their keys.
 
+use super::states::States;
 use super::states::without_stable;
 use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::table::Keyspace;
 use headcount_base::{Name, Tag};
 use headcount_crdt::{
     CausalContext, Collections, Counter, DeadlineRegister, FullMembers, Key, Kind, MemberCursor,
@@ -44,12 +44,12 @@ const SAMPLE: usize = 2;
 /// Turns a part of a collection into a state of its key.
 type PageOf<'a> = &'a dyn Fn(Collections) -> Key;
 
-impl Keyspace {
+impl States<'_> {
     /// Splits a key into its collections of more than `small_max` members and the rest. Returns
     /// `None` if it has no such collection.
-    pub fn large_key(&self, db: u16, name: &[u8], small_max: usize) -> Option<LargeKey> {
+    pub fn large_key(self, db: u16, name: &[u8], small_max: usize) -> Option<LargeKey> {
         let key = KeyRef::new(db, name);
-        let shard = self.shard(self.lock_of(key)).read();
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         let entry = shard.find(key.hash, name)?;
         let is_large = |it: &dyn Members| {
             let len = it.known_len();
@@ -64,17 +64,17 @@ impl Keyspace {
         };
         let collections: Vec<_> = large.map(id_of).collect();
         let rest = || {
-            without_stable(&shard, key, self.me(), |entry| {
-                entry.without_collections(self.me(), &is_large)
+            without_stable(&shard, key, self.keyspace.me(), |entry| {
+                entry.without_collections(self.keyspace.me(), &is_large)
             })
         };
         (!collections.is_empty()).then(|| LargeKey { rest: rest(), collections })
     }
 
     /// Estimates how much a database holds. Large values count like those of a kilobyte.
-    pub fn extent_of_database(&self, db: u16) -> Extent {
+    pub fn extent_of_database(self, db: u16) -> Extent {
         let mut extent = Extent::default();
-        for shard in self.shards_in_use(db).iter().map(|shard| shard.read()) {
+        for shard in self.keyspace.shards_in_use(db).iter().map(|shard| shard.read()) {
             let size = |entry: &Entry| size_of::<Entry>() + entry.heap_bytes().min(1024);
             let sampled: usize = shard.iter().take(SAMPLE).map(size).sum();
             extent.items += shard.len() as u64;
@@ -84,7 +84,7 @@ impl Keyspace {
     }
 
     /// Returns how much a collection holds, and which dots it has seen.
-    pub fn describe_collection(&self, id: &CollectionId) -> (Extent, CausalContext) {
+    pub fn describe_collection(self, id: &CollectionId) -> (Extent, CausalContext) {
         let describe = |members: &dyn FullMembers, _: PageOf<'_>| {
             let (items, bytes) = (members.known_len() as u64, members.heap_bytes() as u64);
             (Extent { items, bytes }, members.causal_context())
@@ -93,7 +93,7 @@ impl Keyspace {
     }
 
     /// Takes a step of a scan, and returns the members that it has picked, if any.
-    pub fn scan_collection(&self, id: &CollectionId, mut scan: MemberScan<'_>) -> Option<Key> {
+    pub fn scan_collection(self, id: &CollectionId, mut scan: MemberScan<'_>) -> Option<Key> {
         let step = |members: &dyn FullMembers, page_of: PageOf<'_>| {
             members.scan_known(&mut scan).map(page_of)
         };
@@ -106,21 +106,21 @@ impl Keyspace {
     /// Returns the state that follows the members of a scan. It has the causal `context` from
     /// before the scan. If it came first, a DEL on the receiver would remove members that nobody
     /// had seen there.
-    pub fn end_of_collection(&self, id: &CollectionId, context: &CausalContext) -> Option<Key> {
+    pub fn end_of_collection(self, id: &CollectionId, context: &CausalContext) -> Option<Key> {
         self.read_collection(id, |members, page_of| page_of(members.head_with(context)))
     }
 
     /// Reads a collection in its full form, unless its incarnation is causally stable.
     pub(super) fn read_collection<R>(
-        &self,
+        self,
         id: &CollectionId,
         read: impl FnOnce(&dyn FullMembers, PageOf<'_>) -> R,
     ) -> Option<R> {
-        let key = self.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
-        let shard = self.shard(self.lock_of(key)).read();
+        let key = self.keyspace.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name)?;
-        let deadline = entry.deadline_of(id.incarnation, self.me())?;
-        if deadline.is_among(&shard.stable_deadlines_of(key.hash, self.me())) {
+        let deadline = entry.deadline_of(id.incarnation, self.keyspace.me())?;
+        if deadline.is_among(&shard.stable_deadlines_of(key.hash, self.keyspace.me())) {
             return None;
         }
         let mut all = entry.collections();

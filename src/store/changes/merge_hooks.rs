@@ -56,7 +56,7 @@ impl Keyspace {
 
     /// Precedes the merge of a whole key, which may be the set of repeated commands.
     pub(super) fn before_merge_of_key(&self, key: KeyRef<'_>, theirs: &Key) {
-        self.note_merged_repeats(key, theirs);
+        self.tokens().note_merged_repeats(key, theirs);
     }
 
     /// Follows a merge, while its shard is still locked: cancels the increments that it has shown
@@ -69,8 +69,13 @@ impl Keyspace {
         names: impl FnOnce(&mut dyn FnMut(&'n [u8])),
         now_ms: u64,
     ) {
-        if self.repeats.has_keys() {
-            self.cancel_in_parts(shard, key, &self.repeats.parts_among(key, names), now_ms);
+        if self.once.repeats.has_keys() {
+            self.canceller().cancel_in_parts(
+                shard,
+                key,
+                &self.once.repeats.parts_among(key, names),
+                now_ms,
+            );
         }
     }
 }

@@ -114,7 +114,7 @@ impl NameScan {
             false
         };
         let visitor = MemberVisitor::Picks(&note_name);
-        keyspace.scan_collection(&id, MemberScan { cursor: &mut cursor, budget, visitor });
+        keyspace.states().scan_collection(&id, MemberScan { cursor: &mut cursor, budget, visitor });
         self.collections.extend((cursor != MemberCursor::End).then_some((id, cursor)));
     }
 }

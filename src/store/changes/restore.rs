@@ -97,7 +97,7 @@ impl Keys<'_> {
             self.shard_mut(key).insert(key.hash, entry);
         }
         keyspace.observe(theirs.max_stamp());
-        keyspace.note_merged_repeats(key, theirs);
+        keyspace.tokens().note_merged_repeats(key, theirs);
         keyspace.history.note_merged_backup(now_ms);
         let stable = self.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
         self.change(key, |entry, write| {

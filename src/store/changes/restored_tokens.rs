@@ -2,23 +2,23 @@
 
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::Mode;
-use crate::table::Keyspace;
+use crate::table::Tokens;
 use headcount_crdt::Key;
 
-impl Keyspace {
+impl Tokens<'_> {
     /// Merges a key of the tokens' database as if a peer had sent it, and marks the result for the
     /// peers and the log. No client can delete a token, so unlike other keys of a backup it cannot
     /// undo a deletion. The caller must hold no key.
-    pub fn restore_tokens(&self, name: &[u8], mut theirs: Key, now_ms: u64) {
+    pub fn restore(self, name: &[u8], mut theirs: Key, now_ms: u64) {
         // A new incarnation with the same id would expire along with an old one.
         theirs.drop_incarnations(|incarnation| incarnation.is_past(now_ms));
         if theirs.incarnations().is_empty() {
             return;
         }
-        self.history.note_merged_backup(now_ms);
-        self.merge_delta(TOKENS, name, &theirs, now_ms);
-        let (key, me) = (KeyRef::new(TOKENS, name), self.me());
-        self.open(key, Mode::Exclusive, now_ms).change(key, |entry, write| {
+        self.keyspace.history.note_merged_backup(now_ms);
+        self.keyspace.merge_delta(TOKENS, name, &theirs, now_ms);
+        let (key, me) = (KeyRef::new(TOKENS, name), self.keyspace.me());
+        self.keyspace.open(key, Mode::Exclusive, now_ms).change(key, |entry, write| {
             let mut whole = entry.take_key(me);
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, me, now_ms);

@@ -10,9 +10,15 @@ const AT_ONCE: usize = 64;
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 512;
 
-impl Keyspace {
-    /// The number of parts in which [`Keyspace::save`] reads a database.
-    pub fn parts(&self) -> u32 {
+/// Reads the keyspace for a snapshot.
+#[derive(Clone, Copy)]
+pub struct Saver<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl Saver<'_> {
+    /// The number of parts in which [`Saver::save`] reads a database.
+    pub fn parts(self) -> u32 {
         shard_count() as u32
     }
 
@@ -20,29 +26,30 @@ impl Keyspace {
     /// each key's whole state, and the deadline tags of its causally stable incarnations. A large
     /// collection comes in several states, which have to be merged.
     pub fn save<E>(
-        &self,
+        self,
         db: u16,
         part: u32,
         mut sink: impl FnMut(&Name, &Key, &[Tag]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let Some(shard) = self.shards_in_use(db).get(part as usize) else { return Ok(()) };
+        let Some(shard) = self.keyspace.shards_in_use(db).get(part as usize) else { return Ok(()) };
         let names: Vec<Name> = shard.read().iter().map(|entry| entry.name.clone()).collect();
         let mut states = Vec::new();
         for names in names.chunks(AT_ONCE) {
             {
-                let shard = self.shard(lock_number(db, part)).read();
+                let shard = self.keyspace.shard(lock_number(db, part)).read();
                 for name in names {
                     let key = KeyRef::new(db, name);
                     // If the key is gone by now, the log has recorded its removal.
                     let Some(entry) = shard.find(key.hash, name) else { continue };
-                    let (state, next) = match entry.part_from(None, MEMBERS_AT_ONCE, self.me()) {
-                        Some((first, next)) => (first, Some(next)),
-                        None => (entry.to_full_key(self.me()), None),
-                    };
+                    let (state, next) =
+                        match entry.part_from(None, MEMBERS_AT_ONCE, self.keyspace.me()) {
+                            Some((first, next)) => (first, Some(next)),
+                            None => (entry.to_full_key(self.keyspace.me()), None),
+                        };
                     states.push((
                         name,
                         state,
-                        shard.stable_deadlines_of(key.hash, self.me()),
+                        shard.stable_deadlines_of(key.hash, self.keyspace.me()),
                         next,
                     ));
                 }
@@ -63,18 +70,18 @@ impl Keyspace {
     /// two steps, even to another type. The log has these changes, so a mixture of old and new
     /// members does no harm.
     fn save_members<E>(
-        &self,
+        self,
         key: KeyRef<'_>,
         mut cursor: u64,
         sink: &mut dyn FnMut(&Key) -> Result<(), E>,
     ) -> Result<(), E> {
         loop {
             let (state, next) = {
-                let shard = self.shard(self.lock_of(key)).read();
+                let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, key.name) else { return Ok(()) };
                 entry
-                    .part_from(Some(cursor), MEMBERS_AT_ONCE, self.me())
-                    .unwrap_or_else(|| (entry.to_full_key(self.me()), 0))
+                    .part_from(Some(cursor), MEMBERS_AT_ONCE, self.keyspace.me())
+                    .unwrap_or_else(|| (entry.to_full_key(self.keyspace.me()), 0))
             };
             sink(&state)?;
             if next == 0 {

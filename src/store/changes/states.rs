@@ -7,36 +7,42 @@ use crate::scope::Keys;
 use crate::table::{Keyspace, Shard};
 use headcount_base::Replica;
 use headcount_crdt::Key;
-use std::sync::atomic::Ordering;
 
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 4096;
 
-impl Keyspace {
+/// Reads the states of keys as peers get them. Each call locks the shards that it reads.
+#[derive(Clone, Copy)]
+pub struct States<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl States<'_> {
     /// The whole state of a key, including undrained changes; `None` if the key has no state.
     /// Causally stable incarnations are left out, because other members may have dropped them and
     /// created them again.
-    pub fn state(&self, db: u16, name: &[u8]) -> Option<Key> {
+    pub fn get(self, db: u16, name: &[u8]) -> Option<Key> {
         self.for_peers(db, name, Entry::to_full_key)
     }
 
-    /// Reads the same as [`Keyspace::state`], but splits a large collection into several states, so
+    /// Reads the same as [`States::get`], but splits a large collection into several states, so
     /// that others can use the key in between. `sink` gets the states in the order in which they
     /// have to be merged: only the last one has the causal context, which tells which members were
     /// removed.
-    pub fn read_state(&self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
+    pub fn read(self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
         let key = KeyRef::new(db, name);
         // The cursor of the next members; `None` once only the causal context is left.
         let mut cursor = Some(0);
         loop {
             let (state, next) = {
-                let shard = self.shard(self.lock_of(key)).read();
+                let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, name) else { return };
-                let (state, next) = match entry.part_from(cursor, MEMBERS_AT_ONCE, self.me()) {
-                    Some((members, next)) => (members, cursor.map(|_| next)),
-                    None => (entry.to_full_key(self.me()), None),
-                };
-                (without_stable(&shard, key, self.me(), |_| state), next)
+                let (state, next) =
+                    match entry.part_from(cursor, MEMBERS_AT_ONCE, self.keyspace.me()) {
+                        Some((members, next)) => (members, cursor.map(|_| next)),
+                        None => (entry.to_full_key(self.keyspace.me()), None),
+                    };
+                (without_stable(&shard, key, self.keyspace.me(), |_| state), next)
             };
             state.iter().for_each(&mut sink);
             let Some(next) = next else { return };
@@ -45,27 +51,27 @@ impl Keyspace {
     }
 
     /// Returns the current state of those parts of a key that another node's `delta` has changed.
-    pub fn part(&self, db: u16, name: &[u8], delta: &Key) -> Option<Key> {
+    pub fn part(self, db: u16, name: &[u8], delta: &Key) -> Option<Key> {
         self.for_peers(db, name, |entry, me| entry.part(delta, me))
     }
 
     /// Returns only the tombstones of a key, for a peer that has the rest.
-    pub fn tombstones_of(&self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
+    pub fn tombstones_of(self, db: u16, name: &[u8], now_ms: u64) -> Option<Key> {
         // What had expired before the clock was set back is not in the digests, so it has to count
         // as expired here too.
-        let now_ms = now_ms.max(self.ever_noted_ms.load(Ordering::Relaxed));
+        let now_ms = now_ms.max(self.keyspace.gc.ever_noted_ms());
         self.for_peers(db, name, |entry, me| entry.only_tombstones(me, now_ms))
     }
 
     fn for_peers(
-        &self,
+        self,
         db: u16,
         name: &[u8],
         state_of: impl FnOnce(&Entry, Replica) -> Key,
     ) -> Option<Key> {
         let key = KeyRef::new(db, name);
-        let shard = self.shard(self.lock_of(key)).read();
-        without_stable(&shard, key, self.me(), |entry| state_of(entry, self.me()))
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
+        without_stable(&shard, key, self.keyspace.me(), |entry| state_of(entry, self.keyspace.me()))
     }
 }
 
@@ -83,7 +89,7 @@ pub(super) fn without_stable(
 }
 
 impl Keys<'_> {
-    /// Returns the same as [`Keyspace::state`], for a key that the scope holds.
+    /// Returns the same as [`States::get`], for a key that the scope holds.
     pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keyspace.me();
         let state_of = |entry: &Entry| entry.to_full_key(me);

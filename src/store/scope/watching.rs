@@ -102,13 +102,13 @@ mod tests {
             keyspace.try_open(Scope::Script, Mode::Exclusive, 1).expect("no other runs");
         script.lock(key);
         keyspace.locks.overrun().begin(std::time::Instant::now(), Some(std::time::Duration::ZERO));
-        keyspace.unwatch(&[watched], &watch);
-        keyspace.stop_waiting(&waiter);
-        keyspace.remove_stale_watchers();
+        keyspace.watchers().unwatch(&[watched], &watch);
+        keyspace.watchers().stop_waiting(&waiter);
+        keyspace.watchers().remove_stale_watchers();
         drop(script);
         let is_watched = || keyspace.shard(keyspace.lock_of(key)).read().watched.is_some();
         assert!(is_watched(), "a script holds it");
-        keyspace.remove_stale_watchers();
+        keyspace.watchers().remove_stale_watchers();
         assert!(!is_watched());
     }
 }

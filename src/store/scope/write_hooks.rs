@@ -4,6 +4,7 @@ use super::author::{Author, Notice};
 use super::keys::Keys;
 use crate::forms::Entry;
 use crate::key::KeyRef;
+use crate::table::RemovalMarker;
 use crate::table::{Keyspace, NotedKey, Recording};
 use headcount_crdt::Kind;
 
@@ -102,7 +103,7 @@ impl Keys<'_> {
             // Earlier increments must not outlast a history that is deleted or replaced.
             self.write_sums(self.keyspace.lock_of(key));
         }
-        if let Some(marker) = self.keyspace.removal_marker(&key)
+        if let Some(marker) = RemovalMarker::of(self.keyspace, &key)
             && !self.needs_no_tombstones()
             && matches!(self.kind(key), Ok(Some(Kind::List | Kind::SortedSet)))
         {

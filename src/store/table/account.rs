@@ -5,7 +5,7 @@ use super::keyspace::Keyspace;
 use super::listed_keys::ListedKey;
 use super::shard::{EntrySummary, Shard};
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
-use crate::key::{KeyRef, may_have_tokens};
+use crate::key::{FUNCTIONS, KeyRef, may_have_tokens};
 use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::Write;
@@ -41,7 +41,7 @@ impl Keyspace {
     /// Whether a flush has yet to delete some of its keys.
     #[inline(always)]
     pub fn is_flushing(&self) -> bool {
-        self.is_flushing.load(Ordering::SeqCst)
+        self.unflushed.has_any()
     }
 
     /// Whether the entry can be removed, because it is invisible and no tombstones are retained.
@@ -75,7 +75,7 @@ impl Keyspace {
     #[inline]
     pub(crate) fn update_flags(&self, db: u16, entry: &mut Entry, now_ms: u64) -> bool {
         if may_have_tokens(db, &entry.name) {
-            self.note_tokens(entry, now_ms);
+            self.tokens().note_change(entry, now_ms);
         }
         if !self.history.keeps_invisible_entries() {
             // An entry that has become invisible is removed (`is_gone`), so only visible ones stay.
@@ -119,7 +119,7 @@ impl Keyspace {
             entry.set_renewed(gc_epoch.0);
         }
         if entry.noted() == gc_epoch.0 {
-            self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
+            self.gc.note_time(now_ms);
         } else {
             entry.set_noted(gc_epoch.0);
             self.queue(db, entry, now_ms);
@@ -127,9 +127,20 @@ impl Keyspace {
     }
 
     fn queue(&self, db: u16, entry: &Entry, now_ms: u64) {
-        self.noted_ms.fetch_max(now_ms, Ordering::Relaxed);
+        self.gc.note_time(now_ms);
         let key = ListedKey::new(db, hash_name(&entry.name));
-        self.noted.lock().push(key);
+        self.gc.note_key(key);
+    }
+
+    /// Reports a visible change of a key to its watchers and the observer. `by` is the client that
+    /// made it, or 0.
+    #[inline]
+    pub(crate) fn notify_change(&self, shard: &Shard, key: KeyRef<'_>, by: u64) {
+        shard.notify_watchers(key.hash);
+        self.observed.changed(key, by);
+        if key.db == FUNCTIONS {
+            self.note_functions();
+        }
     }
 }
 

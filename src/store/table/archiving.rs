@@ -1,6 +1,5 @@
 //! The tombstones that wait to be archived for removed nodes (`access/archives.rs`).
 
-use super::Keyspace;
 use crate::key::{KeyRef, TOKENS};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp};
@@ -12,22 +11,33 @@ use parking_lot::Mutex;
 #[derive(Debug, Default)]
 pub(crate) struct Archiving {
     /// The encoded tombstones that were collected and are not in an archive yet, with their nodes.
-    pub(crate) waiting: Mutex<Vec<(u32, Vec<u8>)>>,
+    waiting: Mutex<Vec<(u32, Vec<u8>)>>,
 }
 
 /// The tombstones of one key for each removed node.
 pub(crate) type NodeTombstones = Vec<(u32, Vec<Key>)>;
 
-impl Keyspace {
-    /// Queues tombstones for [`Keyspace::write_archives`].
-    pub(crate) fn archive(&self, key: KeyRef<'_>, tombstones: NodeTombstones) {
+impl Archiving {
+    /// Queues tombstones for [`Archiving::write_some`].
+    pub(crate) fn queue(&self, key: KeyRef<'_>, tombstones: NodeTombstones) {
         // Tokens expire by themselves, and an archive must not archive its own tombstones.
         if key.db == TOKENS {
             return;
         }
         for (node, states) in tombstones {
-            self.archiving.waiting.lock().extend(states.iter().map(|it| (node, encode(key, it))));
+            self.waiting.lock().extend(states.iter().map(|it| (node, encode(key, it))));
         }
+    }
+
+    /// Passes up to `max` waiting tombstones to `write`, each with its node. Returns whether any are
+    /// left.
+    pub(crate) fn write_some(&self, max: usize, mut write: impl FnMut(u32, Vec<u8>)) -> bool {
+        let mut waiting = self.waiting.lock();
+        std::iter::from_fn(|| waiting.pop()).take(max).for_each(|(node, it)| write(node, it));
+        if waiting.is_empty() {
+            waiting.shrink_to_fit();
+        }
+        !waiting.is_empty()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Freeing large values on a background thread, so that the command that removed them does not
 //! wait.
 
-use super::keyspace::Keyspace;
 use super::shard::Shard;
 use crate::forms::Entry;
 use crossbeam::queue::ArrayQueue;
@@ -24,15 +23,6 @@ pub struct DeferredFrees {
     freed: AtomicU64,
 }
 
-impl Keyspace {
-    /// Leaves removed data to the background thread.
-    pub(crate) fn free_later(&self, garbage: Vec<Garbage>) {
-        if !garbage.is_empty() {
-            self.deferred_frees.take(garbage);
-        }
-    }
-}
-
 impl Default for DeferredFrees {
     fn default() -> DeferredFrees {
         DeferredFrees { waiting: ArrayQueue::new(WAITING_MAX), freed: AtomicU64::default() }
@@ -42,7 +32,9 @@ impl Default for DeferredFrees {
 impl DeferredFrees {
     /// Queues removed data, or frees it at once if the queue is full.
     pub(crate) fn take(&self, garbage: Vec<Garbage>) {
-        drop(self.waiting.push(garbage));
+        if !garbage.is_empty() {
+            drop(self.waiting.push(garbage));
+        }
     }
 
     /// Number of removals by UNLINK and asynchronous flushes that wait to be freed.

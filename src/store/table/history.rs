@@ -13,7 +13,7 @@
 
 use super::keyspace::Keyspace;
 use headcount_crdt::{GcEpoch, Tombstones};
-use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicU64};
 
 /// How long deletions leave tombstones after a state from a backup was merged. The rest of that
@@ -158,18 +158,7 @@ impl Keyspace {
     }
 
     pub fn gc_epoch(&self) -> GcEpoch {
-        GcEpoch(self.gc_epoch.load(SeqCst))
-    }
-
-    /// Records whether missed writes are on their way. While they are, consumer groups do not give
-    /// up waiting for them.
-    pub fn set_awaits_writes(&self, awaits_writes: bool) {
-        let since = if awaits_writes { self.gap_epoch().0 } else { u32::MAX };
-        self.awaits_writes_since.store(since, SeqCst);
-    }
-
-    pub(crate) fn gap_epoch(&self) -> GcEpoch {
-        self.gc_epoch().min(GcEpoch(self.awaits_writes_since.load(SeqCst)))
+        self.gc.epoch()
     }
 }
 

@@ -4,22 +4,27 @@ use super::amendments::Amendments;
 use super::archiving::Archiving;
 use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
+use super::dropped_slots::SlotDropper;
 use super::eviction_pool::EvictionState;
+use super::expiry::Expirer;
 use super::expiry::ExpirySweep;
+use super::gc_state::GcState;
 use super::history::{ChangeHistory, HistoryPolicy};
-use super::large_replies::LargeReplies;
-use super::listed_keys::NotedKeys;
 use super::mark::DirtyShards;
 use super::memory_use::MemoryGauge;
-use super::once::{Repeats, TokenIndex};
+use super::once::TokenState;
+use super::once::Tokens;
 use super::popped::PoppedElements;
 use super::quorum_keys::QuorumKeys;
 use super::recording::Recording;
 use super::removals::Removals;
 use super::shard::Shard;
 use super::shard_count::shard_count;
+use super::slots::Digests;
 use super::slots::SlotDigests;
 use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
+use super::unflushed::UnflushedShards;
+use super::watched::Watchers;
 use super::write_signal::WriteSignal;
 use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
@@ -31,8 +36,7 @@ use headcount_base::clock::Clock;
 use headcount_base::hash::SHARD_SHIFT;
 use headcount_base::{Replica, Stamp};
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 type Shards = Box<[CachePadded<RwLock<Shard>>]>;
@@ -62,41 +66,23 @@ pub struct Keyspace {
     pub(crate) history: HistoryPolicy,
     /// Whether the data may have writes of an external writer.
     pub(crate) has_external_writers: AtomicBool,
-    /// The current GC epoch, to which new tombstones belong.
-    pub(crate) gc_epoch: AtomicU32,
-    /// The GC epoch since which missed writes are on their way, or `u32::MAX` if none are.
-    pub(crate) awaits_writes_since: AtomicU32,
     /// The removals without tombstones, summed up over all shards.
     pub removals: Removals,
-    /// The keys that got tombstones in the current GC epoch.
-    pub(crate) noted: Mutex<NotedKeys>,
-    /// The latest time at which a key got a tombstone, which reveals a clock that was set back.
-    pub(crate) noted_ms: AtomicU64,
-    /// The maximum of `noted_ms` over all closed GC epochs.
-    pub(crate) ever_noted_ms: AtomicU64,
-    /// Finds the tokens of ONCE in their pages. No other lock is taken while this one is held.
-    pub(crate) token_index: Mutex<TokenIndex>,
-    pub(super) peers_read_pages: AtomicBool,
-    /// The commands that have run more than once under a token.
-    pub(crate) repeats: Repeats,
-    /// The records of ONCE that have large replies.
-    pub large_replies: LargeReplies,
     /// What this node has given to clients that no other node should give too.
     pub claims: CachePadded<Claims>,
+    /// The current GC epoch, and the keys that got tombstones in it.
+    pub(crate) gc: GcState,
+    /// The shards that a flush has yet to reach. Every request reads whether there are any.
+    pub(crate) unflushed: CachePadded<UnflushedShards>,
+    /// What the node derives from the tokens of ONCE.
+    pub once: TokenState,
     pub amendments: Amendments,
     pub quorum_keys: QuorumKeys,
     pub(crate) popped: PoppedElements,
-    /// When the last GC epoch was closed.
-    pub(crate) closed_ms: AtomicU64,
-    /// Number of changes that garbage collection has made and that have to be replicated.
-    pub(crate) gc_changes: AtomicU64,
     pub(crate) archiving: Archiving,
     /// How much of `maxmemory` is left.
     pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
-    /// The lock numbers of the shards that a flush has yet to reach, and whether there are any.
-    pub(crate) unflushed: Mutex<BTreeSet<u32>>,
-    pub(crate) is_flushing: AtomicBool,
     /// The replicas of this node and its connected peers; empty if deltas need all counter cells.
     pub active_writers: Mutex<Vec<Replica>>,
     /// The locks that come before those of shards.
@@ -138,26 +124,16 @@ impl Keyspace {
             me: AtomicU64::new(pack(me)),
             history: HistoryPolicy::new(history),
             has_external_writers: AtomicBool::new(false),
-            gc_epoch: AtomicU32::new(1),
-            awaits_writes_since: AtomicU32::new(u32::MAX),
             removals: Removals::default(),
-            noted: Mutex::default(),
-            noted_ms: AtomicU64::new(0),
-            ever_noted_ms: AtomicU64::new(0),
-            token_index: Mutex::default(),
-            peers_read_pages: AtomicBool::new(false),
-            repeats: Repeats::default(),
-            large_replies: LargeReplies::default(),
             claims: CachePadded::default(),
+            gc: GcState::default(),
+            unflushed: CachePadded::default(),
+            once: TokenState::default(),
             amendments: Amendments::default(),
-            closed_ms: AtomicU64::new(0),
-            unflushed: Mutex::default(),
-            is_flushing: AtomicBool::new(false),
             active_writers: Mutex::default(),
             quorum_keys: QuorumKeys::default(),
             popped: PoppedElements::default(),
             stamps_deadlines: AtomicBool::new(false),
-            gc_changes: AtomicU64::new(0),
             memory: MemoryGauge::default(),
             archiving: Archiving::default(),
             locks: LockManager::default(),
@@ -382,6 +358,41 @@ impl Keyspace {
     pub(crate) fn locks_in_use(&self) -> impl Iterator<Item = u32> {
         let all = |db: u16| (0..shard_count() as u32).map(move |shard| lock_number(db, shard));
         self.all_databases().flat_map(move |(db, _)| all(db))
+    }
+
+    /// The databases that were ever written to.
+    pub fn databases_in_use(&self) -> Vec<u16> {
+        self.all_databases().map(|(db, _)| db).collect()
+    }
+
+    /// The tokens of ONCE.
+    #[inline(always)]
+    pub fn tokens(&self) -> Tokens<'_> {
+        Tokens { keyspace: self }
+    }
+
+    /// The digests by which nodes find where they differ.
+    #[inline(always)]
+    pub fn digests(&self) -> Digests<'_> {
+        Digests { keyspace: self }
+    }
+
+    /// The removal of hash slots that have moved to another node group.
+    #[inline(always)]
+    pub fn slot_dropper(&self) -> SlotDropper<'_> {
+        SlotDropper { keyspace: self }
+    }
+
+    /// The clients that watch keys or wait for them.
+    #[inline(always)]
+    pub fn watchers(&self) -> Watchers<'_> {
+        Watchers { keyspace: self }
+    }
+
+    /// Active expiry.
+    #[inline(always)]
+    pub fn expirer(&self) -> Expirer<'_> {
+        Expirer { keyspace: self }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Tracks the records of ONCE that have large replies, so that the oldest replies can be dropped
 //! first.
 
-use super::Keyspace;
 use crate::forms::Entry;
 use headcount_base::Name;
 use parking_lot::Mutex;
@@ -90,11 +89,9 @@ impl LargeReplies {
             self.bytes.fetch_add(bytes, Relaxed);
         }
     }
-}
 
-impl Keyspace {
-    /// Updates [`LargeReplies`] after a change of a key in the database of tokens.
-    pub(super) fn note_replies(&self, entry: &Entry, now_ms: u64) {
+    /// Follows a change of a key in the database of tokens.
+    pub(super) fn follow(&self, entry: &Entry, now_ms: u64) {
         let size = |record: &[u8]| if is_large_record(record) { record.len() as u64 } else { 0 };
         let bytes = match entry.string(now_ms) {
             Ok(record) => record.map_or(0, |record| size(&record)),
@@ -106,6 +103,6 @@ impl Keyspace {
                 bytes
             }
         };
-        self.large_replies.note(&entry.name, bytes, entry.first_expiry_ms());
+        self.note(&entry.name, bytes, entry.first_expiry_ms());
     }
 }

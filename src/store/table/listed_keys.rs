@@ -56,20 +56,3 @@ impl ListedKey {
         (self.db, self.hash) == (other.db, other.hash)
     }
 }
-
-/// The keys that got tombstones in the current GC epoch.
-#[derive(Debug, Default)]
-pub(crate) struct NotedKeys {
-    pub(crate) chunks: Vec<Vec<ListedKey>>,
-    /// The lock number from which the shards may have tombstones that no list names.
-    pub(crate) unlisted_from: Option<u32>,
-}
-
-impl NotedKeys {
-    pub(crate) fn push(&mut self, key: ListedKey) {
-        match self.chunks.last_mut().filter(|last| last.len() < CHUNK_KEYS) {
-            Some(last) => last.push(key),
-            None => self.chunks.push(vec![key]),
-        }
-    }
-}

@@ -3,7 +3,7 @@
 //! INCR holds its shard shared, so it only adds to a sum here. A history is in the shard of its
 //! counter, and a drain writes the sums first. So one batch has an increment and its buckets (H1).
 
-use super::keyspace::Keyspace;
+use super::recording::Recording;
 use super::shard::Shard;
 use crate::key::KeyRef;
 use hashbrown::HashTable;
@@ -88,7 +88,7 @@ pub(crate) struct Level<N> {
     pub(crate) has_fallen: bool,
 }
 
-impl Keyspace {
+impl Recording {
     /// Notes an increment of a key that has a history, and the new `value` if the key is a counter.
     /// The caller has held the shard since then.
     pub(crate) fn note_increment(
@@ -114,8 +114,8 @@ impl Keyspace {
             return;
         }
         sums.push(PendingSum { hash, name: Name::from_slice(name), at_ms: now_ms, sum: by, level });
-        if !self.recording.has_sums.load(Relaxed) {
-            self.recording.has_sums.store(true, Relaxed);
+        if !self.has_sums.load(Relaxed) {
+            self.has_sums.store(true, Relaxed);
         }
     }
 }

@@ -84,26 +84,16 @@ pub(crate) fn mark_fingerprints(db: u16, key: &[u8], element: &[u8]) -> [u64; 3]
     [xxh3_64_with_seed(element, of_key), of_key, ALL_KEYS]
 }
 
-impl Keyspace {
-    /// Makes the record of the `later` ticket a part of the `earlier` one's, which costs much less
-    /// than one of its own. Does nothing, and returns false, once a drain has taken the earlier
-    /// one: a successor might otherwise act on its verdict with only a part of the elements.
-    pub fn join_pop_records(&self, earlier: u64, later: u64) -> bool {
-        let records = &mut *self.popped.records.lock();
-        let more = records.contains_key(&earlier).then(|| records.remove(&later)).flatten();
-        records.get_mut(&earlier).zip(more).map(|(record, more)| record.extend(more)).is_some()
-    }
-
+impl<'a> RemovalMarker<'a> {
     /// Returns a marker if this node serves the key, and may lack pops of an earlier primary.
     #[inline]
-    pub(crate) fn removal_marker<'a>(&'a self, key: &'a KeyRef<'a>) -> Option<RemovalMarker<'a>> {
-        let tenure = self.quorum_keys.tenure_of(key.name).filter(|it| it.is_in_doubt)?.first_stamp;
-        let is_needed = self.last_stamp().ms() < tenure.ms() + MARKS_MS;
-        is_needed.then_some(RemovalMarker { popped: &self.popped, key, tenure })
+    pub(crate) fn of(keyspace: &'a Keyspace, key: &'a KeyRef<'a>) -> Option<RemovalMarker<'a>> {
+        let tenure =
+            keyspace.quorum_keys.tenure_of(key.name).filter(|it| it.is_in_doubt)?.first_stamp;
+        let is_needed = keyspace.last_stamp().ms() < tenure.ms() + MARKS_MS;
+        is_needed.then_some(RemovalMarker { popped: &keyspace.popped, key, tenure })
     }
-}
 
-impl RemovalMarker<'_> {
     /// Marks an element, or the whole key, while that is locked.
     #[cold]
     pub(crate) fn mark(&self, element: Option<&[u8]>, now_ms: u64) {
@@ -203,5 +193,12 @@ impl PoppedElements {
 
     pub(crate) fn take_marks(&self) -> BTreeSet<RemovalMark> {
         std::mem::take(&mut self.marks.lock().waiting)
+    }
+
+    /// Appends the `later` record to the `earlier` one. Returns false unless both are still here.
+    pub(crate) fn join(&self, earlier: u64, later: u64) -> bool {
+        let records = &mut *self.records.lock();
+        let more = records.contains_key(&earlier).then(|| records.remove(&later)).flatten();
+        records.get_mut(&earlier).zip(more).map(|(record, more)| record.extend(more)).is_some()
     }
 }

@@ -119,37 +119,38 @@ impl SlotDigests {
     }
 }
 
-impl Keyspace {
+/// Reads the digests of hash slots and the fingerprints of their keys.
+#[derive(Clone, Copy)]
+pub struct Digests<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl<'k> Digests<'k> {
     /// The hash slots that have live state, in ascending order, each with its digest. Expired keys
     /// count until they are reclaimed, and changes count at the latest once they are drained.
-    pub fn slot_digests(&self, db: u16) -> Vec<(u16, u64)> {
+    pub fn of_slots(self, db: u16) -> Vec<(u16, u64)> {
         self.fresh_digests(db).map(|digests| digests.get().collect()).unwrap_or_default()
     }
 
     /// The sum of all slot digests of a database; 0 if nothing is live. Fingerprints cover the
     /// key's name, so this sum detects differences as well as a hash over the slots would.
-    pub fn root(&self, db: u16) -> u64 {
+    pub fn root(self, db: u16) -> u64 {
         self.fresh_digests(db).map_or(0, |digests| digests.all.load(Ordering::Relaxed))
     }
 
     /// Computes all stale fingerprints of a database, and returns its digests. A caller that must
     /// not stall calls [`Keyspace::refresh_fingerprints`] first, until that has finished.
-    fn fresh_digests(&self, db: u16) -> Option<&SlotDigests> {
-        for shard in 0..self.shards_in_use(db).len() as u32 {
-            self.refresh_shard(lock_number(db, shard), usize::MAX);
+    fn fresh_digests(self, db: u16) -> Option<&'k SlotDigests> {
+        for shard in 0..self.keyspace.shards_in_use(db).len() as u32 {
+            self.keyspace.refresh_shard(lock_number(db, shard), usize::MAX);
         }
-        self.database(usize::from(db)).map(|database| &database.digests)
+        self.keyspace.database(usize::from(db)).map(|database| &database.digests)
     }
 
     /// Whether any visible key is in one of these hash slots.
-    pub fn has_keys_in(&self, slots: &SlotSet) -> bool {
-        let mut databases = self.all_databases().filter(|(db, _)| !is_hidden(*db));
+    pub fn has_keys_in(self, slots: &SlotSet) -> bool {
+        let mut databases = self.keyspace.all_databases().filter(|(db, _)| !is_hidden(*db));
         databases.any(|(_, database)| database.digests.get().any(|(slot, _)| slots.contains(slot)))
-    }
-
-    /// The databases that were ever written to.
-    pub fn databases_in_use(&self) -> Vec<u16> {
-        self.all_databases().map(|(db, _)| db).collect()
     }
 
     /// Visits the live keys of some slots with their fingerprints, from the shard `cursor` on.
@@ -158,7 +159,7 @@ impl Keyspace {
     /// The call returns after the shard in which it reaches `limit` entries. Entries of other slots
     /// count too, and so do expired data and stale fingerprints, which are dealt with on the way.
     pub fn walk(
-        &self,
+        self,
         db: u16,
         slots: &SlotSet,
         cursor: u64,
@@ -166,7 +167,7 @@ impl Keyspace {
         now_ms: u64,
         visit: &mut dyn FnMut(&[u8], u64),
     ) -> Option<u64> {
-        let shards = self.shards_in_use(db);
+        let shards = self.keyspace.shards_in_use(db);
         let mut looked_at = 0;
         let from = usize::try_from(cursor).unwrap_or(usize::MAX);
         for (at, shard) in shards.iter().enumerate().skip(from) {
@@ -174,8 +175,8 @@ impl Keyspace {
                 return Some(at as u64);
             }
             let lock = lock_number(db, at as u32);
-            looked_at += self.expire_shard(lock, now_ms, limit - looked_at);
-            looked_at += self.refresh_shard(lock, usize::MAX);
+            looked_at += self.keyspace.expirer().expire_shard(lock, now_ms, limit - looked_at);
+            looked_at += self.keyspace.refresh_shard(lock, usize::MAX);
             let shard = shard.read();
             looked_at += shard.len();
             let live = shard.iter_fingerprints().filter(|(_, fingerprint)| *fingerprint != 0);

@@ -3,7 +3,7 @@
 use super::keyspace::Keyspace;
 use super::shard::Shard;
 use crate::forms::VISIBLE;
-use crate::key::{FUNCTIONS, KeyRef};
+use crate::key::KeyRef;
 use crate::locks::WaitPolicy;
 use crate::watchers::{Waiter, Wakeups, Watch, WatchedKey, Watcher};
 use headcount_base::hash::hash_name;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 impl Shard {
     #[inline]
-    fn notify_watchers(&self, hash: u64) {
+    pub(super) fn notify_watchers(&self, hash: u64) {
         if let Some(watched) = &self.watched {
             watched.notify(hash);
         }
@@ -42,62 +42,58 @@ impl Shard {
     }
 }
 
-impl Keyspace {
-    /// Reports a visible change of a key to its watchers and the observer. `by` is the client that
-    /// made it, or 0.
-    #[inline]
-    pub(crate) fn notify_change(&self, shard: &Shard, key: KeyRef<'_>, by: u64) {
-        shard.notify_watchers(key.hash);
-        self.observed.changed(key, by);
-        if key.db == FUNCTIONS {
-            self.note_functions();
-        }
-    }
+/// Finds and removes the clients that watch keys or wait for them, for a caller that holds no
+/// scope.
+#[derive(Clone, Copy)]
+pub struct Watchers<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
 
+impl<'k> Watchers<'k> {
     /// Stops watching keys. The caller holds no scope. A key that a script holds for too long stays
     /// watched for a while, which is harmless because nobody reads that `watch` any more.
-    pub fn unwatch(&self, keys: &[WatchedKey], watch: &Arc<Watch>) {
+    pub fn unwatch(self, keys: &[WatchedKey], watch: &Arc<Watch>) {
         for key in keys {
             self.remove_watcher(key.key(), Watcher::Watches(watch.clone()));
         }
     }
 
-    /// Removes a watcher now, or leaves it to [`Keyspace::remove_stale_watchers`] if a script holds
+    /// Removes a watcher now, or leaves it to [`Watchers::remove_stale_watchers`] if a script holds
     /// the shard.
-    pub(crate) fn remove_watcher(&self, key: KeyRef<'_>, watcher: Watcher) {
-        let lock = self.lock_of(key);
-        match self.locks.write(self.shard(lock), WaitPolicy::UntilBusy) {
+    pub(crate) fn remove_watcher(self, key: KeyRef<'_>, watcher: Watcher) {
+        let lock = self.keyspace.lock_of(key);
+        match self.keyspace.locks.write(self.keyspace.shard(lock), WaitPolicy::UntilBusy) {
             Some(mut shard) => shard.remove_watcher(key.hash, &watcher),
-            None => self.stale_watchers.lock().push((lock, key.hash, watcher)),
+            None => self.keyspace.stale_watchers.lock().push((lock, key.hash, watcher)),
         }
     }
 
     /// Retries the removal of watchers whose shards a script was holding.
-    pub fn remove_stale_watchers(&self) {
-        let left = std::mem::take(&mut *self.stale_watchers.lock());
+    pub fn remove_stale_watchers(self) {
+        let left = std::mem::take(&mut *self.keyspace.stale_watchers.lock());
         for (lock, hash, watcher) in left {
-            match self.shard(lock).try_write() {
+            match self.keyspace.shard(lock).try_write() {
                 Some(mut shard) => shard.remove_watcher(hash, &watcher),
-                None => self.stale_watchers.lock().push((lock, hash, watcher)),
+                None => self.keyspace.stale_watchers.lock().push((lock, hash, watcher)),
             }
         }
     }
 
     /// The keys whose blocked clients have to be served.
-    pub fn wakeups(&self) -> &Wakeups {
-        &self.wakeups
+    pub fn wakeups(self) -> &'k Wakeups {
+        &self.keyspace.wakeups
     }
 
     /// The client that has waited longest for a key, among those that came after `last`.
-    pub fn next_waiter(&self, key: KeyRef<'_>, last: Option<&Waiter>) -> Option<Arc<Waiter>> {
-        let shard = self.shard(self.lock_of(key)).read();
+    pub fn next_waiter(self, key: KeyRef<'_>, last: Option<&Waiter>) -> Option<Arc<Waiter>> {
+        let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         shard.watched.as_ref()?.next_waiter(key, last.map_or(0, Waiter::number))
     }
 
     /// Unregisters a blocked client. The caller holds no scope. If a script holds one of the keys
     /// for too long, the client stays registered for a while, and a thread that tries to serve it
     /// finds that it no longer waits.
-    pub fn stop_waiting(&self, waiter: &Waiter) {
+    pub fn stop_waiting(self, waiter: &Waiter) {
         for key in waiter.keys() {
             self.remove_watcher(key, Watcher::Waits(waiter.number()));
         }

@@ -2,7 +2,8 @@
 
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    ExternalWrite, Field, Key, List, ListElement, ListWriter, MemberDeadline, Score, Mergeable, Write,
+    ExternalWrite, Field, Key, List, ListElement, ListWriter, MemberDeadline, Mergeable, Score,
+    Write,
 };
 use proptest::prelude::*;
 

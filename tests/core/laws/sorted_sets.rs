@@ -5,7 +5,7 @@ use crate::laws::cluster::{Cluster, START_MS, Subject, schedules};
 use crate::laws::lattices::member_deadlines;
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{
-    FullMembers, Key, MemberDeadline, Score, ScoreRule, SortedSet, Tombstones, Mergeable, Write,
+    FullMembers, Key, MemberDeadline, Mergeable, Score, ScoreRule, SortedSet, Tombstones, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};

@@ -22,7 +22,7 @@ fn a_count_that_was_taken_before_its_token_came_is_refunded() {
         world.run(&Step::Once(0, 1));
         let mut taken = if flushes == 2 { take(&world) } else { 0 };
         [Step::Once(1, 1), Step::Once(1, 2)].iter().for_each(|step| world.run(step));
-        let state = world.mesh.nodes[1].state(0, key().name).expect("a key");
+        let state = world.mesh.nodes[1].states().get(0, key().name).expect("a key");
         world.mesh.nodes[0].merge_delta(0, key().name, &state, world.mesh.now_ms);
         taken += take(&world);
         assert_eq!(taken, 2 * amount_of(1) + amount_of(2));
@@ -38,7 +38,9 @@ fn a_cancellation_that_was_taken_is_not_refunded_again() {
         let (mut world, mut taken) = (World::new(counted), 0);
         [Step::Once(1, 0), Step::Once(2, 0)].iter().for_each(|step| world.run(step));
         let mut flush = |world: &World, from: &[usize]| {
-            for state in from.iter().filter_map(|it| world.mesh.nodes[*it].state(0, key().name)) {
+            for state in
+                from.iter().filter_map(|it| world.mesh.nodes[*it].states().get(0, key().name))
+            {
                 world.mesh.nodes[0].merge_delta(0, key().name, &state, world.mesh.now_ms);
             }
             taken += world.value(0);
@@ -57,7 +59,8 @@ fn a_cancellation_that_was_taken_is_not_refunded_again() {
 fn a_command_that_has_run_three_times_is_refunded_twice() {
     let mut world = World::new(Counted::String);
     (0..NODES).for_each(|node| world.run(&Step::Once(node, 0)));
-    let runs = [1, 2].map(|node| world.mesh.nodes[node].state(0, key().name).expect("a key"));
+    let runs =
+        [1, 2].map(|node| world.mesh.nodes[node].states().get(0, key().name).expect("a key"));
     world.open(0).take_string(key(), None);
     runs.iter()
         .for_each(|run| _ = world.mesh.nodes[0].merge_delta(0, key().name, run, world.mesh.now_ms));
@@ -65,7 +68,7 @@ fn a_command_that_has_run_three_times_is_refunded_twice() {
     world.run(&Step::Pull(1, 2));
     world.finish_merges();
     let (set, now_ms) = (b"\0tokens of users\0\0tokens of users\0repeats", world.mesh.now_ms);
-    let facts = world.mesh.nodes[2].state(TOKENS, set).expect("the repeated increments");
+    let facts = world.mesh.nodes[2].states().get(TOKENS, set).expect("the repeated increments");
     world.mesh.nodes[0].merge_delta(TOKENS, set, &facts, now_ms);
     world.finish_merges();
     world.spread();
@@ -77,7 +80,8 @@ fn a_command_that_has_run_three_times_is_refunded_twice() {
 fn a_refund_leaves_one_run_if_all_are_cancelled() {
     let mut world = World::new(Counted::String);
     [Step::Once(1, 0), Step::Once(2, 0)].iter().for_each(|step| world.run(step));
-    let runs = [1, 2].map(|node| world.mesh.nodes[node].state(0, key().name).expect("a key"));
+    let runs =
+        [1, 2].map(|node| world.mesh.nodes[node].states().get(0, key().name).expect("a key"));
     let merge = |world: &World, node: usize, run| {
         world.mesh.nodes[node].merge_delta(0, key().name, run, world.mesh.now_ms);
     };

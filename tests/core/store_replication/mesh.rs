@@ -54,7 +54,7 @@ impl Mesh {
                 let has_limit = |part: &Incarnation| part.members::<HeldAmounts>().is_some();
                 let is_limit = state.incarnations().iter().any(has_limit);
                 assert!(self.collected || is_limit, "nothing was left out or missed");
-                let state = self.nodes[from].state(db, &name).unwrap_or_default();
+                let state = self.nodes[from].states().get(db, &name).unwrap_or_default();
                 merge(&self.nodes[to], KeyRef::new(db, &name), &state, self.now_ms);
             }
         }
@@ -87,7 +87,7 @@ impl Mesh {
             self.nodes.iter().zip(&closed).zip(collecting).filter(|(_, collects)| **collects)
         {
             let ended = node.collect(keys, *gc_epoch, self.now_ms, self.now_ms);
-            node.drop_stable(&ended, self.now_ms);
+            node.collector().drop_stable(&ended, self.now_ms);
         }
     }
 
@@ -96,8 +96,8 @@ impl Mesh {
     pub fn compare(&mut self, one: usize, other: usize) {
         let (one, other) = (&self.nodes[one], &self.nodes[other]);
         for db in 0..DATABASES {
-            let (mine, theirs) = (one.slot_digests(db), other.slot_digests(db));
-            assert_eq!(one.root(db) == other.root(db), mine == theirs);
+            let (mine, theirs) = (one.digests().of_slots(db), other.digests().of_slots(db));
+            assert_eq!(one.digests().root(db) == other.digests().root(db), mine == theirs);
             let differ =
                 mine.iter().chain(&theirs).filter(|it| mine.contains(it) != theirs.contains(it));
             let slots = SlotSet::from_iter(differ.map(|(slot, _)| *slot));
@@ -107,7 +107,7 @@ impl Mesh {
                 if mine.get(name) == theirs.get(name) {
                     continue;
                 }
-                let states = [one.state(db, name), other.state(db, name)];
+                let states = [one.states().get(db, name), other.states().get(db, name)];
                 for (node, state) in [other, one].into_iter().zip(states) {
                     let state = state.unwrap_or_default();
                     merge(node, KeyRef::new(db, name), &state, self.now_ms);
@@ -125,7 +125,7 @@ impl Mesh {
 
     fn reclaim(&self) {
         for node in &self.nodes {
-            node.expire(self.now_ms, 10_000);
+            node.expirer().expire(self.now_ms, 10_000);
         }
     }
 
@@ -136,8 +136,8 @@ impl Mesh {
         for node in others {
             prop_assert_eq!(digest(first), digest(node), "what users see");
             for db in 0..DATABASES {
-                prop_assert_eq!(first.slot_digests(db), node.slot_digests(db));
-                prop_assert_eq!(first.root(db), node.root(db));
+                prop_assert_eq!(first.digests().of_slots(db), node.digests().of_slots(db));
+                prop_assert_eq!(first.digests().root(db), node.digests().root(db));
             }
         }
         self.nodes.iter().try_for_each(|node| self.check_digests(node))
@@ -150,14 +150,14 @@ impl Mesh {
             let mut sums = vec![0u64; KEY_SLOTS];
             let all = SlotSet::from_iter(0..KEY_SLOTS as u16);
             for (name, fingerprint) in walk(node, db, &all, self.now_ms) {
-                let state = node.state(db, &name).unwrap_or_default();
+                let state = node.states().get(db, &name).unwrap_or_default();
                 let computed = from_scratch(&state, self.now_ms).fingerprint(&name, self.now_ms);
                 prop_assert_eq!(fingerprint, computed, "{:?}", name);
                 let sum = &mut sums[usize::from(key_slot(&name))];
                 *sum = sum.wrapping_add(fingerprint);
             }
             let sums: Vec<(u16, u64)> = (0..).zip(sums).filter(|(_, sum)| *sum != 0).collect();
-            prop_assert_eq!(node.slot_digests(db), sums);
+            prop_assert_eq!(node.digests().of_slots(db), sums);
         }
         Ok(())
     }
@@ -166,7 +166,7 @@ impl Mesh {
     /// reclaimed.
     pub fn check_counts(&self, node: usize) -> Result<(), TestCaseError> {
         let node = &self.nodes[node];
-        node.expire(self.now_ms, 10_000);
+        node.expirer().expire(self.now_ms, 10_000);
         let whole = node.open(Scope::All(&[]), Mode::Shared, self.now_ms);
         for db in 0..DATABASES {
             let mut there = 0;
@@ -183,7 +183,7 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     node.purge_in_steps(key, now_ms);
     let held = || node.open(Scope::All(&[key.db]), Mode::Shared, now_ms).state(key);
     let mut expected = held().unwrap_or_default();
-    let has_stable = node.state(key.db, key.name).unwrap_or_default() != expected;
+    let has_stable = node.states().get(key.db, key.name).unwrap_or_default() != expected;
     let before = expected.fingerprint(key.name, now_ms);
     node.amendments.take();
 
@@ -225,7 +225,7 @@ fn from_scratch(state: &Key, now_ms: u64) -> Key {
 fn walk(node: &Keyspace, db: u16, slots: &SlotSet, now_ms: u64) -> BTreeMap<Name, u64> {
     let (mut found, mut cursor) = (BTreeMap::new(), Some(0));
     while let Some(from) = cursor {
-        cursor = node.walk(db, slots, from, 2, now_ms, &mut |name, fingerprint| {
+        cursor = node.digests().walk(db, slots, from, 2, now_ms, &mut |name, fingerprint| {
             assert!(slots.contains(key_slot(name)));
             assert_eq!(found.insert(Name::from_slice(name), fingerprint), None, "visited once");
         });

@@ -139,7 +139,7 @@ impl SimulatedCluster {
 
     /// The replicated state of a key, if the node serves clients and has one.
     pub fn state(&mut self, node: usize, name: &str) -> Option<headcount_crdt::Key> {
-        self.machines[node].serving()?.run(|_, keyspace| keyspace.state(0, name.as_bytes()))
+        self.machines[node].serving()?.run(|_, keyspace| keyspace.states().get(0, name.as_bytes()))
     }
 
     pub fn status(&self, node: usize) -> Status {

@@ -41,7 +41,7 @@ impl Process {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
         engine.persistence().resume_journal();
-        keyspace.rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 

@@ -205,11 +205,11 @@ fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
         machine.pops.verdicts(&machine.group).into_iter().partition(|it| it.is_missed);
     if !delivered.is_empty() {
         let tickets = Vec::from_iter(delivered.iter().map(|it| it.ticket));
-        assert!(keyspace.drop_pop_records(&tickets, now.wall_ms.get()));
+        assert!(keyspace.pop_records().delete(&tickets, now.wall_ms.get()));
         machine.pops.confirm(&machine.group, &delivered);
     }
     if !missed.is_empty() {
-        keyspace.retain_recorded_pops(&mut missed, |it| it.ticket, now.wall_ms.get());
+        keyspace.pop_records().retain_recorded(&mut missed, |it| it.ticket, now.wall_ms.get());
     }
     let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
     let elements = engine.failover().reclaim_pops(keyspace, &tickets, now).expect("a primary");

@@ -209,9 +209,10 @@ impl Request {
         keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
         let name = format!("{PREFIX}{}", self.key);
         let reply = match (self.caller, self.command) {
-            _ if !self.reclaimed.is_empty() => {
-                Ok(keyspace.return_popped(&self.reclaimed, now.wall_ms.get()).then_some(1))
-            }
+            _ if !self.reclaimed.is_empty() => Ok(keyspace
+                .pop_records()
+                .return_popped(&self.reclaimed, now.wall_ms.get())
+                .then_some(1)),
             (Caller::Ledger, Command::Push(it)) => {
                 return_element(keyspace, &name, it, now.wall_ms.get())
             }

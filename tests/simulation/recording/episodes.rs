@@ -102,7 +102,7 @@ pub fn run_timers(world: &mut World<'_>, config: &Config) {
         if keyspace.recording.rules().is_none() {
             keyspace.recording.configure(config);
         }
-        keyspace.expire(world.now(node).wall_ms.get(), usize::MAX);
+        keyspace.expirer().expire(world.now(node).wall_ms.get(), usize::MAX);
         if world.now_ms % 1_000 == 200 * node as u64 {
             world.persist(node);
         }

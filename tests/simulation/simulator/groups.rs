@@ -137,7 +137,7 @@ impl World<'_> {
             if process.engine.inspection().slot_map().is_moving() {
                 return Err(format!("node {} knows of a move under way", node.index));
             }
-            if process.keyspace.has_keys_in(&all) {
+            if process.keyspace.digests().has_keys_in(&all) {
                 return Err(format!("node {} still has keys", node.index));
             }
         }

@@ -151,7 +151,7 @@ impl Node {
             true => engine.persistence().resume_journal(),
             false => engine.persistence().suspend_journal(now.wall_ms),
         }
-        keyspace.rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
         let (incarnation, replica) = (engine.settings().incarnation, engine.identity().replica());
         let mut process = Process {
             engine,

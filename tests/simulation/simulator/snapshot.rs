@@ -47,7 +47,8 @@ impl Snapshot {
     ) -> Option<Snapshot> {
         let writer = SnapshotWriter::create(storage.clone(), header).ok()?;
         let databases = keyspace.databases_in_use().into_iter();
-        let parts = databases.flat_map(|db| (0..keyspace.parts()).map(move |part| (db, part)));
+        let parts =
+            databases.flat_map(|db| (0..keyspace.saver().parts()).map(move |part| (db, part)));
         let left: VecDeque<_> = parts.collect();
         let mut snapshot = Snapshot {
             writer,
@@ -82,7 +83,7 @@ impl Snapshot {
     }
 
     fn save(&mut self, saving: &mut Saving, keyspace: &Keyspace, db: u16, part: u32) -> bool {
-        let saved = keyspace.save(db, part, |name, state, stable| {
+        let saved = keyspace.saver().save(db, part, |name, state, stable| {
             assert!(saving.push(db, name, state, stable), "a key that is too large");
             match saving.bytes() >= BLOCK_BYTES {
                 true => self.add_states(saving.take()).then_some(()).ok_or(()),

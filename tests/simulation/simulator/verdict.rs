@@ -189,7 +189,7 @@ impl World<'_> {
     fn check_slots(&self, running: &[NodeIndex]) -> Result<(), String> {
         let root = |index: &NodeIndex, db: u16| {
             let process = self.nodes[*index].process.as_ref();
-            process.map(|process| process.keyspace.root(db))
+            process.map(|process| process.keyspace.digests().root(db))
         };
         for db in 0..super::keys::DATABASES {
             let roots: Vec<_> = running.iter().map(|index| root(index, db)).collect();

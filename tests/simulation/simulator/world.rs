@@ -298,8 +298,8 @@ impl<'p> World<'p> {
         let is_due = now_ms >= process.expired_ms + EXPIRE_EVERY_MS;
         if is_due {
             process.expired_ms = now_ms;
-            process.keyspace.expire(now.wall_ms.get(), EXPIRE_BUDGET);
-            process.keyspace.measure_tokens(now.wall_ms.get());
+            process.keyspace.expirer().expire(now.wall_ms.get(), EXPIRE_BUDGET);
+            process.keyspace.tokens().measure(now.wall_ms.get());
         }
         process.engine.tick(&process.keyspace, now);
         let dials = process.engine.handshakes().dials(now);

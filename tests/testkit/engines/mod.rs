@@ -47,7 +47,7 @@ impl Node {
     pub fn persist(&mut self, names: &[&[u8]]) -> Disk {
         let memory = self.engine.durability().replica_state();
         self.engine.persistence().persisted(&memory);
-        let state = |name: &&[u8]| Some((name.to_vec(), self.keyspace.state(0, name)?));
+        let state = |name: &&[u8]| Some((name.to_vec(), self.keyspace.states().get(0, name)?));
         Disk { memory, states: names.iter().filter_map(state).collect() }
     }
 

@@ -50,7 +50,7 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
         );
         drop(keys);
         keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
-        (merged.is_ok(), keyspace.root(0))
+        (merged.is_ok(), keyspace.digests().root(0))
     };
     assert_eq!(merge(), merge());
 }

@@ -55,8 +55,8 @@ pub fn is_a_state(keyspace: &Keyspace) {
     let mut names: Vec<(u16, Name)> = Vec::new();
     for db in keyspace.databases_in_use() {
         assert!(db < DATABASES || is_hidden(db), "a database that is not there");
-        for part in 0..keyspace.parts() {
-            let saved = keyspace.save(db, part, |name: &Name, _: &Key, _: &[Tag]| {
+        for part in 0..keyspace.saver().parts() {
+            let saved = keyspace.saver().save(db, part, |name: &Name, _: &Key, _: &[Tag]| {
                 names.push((db, name.clone()));
                 Ok::<(), Infallible>(())
             });
@@ -68,7 +68,7 @@ pub fn is_a_state(keyspace: &Keyspace) {
         let keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
         let _ = (keys.exists(key), keys.string(key));
     }
-    keyspace.expire(NOW_MS, usize::MAX);
+    keyspace.expirer().expire(NOW_MS, usize::MAX);
     keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |_| {});
-    let _ = (0..DATABASES).map(|db| keyspace.root(db)).fold(0, |all, root| all ^ root);
+    let _ = (0..DATABASES).map(|db| keyspace.digests().root(db)).fold(0, |all, root| all ^ root);
 }

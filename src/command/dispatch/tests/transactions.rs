@@ -125,7 +125,7 @@ fn what_a_peer_says_of_a_watched_key_is_a_change() {
     let execute = ["MULTI", "INCR k", "EXEC"];
     assert_eq!(connected.run(&["INCR k", "WATCH k"]), ":1|+OK|");
     peer.open(key, Mode::Exclusive, NOW_MS).add(key, 10).expect("an integer");
-    let theirs = peer.state(0, b"k").expect("it is there");
+    let theirs = peer.states().get(0, b"k").expect("it is there");
     connected.node.keyspace.merge_delta(0, b"k", &theirs, NOW_MS);
     assert!(connected.session.client.watch().has_changed());
     assert_eq!(connected.run(&execute), "+OK|+QUEUED|*-1|");
@@ -152,7 +152,7 @@ fn what_expires_while_it_is_watched_has_changed() {
             );
             // The key had already expired when it was watched, so its removal is no change.
             connected.run(&["WATCH k"]);
-            connected.node.keyspace.expire(NOW_MS, 100);
+            connected.node.keyspace.expirer().expire(NOW_MS, 100);
             assert_eq!(connected.run(&["MULTI", "EXEC"]), "+OK|*0|");
             // The time of this scope is before the deadline, so the key still exists when it is
             // watched.
@@ -163,7 +163,7 @@ fn what_expires_while_it_is_watched_has_changed() {
             let watched = keys.watch(key, &watch).expect("held").expect("not watched yet");
             drop(keys);
             if reclaimed {
-                keyspace.expire(NOW_MS, 100);
+                keyspace.expirer().expire(NOW_MS, 100);
                 assert!(watch.has_changed());
             }
             connected.session.note_watched(watched);
@@ -190,7 +190,7 @@ fn a_key_that_is_evicted_has_changed() {
     let mut connected = Connected::with(|_| ());
     connected.run(&["SET k 1", "WATCH k"]);
     let policy = headcount_config::MaxmemoryPolicy::AllkeysRandom;
-    assert!(connected.node.keyspace.evict(policy, 5, NOW_MS));
+    assert!(connected.node.keyspace.evictor().evict(policy, 5, NOW_MS));
     assert_eq!(connected.run(&["MULTI", "EXEC"]), "+OK|*-1|");
 }
 

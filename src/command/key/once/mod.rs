@@ -75,7 +75,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (counted, user) = (counting.finish(call, &reply), token.user.unwrap_or_default());
     let expires_at_ms = now_ms.saturating_add(u64::from(retention_s) * 1000);
     call.reply.written(&reply);
-    if reply.len() <= PAGED_REPLY_BYTES_MAX && call.node.keyspace.has_token_pages() {
+    if reply.len() <= PAGED_REPLY_BYTES_MAX && call.node.keyspace.tokens().has_pages() {
         let record = TokenRecord::new(user, hash, protocol, reply);
         call.keys.add_token(&args[1], record, counted, expires_at_ms);
     } else {

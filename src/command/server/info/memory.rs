@@ -53,7 +53,7 @@ pub(crate) fn memory(node: &Node, report: &mut InfoReport) {
     report.field("headcount_once_tokens", tokens.tokens);
     report.field("headcount_once_tokens_max", tokens.limit(&node.config()).1);
     report.field("headcount_once_tokens_bytes", tokens.bytes);
-    report.field("headcount_once_replies_bytes", node.keyspace.large_replies.bytes());
+    report.field("headcount_once_replies_bytes", node.keyspace.once.large_replies.bytes());
 }
 
 /// Writes the fields on scripts and functions. Both run in the same Lua states, one for each

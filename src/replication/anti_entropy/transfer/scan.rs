@@ -40,13 +40,14 @@ impl Items {
         match subject {
             Subject::Keys { db } => {
                 let items = Items::Keys { db: *db, slots: SlotSet::default().others() };
-                Some((items, keyspace.extent_of_database(*db)))
+                Some((items, keyspace.states().extent_of_database(*db)))
             }
             Subject::Tombstones => None,
             Subject::Members(collections) => {
                 let mut all = Extent::default();
                 let described = collections.iter().map(CollectionId::from).map(|id| {
-                    let (Extent { items, bytes }, context) = keyspace.describe_collection(&id);
+                    let (Extent { items, bytes }, context) =
+                        keyspace.states().describe_collection(&id);
                     all = Extent { items: all.items + items, bytes: all.bytes + bytes };
                     (id, context)
                 });
@@ -84,8 +85,14 @@ impl Items {
                         false => progress.items += 1,
                     };
                     let (limit, now_ms) = (budget.members, page.known.now_ms);
-                    let next =
-                        keyspace.walk(*db, slots, *at as u64, limit, now_ms.get(), &mut visit);
+                    let next = keyspace.digests().walk(
+                        *db,
+                        slots,
+                        *at as u64,
+                        limit,
+                        now_ms.get(),
+                        &mut visit,
+                    );
                     (*at, *found, *sent) =
                         (next.map_or(NO_SHARD, |it| it as usize), names.into(), 0);
                 }
@@ -102,10 +109,10 @@ impl Items {
                         let picks = |name: &[u8]| may_differ(*at, name);
                         let visitor = MemberVisitor::Picks(&picks);
                         let scan = MemberScan { cursor: member, budget: &mut budget, visitor };
-                        page.add_members(id, keyspace.scan_collection(id, scan));
+                        page.add_members(id, keyspace.states().scan_collection(id, scan));
                     }
                     if is_equal || *member == MemberCursor::End {
-                        page.add_members(id, keyspace.end_of_collection(id, context));
+                        page.add_members(id, keyspace.states().end_of_collection(id, context));
                         budget.spend(0, id.name.len() + size_of::<CollectionId>());
                         (*at, *member) = (*at + 1, MemberCursor::Start);
                     }
@@ -167,15 +174,21 @@ impl Sketching {
         match items {
             Items::Keys { db, slots } => {
                 let visit = &mut |name: &[u8], fingerprint| add(0, name, fingerprint);
-                let next =
-                    keyspace.walk(*db, slots, *at as u64, budget.members, now_ms.get(), visit);
+                let next = keyspace.digests().walk(
+                    *db,
+                    slots,
+                    *at as u64,
+                    budget.members,
+                    now_ms.get(),
+                    visit,
+                );
                 (*at, *is_done) = (next.map_or(NO_SHARD, |it| it as usize), next.is_none());
             }
             Items::Members(collections) => {
                 while let Some((id, _)) = collections.get(*at).filter(|_| !budget.is_spent()) {
                     let mut add_member = |name: &[u8], digest| add(*at, name, digest);
                     let visitor = MemberVisitor::Digests(&mut add_member);
-                    keyspace.scan_collection(
+                    keyspace.states().scan_collection(
                         id,
                         MemberScan { cursor: member, budget: &mut budget, visitor },
                     );

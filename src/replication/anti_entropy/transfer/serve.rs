@@ -96,7 +96,7 @@ impl ServedTransfer {
 /// Returns the runs of slots in which this node has keys and that the other one keeps, and the part
 /// of a database's extent that is in them.
 fn shared_part(db: u16, all: Extent, known: AnswerContext<'_>) -> (Extent, Vec<(u16, u16)>) {
-    let used = known.keyspace.slot_digests(db);
+    let used = known.keyspace.digests().of_slots(db);
     let shared: Vec<u16> =
         used.iter().map(|(slot, _)| *slot).filter(|slot| known.is_needed(db, *slot)).collect();
     let part = |whole: u64| whole * shared.len() as u64 / used.len().max(1) as u64;

@@ -138,7 +138,8 @@ impl Failover<'_> {
                 && (assignment.phase() == SlotPhase::Copying
                     || assignment.requested().0 <= element.popped)
         };
-        let reclaim = |ticket: &u64| keyspace.reclaim_pop(*ticket, has_stayed, now.wall_ms.get());
+        let reclaim =
+            |ticket: &u64| keyspace.pop_records().reclaim(*ticket, has_stayed, now.wall_ms.get());
         let mut elements: Vec<PoppedElement> = tickets.iter().flat_map(reclaim).collect();
         elements.sort_by_key(|element| element.popped);
         elements.reverse();

@@ -35,7 +35,7 @@ impl<'e> Inspection<'e> {
     pub fn status(&self, keyspace: &Keyspace, now: Now) -> Status {
         Status {
             keys_waiting: keyspace.keys_dirty(),
-            tombstones_waiting: keyspace.tombstones_waiting() as u64,
+            tombstones_waiting: keyspace.collector().tombstones_waiting() as u64,
             ..self.status_without_keys(now)
         }
     }
@@ -90,7 +90,7 @@ impl<'e> Inspection<'e> {
         now: Now,
     ) -> Option<CounterReport> {
         let (me, batch_log) = (self.engine.me(), self.engine.outbound.batch_log());
-        let state = keyspace.state(db, name)?;
+        let state = keyspace.states().get(db, name)?;
         let (own, report) = match field {
             None => (state.own(me), CounterReport::of(&state, now.wall_ms)),
             Some(field) => {

@@ -17,9 +17,7 @@ mod watch;
 
 pub use count::Increment;
 pub(crate) use count::{Count, Part};
-pub(crate) use index::TokenIndex;
 pub use page::TokenRecord;
 pub(crate) use page::{Digest, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, digest_of};
-pub(crate) use repeats::Repeats;
 pub(crate) use run::{Fact, Run, user_id};
-pub use watch::TokenUsage;
+pub use watch::{TokenState, TokenUsage, Tokens};

@@ -1,13 +1,19 @@
 //! Keeps what is derived from the database of tokens up to date, and measures that database.
 
 use super::index::TokenIndex;
-use super::page::{Page, PageId, digest_of};
+use super::page::{Digest, Page, PageId, digest_of};
+use super::repeats::Repeats;
 use crate::forms::{Entry, VISIBLE};
 use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS};
+use crate::table::large_replies::LargeReplies;
 use crate::table::{Keyspace, is_record_field};
-use headcount_base::Name;
 use headcount_base::hash::TOKEN_PAGES;
+use headcount_base::{Name, Replica};
 use headcount_crdt::Key;
+use parking_lot::Mutex;
+use smallvec::SmallVec;
+use std::ops::RangeInclusive;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum number of expired pages that leave the index while their shard is locked once.
@@ -27,59 +33,104 @@ pub struct TokenUsage {
     pub token_seconds: u64,
 }
 
-impl Keyspace {
+/// What a node derives from the tokens of ONCE.
+#[derive(Default)]
+pub struct TokenState {
+    /// Finds tokens in their pages. No other lock is taken while this one is held.
+    index: Mutex<TokenIndex>,
+    peers_read_pages: AtomicBool,
+    /// The commands that have run more than once under a token.
+    pub(crate) repeats: Repeats,
+    /// The records that have large replies.
+    pub large_replies: LargeReplies,
+}
+
+impl TokenState {
+    /// The pages that may have a token.
+    #[inline]
+    pub(crate) fn pages_of(&self, digest: Digest) -> SmallVec<[PageId; 2]> {
+        self.index.lock().pages_of(digest)
+    }
+
+    /// Takes a page of this replica that has room and one of these deadlines.
+    #[inline]
+    pub(crate) fn take_open(
+        &self,
+        me: Replica,
+        deadlines: RangeInclusive<u64>,
+    ) -> Option<(PageId, u64)> {
+        self.index.lock().take_open(me, deadlines)
+    }
+
+    /// Offers a page to later tokens.
+    #[inline]
+    pub(crate) fn put_open(&self, id: PageId, expires_at_ms: u64) {
+        self.index.lock().put_open(id, expires_at_ms);
+    }
+}
+
+/// The tokens of ONCE that a node stores, including those of other nodes.
+#[derive(Clone, Copy)]
+pub struct Tokens<'k> {
+    pub(crate) keyspace: &'k Keyspace,
+}
+
+impl Tokens<'_> {
     /// Whether new tokens may be stored in pages, which released nodes do not read.
-    pub fn has_token_pages(&self) -> bool {
-        !self.has_peers() || self.peers_read_pages.load(Relaxed)
+    pub fn has_pages(self) -> bool {
+        !self.keyspace.has_peers() || self.keyspace.once.peers_read_pages.load(Relaxed)
     }
 
     /// Tells the store whether all other members read pages of tokens.
-    pub fn set_peers_read_pages(&self, all_read_them: bool) {
-        if self.peers_read_pages.load(Relaxed) != all_read_them {
-            self.peers_read_pages.store(all_read_them, Relaxed);
+    pub fn set_peers_read_pages(self, all_read_them: bool) {
+        if self.keyspace.once.peers_read_pages.load(Relaxed) != all_read_them {
+            self.keyspace.once.peers_read_pages.store(all_read_them, Relaxed);
         }
     }
 
     /// Follows a change of a key that may have tokens.
-    pub(in crate::table) fn note_tokens(&self, entry: &Entry, now_ms: u64) {
+    pub(in crate::table) fn note_change(self, entry: &Entry, now_ms: u64) {
         match PageId::of_name(&entry.name) {
             Some(id) => self.note_page(id, entry, now_ms),
-            None if *entry.name == *TRIM_MARKS => self.recording.trim_marks.follow(entry, now_ms),
+            None if *entry.name == *TRIM_MARKS => {
+                self.keyspace.recording.trim_marks.follow(entry, now_ms)
+            }
             None => {
-                self.note_replies(entry, now_ms);
+                self.keyspace.once.large_replies.follow(entry, now_ms);
                 self.note_notes(entry, now_ms);
             }
         }
     }
 
-    fn note_page(&self, id: PageId, entry: &Entry, now_ms: u64) {
+    fn note_page(self, id: PageId, entry: &Entry, now_ms: u64) {
         let Ok(Some(bytes)) = entry.string(now_ms) else { return };
         let page = entry.deadline_ms(now_ms).and_then(|at_ms| Page::parse(id, at_ms, &bytes));
         let mut known = Vec::new();
-        page.iter()
-            .for_each(|it| self.token_index.lock().add(it, now_ms, &mut |it| known.push(it)));
+        page.iter().for_each(|it| {
+            self.keyspace.once.index.lock().add(it, now_ms, &mut |it| known.push(it))
+        });
         // A node that tracks no changes merges nothing, and has no engine that would take these.
-        if !known.is_empty() && self.history.tracks_changes() {
-            self.repeats.pending().paged.extend(known);
+        if !known.is_empty() && self.keyspace.history.tracks_changes() {
+            self.keyspace.once.repeats.pending().paged.extend(known);
         }
     }
 
     /// Has the notes in a token's hash examined, if the command may have run more than once.
-    fn note_notes(&self, entry: &Entry, now_ms: u64) {
+    fn note_notes(self, entry: &Entry, now_ms: u64) {
         let Some(token) = entry.name.strip_prefix(OF_USERS) else { return };
         let mut notes = 0;
         entry.for_each_field(now_ms, |name, _| notes += usize::from(!is_record_field(name)));
-        let is_paged = || !self.token_index.lock().pages_of(digest_of(token)).is_empty();
-        if (notes > 1 || notes == 1 && is_paged()) && self.history.tracks_changes() {
-            self.repeats.pending().noted.push(entry.name.clone());
+        let is_paged = || !self.keyspace.once.pages_of(digest_of(token)).is_empty();
+        if (notes > 1 || notes == 1 && is_paged()) && self.keyspace.history.tracks_changes() {
+            self.keyspace.once.repeats.pending().noted.push(entry.name.clone());
         }
     }
 
     /// Follows the merge of a state, if its key is the set of repeated increments.
     #[inline]
-    pub(crate) fn note_merged_repeats(&self, key: KeyRef<'_>, theirs: &Key) {
+    pub(crate) fn note_merged_repeats(self, key: KeyRef<'_>, theirs: &Key) {
         if key.db == TOKENS && key.name == REPEATS {
-            let mut pending = self.repeats.pending();
+            let mut pending = self.keyspace.once.repeats.pending();
             if !pending.needs_set {
                 theirs.for_each_member_name(&mut |it| pending.members.push(Name::from_slice(it)));
             }
@@ -87,28 +138,30 @@ impl Keyspace {
     }
 
     /// Forgets all that is derived from tokens, because the node has dropped its data.
-    pub(crate) fn forget_tokens(&self) {
-        *self.token_index.lock() = TokenIndex::default();
-        self.repeats.clear();
-        self.recording.trim_marks.set([0; 3]);
+    pub(crate) fn forget(self) {
+        *self.keyspace.once.index.lock() = TokenIndex::default();
+        self.keyspace.once.repeats.clear();
+        self.keyspace.recording.trim_marks.set([0; 3]);
     }
 
     /// Takes expired pages out of the index, and measures the tokens. The caller blocks scripts.
-    pub fn measure_tokens(&self, now_ms: u64) -> TokenUsage {
-        if self.database(TOKENS.into()).is_none() {
+    pub fn measure(self, now_ms: u64) -> TokenUsage {
+        if self.keyspace.database(TOKENS.into()).is_none() {
             return TokenUsage::default();
         }
-        self.repeats.expire_takes(now_ms);
+        self.keyspace.once.repeats.expire_takes(now_ms);
         // A token's hash and the set of repeated increments have no deadline.
-        let keys: u64 = self.shards_to_count(TOKENS).map(|it| it.with_deadline() as u64).sum();
-        let shard = self.shard(self.lock_of(KeyRef::new(TOKENS, TOKEN_PAGES))).read();
+        let keys: u64 =
+            self.keyspace.shards_to_count(TOKENS).map(|it| it.with_deadline() as u64).sum();
+        let shard =
+            self.keyspace.shard(self.keyspace.lock_of(KeyRef::new(TOKENS, TOKEN_PAGES))).read();
         let is_gone = |id: PageId| {
             let name = id.name();
             let entry = shard.find(KeyRef::new(TOKENS, &name).hash, &name);
             entry.is_none_or(|entry| !entry.flags.has(VISIBLE))
         };
-        let repeats = self.repeats.len() as u64;
-        let mut index = self.token_index.lock();
+        let repeats = self.keyspace.once.repeats.len() as u64;
+        let mut index = self.keyspace.once.index.lock();
         (0..EXPIRED_AT_ONCE).take_while(|_| index.remove_expired(now_ms, is_gone)).count();
         index.shrink();
         let keyed = keys.saturating_sub(index.page_count());
